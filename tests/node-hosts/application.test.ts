@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type DynamicModule, Scope } from '@nestjs/common';
 import { LazyModuleLoader, NestFactory, REQUEST } from '@nestjs/core';
 import { Consume, EventBusModule, EventBusOperatorModule, EventBusService, Subscribe } from 'trilha/nestjs';
-import { Inbox, OnOutboxMessage, Outbox, OutboxModule, transaction } from 'trilha/outbox/nestjs';
+import { Handle, Inbox, Message, OnOutboxMessage, Outbox, OutboxModule, transaction } from 'trilha/outbox/nestjs';
 import { waitForOutbox } from 'trilha/testing';
 import { INBOX, Shop, faultsOf, ignore, message, received } from './shop.ts';
 
@@ -87,6 +87,29 @@ test('the handlers of a request-scoped or transient factory are named', async (t
   }
 });
 
+test('forRoot() opens a bus, or uses an imported one', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const Paid = Message('paid', { aggregate: 'order', key: 'id' });
+  class Billing {
+    settle({ payload }, tx) {
+      return tx.query('INSERT INTO effect (note) VALUES ($1)', [payload.id]);
+    }
+  }
+  Handle(Paid, 'billing')(Billing.prototype, 'settle', Object.getOwnPropertyDescriptor(Billing.prototype, 'settle'));
+  const providers = [Billing, { provide: 'db', useFactory: () => shop.pool }];
+  for (const [id, others] of Object.entries({ own: [], imported: [EventBusModule.forRoot(shop.options)] })) {
+    const imports = [OutboxModule.forRoot({ store: shop.url, schema: 'shop', client: 'db' }), ...others];
+    const app = await NestFactory.createApplicationContext({ module: class App {}, imports, providers }, QUIET);
+    shop.atEnd(() => app.close());
+    const bus = app.get(EventBusService);
+    await transaction(shop.pool, (tx) => app.get(Outbox).enqueue(tx, new Paid({ id })));
+    await waitForOutbox(bus, 60_000);
+    assert.equal(await bus.getLastSequence().catch(({ code }) => code), id === 'own' ? 'LOG_NOT_OPEN' : 0n);
+    await app.close();
+    await shop.has(id, 1, 1);
+  }
+});
+
 // NestJS 10 has no instrumentation.
 if (process.env.TRILHA_TEST_HOSTS === 'newest')
   test('providers work behind proxies that do not bind their methods', async (t) => {
@@ -130,7 +153,7 @@ test("an empty or malformed url ends the relay, and not the application's start"
 
 test('the declarations compile', () => {
   const own = process.env.TRILHA_TEST_HOSTS === 'oldest' ? '--module commonjs' : '--module nodenext prisma8.ts';
-  const options = `--noEmit --strict --skipLibCheck --target es2022 --types node ${own} declarations.ts`;
+  const options = `--noEmit --experimentalDecorators --strict --skipLibCheck --target es2022 --types node ${own} declarations.ts`;
   const { status, stdout } = spawnSync('../node_modules/.bin/tsc', options.split(' '), { encoding: 'utf8' });
   assert.equal(status, 0, stdout);
 });

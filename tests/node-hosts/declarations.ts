@@ -4,7 +4,9 @@ import type { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adap
 import { EventBusModule, EventBusOperatorModule, TrilhaConsoleModule } from 'trilha/nestjs';
 import {
   type Delivery,
+  Handle,
   Inbox,
+  Message,
   type OutboxEnvelope,
   type OutboxHandler,
   OutboxModule,
@@ -12,7 +14,7 @@ import {
   transaction,
 } from 'trilha/outbox/nestjs';
 import { testBusOptions } from 'trilha/testing';
-import type { DataSource, EntityManager } from 'typeorm';
+import { DataSource, type EntityManager } from 'typeorm';
 import { runInTransaction } from 'typeorm-transactional';
 
 declare const host: TransactionHost<TransactionalAdapterTypeOrm>, dataSource: DataSource;
@@ -26,6 +28,17 @@ export const runners: TransactionRunner<EntityManager>[] = [host, runner];
 export const count: Promise<number> = transaction(host, (tx) => tx.count('effect'));
 const handler: OutboxHandler = new Inbox(runner, { schema: 'shop', consumer: 'c' }).handler((tx) => tx.count('effect'));
 export const reserve = (envelope: OutboxEnvelope, delivery: Delivery): unknown => handler(envelope, delivery);
+
+class Placed extends Message<{ id: string }>('placed', { aggregate: 'order', key: 'id' }) {}
+// @ts-expect-error a Date would arrive as a string
+Message<{ id: string; at: Date }>('placed', { aggregate: 'order', key: 'id' });
+export class Billing {
+  @Handle(Placed, 'billing')
+  issue({ payload }: Placed, tx: EntityManager): Promise<number> {
+    return tx.count(payload.id);
+  }
+}
+OutboxModule.forRootAsync({ useFactory: () => ({ store: 'sqlite:shop.db', client: DataSource }) });
 
 EventBusModule.forRoot(testBusOptions({ inheritContext: false }));
 OutboxModule.register({ schema: 'shop', isGlobal: true });

@@ -4,45 +4,14 @@ import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PrismaPg } from '@prisma/adapter-pg';
-import Database from 'better-sqlite3';
-import { drizzle as drizzleSqlite } from 'drizzle-orm/better-sqlite3';
-import { drizzle } from 'drizzle-orm/node-postgres';
-import { pgTable, text as pgText } from 'drizzle-orm/pg-core';
-import { sqliteTable, text } from 'drizzle-orm/sqlite-core';
 import { defer } from 'rxjs';
 import { Inbox, afterCommit, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
 import { waitForOutbox } from 'trilha/testing';
 import { PrismaClient } from './generated-postgresql/client.ts';
+import { CLIENTS } from './orms.ts';
 import { INBOX, STORES, Shop, faultsOf, ignore, message, received, undo } from './shop.ts';
 
 const EVENT = { tipo: 'placed', origem: 'shop', payload: {} };
-const READ = "SELECT 'update effect' FROM effect FOR UPDATE";
-
-/** `write`, `read` and `own` take the outer client, and `write` a transaction too. */
-const CLIENTS = {
-  async TypeORM(shop: Shop) {
-    const db = await shop.typeorm();
-    const write = (on, note) => on.getRepository('effect').insert({ note });
-    return { db, write, read: () => db.query(READ), own: (work) => db.transaction(work) };
-  },
-  Prisma(shop: Shop) {
-    const db = shop.prisma();
-    const write = (on, note) => on.effect.create({ data: { note } });
-    return { db, write, read: () => db.effect.count(), own: (work) => db.$transaction(work) };
-  },
-  Drizzle(shop: Shop) {
-    const db = shop.file ? drizzleSqlite({ client: new Database(shop.file) }) : drizzle({ client: shop.pool });
-    const table = shop.file ? sqliteTable('effect', { note: text() }) : pgTable('effect', { note: pgText() });
-    const write = (on, note) => on.insert(table).values({ note });
-    return { db, write, read: () => db.select().from(table), own: (work) => db.transaction(work) };
-  },
-  pg(shop: Shop) {
-    const db = shop.file ? new Database(shop.file) : shop.pool;
-    const sql = (note) => `WITH n AS (SELECT '${note}' AS note) INSERT INTO effect (note) SELECT note FROM n`;
-    const write = async (on, note) => void (await (shop.file ? on.exec(sql(note)) : on.query(sql(note))));
-    return { db, write, read: () => db.query(READ), own: (work) => transaction(db, work) };
-  },
-};
 
 async function deliver(shop: Shop, db: object, handlers: object, options: object = {}): Promise<void> {
   const type = randomUUID();
@@ -96,7 +65,11 @@ for (const [name, open] of Object.entries(CLIENTS)) {
     for (let i = 0; i < 2; i++) await transaction(db, bill);
     assert.deepEqual(
       (await warnings(shop)).map((line) => /^transaction.bypassed: (.*) (wrote|went).* through tx/.exec(line)?.[1]),
-      [...['bill', 'nest', 'forward', 'accept'].map((each) => `${each} of 'billing'`), "bill of 'stock'", 'a write to effect'],
+      [
+        ...['bill', 'nest', 'forward', 'accept'].map((each) => `${each} of 'billing'`),
+        "bill of 'stock'",
+        'a write to effect',
+      ],
     );
     assert.equal(shop.logged.filter((each) => each === 'transaction.bypassed').length, 6);
   });
@@ -117,10 +90,18 @@ for (const [name, open] of Object.entries(CLIENTS)) {
       await assert.rejects(inbox.handler((tx) => [cold(tx), defer(undo)])(received('c')), /undone/);
       await shop.has('lazy', 8, 0);
       if (shop.file) {
-        await assert.rejects(transaction(db, async () => undo(await write(db, 'joined'))), /undone/);
+        await assert.rejects(
+          transaction(db, async () => undo(await write(db, 'joined'))),
+          /undone/,
+        );
         await shop.has('joined', 0, 0);
       } else {
-        await shop.bus.consume({ colonia: 'c', tipos: ['placed'], guarantee: 'atomic', handler: atomicHandler(db, list) });
+        await shop.bus.consume({
+          colonia: 'c',
+          tipos: ['placed'],
+          guarantee: 'atomic',
+          handler: atomicHandler(db, list),
+        });
         await shop.bus.publish(EVENT);
         await shop.bus.waitForDeliveries(60_000);
         await shop.has('lazy', 10, 0);

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import postgres from 'postgres';
 import { createPool, sql } from 'slonik';
 import { Inbox, type QueryFunction, atomicHandler, transaction } from 'trilha/outbox';
+import './typed.test.ts'; // before typeorm-transactional patches TypeORM
 import './oldest.test.ts';
 import { connect, insert } from './prisma8.ts';
 import { INBOX, Shop, ignore, keepsWorkTogether, message, received, undo } from './shop.ts';

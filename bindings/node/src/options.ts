@@ -117,6 +117,7 @@ export interface BusOptions {
 
 /** @internal What testBusOptions() adds to a bus. */
 export interface TestSettings {
+  isTest?: boolean;
   outboxUrl?: string;
   retryDelayMs?: number;
   now?: () => Date;
@@ -125,7 +126,8 @@ export interface TestSettings {
 /** @internal The member of BusOptions that holds the TestSettings. A symbol, so that it is no option and survives a spread. */
 export const TEST_SETTINGS = Symbol('test settings');
 
-const BUS_OPTIONS: OptionNames<BusOptions> = {
+/** @internal */
+export const BUS_OPTIONS: OptionNames<BusOptions> = {
   store: true,
   password: true,
   eventLog: true,

@@ -31,7 +31,7 @@ export function testBusOptions(given: TestBusOptions = {}): BusOptions {
   if (checkMilliseconds('retryDelayMs', retryDelayMs ?? 1) === 0)
     throw invalidArgument('retryDelayMs must be at least 1');
   if (typeof (clock ?? Function) !== 'function') throw invalidArgument('now must be a function that returns a Date');
-  const settings: TestSettings = { outboxUrl, retryDelayMs, now: clock };
+  const settings: TestSettings = { isTest: true, outboxUrl, retryDelayMs, now: clock };
   const keys = options.keyring === undefined ? `test:${randomBytes(32).toString('base64')}` : undefined;
   const store = options.store ?? createTemporaryStore();
   return Object.assign({ [TEST_SETTINGS]: settings, keys, migrate: true, unsafeNoFsync: true }, options, { store });

@@ -4,7 +4,9 @@ import type { AroundDelivery, Delivery } from './delivery.js';
 import { invalidArgument } from '../foundation/errors.js';
 
 interface Observable {
-  subscribe(observer: { next(value: unknown): void; error(error: unknown): void; complete(): void }): { unsubscribe(): void };
+  subscribe(observer: { next(value: unknown): void; error(error: unknown): void; complete(): void }): {
+    unsubscribe(): void;
+  };
 }
 
 const ARRAY_DEPTH_MAX = 4;

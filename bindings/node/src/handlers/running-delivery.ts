@@ -165,6 +165,11 @@ export class RunningDelivery implements Delivery {
     this.#reported = true;
   }
 
+  /** For an expected failure, which is neither logged as an error nor passed to onHandlerError. */
+  skipReport(): void {
+    this.#reported = true;
+  }
+
   abort(reason: TrilhaError): void {
     (this.#controller ??= new AbortController()).abort((this.#abortReason ??= reason));
   }

@@ -25,6 +25,9 @@ const LAZY_MODULES_POLL_MS = 500;
 /** How long after the bus has opened the application may still be starting, before that is logged. */
 const START_WAIT_MS = 10_000;
 
+const receivesEvents = ({ declaration: { kind } }: DeclaredHandler): boolean =>
+  kind === 'consumer' || kind === 'subscriber';
+
 /** A colony's types have one lease and one order, so all methods of a colony and group share a consumer. */
 function sharedConsumer(members: DeclaredHandler<'consumer'>[]): ConsumerOptions {
   const { colony } = members[0].declaration;
@@ -89,6 +92,10 @@ export class DeclaredHandlers {
   readonly outboxSchemas = new Set<string>();
   /** The schemas whose OutboxModule has yet to start its relay. */
   readonly unstartedRelays = new Set<string>();
+  /** Whether the application imports OutboxModule.forRoot(). */
+  hasRootOutbox = false;
+  /** With `install: false`: names the routes that the outbox lacks. */
+  whyNotReady: (() => Promise<string | undefined>) | undefined;
   readonly #startTimer: NodeJS.Timeout;
   readonly all: DeclaredHandler[] = [];
   readonly #bus: EventBus;
@@ -151,7 +158,7 @@ export class DeclaredHandlers {
 
   /** Whether a consumer or subscriber is declared. */
   get receiveEvents(): boolean {
-    return this.all.some(({ declaration }) => declaration.kind !== 'outbox');
+    return this.all.some(receivesEvents);
   }
 
   get waiting(): boolean {
@@ -226,9 +233,10 @@ export class DeclaredHandlers {
   #warnOfMistakes(): void {
     const { session } = this.#bus;
     const handlersOf = new Map<object, Handler[]>();
-    for (const { declaration, handler } of this.all) {
+    for (const each of this.all) {
+      const { declaration, handler } = each;
       const others = handlersOf.get(declaration) ?? [];
-      if (declaration.kind !== 'outbox' && others.some(({ name }) => name === handler.name)) {
+      if (receivesEvents(each) && others.some(({ name }) => name === handler.name)) {
         const message = `${handler.name} gets each event twice, because its class is provided twice: provide it in one module, and export it`;
         session.warnOnce('handler.duplicated', message);
       }
@@ -240,6 +248,8 @@ export class DeclaredHandlers {
       const missing = schema === undefined ? 'OutboxModule' : `OutboxModule with the schema '${schema}'`;
       this.#reportUnreachable(`${handler.name} is never called: the application has no ${missing}`);
     }
+    for (const { handler } of this.hasRootOutbox ? [] : ofKind('message', this.all))
+      this.#reportUnreachable(`${handler.name} is never called: @Handle() needs OutboxModule.forRoot()`);
     for (const { declaration, handler } of handlersOfEnhancers(this.#modules)) {
       if (handlersOf.has(declaration)) continue;
       this.#reportUnreachable(`${handler.name} is never called: list its class in a module's providers`);

@@ -5,6 +5,7 @@ import type { Delivery } from '../handlers/delivery.js';
 import type { EventTypes, EventoConsultado, PayloadOf, StoredEvent, StoredEventTypes } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
 import { checkMilliseconds } from '../options.js';
+import type { MessageDeclaration } from './handle.js';
 
 const NOT_FOR_METHODS = ['colonia', 'tipos', 'grupo', 'handler', 'batchHandler', 'once'] as const;
 
@@ -31,7 +32,8 @@ type LiveEvent<T extends string> = T extends keyof EventTypes
 export type Declaration =
   | { kind: 'consumer'; types: string[]; colony: string; options: ConsumeOptions }
   | { kind: 'subscriber'; types: string[]; colony: string; options: SubscribeOptions }
-  | { kind: 'outbox'; destination: string; schema: string | undefined; timeoutMs?: number };
+  | { kind: 'outbox'; destination: string; schema: string | undefined; timeoutMs?: number }
+  | MessageDeclaration;
 
 // By name, because another decorator may replace the function; and by function, because a mixin may copy it.
 const byName = new WeakMap<object, Map<string | symbol, Declaration[]>>();

@@ -10,9 +10,11 @@ export interface DeclaredHandler<Kind = Declaration['kind']> {
   declaration: Extract<Declaration, { kind: Kind }>;
   /** Named 'Class.method'. A method's declarations share it. */
   handler: Handler;
+  /** Calls the method with other arguments than a Handler's. */
+  call: (delivery: Delivery, ...values: unknown[]) => unknown;
 }
 
-type Instance = Record<string | symbol, Handler>;
+type Instance = Record<string | symbol, (...values: unknown[]) => unknown>;
 
 /** All handlers of a delivery share its request-scoped providers. */
 const contexts = new WeakMap<Delivery, ContextId>();
@@ -37,12 +39,17 @@ function resolveFor(delivery: Delivery, provider: InstanceWrapper): Promise<Inst
   return module.resolve(provider.token, context, { strict: true });
 }
 
-function handlerOf(provider: InstanceWrapper, className: string, name: string | symbol): Handler {
-  const handler: Handler = (subject, delivery) =>
+function handlerOf(
+  provider: InstanceWrapper,
+  className: string,
+  name: string | symbol,
+): Omit<DeclaredHandler, 'declaration'> {
+  const call: DeclaredHandler['call'] = (delivery, ...values) =>
     provider.isDependencyTreeStatic() && !provider.isTransient
-      ? (provider.instance as Instance)[name](subject, delivery)
-      : resolveFor(delivery, provider).then((instance) => instance[name](subject, delivery));
-  return Object.defineProperty(handler, 'name', { value: `${className}.${String(name)}` });
+      ? (provider.instance as Instance)[name](...values)
+      : resolveFor(delivery, provider).then((instance) => instance[name](...values));
+  const handler: Handler = (subject, delivery) => call(delivery, subject, delivery);
+  return { call, handler: Object.defineProperty(handler, 'name', { value: `${className}.${String(name)}` }) };
 }
 
 /** As with Nest's own decorators, a method that overrides a decorated one needs the decorator again. */
@@ -54,8 +61,8 @@ function handlersOf(provider: InstanceWrapper, prototype: object | null | undefi
       seen.add(name);
       const declarations = declarationsOf(own, name);
       if (declarations.length === 0) continue;
-      const handler = handlerOf(provider, prototype?.constructor.name as string, name);
-      found.push(...declarations.map((declaration) => ({ declaration, handler })));
+      const method = handlerOf(provider, prototype?.constructor.name as string, name);
+      found.push(...declarations.map((declaration) => ({ declaration, ...method })));
     }
   }
   return found;

@@ -17,6 +17,9 @@ const Base: ConfigurableModuleCls<BusOptions, 'forRoot', 'createEventBusOptions'
 /** The token of the options, for `overrideProvider(EVENT_BUS_OPTIONS).useValue(testBusOptions(…))` in tests. */
 export const EVENT_BUS_OPTIONS = MODULE_OPTIONS_TOKEN;
 
+/** @internal Tells OutboxModule.forRoot() that the application has a bus. */
+export const IMPORTED_BUS = Symbol('the bus of EventBusModule');
+
 /** Import it once, with forRoot() or forRootAsync(); every module can then inject EventBusService. */
 @Global()
 @Module({
@@ -27,8 +30,9 @@ export const EVENT_BUS_OPTIONS = MODULE_OPTIONS_TOKEN;
       inject: [MODULE_OPTIONS_TOKEN, ModulesContainer],
       useFactory: (options: BusOptions, modules: ModulesContainer) => EventBusService.open(options, modules),
     },
+    { provide: IMPORTED_BUS, useExisting: EventBusService },
     EventBusHealthIndicator,
   ],
-  exports: [EventBusService, EventBusHealthIndicator],
+  exports: [EventBusService, EventBusHealthIndicator, IMPORTED_BUS],
 })
 export class EventBusModule extends Base {}

@@ -13,7 +13,7 @@ import { withHostFaults } from '../health/host-faults.js';
 import { type BusOptions, type Diagnostic, formatDiagnostic } from '../options.js';
 import { acceptProxies } from '../foundation/proxies.js';
 import { Session } from '../session/session.js';
-import { now } from '../foundation/timers.js';
+import { now, within } from '../foundation/timers.js';
 import type { Worker } from '../session/worker.js';
 import { whenDatabaseAnswers } from './database-wait.js';
 import { DeclaredHandlers } from './declared-handlers.js';
@@ -96,9 +96,23 @@ export class EventBusService
     };
   }
 
-  /** It also names declared handlers and relays that have not started. They leave the status 'up'. */
-  override async health(timeoutMs?: number): Promise<Health> {
-    const health = await super.health(timeoutMs);
+  /** It also names declared handlers and relays that have not started. They leave the status 'up'; a route that is missing under `install: false` does not. */
+  override async health(timeoutMs = 2000): Promise<Health> {
+    const routes = this.declared.whyNotReady?.();
+    const [health, notReady] = await Promise.all([
+      super.health(timeoutMs),
+      routes &&
+        within(
+          timeoutMs,
+          routes.then((why) => ({ why })),
+        ),
+    ]);
+    if (routes !== undefined && health.status === 'up' && (notReady === undefined || notReady.why !== undefined))
+      return {
+        ...health,
+        status: 'down',
+        message: notReady?.why ?? `the outbox did not answer within ${timeoutMs} ms`,
+      };
     const fault = this.declared.notStarted();
     if (fault === undefined || health.status === 'down') return health;
     return { ...withHostFaults(health, [fault]), message: fault.message };

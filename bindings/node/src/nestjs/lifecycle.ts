@@ -26,7 +26,9 @@ abstract class OutermostModule implements OnModuleDestroy, OnApplicationShutdown
     const instances = providersOf(this.modules)
       .filter(({ token }) => token === EventBusService)
       .map(({ instance }): unknown => instance);
-    return [...new Set(instances)].filter((instance) => EventBusService.isOpened(instance));
+    // Two modules can provide one bus, and instrumentation gives each another proxy.
+    const opened = instances.filter((instance) => EventBusService.isOpened(instance));
+    return [...new Map(opened.map((bus) => [bus.declared, bus])).values()];
   }
 
   async onModuleDestroy(): Promise<void> {

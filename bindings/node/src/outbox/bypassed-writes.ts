@@ -70,7 +70,11 @@ function checkStatement(client: unknown, transaction: unknown, statement: unknow
 }
 
 /** Returns a function that restores the method. An inherited one is looked up at each call, since a tracer may replace it. */
-function intercept(owner: object, name: string, around: (call: () => unknown, values: unknown[]) => unknown): () => void {
+function intercept(
+  owner: object,
+  name: string,
+  around: (call: () => unknown, values: unknown[]) => unknown,
+): () => void {
   const methods = owner as Record<string, Method>;
   if (typeof methods[name] !== 'function') return () => undefined;
   const own = Object.hasOwn(owner, name) ? methods[name] : undefined;
@@ -147,7 +151,10 @@ function observe(db: Shapes, tx: Shapes, connection: Connection): { client?: obj
       return { client: driver, own: connection.key };
     }
     case 'prisma':
-      return { client: connection.prisma && observeOnce(tx._requestHandler, observePrisma), own: connection.prisma?.id };
+      return {
+        client: connection.prisma && observeOnce(tx._requestHandler, observePrisma),
+        own: connection.prisma?.id,
+      };
     case 'pg':
     case 'drizzle': {
       const pool = poolOf(db as object)?.key;

@@ -220,7 +220,10 @@ export class Inbox<D extends object> {
       const tryOnce = (): Promise<InboxResult<void>> => {
         // Reading the signal of a running delivery would discard its late result.
         if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
-        return this.process(envelope, async (tx) => void (await completionOf(effect(tx, envelope, delivery), delivery)));
+        return this.process(
+          envelope,
+          async (tx) => void (await completionOf(effect(tx, envelope, delivery), delivery)),
+        );
       };
       const { outcome } = await unlessDeadlocked(this.#db, (endWait) =>
         withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () => {

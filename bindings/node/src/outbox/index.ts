@@ -5,6 +5,7 @@ export type { QueryFunction, TransactionOf, TransactionOptions, TransactionRunne
 export { sqlStateOf } from './database-errors.js';
 export type { Delay, DelayedEnqueued } from './delay.js';
 export { Inbox, type InboxMessage, type InboxOptions, type InboxResult } from './inbox.js';
+export { Message, type MessageClass, type MessageOptions, type MessageSchema, type TypedMessage } from './message.js';
 export { type Enqueued, Outbox, type OutboxMessage, type OutboxOptions } from './outbox.js';
 export type { EnqueuedEvent, OutboxEvent } from './publish.js';
 export { type WatchedTransactionOptions, afterCommit, atomicHandler, transaction } from './transaction.js';

@@ -1,10 +1,12 @@
 import {
   ConfigurableModuleBuilder,
   type ConfigurableModuleCls,
+  type DynamicModule,
   Inject,
   Injectable,
   Module,
   type OnApplicationBootstrap,
+  Optional,
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
 import { completionOf } from '../handlers/completion.js';
@@ -15,6 +17,8 @@ import { whenDatabaseAnswers } from '../nestjs/database-wait.js';
 import { declaring } from '../nestjs/decorators.js';
 import { handlersOfClasses, handlersOfValues, ofKind, providersOf } from '../nestjs/discovery.js';
 import { EventBusService } from '../nestjs/event-bus.service.js';
+import { MessageHandlers } from '../nestjs/message-handlers.js';
+import { type OutboxRootAsyncOptions, type OutboxRootOptions, rootModule } from '../nestjs/outbox-root.js';
 import {
   type InstallOutboxOptions,
   type OutboxHandler,
@@ -34,6 +38,8 @@ import { withoutData } from './transaction.js';
 import { warnIgnored } from './warnings.js';
 
 export * from './index.js';
+export { Handle, type HandleOptions } from '../nestjs/handle.js';
+export type { OutboxRootAsyncOptions, OutboxRootOptions };
 
 export interface OutboxModuleOptions extends OutboxOptions {
   /** The database that has the outbox, which is the one that your ORM writes to. Default: the bus's store. */
@@ -157,6 +163,8 @@ class RelayStarter implements OnApplicationBootstrap {
     private readonly outbox: Outbox,
     private readonly bus: EventBusService,
     private readonly modules: ModulesContainer,
+    /** Only under forRoot(). */
+    @Optional() private readonly methods?: MessageHandlers,
   ) {}
 
   async onApplicationBootstrap(): Promise<void> {
@@ -166,17 +174,26 @@ class RelayStarter implements OnApplicationBootstrap {
     if (relay === false) return;
     const handlers = new Map(Object.entries(relay?.handlers ?? {}));
     const timeoutsMs = { ...relay?.timeoutsMs };
+    const typed = this.methods?.relayHandlers(withoutDataInErrors) ?? new Map<string, OutboxHandler>();
     for (const [destination, handler, timeoutMs] of this.decoratedHandlers()) {
       if (handlers.has(destination))
         throw invalidArgument(`the destination '${destination}' has two handlers: route the type to two destinations`);
       handlers.set(destination, withoutDataInErrors(handler));
       if (timeoutMs !== undefined) timeoutsMs[destination] = timeoutMs;
     }
+    for (const [destination, handler] of typed) {
+      if (handlers.has(destination))
+        throw invalidArgument(
+          `'${destination}' has @Handle() methods and another handler: convert all of that destination's types at once`,
+        );
+      handlers.set(destination, handler);
+    }
     if (
       handlers.size === 0 &&
       !relay?.retention &&
       (relay?.busDestination ?? this.options.busDestination) === undefined
     ) {
+      if (this.methods !== undefined) return this.noteStart(); // this process imports no handlers
       throw invalidArgument(
         'the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false',
       );
@@ -187,9 +204,13 @@ class RelayStarter implements OnApplicationBootstrap {
       handlers: Object.fromEntries(handlers),
       timeoutsMs,
     });
-    if (EventBusService.isOpened(this.bus)) this.bus.declared.unstartedRelays.delete(this.options.schema);
+    this.noteStart();
     // An outbox that is unreachable must not delay the start.
     if (running instanceof RunningRelay) await within(ROUTE_CHECK_WAIT_MS, running.warnOfUnmatchedRoutes());
+  }
+
+  private noteStart(): void {
+    if (EventBusService.isOpened(this.bus)) this.bus.declared.unstartedRelays.delete(this.options.schema);
   }
 
   /** A relay that restarts refuses a malformed url at once. By default, that fails only the relay and its health. */
@@ -204,7 +225,7 @@ class RelayStarter implements OnApplicationBootstrap {
   /** An instance that neither installs nor relays needs no url. */
   private async checkClients(): Promise<void> {
     const { options, bus } = this;
-    if (!EventBusService.isOpened(bus) || (options.relay === false && !options.install)) return;
+    if (!EventBusService.isOpened(bus) || (options.relay === false && !options.install && !this.methods)) return;
     const providers = providersOf(this.modules).map(({ instance }): unknown => instance);
     await warnIfUnreachable(bus.session, urlOf(options, bus), options.schema, providers);
   }
@@ -217,12 +238,30 @@ class RelayStarter implements OnApplicationBootstrap {
   }
 }
 
-/** Provides Outbox and runs its relay. Import it with register() or registerAsync(), once for each outbox. It needs EventBusModule. */
+/**
+ * Provides Outbox and runs its relay. Import it once, with forRoot() or forRootAsync().
+ *
+ * register() and registerAsync() serve several outboxes, and need EventBusModule.
+ */
 @Module({
   providers: [
-    { provide: Outbox, inject: [MODULE_OPTIONS_TOKEN, EventBusService], useFactory: createOutbox },
+    {
+      provide: Outbox,
+      inject: [MODULE_OPTIONS_TOKEN, EventBusService, { token: MessageHandlers, optional: true }],
+      useFactory: createOutbox,
+    },
     RelayStarter,
   ],
   exports: [Outbox],
 })
-export class OutboxModule extends Base {}
+export class OutboxModule extends Base {
+  /** Installs the outbox, and adds the routes of the @Handle() methods. Every module can then inject Outbox and EventBusService. */
+  static forRoot(options: OutboxRootOptions): DynamicModule {
+    return this.forRootAsync({ useFactory: () => options });
+  }
+
+  /** The same with options from other providers, such as ConfigService. */
+  static forRootAsync(options: OutboxRootAsyncOptions): DynamicModule {
+    return rootModule(this, MODULE_OPTIONS_TOKEN, options);
+  }
+}

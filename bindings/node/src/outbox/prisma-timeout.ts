@@ -24,7 +24,11 @@ function raiseTimeouts(engine: PrismaEngine): void {
 }
 
 /** @internal Calls `begin(work)`. Outside a handler, and with another library, it changes nothing. */
-export function withHandlerLimit(client: Shapes, work: Work, begin: (work: Work) => Promise<unknown>): Promise<unknown> {
+export function withHandlerLimit(
+  client: Shapes,
+  work: Work,
+  begin: (work: Work) => Promise<unknown>,
+): Promise<unknown> {
   const delivery = currentDelivery() as RunningDelivery | undefined;
   const engine = client._engine;
   if (delivery === undefined || typeof engine?.transaction !== 'function') return begin(work);

@@ -5,7 +5,7 @@ import type { PublicarEventoDto } from '../foundation/dto.js';
 import { type ErrorDetails, TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import type { OutboxLocation } from '../relay/relay.js';
-import { type Route, storedRoutes } from '../relay/routes.js';
+import { type Route, storedRoutes, takes } from '../relay/routes.js';
 import type { Session } from '../session/session.js';
 import { now } from '../foundation/timers.js';
 import type { OutboxMessage } from './outbox.js';
@@ -94,9 +94,8 @@ export class EventChecker {
   }
 
   async #isRouted(tipo: string): Promise<boolean> {
-    const takes = ([pattern, destination]: Route): boolean =>
-      destination === this.destination &&
-      (pattern.endsWith('*') ? tipo.startsWith(pattern.slice(0, -1)) : pattern === tipo);
-    return (await this.#routes)?.some(takes) ?? true;
+    const delivers = ([pattern, destination]: Route): boolean =>
+      destination === this.destination && takes(pattern, tipo);
+    return (await this.#routes)?.some(delivers) ?? true;
   }
 }

@@ -144,10 +144,7 @@ function guardCommits(engine: PrismaEngine): PrismaWatches {
 }
 
 /** Runs a part of a transaction, and warns if a Prisma extension moves its queries to another. */
-function observeExtensions<R>(
-  { prisma, extensions }: Connection,
-  work: () => R | PromiseLike<R>,
-): R | PromiseLike<R> {
+function observeExtensions<R>({ prisma, extensions }: Connection, work: () => R | PromiseLike<R>): R | PromiseLike<R> {
   if (prisma === undefined || extensions === undefined) return work();
   if (!prismaWatches.has(prisma.engine)) guardCommits(prisma.engine);
   return warnOfBegins(prisma.engine, extensions, work);

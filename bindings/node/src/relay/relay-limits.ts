@@ -1,7 +1,7 @@
 // The time limits of a relay's handlers.
 import { invalidArgument } from '../foundation/errors.js';
 import { checkMilliseconds } from '../options.js';
-import type { RelayOptions } from './relay.js';
+import type { OutboxHandler, RelayOptions } from './relay.js';
 import type { Session } from '../session/session.js';
 
 const TIMEOUT_MS = 30_000;
@@ -9,6 +9,22 @@ const TIMEOUT_MS = 30_000;
 const LEASE_MARGIN_MS = 5000;
 /** After a crash, messages wait for their lease to end. A longer one must be asked for. */
 const INHERITED_LEASE_MAX_MS = 15 * 60_000;
+
+/** @internal */
+export interface TypeHandler {
+  handler: OutboxHandler;
+  /** Default: its destination's. */
+  timeoutMs: number | undefined;
+}
+
+/** @internal By a destination's handler: the handlers that take its place for single types. */
+export const typeHandlers = new WeakMap<OutboxHandler, ReadonlyMap<string, TypeHandler>>();
+
+/** @internal Returns `otherTypes`. A delivery then has the name and the limit of its type's handler. */
+export function withTypeHandlers(otherTypes: OutboxHandler, types: ReadonlyMap<string, TypeHandler>): OutboxHandler {
+  typeHandlers.set(otherTypes, types);
+  return otherTypes;
+}
 
 /** The bus's limit only lengthens a relay's, because earlier releases gave these handlers 30 s whatever it was. */
 function inheritedLimit(session: Session, { leaseMs }: RelayOptions): number {
@@ -35,7 +51,10 @@ export function relayLimits(session: Session, options: RelayOptions): { limits: 
   const common = checkMilliseconds('timeoutMs', Number(options.timeoutMs ?? 0));
   for (const destination of destinations)
     if (!limits.has(destination)) limits.set(destination, common || inheritedLimit(session, options));
-  const longest = Math.max(...limits.values(), options.busDestination ? common || TIMEOUT_MS : 1);
+  const ofTypes = Object.values(options.handlers ?? {}).flatMap((handler) =>
+    [...(typeHandlers.get(handler)?.values() ?? [])].map(({ timeoutMs }) => timeoutMs ?? 0),
+  );
+  const longest = Math.max(...limits.values(), ...ofTypes, options.busDestination ? common || TIMEOUT_MS : 1);
   return { limits, longest };
 }
 

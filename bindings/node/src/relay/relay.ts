@@ -4,9 +4,9 @@ import type { Delivery } from '../handlers/delivery.js';
 import { type Payload, withToJson } from '../foundation/dto.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions, toJobJson } from '../session/native.js';
-import { inFlightArguments, relayLimits } from './relay-limits.js';
+import { inFlightArguments, relayLimits, typeHandlers } from './relay-limits.js';
 import { type RetentionOptions, retentionArgument } from './retention.js';
-import { type Route, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
+import { routesOf, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
 import type { Session } from '../session/session.js';
 import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { RunningWorker, type Worker } from '../session/worker.js';
@@ -139,11 +139,11 @@ export function outboxUrl(session: Session, location: OutboxLocation): string {
 /** @internal */
 export async function installOutbox(session: Session, options: InstallOutboxOptions): Promise<void> {
   refuseUnknownOptions('installOutbox', options, INSTALL_OPTIONS);
-  const routes = Object.entries(options.routes ?? {}).flatMap(([pattern, destinations]) => {
+  for (const [pattern, destinations] of Object.entries(options.routes ?? {})) {
     if (destinations?.length === 0)
       session.warnOnce('call.member_unknown', `the route '${pattern}' has no destination, and adds or removes nothing`);
-    return [destinations].flat().map((destination): Route => [pattern, destination]);
-  });
+  }
+  const routes = routesOf(options.routes);
   const location = { url: outboxUrl(session, options), schema: options.schema };
   refuseDeadlock(sqliteFileOf(location.url), 'installOutbox()');
   await session.job('installOutbox', { ...options, ...location, routes: routes.flat() });
@@ -189,10 +189,12 @@ export class RunningRelay extends RunningWorker implements Relay {
       const envelope = withToJson(parsed as OutboxEnvelope);
       envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
       envelope.previous_sequence = BigInt(envelope.previous_sequence);
+      const handler = handlers.get(envelope.destination) as OutboxHandler;
+      const ofType = typeHandlers.get(handler)?.get(envelope.message_type);
       return {
-        handler: handlers.get(envelope.destination) as OutboxHandler,
+        handler: ofType?.handler ?? handler,
         value: envelope,
-        timeoutMs: limits.get(envelope.destination),
+        timeoutMs: ofType?.timeoutMs ?? limits.get(envelope.destination),
         attempts: Infinity, // only C knows which one is the last
         keepsLease: true,
         outboxKey,

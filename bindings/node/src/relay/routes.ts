@@ -1,5 +1,5 @@
 // An outbox's stored routes, and the warnings about them.
-import type { OutboxLocation } from './relay.js';
+import type { InstallOutboxOptions, OutboxLocation } from './relay.js';
 import type { Session } from '../session/session.js';
 
 /** @internal */
@@ -11,8 +11,41 @@ export async function storedRoutes(session: Session, location: OutboxLocation): 
   return flat.flatMap((pattern, i): Route[] => (i % 2 === 0 ? [[pattern, flat[i + 1]]] : []));
 }
 
-/** The routes of each bus's calls of installOutbox(), with their outbox. */
+/** @internal */
+export function routesOf(routes: InstallOutboxOptions['routes']): Route[] {
+  return Object.entries(routes ?? {}).flatMap(([pattern, destinations]) =>
+    [destinations].flat().map((destination): Route => [pattern, destination]),
+  );
+}
+
+/** @internal */
+export const takes = (pattern: string, type: string): boolean =>
+  pattern.endsWith('*') ? type.startsWith(pattern.slice(0, -1)) : pattern === type;
+
+const quoted = (pattern: string): string => `'${pattern.replaceAll("'", "'\\''")}'`;
+
+/** @internal */
+export function routeCommand(
+  flag: '' | '--remove ',
+  [pattern, destination]: Route,
+  schema: string | undefined,
+): string {
+  return `\`trilha outbox route ${flag}${quoted(pattern)} ${destination}${schema === undefined ? '' : ` --schema ${schema}`}\``;
+}
+
+/** The routes that each bus's code declares, with their outbox. */
 const declaredRoutes = new WeakMap<Session, Set<string>>();
+/** The destinations of each bus whose handlers are all retired. */
+const retiredDestinations = new WeakMap<Session, Set<string>>();
+
+/** @internal Returns a test of whether a route of that outbox has been declared so far. */
+export function declareRoutes(session: Session, location: OutboxLocation, routes: Route[]): (route: Route) => boolean {
+  const declared = declaredRoutes.get(session) ?? new Set();
+  const keyOf = (route: Route): string => JSON.stringify([location.url, location.schema, route]);
+  declaredRoutes.set(session, declared);
+  for (const route of routes) declared.add(keyOf(route));
+  return (route) => declared.has(keyOf(route));
+}
 
 /** @internal Removes nothing: another service, or the release that is being replaced, may need the route. */
 export async function warnOfUndeclaredRoutes(
@@ -20,25 +53,26 @@ export async function warnOfUndeclaredRoutes(
   location: OutboxLocation,
   routes: Route[],
 ): Promise<void> {
-  const declared = declaredRoutes.get(session) ?? new Set();
-  const keyOf = (route: Route): string => JSON.stringify([location, route]);
-  declaredRoutes.set(session, declared);
-  for (const route of routes) declared.add(keyOf(route));
+  const isDeclared = declareRoutes(session, location, routes);
   const stored = await storedRoutes(session, location).catch(() => []);
-  for (const [pattern, destination] of stored.filter((route) => !declared.has(keyOf(route)))) {
-    const quoted = `'${pattern.replaceAll("'", "'\\''")}'`;
-    const schema = location.schema === undefined ? '' : ` --schema ${location.schema}`;
+  for (const [pattern, destination] of stored.filter((route) => !isDeclared(route))) {
     session.warnOnce(
       'outbox.route_undeclared',
-      `the stored route from ${quoted} to ${destination} is not in this code's routes, and still applies: declare it, ` +
-        `or run \`trilha outbox route --remove ${quoted} ${destination}${schema}\``,
+      `the stored route from ${quoted(pattern)} to ${destination} is not in this code's routes, and still applies: declare it, ` +
+        `or run ${routeCommand('--remove ', [pattern, destination], location.schema)}`,
       { pattern, destination },
     );
   }
 }
 
 /** @internal */
+export function expectNoRoute(session: Session, destination: string): void {
+  retiredDestinations.set(session, (retiredDestinations.get(session) ?? new Set<string>()).add(destination));
+}
+
+/** @internal */
 export function warnOfMissingRoute(session: Session, schema: string | undefined, destination: string): void {
+  if (retiredDestinations.get(session)?.has(destination)) return;
   const problem = `the destination '${destination}' has a handler but no route: check its spelling, or add a route`;
   session.warnOnce('relay.route_missing', `the relay of ${schema ?? 'the outbox'}: ${problem}`, { destination });
 }

@@ -126,7 +126,17 @@ export function toArguments(options: object): Arguments {
   return flat;
 }
 
-const JOB_LISTS = ['credentialProcess', 'destinations', 'files', 'maxInFlight', 'routes', 'sources', 'tipos', 'where'];
+const JOB_LISTS = [
+  'credentialProcess',
+  'destinations',
+  'files',
+  'maxInFlight',
+  'retiredRoutes',
+  'routes',
+  'sources',
+  'tipos',
+  'where',
+];
 const JOB_FLAGS = ['allowHashed', 'allowOld', 'newestFirst', 'once', 'unsafeNoFsync'];
 
 /** The arguments of a job. The library refuses what this package only warns of, so that is corrected here. */

@@ -1,0 +1,99 @@
+// The decorator that makes a method the handler of typed messages.
+import { invalidArgument } from '../foundation/errors.js';
+import type { Delivery } from '../handlers/delivery.js';
+import { checkMilliseconds } from '../options.js';
+import type { OutboxEnvelope } from '../relay/relay.js';
+import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { declaring } from './decorators.js';
+
+export interface HandleOptions {
+  /** False: the method runs without a transaction or an inbox, so it can get a message twice. For work outside the database. Default: true. */
+  transaction?: boolean;
+  /** Removes the route at the start, and handles the messages that still wait. Delete the method in the next release. Default: false. */
+  retired?: boolean;
+  /** The time limit of each call, and of its transaction on Prisma. Default: the relay's, which is 30,000. */
+  timeoutMs?: number;
+  /** The inbox's consumer, for a converted handler whose inbox has another name. Default: the handler's name. */
+  consumer?: string;
+  /** A handler of another name uses this consumer on purpose, so that gets no warning. Default: false. */
+  sharedConsumer?: boolean;
+}
+
+/** A class that extends Message(). */
+export type HandledClass = (new (...values: never[]) => object) & { readonly type: string };
+
+/** It compiles only on a method that accepts these arguments. */
+export type HandleDecorator<Arguments extends unknown[]> = <Method extends (...values: Arguments) => unknown>(
+  target: object,
+  name: string | symbol,
+  descriptor: TypedPropertyDescriptor<Method>,
+) => void;
+
+/** @internal */
+export interface MessageDeclaration extends HandleOptions {
+  kind: 'message';
+  message: { readonly type: string; from(envelope: OutboxEnvelope): object };
+  destination: string;
+  takesTx: boolean;
+}
+
+const OPTIONS: OptionNames<HandleOptions> = {
+  transaction: true,
+  retired: true,
+  timeoutMs: true,
+  consumer: true,
+  sharedConsumer: true,
+};
+
+function check(classes: Partial<MessageDeclaration['message']>[], name: unknown, options: HandleOptions): void {
+  if (classes.length === 0 || !classes.every((each) => typeof each?.from === 'function' && each.type))
+    throw invalidArgument(
+      '@Handle() takes a class that extends Message(), or a list of them; a class from a circular import is undefined here',
+    );
+  if (typeof name !== 'string' || !/^[a-z][a-z0-9-]*$/.test(name))
+    throw invalidArgument("@Handle() needs the handler's name, such as 'billing': lower-case letters, digits and '-'");
+  refuseUnknownOptions('@Handle()', options, OPTIONS);
+  for (const flag of ['transaction', 'retired', 'sharedConsumer'] as const)
+    if (typeof (options[flag] ?? true) !== 'boolean') throw invalidArgument(`${flag} must be true or false`);
+  if (checkMilliseconds('timeoutMs', options.timeoutMs ?? 1) === 0)
+    throw invalidArgument(`the handler '${name}' needs a time limit, because its lease has one`);
+  if (options.transaction === false && (options.consumer ?? options.sharedConsumer) !== undefined)
+    throw invalidArgument('with transaction: false there is no inbox: remove consumer and sharedConsumer');
+}
+
+/** Without the compiler's metadata, a method that another decorator has wrapped gets the benefit of the doubt. */
+function takesTx(target: object, name: string | symbol, method: unknown): boolean {
+  const declared = Reflect.getMetadata?.('design:paramtypes', target, name) as unknown[] | undefined;
+  if (declared !== undefined) return declared.length > 1;
+  return typeof method !== 'function' || (method.length !== 1 && !/^[^(]*\(\s*\)/.test(String(method)));
+}
+
+/**
+ * Routes messages to a provider's method, which gets `(message, delivery)` and can get a message twice.
+ *
+ * `name` is stored, so it must not change. Use one for each feature module. It needs OutboxModule.forRoot().
+ */
+export function Handle<Class extends HandledClass>(
+  message: Class | readonly Class[],
+  name: string,
+  options: HandleOptions & { transaction: false },
+): HandleDecorator<[InstanceType<Class>, Delivery]>;
+/**
+ * Routes messages to a provider's method, which gets `(message, tx, delivery)`. What it writes through `tx` commits once.
+ *
+ * `name` is stored, so it must not change. Use one for each feature module. It needs OutboxModule.forRoot().
+ */
+export function Handle<Class extends HandledClass>(
+  message: Class | readonly Class[],
+  name: string,
+  options?: HandleOptions & { transaction?: true },
+): HandleDecorator<[InstanceType<Class>, never, Delivery]>;
+export function Handle(messages: unknown, destination: string, options: HandleOptions = {}): HandleDecorator<never> {
+  const classes = [...new Set([messages].flat())] as MessageDeclaration['message'][];
+  check(classes, destination, options);
+  return (target, name, descriptor) => {
+    const common = { ...options, destination, takesTx: takesTx(target, name, descriptor?.value) };
+    for (const message of classes)
+      declaring('Handle', { ...common, kind: 'message', message })(target, name, descriptor);
+  };
+}

@@ -1,0 +1,225 @@
+// Turns an application's @Handle() methods into routes and into its relay's handlers.
+import type { InjectionToken, OnModuleInit } from '@nestjs/common';
+import type { ModuleRef, ModulesContainer } from '@nestjs/core';
+import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { within } from '../foundation/timers.js';
+import { DeliveryError } from '../handlers/delivery-error.js';
+import type { RunningDelivery } from '../handlers/running-delivery.js';
+import { checkBegin, isRunner } from '../outbox/database.js';
+import { Inbox } from '../outbox/inbox.js';
+import { definedTypes } from '../outbox/message.js';
+import {
+  type DeclaredRoutes,
+  type RouteChange,
+  UNHANDLED_IN_TEST,
+  checkRoutes,
+  storeRoutes,
+  warnOfUnhandledRoutes,
+} from '../relay/declared-routes.js';
+import { type OutboxHandler, outboxUrl } from '../relay/relay.js';
+import { type TypeHandler, withTypeHandlers } from '../relay/relay-limits.js';
+import { type Route, declareRoutes, expectNoRoute, routesOf } from '../relay/routes.js';
+import type { KnownOutbox, Session } from '../session/session.js';
+import { whenDatabaseAnswers } from './database-wait.js';
+import { type DeclaredHandler, handlersOfClasses, handlersOfValues, ofKind } from './discovery.js';
+import { EventBusService } from './event-bus.service.js';
+
+const ROUTE_CHECK_WAIT_MS = 2000;
+/** The root of every Test.createTestingModule(). */
+const TESTING_ROOT = 'RootTestModule';
+
+type Method = DeclaredHandler<'message'>;
+
+/** @internal */
+export interface HandlerSettings {
+  schema: string;
+  url?: string;
+  client: InjectionToken | undefined;
+  installs: boolean;
+  relays: boolean;
+  /** Those of `install.routes`. */
+  routes: Record<string, string | readonly string[]> | undefined;
+}
+
+/** @internal */
+export class MessageHandlers implements OnModuleInit {
+  /** By destination, and then by type. */
+  private readonly methods = new Map<string, Map<string, Method>>();
+  private stored: RouteChange | undefined;
+  private client: object | undefined;
+  private initialised = false;
+
+  private constructor(
+    private readonly settings: HandlerSettings,
+    /** Undefined when a test has replaced the bus with a mock. */
+    private readonly bus: EventBusService | undefined,
+    private readonly modules: ModulesContainer,
+    private readonly providers: ModuleRef,
+  ) {}
+
+  /** Stores the routes of classes before any provider has the Outbox, so that a first enqueue finds them. */
+  static async open(
+    settings: HandlerSettings,
+    bus: EventBusService,
+    modules: ModulesContainer,
+    providers: ModuleRef,
+  ): Promise<MessageHandlers> {
+    const opened = EventBusService.isOpened(bus) ? bus : undefined;
+    const handlers = new MessageHandlers(settings, opened, modules, providers);
+    try {
+      handlers.add(ofKind('message', handlersOfClasses(modules)));
+      if (opened !== undefined) opened.declared.hasRootOutbox = true;
+      await handlers.install();
+    } catch (error) {
+      await opened?.close(); // there is no application to close
+      throw error;
+    }
+    return handlers;
+  }
+
+  /** Values and the results of factories exist only now. */
+  async onModuleInit(): Promise<void> {
+    if (this.initialised) return; // a hybrid application can run the hooks twice
+    this.initialised = true;
+    const ofValues = ofKind('message', handlersOfValues(this.modules));
+    this.add(ofValues);
+    this.checkTransactions();
+    if (ofValues.length > 0) await this.install();
+    if (this.bus === undefined) return;
+    const { session, declared } = this.bus;
+    const routes = this.routes();
+    for (const [, destination] of routes.retired)
+      if (!routes.wanted.some((route) => route[1] === destination)) expectNoRoute(session, destination);
+    if (this.stored !== undefined) return warnOfUnhandledRoutes(session, this.outbox(session), routes, this.stored.now);
+    const check = (): Promise<string | undefined> => checkRoutes(session, this.outbox(session), routes);
+    declared.whyNotReady = () =>
+      check().catch(({ code }: TrilhaError) => `the outbox's routes cannot be read: ${code}`);
+    const log = (message: string | undefined): void => {
+      if (message !== undefined) session.log({ level: 'error', name: 'outbox.route_missing', message, fields: {} });
+    };
+    await within(ROUTE_CHECK_WAIT_MS, declared.whyNotReady().then(log));
+  }
+
+  private outbox(session: Session): KnownOutbox {
+    const { url, schema } = this.settings;
+    return { url: outboxUrl(session, url === undefined ? {} : { url }), schema };
+  }
+
+  private all(): Method[] {
+    return [...this.methods.values()].flatMap((types) => [...types.values()]);
+  }
+
+  private add(found: Method[]): void {
+    for (const method of found) {
+      const { destination, message } = method.declaration;
+      const types = this.methods.get(destination) ?? new Map<string, Method>();
+      const [name, other] = [method.handler.name, types.get(message.type)?.handler.name];
+      if (other === name)
+        throw invalidArgument(`${name} handles ${message.type} twice: provide its class in one module, and export it`);
+      if (other !== undefined)
+        throw invalidArgument(
+          `${other} and ${name} both handle ${message.type} as '${destination}': give one another name, or let one method do both`,
+        );
+      this.methods.set(destination, types.set(message.type, method));
+    }
+  }
+
+  private findClient({ handler }: Method): object {
+    const { client } = this.settings;
+    if (client === undefined)
+      throw invalidArgument(
+        `${handler.name} runs in a transaction: give OutboxModule.forRoot() the option client, such as DataSource`,
+      );
+    try {
+      return this.providers.get<unknown, object>(client, { strict: false });
+    } catch {
+      const token = typeof client === 'function' ? client.name : String(client);
+      throw invalidArgument(
+        `OutboxModule's client ${token} is no singleton provider: import the module that provides it`,
+      );
+    }
+  }
+
+  /** An instance that only enqueues needs no client. */
+  private checkTransactions(): void {
+    const methods = this.all().filter(({ declaration }) => declaration.transaction !== false);
+    if (methods.length === 0 || !this.settings.relays || this.bus === undefined) return;
+    this.client = this.findClient(methods[0]);
+    checkBegin(this.client, {});
+    const without = methods.find(({ declaration }) => !declaration.takesTx && !declaration.retired);
+    if (without !== undefined && !isRunner(this.client))
+      throw invalidArgument(
+        `${without.handler.name} takes no tx, so a retry would repeat its work: write through its second parameter, or declare { transaction: false }`,
+      );
+  }
+
+  /** A test may import only some feature modules. Their messages to the others would otherwise fail with NO_ROUTE. */
+  private typesToDrop(): string[] {
+    const isTest =
+      this.bus?.session.test.isTest === true ||
+      [...this.modules.values()].some(({ metatype }) => metatype?.name === TESTING_ROOT);
+    if (!isTest || !this.settings.installs) return [];
+    const handled = new Set(this.all().map(({ declaration }) => declaration.message.type));
+    return [...definedTypes].filter((type) => !handled.has(type));
+  }
+
+  private routes(): DeclaredRoutes {
+    const of = (retired: boolean): Route[] =>
+      this.all()
+        .filter(({ declaration }) => (declaration.retired ?? false) === retired)
+        .map(({ declaration }) => [declaration.message.type, declaration.destination]);
+    const dropped = this.typesToDrop().map((type): Route => [type, UNHANDLED_IN_TEST]);
+    const wanted = [...of(false), ...routesOf(this.settings.routes), ...dropped];
+    return { wanted, retired: of(true), own: new Set(this.methods.keys()) };
+  }
+
+  private async install(): Promise<void> {
+    if (this.bus === undefined || !this.settings.installs) return;
+    const { session } = this.bus;
+    const routes = this.routes();
+    declareRoutes(session, this.outbox(session), routes.wanted);
+    this.stored = await whenDatabaseAnswers(
+      () => storeRoutes(session, this.outbox(session), routes, this.stored),
+      (line) => session.log(line),
+    );
+  }
+
+  private handlerOf({ declaration, handler, call }: Method): OutboxHandler {
+    const { message, destination, consumer = destination, sharedConsumer } = declaration;
+    const direct: OutboxHandler = (envelope, delivery) => call(delivery, message.from(envelope), delivery);
+    const inTransaction = (client: object): OutboxHandler =>
+      new Inbox(client, { schema: this.settings.schema, consumer, sharedConsumer }).handler((tx, envelope, delivery) =>
+        call(delivery, message.from(envelope), tx, delivery),
+      );
+    const result = declaration.transaction === false ? direct : inTransaction(this.client ?? {});
+    return Object.defineProperty(result, 'name', { value: handler.name });
+  }
+
+  /** The handler of each destination. `wrap` is applied to each method. */
+  relayHandlers(wrap: (handler: OutboxHandler) => OutboxHandler): Map<string, OutboxHandler> {
+    const handlers = new Map<string, OutboxHandler>();
+    for (const [destination, methods] of this.methods) {
+      const types = new Map<string, TypeHandler>();
+      for (const [type, method] of methods)
+        types.set(type, { handler: wrap(this.handlerOf(method)), timeoutMs: method.declaration.timeoutMs });
+      // A newer release may have added the route, and has the method.
+      const otherTypes: OutboxHandler = ({ message_type }, delivery) => {
+        const problem = `'${destination}' has no method for ${message_type}`;
+        this.bus?.session.warnOnce(
+          'handler.type_unknown',
+          `${problem}, so such messages wait for a replica that has one`,
+        );
+        (delivery as RunningDelivery).skipReport();
+        throw new DeliveryError(problem, { outcome: 'no handler' });
+      };
+      handlers.set(destination, withTypeHandlers(otherTypes, types));
+    }
+    if (this.typesToDrop().length > 0) {
+      handlers.set(UNHANDLED_IN_TEST, ({ message_type }) => {
+        const message = `no module of this test handles ${message_type}. Outside a test, it needs a handler or its enqueue fails`;
+        this.bus?.session.warnOnce('outbox.unhandled_in_test', message);
+      });
+    }
+    return handlers;
+  }
+}

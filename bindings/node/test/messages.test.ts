@@ -1,0 +1,272 @@
+// Message(), @Handle() and OutboxModule.forRoot() in one process. routes.test.ts has deployments, and tests/node-hosts the ORMs.
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { Inject, Injectable, Module, type ModuleMetadata, type Provider, Scope } from '@nestjs/common';
+import { NestFactory, REQUEST } from '@nestjs/core';
+import Database from 'libsql';
+import { Pool } from 'pg';
+import { type Diagnostic, EventBusModule, EventBusService } from 'trilha/nestjs';
+import {
+  type Delivery,
+  Handle,
+  Inbox,
+  Message,
+  type MessageSchema,
+  OnOutboxMessage,
+  Outbox,
+  type OutboxEnvelope,
+  type OutboxMessage,
+  OutboxModule,
+  type OutboxRootOptions,
+  transaction,
+} from 'trilha/outbox/nestjs';
+import { testBusOptions, waitForOutbox } from 'trilha/testing';
+import { PATIENCE_MS, emptyStore, freshOptions, onPostgres, until } from './fixture.js';
+
+type Order = { id: string; total: number };
+
+const schemaOf = (read: (json: Order) => Order | undefined): MessageSchema<Order, Order> => ({
+  '~standard': {
+    validate(json) {
+      const value = read(json as Order);
+      return value ? { value } : { issues: [{ path: [{ key: 'total' }], message: JSON.stringify(json) }] };
+    },
+  },
+});
+const ofOrder = { aggregate: 'order', key: 'id' } as const;
+const strict = schemaOf(({ id, total }) => (typeof total === 'number' ? { id, total } : undefined));
+
+class Placed extends Message('placed', { ...ofOrder, schema: strict }) {}
+class Paid extends Message<{ id: number }>('paid', ofOrder) {}
+
+const ORDER = { id: '1', total: 2 };
+
+async function open(t: TestContext, given?: string) {
+  const store = given ?? (await emptyStore());
+  const db = onPostgres
+    ? new Pool({ connectionString: store }).on('error', () => undefined)
+    : new Database(store.slice('sqlite:'.length), { timeout: PATIENCE_MS });
+  const logged: Diagnostic[] = [];
+  const apps: { close(): Promise<void> }[] = [];
+  t.after(async () => {
+    for (const app of apps) await app.close();
+    if (db instanceof Pool) await db.end();
+  });
+  const options: OutboxRootOptions = { store, client: 'db', logger: (line) => logged.push(line) };
+  async function boot(imports: ModuleMetadata['imports'], providers: Provider[]) {
+    @Module({ imports, providers: [...providers, { provide: 'db', useValue: db }] })
+    class AppModule {}
+    const app = await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false });
+    apps.push(app);
+    const bus = app.get(EventBusService);
+    const enqueue = (message: OutboxMessage) => transaction(db, (tx) => app.get(Outbox).enqueue(tx, message));
+    const deliver = (message: OutboxMessage) => enqueue(message).then(() => waitForOutbox(bus, PATIENCE_MS));
+    return { app, bus, enqueue, deliver };
+  }
+  const start = (providers: Provider[], more: OutboxRootOptions = {}) =>
+    boot([OutboxModule.forRoot({ ...options, ...more })], providers);
+  const named = (name: string): string[] => logged.filter((line) => line.name === name).map(({ message }) => message);
+  return { store, db, logged, named, options, boot, start };
+}
+
+function billing(calls: unknown[], name = 'billing') {
+  @Injectable()
+  class Billing {
+    @Handle(Placed, name)
+    issue({ payload }: Placed, _tx: object): void {
+      calls.push(payload);
+    }
+  }
+  return Billing;
+}
+
+test('a message is validated when it is made, and keeps only what its schema keeps', () => {
+  assert.deepEqual(
+    { ...new Placed({ ...ORDER, card: 'secret' } as Order, { tenant_id: 'acme' }) },
+    { tenant_id: 'acme', message_type: 'placed', aggregate_type: 'order', aggregate_key: '1', payload: ORDER },
+  );
+  assert.equal(new Paid({ id: 0 }).aggregate_key, '0');
+  const invalid = { code: 'PAYLOAD_INVALID', message: 'the payload of placed does not fit its schema at /total' };
+  assert.throws(() => new Placed({ id: '1', total: 'secret' as never }), invalid);
+  assert.throws(() => Placed.from({ message_type: 'placed', payload: {} } as OutboxEnvelope), invalid);
+  assert.throws(() => Placed.from({ message_type: 'paid' } as OutboxEnvelope), /not of paid/);
+  for (const id of [undefined, NaN, '', {}])
+    assert.throws(() => new Paid({ id } as never), /at \/id, which is its key/);
+  const make = (schema: MessageSchema<Order, Order>) => new (Message('placed', { ...ofOrder, schema }))(ORDER);
+  assert.throws(() => make(schemaOf(({ id, total }) => ({ id, total: total * 100 }))), /changes a payload/);
+  assert.throws(() => make({ '~standard': { validate: () => Promise.reject(new Error()) } }), /synchronous/);
+  assert.throws(() => make(undefined as never), /Standard Schema/);
+  assert.throws(() => Message<Order>('order.*', ofOrder), /without a '\*'/);
+  assert.throws(() => Handle(undefined as never, 'a'), /circular import/);
+  assert.throws(() => Handle(Placed, 'Billing'), /lower-case/);
+  assert.throws(() => Handle(Placed, 'a', { timeout: 1 } as never), /no option 'timeout'/);
+  assert.throws(() => Handle(Placed, 'a', { timeoutMs: 0 }), /needs a time limit/);
+});
+
+test('methods of classes, values and scoped providers get instances, and a resend runs only those without a transaction', async (t) => {
+  const { start, logged } = await open(t);
+  const calls: string[] = [];
+  @Injectable({ scope: Scope.REQUEST })
+  class Scoped {
+    constructor(@Inject(REQUEST) private readonly request: Delivery) {}
+    @Handle(Placed, 'scoped')
+    run(message: Placed, tx: object, delivery: Delivery): void {
+      calls.push(`scoped ${message instanceof Placed} ${this.request === delivery} ${'query' in tx || 'exec' in tx}`);
+    }
+  }
+  class Mail {
+    @Handle([Placed, Paid], 'mail', { transaction: false })
+    send(message: Placed | Paid, delivery: Delivery): void {
+      calls.push(`mail ${message.constructor.name} ${message.origin} ${message.message_id === delivery.event_id}`);
+    }
+  }
+  const { bus, enqueue, deliver } = await start([Scoped, { provide: 'mail', useValue: new Mail() }]);
+  const { message_id } = await enqueue(new Placed(ORDER));
+  await deliver(new Paid({ id: 1 }));
+  assert.deepEqual(calls.splice(0).sort(), ['mail Paid app true', 'mail Placed app true', 'scoped true true true']);
+  assert.deepEqual(logged, []);
+  for (const destination of ['scoped', 'mail'])
+    await bus.outboxOperator({ schema: 'outbox' }).resend({ message_id, destination, reason: 'a test' });
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual(calls, ['mail Placed app true']);
+  await assert.rejects(bus.getLastSequence(), { code: 'LOG_NOT_OPEN' });
+});
+
+test('mistakes stop the start, and name the method and the fix', async (t) => {
+  const { start, boot, options, store } = await open(t);
+  class NoTx {
+    @Handle(Placed, 'billing')
+    issue(_message: Placed): void {}
+  }
+  class Old {
+    @OnOutboxMessage('billing')
+    issue(): void {}
+  }
+  const Billing = billing([]);
+  await assert.rejects(start([NoTx]), /NoTx.issue takes no tx.*transaction: false/);
+  await assert.rejects(start([Billing, NoTx]), /Billing.issue and NoTx.issue both handle placed as 'billing'/);
+  await assert.rejects(start([Billing, Old]), /'billing' has @Handle\(\) methods and another handler/);
+  await assert.rejects(start([Billing], { client: undefined }), /Billing.issue .* the option client/);
+  await assert.rejects(start([Billing], { client: Pool }), /is no singleton provider/);
+  await assert.rejects(start([], { store: undefined }), /needs store/);
+  await assert.rejects(start([], { routes: {} } as never), /no option 'routes'/);
+  const bus = EventBusModule.forRoot({ store, eventLog: false });
+  await assert.rejects(boot([bus, OutboxModule.forRoot(options)], []), /give that module the option logger/);
+  const { app } = await boot([bus], [Billing]);
+  assert.match(JSON.stringify(await app.get(EventBusService).health(PATIENCE_MS)), /Billing.issue is never called/);
+});
+
+test('a stored payload that no longer fits fails without its values, until a schema with a default is deployed', async (t) => {
+  const { start, named } = await open(t);
+  const calls: unknown[] = [];
+  const errors: string[] = [];
+  const relay = { initialBackoffMs: 20, maxBackoffMs: 20, maxAttempts: 100_000 };
+  const first = await start([billing(calls)], { relay, onHandlerError: (error) => errors.push(String(error)) });
+  await first.enqueue({
+    message_type: 'placed',
+    aggregate_type: 'order',
+    aggregate_key: '1',
+    payload: { id: 'secret' },
+  });
+  await until(() => errors.length > 1 && named('handler.error').length > 0);
+  await first.app.close();
+  assert.equal(errors[0], 'TrilhaError: the payload of placed does not fit its schema at /total');
+  assert.match(named('handler.error')[0], /^Billing.issue threw TrilhaError PAYLOAD_INVALID/);
+  class Lenient extends Message('placed', { ...ofOrder, schema: schemaOf(({ id, total = 0 }) => ({ id, total })) }) {}
+  class Billing {
+    @Handle(Lenient, 'billing')
+    issue({ payload }: Lenient, _tx: object): void {
+      calls.push(payload);
+    }
+  }
+  await waitForOutbox((await start([Billing], { relay })).bus, PATIENCE_MS);
+  assert.deepEqual(calls, [{ id: 'secret', total: 0 }]);
+});
+
+test("each method has its own time limit, or the relay's", async (t) => {
+  const { start, named } = await open(t);
+  const aborted = ({ signal }: Delivery) => new Promise((resolve) => signal.addEventListener('abort', resolve));
+  class Slow {
+    @Handle(Placed, 'slow', { transaction: false, timeoutMs: 400 })
+    longer(_message: Placed, delivery: Delivery): unknown {
+      return aborted(delivery);
+    }
+    @Handle(Paid, 'slow', { transaction: false })
+    usual(_message: Paid, delivery: Delivery): unknown {
+      return aborted(delivery);
+    }
+  }
+  const { enqueue } = await start([Slow], { relay: { timeoutMs: 200 } });
+  await enqueue(new Placed(ORDER));
+  await enqueue(new Paid({ id: 2 }));
+  await until(() => named('handler.timed_out').length === 2);
+  assert.match(named('handler.timed_out').sort().join(), /Slow.longer .* 400 ms.*Slow.usual .* 200 ms/);
+});
+
+test('forRootAsync uses an imported bus, and released handlers run beside typed ones', async (t) => {
+  const { options, store, logged } = await freshOptions();
+  const { boot } = await open(t, store);
+  const calls: unknown[] = [];
+  class Old {
+    @OnOutboxMessage('mail')
+    send(envelope: OutboxEnvelope): void {
+      calls.push(Placed.from(envelope).payload.total);
+    }
+  }
+  @Module({ providers: [{ provide: 'schema', useValue: 'shop' }], exports: ['schema'] })
+  class Config {}
+  const root = OutboxModule.forRootAsync({
+    imports: [Config],
+    inject: ['schema'],
+    useFactory: (schema: string) =>
+      Promise.resolve({
+        schema,
+        client: 'db',
+        busDestination: 'bus',
+        install: { routes: { 'pl*': 'mail', a: 'bus' } },
+      }),
+  });
+  const { app, bus, deliver } = await boot([root, EventBusModule.forRoot(options)], [billing(calls), Old]);
+  assert.equal(new Set(app.get(EventBusService, { each: true })).size, 1);
+  await deliver(new Placed(ORDER));
+  await deliver({ message_type: 'a', aggregate_type: 'a', aggregate_key: '1', payload: { n: 1 } });
+  assert.deepEqual([calls.sort(), await bus.getLastSequence(), logged], [[2, ORDER], 1n, []]);
+});
+
+test('a converted handler keeps its inbox, and is told of the pattern that it no longer needs', async (t) => {
+  const { store, db, boot, start, named } = await open(t);
+  const calls: string[] = [];
+  const handlers = { billing: new Inbox(db, { schema: 'shop', consumer: 'old' }).handler(() => calls.push('old')) };
+  const released = OutboxModule.register({
+    schema: 'shop',
+    origin: 'shop',
+    install: { routes: { 'pl*': 'billing' } },
+    relay: { handlers },
+  });
+  const before = await boot([EventBusModule.forRoot({ store, eventLog: false }), released], []);
+  const { message_id } = await before.enqueue(new Placed(ORDER));
+  await waitForOutbox(before.bus, PATIENCE_MS).then(() => before.app.close());
+  class Billing {
+    @Handle(Placed, 'billing', { consumer: 'old' })
+    issue(_message: Placed, _tx: object): void {
+      calls.push('new');
+    }
+  }
+  const { bus, deliver } = await start([Billing], { schema: 'shop' });
+  await bus.outboxOperator({ schema: 'shop' }).resend({ message_id, destination: 'billing', reason: 'a test' });
+  await deliver(new Placed(ORDER));
+  assert.deepEqual([calls, named('outbox.route_added')], [['old', 'new'], []]);
+  assert.match(named('outbox.route_unhandled').join(), /route --remove 'pl\*' billing --schema shop/);
+});
+
+test("a test drops the types that its modules do not handle, and the application's next start refuses them again", async (t) => {
+  const { start, store, named } = await open(t);
+  const calls: unknown[] = [];
+  const partial = await start([billing(calls)], testBusOptions({ store }));
+  await partial.deliver(new Paid({ id: 1 }));
+  await partial.deliver(new Placed(ORDER));
+  await partial.app.close();
+  assert.deepEqual([calls, named('outbox.unhandled_in_test').length], [[ORDER], 1]);
+  await assert.rejects((await start([billing(calls)])).enqueue(new Paid({ id: 1 })), { code: 'NO_ROUTE' });
+  assert.deepEqual(named('relay.handler_missing'), []);
+});

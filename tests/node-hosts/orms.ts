@@ -1,0 +1,36 @@
+// Each library's client on a shop's database. On SQLite, better-sqlite3 takes the place of pg.
+import Database from 'better-sqlite3';
+import { drizzle as drizzleSqlite } from 'drizzle-orm/better-sqlite3';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { pgTable, text as pgText } from 'drizzle-orm/pg-core';
+import { sqliteTable, text } from 'drizzle-orm/sqlite-core';
+import { transaction } from 'trilha/outbox';
+import type { Shop } from './shop.ts';
+
+const READ = "SELECT 'update effect' FROM effect FOR UPDATE";
+
+/** `write`, `read` and `own` take the outer client, and `write` a transaction too. */
+export const CLIENTS = {
+  async TypeORM(shop: Shop) {
+    const db = await shop.typeorm();
+    const write = (on, note) => on.getRepository('effect').insert({ note });
+    return { db, write, read: () => db.query(READ), own: (work) => db.transaction(work) };
+  },
+  Prisma(shop: Shop) {
+    const db = shop.prisma();
+    const write = (on, note) => on.effect.create({ data: { note } });
+    return { db, write, read: () => db.effect.count(), own: (work) => db.$transaction(work) };
+  },
+  Drizzle(shop: Shop) {
+    const db = shop.file ? drizzleSqlite({ client: new Database(shop.file) }) : drizzle({ client: shop.pool });
+    const table = shop.file ? sqliteTable('effect', { note: text() }) : pgTable('effect', { note: pgText() });
+    const write = (on, note) => on.insert(table).values({ note });
+    return { db, write, read: () => db.select().from(table), own: (work) => db.transaction(work) };
+  },
+  pg(shop: Shop) {
+    const db = shop.file ? new Database(shop.file) : shop.pool;
+    const sql = (note) => `WITH n AS (SELECT '${note}' AS note) INSERT INTO effect (note) SELECT note FROM n`;
+    const write = async (on, note) => void (await (shop.file ? on.exec(sql(note)) : on.query(sql(note))));
+    return { db, write, read: () => db.query(READ), own: (work) => transaction(db, work) };
+  },
+};
