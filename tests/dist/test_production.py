@@ -18,11 +18,12 @@ from images import Image
 from support import postgres, tap, wait_until
 
 STEPS = (ROOT / "README.md").read_text().split("## From NestJS")[1].split("\n## ")[0]
+BUS_STEPS = (ROOT / "docs/guide/nestjs-bus.md").read_text().split("## First event")[1].split("\n## ")[0]
 TARBALL = pathlib.Path(sys.argv[-1], "trilha-node.tgz").resolve()
 
 
-def printed(beginning):
-    return re.findall(f"`({re.escape(beginning)}[^`]*)`", STEPS)[0]
+def printed(beginning, steps=STEPS):
+    return re.findall(f"`({re.escape(beginning)}[^`]*)`", steps)[0]
 
 
 def edit(path, old, new):
@@ -84,31 +85,32 @@ def test_dotnet_delivers_on_postgresql():
 
 
 @functools.cache
-def nestjs_image():
-    """Returns the keyring too, which is in neither the clone nor the image."""
+def nestjs_image(steps):
+    """Returns the event bus's keyring too, which is in neither the clone nor the image."""
     os.environ.update(PATH=f"{ROOT}/build-tools/node-24/bin:{os.environ['PATH']}", npm_config_audit="false", npm_config_prefer_offline="true")
-    shell(f"'{ROOT}/tests/nest-new/node_modules/.bin/nest' new shop --skip-install --skip-skills --no-observe --package-manager npm </dev/null", SCRATCH.name)
-    app = pathlib.Path(SCRATCH.name, "shop")
+    name = "shop" if steps == STEPS else "bus"
+    shell(f"'{ROOT}/tests/nest-new/node_modules/.bin/nest' new {name} --skip-install --skip-skills --no-observe --package-manager npm </dev/null", SCRATCH.name)
+    app = pathlib.Path(SCRATCH.name, name)
     assert "observe" not in (app / "package.json").read_text()  # it would send telemetry
     shell(printed("mkdir").replace("/path/to/trilha/build/trilha-node.tgz", f"'{TARBALL}'"), app)
     shell(printed("npm install"), app)
-    line = re.findall(r"(?m)^  (import .*)", shell(printed("npx trilha init"), app))[0]
-    shell(printed("printf"), app)
+    line = re.findall(r"(?m)^  (import .*)", shell(printed("npx trilha init", steps), app))[0]
+    shell(printed("printf", steps), app)
     edit(app / "src/app.module.ts", "import ", f"{line}\nimport ")
     edit(app / "src/app.module.ts", "imports: [", "imports: [OrdersModule,")
     edit(app / "src/main.ts", "await app.listen(process.env.PORT ?? 3000);",
          printed("app.enableShutdownHooks") + "; await app.listen(0, '127.0.0.1'); console.log('listening on:', await app.getUrl());")
-    keyring = (app / "trilha.keyring").read_text().strip()
+    keyring = (app / "trilha.keyring").read_text().strip() if steps == BUS_STEPS else ""
     image = image_of_a_clone(app, "Dockerfile.nestjs")
     assert not (image.context / "trilha.keyring").exists()
     return image, keyring
 
 
-def nestjs_delivers(**variables):
-    image, keyring = nestjs_image()
+def nestjs_delivers(steps, **variables):
+    image, keyring = nestjs_image(steps)
     with container(image, KEYRING=keyring, **variables) as (request, log):
-        request(printed("curl"))
-        wait_until(lambda: printed("mailed") in log() and printed("billed") in log(), "both handlers get the order")
+        request(printed("curl", steps))
+        wait_until(lambda: printed("mailed", steps) in log() and printed("billed", steps) in log(), "both handlers get the order")
 
 
 @tap.only_if(len(sys.argv) == 2)  # test_dist.py has the limit for the package of `make dist`
@@ -118,15 +120,18 @@ def test_the_npm_package_is_small():
 
 
 def test_nestjs_delivers_on_sqlite():
-    nestjs_delivers()
-    assert nestjs_image()[0].inside("/data/trilha.db").exists()
+    for steps in (STEPS, BUS_STEPS):
+        nestjs_delivers(steps)
+        assert nestjs_image(steps)[0].inside("/data/trilha.db").exists()
 
 
 def test_nestjs_delivers_on_postgresql():
     server, name = os.environ["TRILHA_TEST_POSTGRES_URL"], f"shop_{secrets.token_hex(6)}"
     postgres.query(server, f"CREATE DATABASE {name}")
-    nestjs_delivers(DATABASE_URL=(url := f"{server.rsplit('/', 1)[0]}/{name}"))
+    nestjs_delivers(BUS_STEPS, DATABASE_URL=(url := f"{server.rsplit('/', 1)[0]}/{name}"))
     assert postgres.query(url, "SELECT count(*) FROM core.event_log") == [("1",)]
+    nestjs_delivers(STEPS, DATABASE_URL=url)
+    assert postgres.query(url, "SELECT count(*) FROM outbox.outbox_message") == [("1",)]
 
 
 os.umask(0o022)  # the image's user must read its files

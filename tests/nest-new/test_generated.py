@@ -23,6 +23,7 @@ HERE = Path(__file__).resolve().parent
 MODULES, NODE = HERE / "node_modules", ROOT / "build-tools/node-24/bin"
 SCRATCH = tempfile.TemporaryDirectory()
 STEPS = (ROOT / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
+BUS_STEPS = (ROOT / "docs/guide/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
 
 
 class Collector(http.server.BaseHTTPRequestHandler):
@@ -38,8 +39,8 @@ ENV = {"PATH": f"{NODE}:{os.environ['PATH']}", "HOME": SCRATCH.name, "TMPDIR": S
        "npm_config_update_notifier": "false", "OBSERVE_ENDPOINT": f"http://127.0.0.1:{COLLECTOR.server_port}"}
 
 
-def printed(beginning: str) -> str:
-    return re.findall(f"`({re.escape(beginning)}[^`]*)`", STEPS)[0]
+def printed(beginning: str, steps: str = STEPS) -> str:
+    return re.findall(f"`({re.escape(beginning)}[^`]*)`", steps)[0]
 
 
 def shell(command: str, folder: Path) -> str:
@@ -71,7 +72,7 @@ def workspace() -> Path:
     return folder
 
 
-def generate(name: str, flags: str = "") -> Path:
+def generate(name: str, flags: str = "", steps: str = STEPS) -> Path:
     """Steps 2 to 4, without a download."""
     shell(f"{MODULES}/.bin/{printed('nest new')} {name} {flags} --skip-install --skip-git --skip-skills --package-manager npm", workspace())
     app = workspace() / name
@@ -80,14 +81,14 @@ def generate(name: str, flags: str = "") -> Path:
     assert all((MODULES / each).exists() for each in needed), needed
     shell("npm install --no-audit --no-fund --prefix only-trilha ../trilha-node.tgz && mv only-trilha/node_modules . && rm -r only-trilha", app)
     (app / "node_modules/jest").symlink_to(MODULES / "jest")  # the scripts name its path
-    add_module(app, "OrdersModule", re.findall(r"^  (import .*)", shell(printed("npx trilha init"), app), re.M)[0])
+    add_module(app, "OrdersModule", re.findall(r"^  (import .*)", shell(printed("npx trilha init", steps), app), re.M)[0])
     edit(app / "src/main.ts", "await app.listen(process.env.PORT ?? 3000);",
          printed("app.enableShutdownHooks") + "; await app.listen(0, '127.0.0.1'); console.log('listening at', await app.getUrl(), process.pid);")
     return app
 
 
 @contextlib.contextmanager
-def after_an_order(app: Path, **variables: str) -> Iterator[str]:
+def after_an_order(app: Path, steps: str = STEPS, **variables: str) -> Iterator[str]:
     """Step 5. Yields the running application's URL."""
     log = app / "log"
     with log.open("w") as out, subprocess.Popen(["env", *printed("NODE_ENV=").split()], cwd=app, env=ENV | variables, stdin=subprocess.DEVNULL,
@@ -99,33 +100,40 @@ def after_an_order(app: Path, **variables: str) -> Iterator[str]:
 
         try:
             url, pid = wait_for(r"listening at (\S+) (\d+)").groups()
-            assert "event_id" in shell(printed("curl").replace("localhost:3000", url), app), log.read_text()
-            wait_for(printed("mailed"))
-            wait_for(printed("billed"))
+            assert "aggregate_sequence" in shell(printed("curl", steps).replace("localhost:3000", url), app), log.read_text()
+            wait_for(printed("mailed", steps))
+            wait_for(printed("billed", steps))
             yield url
             os.kill(int(pid), signal.SIGTERM)
             npm.wait(TIMEOUT_S)
         finally:
             if npm.poll() is None:
                 os.killpg(npm.pid, signal.SIGKILL)
-    assert not re.search(r"\[(outbox|relay|handler|call)\.|ERROR", log.read_text()), log.read_text()
+    assert not re.search(r"\[(outbox|inbox|transaction|relay|handler|call)\.|ERROR", log.read_text()), log.read_text()
 
 
 def follow_the_steps(app: Path) -> None:
     with after_an_order(app) as url:
         refusal = shell(f"""curl {url}/orders --json '{{"total":1,"customer":"Ana"}}'""", app)
-        assert "PAYLOAD_INVALID" in refusal and "order_id" in refusal, refusal
+        assert "PAYLOAD_INVALID" in refusal and "orderId" in refusal, refusal
     for command in ("npm test", "npm run test:e2e"):
         assert "1 passed" in shell(command, app)
 
 
 def use_the_other_providers(name: str, **variables: str) -> None:
-    app = generate(name)
+    app = generate(name, steps=BUS_STEPS)
     shutil.copy(HERE / "features.module.ts.txt", app / "src/features.module.ts")
     add_module(app, "FeaturesModule", "import { FeaturesModule } from './features.module.js';")
-    with after_an_order(app, **variables) as url:
+    with after_an_order(app, BUS_STEPS, **variables) as url:
         answer = json.loads(shell(f"curl -sS -X POST {url}/features", app))
         assert answer == {"calls": ["accepted", "committed", *["consumed"] * 2, *["subscribed"] * 2], "health": "up"}, (answer, (app / "log").read_text())
+
+
+def run_the_shop(app: Path, url: str) -> None:
+    """The guide's test leaves out a module, and must work before the whole shop has stored its routes."""
+    for spec in ("orders.spec", "shop.spec"):
+        said = shell(f"DATABASE_URL='{url}' npm test -- {spec}", app)
+        assert "1 passed" in said, said
 
 
 def test_the_steps_and_the_generated_tests_pass_in_the_default_application() -> None:
@@ -147,14 +155,18 @@ def test_proxied_providers_work_on_postgresql() -> None:
 
 def test_the_files_of_the_guide_compile_and_pass_its_test() -> None:
     files = re.findall(r"(?s)```ts\n// (\S+)\n(.*?)```", (ROOT / "docs/guide/nestjs.md").read_text(encoding="utf-8"))
+    shop = [line for name, text in files if ".spec." not in name for line in text.splitlines() if line]
+    assert len(shop) < 100, len(shop)
+    files.append(("src/shop.spec.ts", (HERE / "shop.spec.ts.txt").read_text(encoding="utf-8")))
     for kind in ("esm", "cjs"):
         app = generate(f"guide-{kind}", f"--type {kind}")
         for name, text in files:
             (app / name).write_text(text if kind == "esm" else text.replace(".js'", "'"), encoding="utf-8")
         shell("npm run build", app)
         with Deployment("postgresql", sys.argv[1]) as site:
-            said = shell(f"DATABASE_URL='{site.url()}' npm test -- orders.spec", app)
-        assert "1 passed" in said and "mailed order" in said, said
+            run_the_shop(app, site.url())
+        edit(app / "src/shop.module.ts", "type: 'postgres', url", "type: 'better-sqlite3', database: 'shop.db'")
+        run_the_shop(app, "sqlite:shop.db")
 
 
 threading.Thread(target=COLLECTOR.serve_forever, daemon=True).start()

@@ -23,6 +23,7 @@ PACKAGE = ROOT / "bindings/node"
 SCRATCH = tempfile.TemporaryDirectory()
 ENV = {name: value for name, value in os.environ.items() if not name.startswith(("TRILHA_", "DATABASE_URL"))}
 STEPS = (ROOT / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
+BUS_STEPS = (ROOT / "docs/guide/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
 DEPLOY = (PACKAGE / "README.md").read_text(encoding="utf-8")
 COMPILER = {"module": "nodenext", "target": "es2023", "strict": True, "isolatedModules": True, "skipLibCheck": True, "outDir": "dist",
             "emitDecoratorMetadata": True, "experimentalDecorators": True, "typeRoots": [str(MODULES / "@types")], "types": ["node"]}
@@ -53,11 +54,11 @@ def shell(command: str, folder: Path, status: int = 0) -> str:
 
 
 @functools.cache
-def application() -> Path:
+def application(steps: str) -> Path:
     if len(sys.argv) < 3 or not (MODULES / "@nestjs/typeorm").exists():
         tap.skip("the addon or the ORMs are missing: run tools/install-tools orm")
     ENV.update(PATH=shell("tools/install-node --find", ROOT).strip() + ":" + ENV["PATH"], npm_config_offline="true", no_proxy="*")
-    app = Path(SCRATCH.name)
+    app = Path(tempfile.mkdtemp(dir=SCRATCH.name))
     subprocess.run([PACKAGE / "scripts/pack", sys.argv[2], app / "trilha-node.tgz", sys.argv[1]], env=ENV, check=True)
     (app / "package.json").write_text('{"type": "module"}')
     (app / "tsconfig.json").write_text(json.dumps({"compilerOptions": COMPILER, "include": ["src"]}))
@@ -68,30 +69,30 @@ def application() -> Path:
         # better-sqlite3 would have to be compiled for Node 20, so libsql provides its API.
         (app / "driver.cjs").write_text(f"require.cache[require.resolve('better-sqlite3')] = {{ loaded: true, exports: require('{MODULES}/libsql') }};")
         ENV["NODE_OPTIONS"] = f"--require={app}/driver.cjs"
-    shell(printed("npx trilha init") + " --dry-run", app)
+    shell(printed("npx trilha init", steps) + " --dry-run", app)
     assert not (app / "trilha.keyring").exists() and not (app / "src").exists()
-    to_paste = re.findall(r"^  (import.*)", shell(printed("npx trilha init"), app), re.M)
+    to_paste = re.findall(r"^  (import.*)", shell(printed("npx trilha init", steps), app), re.M)
     (app / "src/main.ts").write_text(MAIN % tuple(to_paste))
     shell(str(PACKAGE / "node_modules/.bin/tsc"), app)
     return app
 
 
-def place_an_order(script: str, **variables: str) -> None:
-    app = application()
+def place_an_order(script: str, steps: str = STEPS, **variables: str) -> None:
+    app = application(steps)
     log = app / "log"
     with log.open("w") as out, subprocess.Popen(["node", script], cwd=app, env=ENV | variables, stdout=out, stderr=out) as node:
         def wait_for(pattern: str) -> str:
             return wait_until(lambda: re.findall(pattern + "\n", log.read_text()), log.read_text, process=node)[0]
 
         try:
-            request = printed("curl").replace("localhost:3000", wait_for("listening at (.*)"))
-            assert "PAYLOAD_INVALID" in shell(request.replace("000001", "7"), app)
-            assert "event_id" in shell(request, app)
-            wait_for(printed("mailed"))
-            wait_for(printed("billed"))
+            request = printed("curl", steps).replace("localhost:3000", wait_for("listening at (.*)"))
+            assert "PAYLOAD_INVALID" in shell(request.replace("000001", ""), app)
+            assert "aggregate_sequence" in shell(request, app)
+            wait_for(printed("mailed", steps))
+            wait_for(printed("billed", steps))
         finally:
             node.terminate()
-    assert not re.search(r"\[(outbox|relay|handler|call)\.|ERROR", log.read_text()), log.read_text()
+    assert not re.search(r"\[(outbox|inbox|transaction|relay|handler|call)\.|ERROR", log.read_text()), log.read_text()
 
 
 @contextlib.contextmanager
@@ -106,13 +107,22 @@ def database() -> Iterator[str]:
         postgres.query(server, f"DROP DATABASE {name} WITH (FORCE)")
 
 
-def test_init_writes_the_printed_module_and_overwrites_nothing() -> None:
-    app = application()
+def test_the_starter_of_the_outbox_writes_only_the_printed_module() -> None:
+    app = application(STEPS)
     assert f"```ts\n{(app / 'src/orders.module.ts').read_text()}```" in STEPS
+    assert not (app / "trilha.keyring").exists() and not (app / "types").exists()
+    said = shell(printed("npx trilha init"), app)
+    assert said.count("already there") == 1 and "keyring" not in said, said
+    assert "combined with --nestjs-outbox" in shell(printed("npx trilha init") + " --nestjs", app, 2)
+
+
+def test_init_writes_the_printed_module_and_overwrites_nothing() -> None:
+    app = application(BUS_STEPS)
+    assert f"```ts\n{(app / 'src/orders.module.ts').read_text()}```" in BUS_STEPS
     key = (app / "trilha.keyring").read_bytes()
-    assert shell(printed("npx trilha init"), app).count("already there") == 3
+    assert shell(printed("npx trilha init", BUS_STEPS), app).count("already there") == 3
     assert (app / "trilha.keyring").read_bytes() == key
-    assert "combined with --store" in shell(printed("npx trilha init") + " --store sqlite:a.db", app, 2)
+    assert "combined with --store" in shell(printed("npx trilha init", BUS_STEPS) + " --store sqlite:a.db", app, 2)
     assert "no package.json" in shell("../node_modules/.bin/trilha init --nestjs", app / "src", 2)
     (app / "damaged").mkdir()
     (app / "damaged/package.json").write_text('{"type": "module",')
@@ -123,30 +133,32 @@ def test_init_writes_the_printed_module_and_overwrites_nothing() -> None:
 
 
 def test_the_steps_work_on_sqlite() -> None:
-    place_an_order("dist/main.js")
+    for steps in (STEPS, BUS_STEPS):
+        place_an_order("dist/main.js", steps)
 
 
 def test_the_steps_work_on_postgresql() -> None:
-    with database() as url:
-        place_an_order("dist/main.js", DATABASE_URL=url)
+    for steps in (STEPS, BUS_STEPS):
+        with database() as url:
+            place_an_order("dist/main.js", steps, DATABASE_URL=url)
 
 
 def test_the_bundle_of_esbuild_works() -> None:
-    shell(f"{MODULES}/.bin/esbuild dist/main.js {printed('--bundle', DEPLOY)} {printed('--format', DEPLOY)} --outfile=esbuild.js", application())
+    shell(f"{MODULES}/.bin/esbuild dist/main.js {printed('--bundle', DEPLOY)} {printed('--format', DEPLOY)} --outfile=esbuild.js", application(STEPS))
     place_an_order("esbuild.js")
 
 
 def test_the_bundle_of_webpack_works() -> None:
-    (application() / "build.cjs").write_text(f"""
+    (application(STEPS) / "build.cjs").write_text(f"""
         require('{MODULES}/webpack')({{ entry: './dist/main.js', mode: 'none', output: {{ filename: 'webpack.cjs' }}, {printed('target:', DEPLOY)} }},
           (error, stats) => {{ if (error || stats.hasErrors()) throw error ?? stats.toString(); }});""")
-    shell("node build.cjs", application())
+    shell("node build.cjs", application(STEPS))
     place_an_order("dist/webpack.cjs")
 
 
 def test_a_bundle_with_the_package_inside_advises_the_printed_settings() -> None:
-    (application() / "open.cjs").write_text("require('trilha').openBus().catch((error) => console.log(error.message));")
-    said = shell(f"{MODULES}/.bin/esbuild open.cjs --bundle --platform=node --outfile=whole.cjs && node whole.cjs", application())
+    (application(STEPS) / "open.cjs").write_text("require('trilha').openBus().catch((error) => console.log(error.message));")
+    said = shell(f"{MODULES}/.bin/esbuild open.cjs --bundle --platform=node --outfile=whole.cjs && node whole.cjs", application(STEPS))
     assert printed("--bundle", DEPLOY).split()[-1] in said and printed("target:", DEPLOY).split(", ", 1)[1] in said, said
 
 

@@ -92,7 +92,7 @@ def nest_application() -> Path:
 
 def order_from_nest(app: Program, port: int) -> None:
     wait_for_port(app, port)
-    assert "event_id" in shell(printed(NESTJS, "curl").replace("localhost:3000", f"127.0.0.1:{port}"), HOME), app.output
+    assert "message_id" in shell(printed(NESTJS, "curl").replace("localhost:3000", f"127.0.0.1:{port}"), HOME), app.output
     app.prints(printed(NESTJS, "mailed"))
     app.prints(printed(NESTJS, "billed"))
 
@@ -144,7 +144,7 @@ def test_the_image_of_the_dotnet_application_migrates_and_issues_an_invoice() ->
 def test_the_image_of_the_nestjs_application_reaches_both_handlers() -> None:
     (nest_application() / ".dockerignore").write_text("node_modules\n*.keyring\n*.db*\n")
     name, port = image("nestjs", nest_application()), free_port()
-    with running(f'{DOCKER_RUN} -e PORT={port} -e OBSERVE_ENDPOINT -e KEYRING="$(cat trilha.keyring)" {name}', nest_application()) as app:
+    with running(f"{DOCKER_RUN} -e PORT={port} -e OBSERVE_ENDPOINT {name}", nest_application()) as app:
         order_from_nest(app, port)
 
 

@@ -13,7 +13,7 @@ from machine import DRIVE, HOME, NPM, NPX, ROOT, Program, check_out_with_crlf, e
 from support import tap
 
 TARBALL = pathlib.Path(shutil.copy(pathlib.Path(sys.argv[1], "trilha-node.tgz"), HOME))
-STEPS = (ROOT / "README.md").read_text().split("## From NestJS")[1].split("\n## ")[0]
+STEPS = (ROOT / "docs/guide/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
 PREBUILT = "node_modules/trilha/prebuilds/win-x64"
 OPEN = "require('trilha').openBus({store: process.argv[1], migrate: true}).then((bus) => bus.close().then(() => 'opened'), String).then(console.log)"
 TYPES = "const types = [{tipo: 'a', versao: '1.0.0', schema: {type: 'object', 'x-redacao': 'manter'}}];"
@@ -148,7 +148,7 @@ def test_a_removed_file_is_explained() -> None:
 
 @functools.cache
 def nest_application() -> pathlib.Path:
-    """Steps 2 to 4. Nest's generator needs Node 24, so it runs on Linux. The pinned packages are in the parent folder."""
+    """The steps of the event bus's guide. Nest's generator needs Node 24, so it runs on Linux. The pinned packages are in the parent folder."""
     modules, app = ROOT / "tests/nest-new/node_modules", new_folder("projetos") / "shop"
     link_tree(modules, app.parent / "node_modules")
     on_linux(modules / ".bin/nest", "new", app.name, "--skip-install", "--skip-git", "--skip-skills", "--package-manager", "npm", cwd=app.parent,
@@ -166,7 +166,7 @@ def nest_application() -> pathlib.Path:
 
 
 def order_twice(store: str, **variables: str) -> None:
-    """Step 5, and the same again after Ctrl-C."""
+    """The last step, and the same again after Ctrl-C."""
     collector, _ = servers.receiver()  # the default endpoint of @nestjs/observe is on the internet
     for _ in range(2):
         with Program("node", r"dist\main.js", cwd=nest_application(), OBSERVE_ENDPOINT=collector, **variables) as app:

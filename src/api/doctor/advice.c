@@ -29,7 +29,7 @@ static const struct {
     {"demo", TRILHA_SCOPE_NONE},           {"errors", TRILHA_SCOPE_NONE},
     {"help", TRILHA_SCOPE_NONE},           {"init --nestjs", TRILHA_SCOPE_NONE},
     {"keyring", TRILHA_SCOPE_NONE},        {"schema", TRILHA_SCOPE_NONE},
-    {"version", TRILHA_SCOPE_NONE},
+    {"version", TRILHA_SCOPE_NONE},        {"init --nestjs-outbox", TRILHA_SCOPE_NONE},
 };
 
 /* The program's options, as the library's texts name them, and each host's words for them. NULL: the same.

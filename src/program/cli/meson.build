@@ -8,7 +8,7 @@ demo_queries = custom_target('demo_queries', output : ['demo_queries.c', 'demo_q
   command : [tool_embed_sql, 'queries', 'demo', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 starter_files = custom_target('starter_files', output : ['starter_files.c', 'starter_files.h'],
-  input : files('log/starter/order.placed.yaml', 'log/starter/orders.module.ts.txt'),
+  input : files('log/starter/order.placed.yaml', 'log/starter/orders.module.ts.txt', 'log/starter/outbox.module.ts.txt'),
   command : [tool_embed_file, 'trilha_starter', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 error_page = custom_target('error_page', output : ['error_codes_page.c', 'error_codes_page.h'],

@@ -59,7 +59,8 @@ static int print_sql(trilha_cli *cli) {
 static int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_options options = trilha_cli_options(cli);
   trilha_error error = {0};
-  if (trilha_cli_has(args, "nestjs")) return trilha_cli_write_starter(cli, args);
+  if (trilha_cli_has(args, "nestjs") || trilha_cli_has(args, "nestjs-outbox"))
+    return trilha_cli_write_starter(cli, args);
   trilha_cli_apply_max_pause(args);
   if (trilha_cli_wants_scripts(args)) return trilha_cli_run_scripts(cli, args, false);
   if (trilha_cli_has(args, "print-sql")) return print_sql(cli);
@@ -92,6 +93,9 @@ static const trilha_cli_option init_options[] = {
      NULL,
      {"also create a key, the demanda.* types and three sample events, for development",
       "criar também uma chave, os tipos demanda.* e três eventos de exemplo, para desenvolvimento"}},
+    {"nestjs-outbox", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"instead write a module with a message and its handlers into a NestJS application",
+      "em vez disso, escrever um módulo com uma mensagem e seus handlers em uma aplicação NestJS"}},
     {"nestjs", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"instead write a keyring, a first type and a module into a NestJS application",
       "em vez disso, escrever um chaveiro, um primeiro tipo e um módulo em uma aplicação NestJS"}},
@@ -116,7 +120,7 @@ const trilha_cli_verb trilha_cli_verb_init =
              "--print-sql skips the migrations that a database already has. The files of --write-sql have no "
              "transaction control, and are numbered after those in the folder.\n"
              "--dev writes the keyring trilha.keyring unless one is given. Running it again changes nothing.\n"
-             "--nestjs overwrites no file, and leaves the store to the application's first start.",
+             "--nestjs-outbox and --nestjs overwrite no file, and leave the store to the application's first start.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = init_options,

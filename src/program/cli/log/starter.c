@@ -1,4 +1,5 @@
-/* cli/log/starter: a keyring, a first type and a module for a NestJS application. README.md shows the same module. */
+/* cli/log/starter: the first files of a NestJS application. README.md shows the module of --nestjs-outbox, and
+ * docs/guide/nestjs-bus.md that of --nestjs. */
 #include "cli/log/starter.h"
 
 #include <stdio.h>
@@ -12,7 +13,7 @@
 #include "starter_files.h"
 
 #define SAY_ALONE \
-  "--nestjs only writes files, and cannot be combined with --%s", "--nestjs só escreve arquivos, e não aceita --%s"
+  "--%s only writes files, and cannot be combined with --%s", "--%s só escreve arquivos, e não aceita --%s"
 #define SAY_NO_APPLICATION                                                \
   "there is no package.json here: run this in your application's folder", \
       "não há package.json aqui: execute na pasta da sua aplicação"
@@ -23,12 +24,15 @@
 #define SAY_NEXT                                                      \
   "\nAdd to src/app.module.ts:\n\n" LINES_TO_PASTE                    \
   "In src/main.ts, call app.enableShutdownHooks().\n"                 \
-  "Add trilha.keyring and trilha.db* to .gitignore.\n"                \
+  "Add %strilha.db* to .gitignore.\n"                                 \
   "Start with NODE_ENV=development to see the errors of handlers.\n", \
       "\nAcrescente a src/app.module.ts:\n\n" LINES_TO_PASTE          \
       "Em src/main.ts, chame app.enableShutdownHooks().\n"            \
-      "Acrescente trilha.keyring e trilha.db* ao .gitignore.\n"       \
+      "Acrescente %strilha.db* ao .gitignore.\n"                      \
       "Inicie com NODE_ENV=development para ver os erros dos handlers.\n"
+
+/* In the order of meson.build. */
+enum { FIRST_TYPE, BUS_MODULE, OUTBOX_MODULE };
 
 /* `content` NULL: a keyring with a new key. */
 static trilha_status write_missing(trilha_cli *cli, const char *name, const char *content, trilha_error *error) {
@@ -66,21 +70,26 @@ static const char *import_suffix(trilha_cli *cli) {
 }
 
 int trilha_cli_write_starter(trilha_cli *cli, const trilha_cli_args *args) {
+  const bool with_bus = trilha_cli_has(args, "nestjs");
+  const char *flag = with_bus ? "nestjs" : "nestjs-outbox";
   for (size_t i = 0; i < args->given_count; i++) {
     const trilha_cli_option *option = args->given[i].option;
     const bool is_for_store =
         trilha_cli_own_option(cli->verb, option->name) != NULL || trilha_cli_shared_bit(option) != 0;
-    if (is_for_store && strcmp(option->name, "nestjs") != 0 && strcmp(option->name, "dry-run") != 0)
-      return trilha_cli_usage(cli, SAY_ALONE, option->name);
+    if (is_for_store && strcmp(option->name, flag) != 0 && strcmp(option->name, "dry-run") != 0)
+      return trilha_cli_usage(cli, SAY_ALONE, flag, option->name);
   }
   if (access("package.json", F_OK) != 0) return trilha_cli_usage(cli, SAY_NO_APPLICATION);
   trilha_error error = {0};
-  if (write_missing(cli, "trilha.keyring", NULL, &error) != TRILHA_OK ||
-      write_missing(cli, "types/order.placed.yaml", trilha_starter_files[0].data, &error) != TRILHA_OK ||
-      write_missing(cli, "src/orders.module.ts", trilha_starter_files[1].data, &error) != TRILHA_OK)
+  if (with_bus &&
+      (write_missing(cli, "trilha.keyring", NULL, &error) != TRILHA_OK ||
+       write_missing(cli, "types/order.placed.yaml", trilha_starter_files[FIRST_TYPE].data, &error) != TRILHA_OK))
     return trilha_cli_fail(cli, &error);
+  const char *module = trilha_starter_files[with_bus ? BUS_MODULE : OUTBOX_MODULE].data;
+  if (write_missing(cli, "src/orders.module.ts", module, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
   if (cli->dry_run) return TRILHA_EXIT_OK;
   const char *suffix = import_suffix(cli);
-  trilha_cli_tell(cli, SAY_NEXT, suffix);
+  const trilha_cli_words keyring = {"trilha.keyring and ", "trilha.keyring e "};
+  trilha_cli_tell(cli, SAY_NEXT, suffix, with_bus ? trilha_cli_choose(cli, keyring) : "");
   return TRILHA_EXIT_OK;
 }

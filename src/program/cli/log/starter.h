@@ -1,4 +1,4 @@
-/* cli/starter: `trilha init --nestjs`. */
+/* cli/starter: `trilha init --nestjs-outbox` and `--nestjs`. */
 #ifndef TRILHA_CLI_LOG_STARTER_H
 #define TRILHA_CLI_LOG_STARTER_H
 
