@@ -2,6 +2,6 @@
 if get_option('tests')
   foreach hosts : ['oldest', 'newest']
     test('node-hosts-' + hosts, find_program('run'), args : [hosts, node_addon], protocol : 'tap', suite : ['processes', 'plain'],
-      timeout : 480, priority : 1)
+      timeout : 600, priority : 1)
   endforeach
 endif

@@ -1,9 +1,10 @@
 // The tests of the oldest versions, and the clients that are tested in one version only.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { drizzle } from 'drizzle-orm/postgres-js';
 import postgres from 'postgres';
 import { createPool, sql } from 'slonik';
-import { Inbox, type QueryFunction, atomicHandler, transaction } from 'trilha/outbox';
+import { Inbox, type QueryFunction, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
 import './typed.test.ts'; // before typeorm-transactional patches TypeORM
 import './oldest.test.ts';
 import { connect, insert } from './prisma8.ts';
@@ -60,6 +61,21 @@ test('Prisma 8 enqueues, receives and moves a cursor', async (t) => {
     leaking(received('x')),
     (error) => error.sqlstate === '22P02' && !error.message.includes('secret'),
   );
+});
+
+test('a write around a transaction of Prisma 8, or of Drizzle without a pool of pg, gets a warning', async (t) => {
+  for (const library of ['Prisma 8', 'Drizzle']) {
+    const shop = await Shop.open(t, 'postgresql');
+    const db = library === 'Drizzle' ? drizzle({ client: postgres(shop.url) }) : connect(shop.url);
+    shop.atEnd(() => (library === 'Drizzle' ? db.$client.end() : db.close()));
+    const write =
+      library === 'Drizzle' ? (on, note) => on.execute(`INSERT INTO effect (note) VALUES ('${note}')`) : insert;
+    await transaction(db, (tx) => [write(tx, 'inside'), allowSeparateCommit(() => write(db, 'marked'))]);
+    assert.deepEqual(shop.logged, []);
+    await transaction(db, () => write(db, 'around'));
+    assert.deepEqual(shop.logged, ['transaction.bypassed']);
+    await shop.has('inside', 1, 0);
+  }
 });
 
 test('Slonik is not taken for pg, and works through a query function', async (t) => {

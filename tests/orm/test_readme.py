@@ -86,7 +86,7 @@ def place_an_order(script: str, steps: str = STEPS, **variables: str) -> None:
 
         try:
             request = printed("curl", steps).replace("localhost:3000", wait_for("listening at (.*)"))
-            assert "PAYLOAD_INVALID" in shell(request.replace("000001", ""), app)
+            assert "PAYLOAD_INVALID" in shell(request.replace("000001", "7" if steps == BUS_STEPS else ""), app)
             assert "aggregate_sequence" in shell(request, app)
             wait_for(printed("mailed", steps))
             wait_for(printed("billed", steps))

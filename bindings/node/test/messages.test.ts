@@ -1,4 +1,5 @@
 // Message(), @Handle() and OutboxModule.forRoot() in one process. routes.test.ts has deployments, and tests/node-hosts the ORMs.
+/* eslint-disable @typescript-eslint/no-unused-vars -- a method must declare its tx */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Inject, Injectable, Module, type ModuleMetadata, type Provider, Scope } from '@nestjs/common';
@@ -128,8 +129,21 @@ test('methods of classes, values and scoped providers get instances, and a resen
   for (const destination of ['scoped', 'mail'])
     await bus.outboxOperator({ schema: 'outbox' }).resend({ message_id, destination, reason: 'a test' });
   await waitForOutbox(bus, PATIENCE_MS);
-  assert.deepEqual(calls, ['mail Placed app true']);
+  assert.deepEqual(calls, ['mail Placed app true', 'mail Paid app true']);
   await assert.rejects(bus.getLastSequence(), { code: 'LOG_NOT_OPEN' });
+});
+
+test("the outbox is installed after the providers' factories, and before their onModuleInit()", async (t) => {
+  const { start, db } = await open(t);
+  const calls: unknown[] = [];
+  const enqueue = (outbox: Outbox) => transaction(db, (tx) => outbox.enqueue(tx, new Placed(ORDER)));
+  const useFactory = async (outbox: Outbox) => {
+    await assert.rejects(enqueue(outbox));
+    return { onModuleInit: () => enqueue(outbox) };
+  };
+  const { bus } = await start([billing(calls), { provide: 'seed', inject: [Outbox], useFactory }]);
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual(calls, [ORDER]);
 });
 
 test('mistakes stop the start, and name the method and the fix', async (t) => {

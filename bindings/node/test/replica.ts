@@ -1,4 +1,5 @@
 // One process of a NestJS application, whose methods and options are its argument. routes.test.ts starts and drives it.
+/* eslint-disable @typescript-eslint/no-unused-vars -- a method must declare its tx */
 import { Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { type Diagnostic, EventBusService } from 'trilha/nestjs';

@@ -8,8 +8,8 @@
 
 /* The arguments that may have several values. */
 static const char LISTS[] =
-    "credentialProcess destinations files headers maxInFlight outboxes.tenants routes sources tenantIds tipos where "
-    "webhooks.allowNetworks webhooks.headers webhooks.secrets";
+    "credentialProcess destinations files headers maxInFlight outboxes.tenants retiredRoutes routes sources tenantIds "
+    "tipos where webhooks.allowNetworks webhooks.headers webhooks.secrets";
 /* Those that may be objects. */
 static const char OBJECTS[] = "erasures retention";
 /* Those that are lists of objects. */

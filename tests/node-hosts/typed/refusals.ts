@@ -1,4 +1,5 @@
 // Only compiled. Each marked line is a mistake that the compiler must refuse.
+/* eslint-disable @typescript-eslint/no-unused-vars -- only the parameters' types matter */
 import { Handle, Message, type Outbox, OutboxModule } from 'trilha/outbox/nestjs';
 import type { EntityManager } from 'typeorm';
 import { z } from 'zod';

@@ -72,7 +72,7 @@ class Stock {
 
   @Handle(OrderPaid, 'stock')
   @Transactional()
-  async ship(_message: OrderPaid) {
+  async ship() {
     await this.write(this.host.tx, 'shipment');
     if (this.attempts++ === 0) throw new Error('the first attempt');
   }

@@ -92,8 +92,8 @@ export class DeclaredHandlers {
   readonly outboxSchemas = new Set<string>();
   /** The schemas whose OutboxModule has yet to start its relay. */
   readonly unstartedRelays = new Set<string>();
-  /** Whether the application imports OutboxModule.forRoot(). */
-  hasRootOutbox = false;
+  /** OutboxModule.forRoot()'s: installs its outbox and routes. */
+  prepareOutbox: (() => Promise<void>) | undefined;
   /** With `install: false`: names the routes that the outbox lacks. */
   whyNotReady: (() => Promise<string | undefined>) | undefined;
   readonly #startTimer: NodeJS.Timeout;
@@ -248,7 +248,7 @@ export class DeclaredHandlers {
       const missing = schema === undefined ? 'OutboxModule' : `OutboxModule with the schema '${schema}'`;
       this.#reportUnreachable(`${handler.name} is never called: the application has no ${missing}`);
     }
-    for (const { handler } of this.hasRootOutbox ? [] : ofKind('message', this.all))
+    for (const { handler } of this.prepareOutbox ? [] : ofKind('message', this.all))
       this.#reportUnreachable(`${handler.name} is never called: @Handle() needs OutboxModule.forRoot()`);
     for (const { declaration, handler } of handlersOfEnhancers(this.#modules)) {
       if (handlersOf.has(declaration)) continue;

@@ -48,11 +48,12 @@ export class EventBusFirstModule extends OutermostModule implements OnModuleInit
     super(modules, Infinity);
   }
 
-  onModuleInit(): void {
+  async onModuleInit(): Promise<void> {
     const { buses } = this;
     for (const bus of buses) bus.declared.addValues();
     if (buses.length > 1 && buses[0].declared.receiveEvents)
       throw invalidArgument('@Consume() and @Subscribe() need one bus: import EventBusModule.forRoot() only once');
+    for (const bus of buses) await bus.declared.prepareOutbox?.();
   }
 }
 

@@ -1,5 +1,5 @@
 // Turns an application's @Handle() methods into routes and into its relay's handlers.
-import type { InjectionToken, OnModuleInit } from '@nestjs/common';
+import type { InjectionToken } from '@nestjs/common';
 import type { ModuleRef, ModulesContainer } from '@nestjs/core';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
@@ -8,20 +8,13 @@ import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { checkBegin, isRunner } from '../outbox/database.js';
 import { Inbox } from '../outbox/inbox.js';
 import { definedTypes } from '../outbox/message.js';
-import {
-  type DeclaredRoutes,
-  type RouteChange,
-  UNHANDLED_IN_TEST,
-  checkRoutes,
-  storeRoutes,
-  warnOfUnhandledRoutes,
-} from '../relay/declared-routes.js';
+import { type DeclaredRoutes, UNHANDLED_IN_TEST, checkRoutes, storeRoutes } from '../relay/declared-routes.js';
 import { type OutboxHandler, outboxUrl } from '../relay/relay.js';
 import { type TypeHandler, withTypeHandlers } from '../relay/relay-limits.js';
-import { type Route, declareRoutes, expectNoRoute, routesOf } from '../relay/routes.js';
+import { type Route, expectNoRoute, routesOf } from '../relay/routes.js';
 import type { KnownOutbox, Session } from '../session/session.js';
 import { whenDatabaseAnswers } from './database-wait.js';
-import { type DeclaredHandler, handlersOfClasses, handlersOfValues, ofKind } from './discovery.js';
+import { type DeclaredHandler, ofKind } from './discovery.js';
 import { EventBusService } from './event-bus.service.js';
 
 const ROUTE_CHECK_WAIT_MS = 2000;
@@ -42,58 +35,44 @@ export interface HandlerSettings {
 }
 
 /** @internal */
-export class MessageHandlers implements OnModuleInit {
+export class MessageHandlers {
   /** By destination, and then by type. */
   private readonly methods = new Map<string, Map<string, Method>>();
-  private stored: RouteChange | undefined;
+  /** Undefined when a test has replaced the bus with a mock. */
+  private readonly bus: EventBusService | undefined;
   private client: object | undefined;
-  private initialised = false;
 
-  private constructor(
+  constructor(
     private readonly settings: HandlerSettings,
-    /** Undefined when a test has replaced the bus with a mock. */
-    private readonly bus: EventBusService | undefined,
+    bus: EventBusService,
     private readonly modules: ModulesContainer,
     private readonly providers: ModuleRef,
-  ) {}
-
-  /** Stores the routes of classes before any provider has the Outbox, so that a first enqueue finds them. */
-  static async open(
-    settings: HandlerSettings,
-    bus: EventBusService,
-    modules: ModulesContainer,
-    providers: ModuleRef,
-  ): Promise<MessageHandlers> {
-    const opened = EventBusService.isOpened(bus) ? bus : undefined;
-    const handlers = new MessageHandlers(settings, opened, modules, providers);
-    try {
-      handlers.add(ofKind('message', handlersOfClasses(modules)));
-      if (opened !== undefined) opened.declared.hasRootOutbox = true;
-      await handlers.install();
-    } catch (error) {
-      await opened?.close(); // there is no application to close
-      throw error;
-    }
-    return handlers;
+  ) {
+    if (!EventBusService.isOpened(bus)) return;
+    this.bus = bus;
+    let prepared: Promise<void> | undefined; // a hybrid application can run the hooks twice
+    bus.declared.prepareOutbox = () => (prepared ??= this.prepare(bus));
   }
 
-  /** Values and the results of factories exist only now. */
-  async onModuleInit(): Promise<void> {
-    if (this.initialised) return; // a hybrid application can run the hooks twice
-    this.initialised = true;
-    const ofValues = ofKind('message', handlersOfValues(this.modules));
-    this.add(ofValues);
+  /**
+   * Runs when all providers exist, and before their onModuleInit(). Any earlier, an installation on SQLite would make
+   * the ORM's own migrations fail with a locked file.
+   */
+  private async prepare({ session, declared }: EventBusService): Promise<void> {
+    this.add(ofKind('message', declared.all));
     this.checkTransactions();
-    if (ofValues.length > 0) await this.install();
-    if (this.bus === undefined) return;
-    const { session, declared } = this.bus;
-    const routes = this.routes();
+    const [outbox, routes] = [this.outbox(session), this.routes()];
     for (const [, destination] of routes.retired)
       if (!routes.wanted.some((route) => route[1] === destination)) expectNoRoute(session, destination);
-    if (this.stored !== undefined) return warnOfUnhandledRoutes(session, this.outbox(session), routes, this.stored.now);
-    const check = (): Promise<string | undefined> => checkRoutes(session, this.outbox(session), routes);
+    if (this.settings.installs)
+      return await whenDatabaseAnswers(
+        () => storeRoutes(session, outbox, routes),
+        (line) => session.log(line),
+      );
     declared.whyNotReady = () =>
-      check().catch(({ code }: TrilhaError) => `the outbox's routes cannot be read: ${code}`);
+      checkRoutes(session, outbox, routes).catch(
+        ({ code }: TrilhaError) => `the outbox's routes cannot be read: ${code}`,
+      );
     const log = (message: string | undefined): void => {
       if (message !== undefined) session.log({ level: 'error', name: 'outbox.route_missing', message, fields: {} });
     };
@@ -143,7 +122,7 @@ export class MessageHandlers implements OnModuleInit {
   /** An instance that only enqueues needs no client. */
   private checkTransactions(): void {
     const methods = this.all().filter(({ declaration }) => declaration.transaction !== false);
-    if (methods.length === 0 || !this.settings.relays || this.bus === undefined) return;
+    if (methods.length === 0 || !this.settings.relays) return;
     this.client = this.findClient(methods[0]);
     checkBegin(this.client, {});
     const without = methods.find(({ declaration }) => !declaration.takesTx && !declaration.retired);
@@ -171,17 +150,6 @@ export class MessageHandlers implements OnModuleInit {
     const dropped = this.typesToDrop().map((type): Route => [type, UNHANDLED_IN_TEST]);
     const wanted = [...of(false), ...routesOf(this.settings.routes), ...dropped];
     return { wanted, retired: of(true), own: new Set(this.methods.keys()) };
-  }
-
-  private async install(): Promise<void> {
-    if (this.bus === undefined || !this.settings.installs) return;
-    const { session } = this.bus;
-    const routes = this.routes();
-    declareRoutes(session, this.outbox(session), routes.wanted);
-    this.stored = await whenDatabaseAnswers(
-      () => storeRoutes(session, this.outbox(session), routes, this.stored),
-      (line) => session.log(line),
-    );
   }
 
   private handlerOf({ declaration, handler, call }: Method): OutboxHandler {

@@ -118,7 +118,7 @@ function providers(moduleOptions: InjectionToken): Provider[] {
       ) => {
         const routes = typeof install === 'object' ? install.routes : undefined;
         const settings = { schema, url, client, routes, installs: install !== false, relays: relay !== false };
-        return MessageHandlers.open(settings, ...rest);
+        return new MessageHandlers(settings, ...rest);
       },
     },
   ];

@@ -127,6 +127,15 @@ function observePool(pool: object): void {
   (pool as Partial<EventEmitter>).on?.('release', (_error, connection: object) => restorers.get(connection)?.());
 }
 
+/** A middleware learns only whether a statement is in some transaction, so a second one goes unnoticed. */
+function observePrisma8(runtime: { middleware?: unknown }): void {
+  if (!Array.isArray(runtime.middleware) || Object.isFrozen(runtime.middleware)) return;
+  runtime.middleware.push({
+    name: 'trilha',
+    beforeEncode: ({ sql }: { sql?: string }, { scope }: { scope?: string }) => checkStatement(runtime, scope, sql),
+  });
+}
+
 function observeDrizzle(session: object): void {
   intercept(session, 'prepareQuery', (call, [query]) => {
     checkStatement(session, undefined, (query as { sql?: unknown } | undefined)?.sql);
@@ -155,6 +164,8 @@ function observe(db: Shapes, tx: Shapes, connection: Connection): { client?: obj
         client: connection.prisma && observeOnce(tx._requestHandler, observePrisma),
         own: connection.prisma?.id,
       };
+    case 'prisma 8':
+      return { client: observeOnce(db.runtime?.(), observePrisma8), own: 'transaction' };
     case 'pg':
     case 'drizzle': {
       const pool = poolOf(db as object)?.key;

@@ -114,6 +114,7 @@ export interface Shapes {
   _activeProvider?: unknown;
   _extensions?: PrismaExtensions;
   orm?: unknown;
+  runtime?(): object;
   raw?: { sql?: unknown };
   invalidated?: boolean;
   dialect?: unknown;

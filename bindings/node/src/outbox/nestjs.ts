@@ -245,11 +245,7 @@ class RelayStarter implements OnApplicationBootstrap {
  */
 @Module({
   providers: [
-    {
-      provide: Outbox,
-      inject: [MODULE_OPTIONS_TOKEN, EventBusService, { token: MessageHandlers, optional: true }],
-      useFactory: createOutbox,
-    },
+    { provide: Outbox, inject: [MODULE_OPTIONS_TOKEN, EventBusService], useFactory: createOutbox },
     RelayStarter,
   ],
   exports: [Outbox],

@@ -38,20 +38,8 @@ function warnOfEarlierMessages(session: Session, before: Route[], [type, destina
   session.warnOnce('outbox.route_added', message, { pattern: type, destination });
 }
 
-/** @internal */
-export interface RouteChange {
-  /** The stored routes before this process changed any. */
-  atStart: Route[];
-  now: Route[];
-}
-
-/** @internal Installs the outbox, and adds and removes routes. `earlier` is the result of this start's previous call. */
-export async function storeRoutes(
-  session: Session,
-  outbox: KnownOutbox,
-  declared: DeclaredRoutes,
-  earlier: RouteChange | undefined,
-): Promise<RouteChange> {
+/** @internal Installs the outbox, and adds and removes routes. */
+export async function storeRoutes(session: Session, outbox: KnownOutbox, declared: DeclaredRoutes): Promise<void> {
   await session.job('installOutbox', outbox);
   session.addOutbox(outbox.url, outbox.schema);
   const before = (await readableRoutes(session, outbox)) ?? [];
@@ -62,9 +50,13 @@ export async function storeRoutes(
   );
   if (added.length + removed.length > 0)
     await session.job('installOutbox', { ...outbox, routes: added.flat(), retiredRoutes: removed.flat() });
-  const atStart = earlier?.atStart ?? before;
-  for (const route of added) warnOfEarlierMessages(session, atStart, route);
-  return { atStart, now: [...before.filter((route) => !removed.includes(route)), ...added] };
+  for (const route of added) warnOfEarlierMessages(session, before, route);
+  warnOfUnhandledRoutes(
+    session,
+    outbox,
+    declared,
+    before.filter((route) => !removed.includes(route)),
+  );
 }
 
 /** @internal Changes nothing. Returns what the operator must do, or undefined if the outbox has the wanted routes. */
@@ -82,8 +74,7 @@ export async function checkRoutes(
   return completeAdvice(`the outbox lacks the routes of handlers, which miss their messages until you run ${commands}`);
 }
 
-/** @internal */
-export function warnOfUnhandledRoutes(
+function warnOfUnhandledRoutes(
   session: Session,
   { schema }: KnownOutbox,
   { wanted, retired, own }: DeclaredRoutes,

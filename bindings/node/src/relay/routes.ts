@@ -33,19 +33,10 @@ export function routeCommand(
   return `\`trilha outbox route ${flag}${quoted(pattern)} ${destination}${schema === undefined ? '' : ` --schema ${schema}`}\``;
 }
 
-/** The routes that each bus's code declares, with their outbox. */
+/** The routes of each bus's calls of installOutbox(), with their outbox. */
 const declaredRoutes = new WeakMap<Session, Set<string>>();
 /** The destinations of each bus whose handlers are all retired. */
 const retiredDestinations = new WeakMap<Session, Set<string>>();
-
-/** @internal Returns a test of whether a route of that outbox has been declared so far. */
-export function declareRoutes(session: Session, location: OutboxLocation, routes: Route[]): (route: Route) => boolean {
-  const declared = declaredRoutes.get(session) ?? new Set();
-  const keyOf = (route: Route): string => JSON.stringify([location.url, location.schema, route]);
-  declaredRoutes.set(session, declared);
-  for (const route of routes) declared.add(keyOf(route));
-  return (route) => declared.has(keyOf(route));
-}
 
 /** @internal Removes nothing: another service, or the release that is being replaced, may need the route. */
 export async function warnOfUndeclaredRoutes(
@@ -53,9 +44,12 @@ export async function warnOfUndeclaredRoutes(
   location: OutboxLocation,
   routes: Route[],
 ): Promise<void> {
-  const isDeclared = declareRoutes(session, location, routes);
+  const declared = declaredRoutes.get(session) ?? new Set();
+  const keyOf = (route: Route): string => JSON.stringify([location, route]);
+  declaredRoutes.set(session, declared);
+  for (const route of routes) declared.add(keyOf(route));
   const stored = await storedRoutes(session, location).catch(() => []);
-  for (const [pattern, destination] of stored.filter((route) => !isDeclared(route))) {
+  for (const [pattern, destination] of stored.filter((route) => !declared.has(keyOf(route)))) {
     session.warnOnce(
       'outbox.route_undeclared',
       `the stored route from ${quoted(pattern)} to ${destination} is not in this code's routes, and still applies: declare it, ` +
