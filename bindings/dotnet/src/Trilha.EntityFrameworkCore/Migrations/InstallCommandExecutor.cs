@@ -1,5 +1,7 @@
 using System.Data;
+using System.Data.Common;
 using System.Text.RegularExpressions;
+using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Migrations;
 using Microsoft.EntityFrameworkCore.Storage;
@@ -30,11 +32,7 @@ internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor i
         IsolationLevel? isolationLevel = null
     ) =>
         inner.ExecuteNonQuery(
-            ReplicaGuard.Wrap(
-                Replace(migrationCommands, connection),
-                connection.Context,
-                executionState.CurrentMigrationId
-            ),
+            Prepare(migrationCommands, connection, executionState.CurrentMigrationId),
             connection,
             executionState,
             commitTransaction,
@@ -50,17 +48,44 @@ internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor i
         CancellationToken cancellationToken = default
     ) =>
         inner.ExecuteNonQueryAsync(
-            ReplicaGuard.Wrap(
-                Replace(migrationCommands, connection),
-                connection.Context,
-                executionState.CurrentMigrationId
-            ),
+            Prepare(migrationCommands, connection, executionState.CurrentMigrationId),
             connection,
             executionState,
             commitTransaction,
             isolationLevel,
             cancellationToken
         );
+
+    // SQLite's lock lasts until the last migration has ended, and its upgrades suppress no transaction.
+    private static List<MigrationCommand> Prepare(
+        IEnumerable<MigrationCommand> commands,
+        IRelationalConnection connection,
+        string? migrationId
+    ) =>
+        migrationId is null || connection.Context.Database.ProviderName == ContextLink.Sqlite
+            ? Replace(commands, connection)
+            : ReplicaGuard.Wrap(UpgradesFirst(Replace(commands, connection)), connection.Context, migrationId);
+
+    /// <summary>Keeps an upgrade's own transaction from splitting the application's. An upgrade has its own lock, and can be repeated.</summary>
+    /// <remarks>One that fails without the operations before it, such as the removal of a view that is in its way, runs in its place, in their transaction.</remarks>
+    private static List<MigrationCommand> UpgradesFirst(List<MigrationCommand> commands)
+    {
+        List<MigrationCommand> first = [],
+            rest = [];
+        foreach (var command in commands)
+        {
+            if (command is not InstallCommand { TransactionSuppressed: true } upgrade)
+                rest.Add(command);
+            else if (rest.Count == 0)
+                first.Add(upgrade);
+            else
+            {
+                first.Add(new InstallCommand(upgrade.Installation, transactionSuppressed: true, mayFail: true));
+                rest.Add(new InstallCommand(upgrade.Installation, transactionSuppressed: false));
+            }
+        }
+        return [.. first, .. rest];
+    }
 
     private static List<MigrationCommand> Replace(
         IEnumerable<MigrationCommand> commands,
@@ -70,10 +95,13 @@ internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor i
             .. commands.Select(command =>
                 HeadingForm().Match(command.CommandText) is { Success: true } heading
                     ? new InstallCommand(
-                        command,
-                        connection.Context.GetService<IRawSqlCommandBuilder>().Build(heading.Value),
-                        heading.Groups["schema"].Value,
-                        heading.Groups["release"].Value
+                        new(
+                            connection.Context.GetService<IRawSqlCommandBuilder>().Build(heading.Value),
+                            command.CommandLogger,
+                            heading.Groups["schema"].Value,
+                            heading.Groups["release"].Value
+                        ),
+                        command.TransactionSuppressed
                     )
                     : command
             ),
@@ -82,13 +110,21 @@ internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor i
     [GeneratedRegex(@"\A-- Trilha (?<release>[0-9.]+): the (outbox and inbox|audit trail and log) (?<schema>\w+)")]
     private static partial Regex HeadingForm();
 
-    private sealed class InstallCommand(
-        MigrationCommand original,
-        IRelationalCommand heading,
-        string schema,
-        string release
-    ) : MigrationCommand(heading, null, original.CommandLogger, original.TransactionSuppressed)
+    private sealed record Installation(
+        IRelationalCommand Heading,
+        IRelationalCommandDiagnosticsLogger Logger,
+        string Schema,
+        string Release
+    )
     {
+        public bool HasRun { get; set; }
+    }
+
+    private sealed class InstallCommand(Installation installation, bool transactionSuppressed, bool mayFail = false)
+        : MigrationCommand(installation.Heading, null, installation.Logger, transactionSuppressed)
+    {
+        public Installation Installation => installation;
+
         public override int ExecuteNonQuery(
             IRelationalConnection connection,
             IReadOnlyDictionary<string, object?>? parameterValues = null
@@ -106,6 +142,8 @@ internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor i
             CancellationToken cancellationToken
         )
         {
+            if (installation.HasRun)
+                return -1;
             Session session = new(
                 ContextLink.DialectOf(connection.Context.Database.ProviderName),
                 connection.DbConnection,
@@ -113,7 +151,18 @@ internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor i
                 async,
                 cancellationToken
             );
-            await OutboxSchema.InstallAsync(session, schema, release).ConfigureAwait(false);
+            try
+            {
+                await OutboxSchema
+                    .InstallAsync(session, installation.Schema, installation.Release)
+                    .ConfigureAwait(false);
+                // A transaction may still roll back, and EF Core then repeats the command.
+                installation.HasRun = TransactionSuppressed;
+            }
+            catch (Exception error) when (mayFail && error is TrilhaException or DbException { IsTransient: false })
+            {
+                // The second run reports it, if the operations between have not removed its cause.
+            }
             return -1;
         }
     }

@@ -5,25 +5,26 @@ using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha;
 
-/// <summary>Skips the rest of a migration that another replica has applied meanwhile.</summary>
+/// <summary>Makes a migration on PostgreSQL take effect once, however many replicas apply or revert it.</summary>
 /// <remarks>
-/// On PostgreSQL, EF Core's migration lock ends with each transaction, as it does before an upgrade of Trilha's. EF Core takes the lock again, but keeps its
-/// list of pending migrations. So the history is read again wherever a transaction may have begun. The upgrade itself has its own lock, and can be repeated.
+/// EF Core's migration lock ends with each transaction. EF Core takes it again, but keeps its list of pending migrations. So the history is read again
+/// wherever a transaction may have begun, and the change of the history commits with the operations before it. After a command that suppresses its
+/// transaction, EF Core would commit those operations first, and another replica or the next start would repeat them.
 /// </remarks>
-internal sealed class ReplicaGuard(IHistoryRepository history, string migrationId)
+internal sealed class ReplicaGuard(IHistoryRepository history, string migrationId, bool reverts)
 {
-    private bool isApplied;
+    private bool isDone;
 
-    public static List<MigrationCommand> Wrap(List<MigrationCommand> commands, DbContext context, string? migrationId)
+    /// <summary>Takes a migration's commands, of which the last changes the history.</summary>
+    public static List<MigrationCommand> Wrap(List<MigrationCommand> commands, DbContext context, string migrationId)
     {
-        if (migrationId is null || context.Database.ProviderName == ContextLink.Sqlite)
-            return commands;
         var history = context.GetService<IHistoryRepository>();
         var revert = history.GetDeleteScript(migrationId).Trim();
-        if (commands.Exists(command => command.CommandText.Contains(revert, StringComparison.Ordinal)))
-            return commands;
-
-        ReplicaGuard guard = new(history, migrationId);
+        ReplicaGuard guard = new(
+            history,
+            migrationId,
+            commands[^1].CommandText.Contains(revert, StringComparison.Ordinal)
+        );
         var builder = context.GetService<IRawSqlCommandBuilder>();
         return
         [
@@ -33,6 +34,7 @@ internal sealed class ReplicaGuard(IHistoryRepository history, string migrationI
                         guard,
                         command,
                         builder.Build(command.CommandText),
+                        transactionSuppressed: command.TransactionSuppressed && index < commands.Count - 1,
                         readsHistory: index == 0 || commands[index - 1].TransactionSuppressed
                     )
             ),
@@ -44,15 +46,16 @@ internal sealed class ReplicaGuard(IHistoryRepository history, string migrationI
         var applied = async
             ? await history.GetAppliedMigrationsAsync(cancellationToken).ConfigureAwait(false)
             : history.GetAppliedMigrations();
-        isApplied = applied.Any(row => row.MigrationId == migrationId);
+        isDone = applied.Any(row => row.MigrationId.Equals(migrationId, StringComparison.OrdinalIgnoreCase)) != reverts;
     }
 
     private sealed class GuardedCommand(
         ReplicaGuard guard,
         MigrationCommand inner,
         IRelationalCommand text,
+        bool transactionSuppressed,
         bool readsHistory
-    ) : MigrationCommand(text, null, inner.CommandLogger, inner.TransactionSuppressed)
+    ) : MigrationCommand(text, null, inner.CommandLogger, transactionSuppressed)
     {
         public override int ExecuteNonQuery(
             IRelationalConnection connection,
@@ -61,7 +64,7 @@ internal sealed class ReplicaGuard(IHistoryRepository history, string migrationI
         {
             if (readsHistory)
                 Session.Completed(guard.ReadHistoryAsync(async: false, CancellationToken.None));
-            return guard.isApplied ? 0 : inner.ExecuteNonQuery(connection, parameterValues);
+            return guard.isDone ? 0 : inner.ExecuteNonQuery(connection, parameterValues);
         }
 
         public override async Task<int> ExecuteNonQueryAsync(
@@ -72,7 +75,7 @@ internal sealed class ReplicaGuard(IHistoryRepository history, string migrationI
         {
             if (readsHistory)
                 await guard.ReadHistoryAsync(async: true, cancellationToken).ConfigureAwait(false);
-            return guard.isApplied
+            return guard.isDone
                 ? 0
                 : await inner
                     .ExecuteNonQueryAsync(connection, parameterValues, cancellationToken)
