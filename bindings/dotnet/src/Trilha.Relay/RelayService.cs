@@ -40,6 +40,16 @@ internal sealed class RelayService(
             nameof(RelayOptions.ShutdownTimeout)
         );
         plan = new(host, await host.AddressesAsync().ConfigureAwait(false), options.Value);
+        try
+        {
+            // The relays start only after the web server.
+            if (!plan.IsInMemory)
+                RelayHandle.CheckSettings(plan.Relays);
+        }
+        catch (TrilhaException error) when (SettingAdvice(error.Code) is { } advice)
+        {
+            throw new InvalidOperationException(error.Message + advice, error);
+        }
     }
 
     // After the other hosted services, which may migrate the database or prepare what handlers need.
@@ -60,11 +70,9 @@ internal sealed class RelayService(
                 passwords
             );
         }
-        catch (Exception error)
+        catch
         {
             handle.Dispose();
-            if (SettingAdvice((error as TrilhaException)?.Code) is { } advice)
-                throw new InvalidOperationException(error.Message + advice, error);
             throw;
         }
         _ = passwords.RunAsync(stopping.Token);

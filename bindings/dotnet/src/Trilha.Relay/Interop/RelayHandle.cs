@@ -57,6 +57,25 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         }
     }
 
+    /// <summary>Throws what <see cref="StartRelay"/> would for a wrong setting, and connects to nothing.</summary>
+    public static void CheckSettings(IEnumerable<RelayArguments> relays)
+    {
+        // A handle that has shut down checks the settings, and only then refuses to start.
+        using var closed = Open();
+        closed.Shutdown(TimeSpan.Zero);
+        foreach (var relay in relays)
+        {
+            try
+            {
+                closed.StartRelay(relay);
+            }
+            catch (TrilhaException error) when (error.Code == "ASYNC_CLOSED")
+            {
+                // Its settings are valid.
+            }
+        }
+    }
+
     /// <summary>Runs a job on an outbox, which needs no handle, and blocks.</summary>
     public static JsonElement CallWithoutRelay(string job, object arguments)
     {
@@ -236,8 +255,11 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         return JsonSerializer.Deserialize<T>(text, JsonSerializerOptions.Web)!;
     }
 
-    private static MessageContext Copy(Native.Envelope* envelope, string schema) =>
-        new()
+    private static MessageContext Copy(Native.Envelope* envelope, string schema)
+    {
+        var occurredAt = DateTimeOffset.Parse(envelope->occurred_at.ToString(), CultureInfo.InvariantCulture);
+        var enqueuedAt = DateTimeOffset.UnixEpoch.AddTicks(envelope->enqueued_at_us * TimeSpan.TicksPerMicrosecond);
+        return new()
         {
             MessageId = Guid.Parse(envelope->message_id.Bytes),
             Name = envelope->message_type.ToString(),
@@ -252,13 +274,16 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
             CorrelationId = Guid.Parse(envelope->correlation_id.Bytes),
             CausationId = envelope->causation_id.size == 0 ? null : Guid.Parse(envelope->causation_id.Bytes),
             TraceParent = envelope->traceparent.OrNull,
-            OccurredAt = DateTimeOffset.Parse(envelope->occurred_at.ToString(), CultureInfo.InvariantCulture),
+            OccurredAt = occurredAt,
+            // A delayed message occurs when it is due, and another one at its enqueue.
+            IsDelayed = occurredAt > enqueuedAt,
             Attempt = int.CreateSaturating(envelope->attempt),
             Revision = int.CreateSaturating(envelope->revision),
             Credential = envelope->credential.OrNull,
             Payload = envelope->payload.Bytes.ToArray(),
             Source = schema,
         };
+    }
 
     private RelayItem? Copy(Native.AsyncItem* item) =>
         item->kind switch

@@ -85,7 +85,10 @@ public sealed class MessageContext
 
     /// <summary>Whether it was read from memory, so that its sequence is not an outbox's.</summary>
     internal bool IsRecorded { get; init; }
-    internal string? TraceParent { get; init; }
+
+    /// <summary>Whether it was due later than its enqueue.</summary>
+    internal bool IsDelayed { get; init; }
+    internal string? TraceParent { get; set; }
 
     /// <summary>Reads the payload. For a base class, an interface or <c>object</c>, it returns the class that the producer declares, if that module is in this process.</summary>
     /// <exception cref="MessageRejectedException">It does not fit the type.</exception>

@@ -1,9 +1,11 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 
 namespace Trilha;
 
-/// <summary>Lets an application's tests see and deliver messages. Get it from the services after <c>AddTrilhaTesting()</c>. Run one call at a time.</summary>
+/// <summary>Lets an application's tests see and deliver messages. Get it from the services after <c>AddTrilhaTesting()</c>.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "A semaphore needs no disposal unless its wait handle is used.")]
 public sealed class TrilhaTester
 {
     private const int RoundsMax = 100;
@@ -12,6 +14,7 @@ public sealed class TrilhaTester
 
     private readonly TrilhaHost host;
     private readonly MessageRecorder recorder;
+    private readonly SemaphoreSlim delivering = new(1);
 
     internal TrilhaTester(TrilhaHost host, MessageRecorder recorder)
     {
@@ -37,7 +40,7 @@ public sealed class TrilhaTester
         ];
 
     /// <summary>Runs the handlers of the committed messages, and of those that they produce. A handler's exception ends the call, and the next call tries that message again.</summary>
-    /// <remarks>With <c>keepRelay</c> it waits up to 30 seconds for the relay to do so, and throws when a message has failed.</remarks>
+    /// <remarks>Parallel calls run one after another. With <c>keepRelay</c> it waits up to 30 seconds for the relay to do so, and throws when a message has failed.</remarks>
     /// <param name="dueBy">Delayed messages are delivered if they are due by this time; by default, now. The relay knows only the real time.</param>
     /// <param name="cancellationToken">Passed to the handlers.</param>
     public async Task DeliverAsync(DateTimeOffset? dueBy = null, CancellationToken cancellationToken = default)
@@ -52,25 +55,15 @@ public sealed class TrilhaTester
             await WaitForRelayAsync(cancellationToken).ConfigureAwait(false);
             return;
         }
-        for (var round = 0; round < RoundsMax; round++)
+        await delivering.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
         {
-            var due = (await CommittedAsync(cancellationToken).ConfigureAwait(false))
-                .Where(each => each.IsDueBy(dueBy ?? DateTimeOffset.UtcNow))
-                .OrderBy(each => each.Message.Headers.DueAt)
-                .SelectMany(each => each.Destinations, (each, name) => (each, Destination: name))
-                .Where(pair =>
-                    host.Destinations.ContainsKey(pair.Destination) && !pair.each.Delivered.Contains(pair.Destination)
-                )
-                .ToList();
-            if (due.Count == 0)
-                return;
-            foreach (var (each, destination) in due)
-                await DeliverOneAsync(each, host.Destinations[destination], cancellationToken).ConfigureAwait(false);
+            await DeliverDueAsync(dueBy, cancellationToken).ConfigureAwait(false);
         }
-        throw new TrilhaException(
-            "NESTED_TOO_DEEP",
-            $"Handlers produced messages for each other {RoundsMax} times in a row. Break the cycle."
-        );
+        finally
+        {
+            delivering.Release();
+        }
     }
 
     /// <summary>Deletes all messages and inbox rows of every module, and keeps the routes and the audit trail. A relay may keep running. On PostgreSQL it needs the schema's owner.</summary>
@@ -92,6 +85,29 @@ public sealed class TrilhaTester
                 .Select(row => (row[0] as string, (string)row[1]))
                 .Distinct(),
         ];
+
+    private async Task DeliverDueAsync(DateTimeOffset? dueBy, CancellationToken cancellationToken)
+    {
+        for (var round = 0; round < RoundsMax; round++)
+        {
+            var due = (await CommittedAsync(cancellationToken).ConfigureAwait(false))
+                .Where(each => each.IsDueBy(dueBy ?? DateTimeOffset.UtcNow))
+                .OrderBy(each => each.Message.Headers.DueAt)
+                .SelectMany(each => each.Destinations, (each, name) => (each, Destination: name))
+                .Where(pair =>
+                    host.Destinations.ContainsKey(pair.Destination) && !pair.each.Delivered.Contains(pair.Destination)
+                )
+                .ToList();
+            if (due.Count == 0)
+                return;
+            foreach (var (each, destination) in due)
+                await DeliverOneAsync(each, host.Destinations[destination], cancellationToken).ConfigureAwait(false);
+        }
+        throw new TrilhaException(
+            "NESTED_TOO_DEEP",
+            $"Handlers produced messages for each other {RoundsMax} times in a row. Break the cycle."
+        );
+    }
 
     private async Task DeliverOneAsync(
         RecordedMessage recorded,
