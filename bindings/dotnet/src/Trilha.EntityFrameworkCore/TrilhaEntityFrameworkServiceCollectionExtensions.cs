@@ -53,7 +53,7 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
             );
         }
 
-        services.AddScoped<IInterceptor, CommandInterceptor>();
+        services.AddScoped<IInterceptor, CommandInterceptor>().AddSingleton<IInterceptor, ConflictInterceptor>();
         services.Replace(ServiceDescriptor.Singleton<IRelationalTransactionFactory, OutboxTransactionFactory>());
         services.Decorate<IDbContextTransactionManager>(
             (inner, provider) => new JoiningTransactionManager((IRelationalTransactionManager)inner, Link(provider))

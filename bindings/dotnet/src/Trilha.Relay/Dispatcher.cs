@@ -78,45 +78,99 @@ internal sealed class Dispatcher(
 
     private async Task RunInSlotAsync(ulong id, Destination destination, MessageContext message, Call call)
     {
-        var slot = slots[destination.Name];
-        using (var waiting = CancellationTokenSource.CreateLinkedTokenSource(stopping, call.Cancellation.Token))
-        {
-            if (
-                stopping.IsCancellationRequested
-                || !await slot.EnterAsync(message.TenantId, waiting.Token).ConfigureAwait(false)
-            )
-            {
-                handle.Withdraw(id);
-                return;
-            }
-        }
+        Slot slot = new(handle, id, slots[destination.Name], message.TenantId, stopping, call.Cancellation.Token);
         // A handler that hangs for good gives up its slot when the library gives up on it.
-        var handler = Task.Run(() => HandleAsync(id, destination, message, call), CancellationToken.None);
+        var handler = Task.Run(() => HandleAsync(id, destination, message, call, slot), CancellationToken.None);
         await handler.WaitAsync(call.Abandoned.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await slot.LeaveAsync(message.TenantId).ConfigureAwait(false);
-        await handler.ConfigureAwait(false);
+        await slot.ReleaseAsync().ConfigureAwait(false);
+        await handler.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await slot.ReleaseAsync().ConfigureAwait(false);
     }
 
-    private async Task HandleAsync(ulong id, Destination destination, MessageContext message, Call call)
+    private async Task HandleAsync(ulong id, Destination destination, MessageContext message, Call call, Slot slot)
     {
-        if (!handle.Begin(id, unlimited: Debugger.IsAttached))
-            return;
         Failure? failure = null;
         try
         {
+            await slot.EnterAsync().ConfigureAwait(false);
             Delivery delivery = new(host, destination, message, call.Cancellation.Token)
             {
                 Abandoned = call.Abandoned.Token,
+                Slot = slot,
             };
             await delivery
-                .RunAsync(() => stopping.IsCancellationRequested && call.Abandoned.IsCancellationRequested)
+                .RunAsync(() =>
+                    (stopping.IsCancellationRequested && call.Abandoned.IsCancellationRequested) || IsHostDisposed()
+                )
                 .ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (slot.IsRefused)
+        {
+            handle.Withdraw(id);
+            return;
+        }
+        catch (Exception) when (IsHostDisposed())
+        {
+            // This gives back every delivery.
+            handle.Shutdown(TimeSpan.Zero);
+            handle.Withdraw(id);
+            return;
         }
         catch (Exception error)
         {
             failure = Describe(error, message, call.Cancellation.IsCancellationRequested);
         }
         handle.Acknowledge(id, failure);
+    }
+
+    // A host that is disposed without being stopped refuses its services before the relay's own disposal.
+    private bool IsHostDisposed()
+    {
+        try
+        {
+            host.Scopes.CreateScope().Dispose();
+            return false;
+        }
+        catch (ObjectDisposedException)
+        {
+            return true;
+        }
+    }
+
+    /// <summary>One delivery's use of a slot. Its time limit runs only while it has the slot.</summary>
+    private sealed class Slot(
+        RelayHandle handle,
+        ulong id,
+        HandlerSlots slots,
+        string tenant,
+        CancellationToken stopping,
+        CancellationToken cancellation
+    ) : IHandlerSlot
+    {
+        private bool isHeld;
+
+        /// <summary>Whether the relay stopped, or ended the delivery, before it got the slot.</summary>
+        public bool IsRefused { get; private set; }
+
+        public async Task EnterAsync()
+        {
+            using var waiting = CancellationTokenSource.CreateLinkedTokenSource(stopping, cancellation);
+            var entered =
+                !waiting.IsCancellationRequested && await slots.EnterAsync(tenant, waiting.Token).ConfigureAwait(false);
+            Volatile.Write(ref isHeld, entered);
+            IsRefused = !entered || !handle.Begin(id, unlimited: Debugger.IsAttached);
+            if (IsRefused)
+                throw new OperationCanceledException();
+        }
+
+        public Task LeaveAsync()
+        {
+            handle.Begin(id, unlimited: true);
+            return ReleaseAsync();
+        }
+
+        public Task ReleaseAsync() =>
+            Interlocked.Exchange(ref isHeld, false) ? slots.LeaveAsync(tenant) : Task.CompletedTask;
     }
 
     private sealed record Call(

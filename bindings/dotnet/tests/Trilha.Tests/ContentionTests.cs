@@ -108,16 +108,16 @@ public class ContentionTests(Xunit.Abstractions.ITestOutputHelper output)
     }
 
     [Theory]
-    [InlineData("handler", 6, 51)]
-    [InlineData("rejection", 1, 1)]
-    [InlineData("transport", 1, 1)]
-    public async Task A_conflict_that_stays_is_one_failure(string source, int callsMin, int callsMax)
+    [InlineData("handler", 3)]
+    [InlineData("rejection", 1)]
+    [InlineData("transport", 1)]
+    public async Task A_conflict_that_stays_is_one_failure(string source, int calls)
     {
         await using App app = new(Store.Sqlite) { Register = services => services.AddTrilhaTesting() };
         Exception conflict = new DbUpdateConcurrencyException();
         app.Handle = _ => throw (source == "rejection" ? new MessageRejectedException("no", conflict) : conflict);
         await app.SendAsync(source == "transport" ? new Exported("a") : new Approved("a"));
         Assert.Same(await Record.ExceptionAsync(() => app.Tester.DeliverAsync()), Assert.Single(app.Failures));
-        Assert.InRange(app.Calls.Count, callsMin, callsMax);
+        Assert.Equal(calls, app.Calls.Count);
     }
 }

@@ -19,6 +19,7 @@ internal sealed class Delivery(
 
     private TransactionRecord? transaction;
     private bool ended;
+    private (Exception Error, int Version)? staleRow;
 
     /// <summary>The delivery that the caller runs in. A task or timer that outlives its handler has none.</summary>
     public static Delivery? Current => Ambient.Value is { ended: false } running ? running : null;
@@ -27,6 +28,9 @@ internal sealed class Delivery(
 
     /// <summary>Cancels the save and the commit. A handler that ends after its time limit still commits, until the relay has given up on it.</summary>
     public CancellationToken Abandoned { get; init; }
+
+    /// <summary>Its place among the handlers that run at once, if a relay limits them.</summary>
+    public IHandlerSlot? Slot { get; init; }
 
     /// <summary>The DbContexts that were created or queried during the delivery.</summary>
     public ConcurrentQueue<object> UsedContexts { get; } = [];
@@ -45,6 +49,9 @@ internal sealed class Delivery(
                 + "or MessageContext.Transaction. If the write is meant to commit by itself, call AllowSeparateTransaction() on its context."
         );
     }
+
+    /// <summary>Records which version of which row a failed save expected, as a hash.</summary>
+    public void NoteConflict(Exception error, int version) => staleRow = (error, version);
 
     /// <summary>Returns when the effect is committed. A failure is logged and passed to the hooks, unless <paramref name="isWithdrawn"/> says that it costs no attempt.</summary>
     public async Task RunAsync(Func<bool> isWithdrawn)
@@ -70,6 +77,7 @@ internal sealed class Delivery(
                         mayRepeat,
                         OnFailure
                     ),
+                Slot,
                 cancellationToken
             )
             .ConfigureAwait(false);
@@ -93,7 +101,7 @@ internal sealed class Delivery(
     }
 
     /// <summary>Returns false if it lost a race and may be repeated. It reports a failure while the scope is still usable.</summary>
-    private async Task<bool> TryAsync(bool mayRepeat, Action<Exception> onFailure)
+    private async Task<bool> TryAsync(Predicate<Conflict> mayRepeat, Action<Exception> onFailure)
     {
         Ambient.Value = this;
         var scope = host.Scopes.CreateAsyncScope();
@@ -104,19 +112,21 @@ internal sealed class Delivery(
             await RunMiddlewareAsync(0).ConfigureAwait(false);
             return true;
         }
-        // A transport's effect is not rolled back, so it is not repeated.
         catch (Exception error)
-            when (mayRepeat
-                && destination.Transport is null
+        {
+            // A transport's effect is not rolled back, so it is not repeated.
+            if (
+                destination.Transport is null
                 && !cancellationToken.IsCancellationRequested
-                && DatabaseErrors.IsConflict(error)
+                && DatabaseErrors.FindConflict(error) is { } cause
+                && mayRepeat(
+                    new(DatabaseErrors.IsProvenRace(cause), staleRow?.Error == cause ? staleRow?.Version : null)
+                )
             )
-        {
-            host.Logger.ConflictRepeated(destination.Name, context.Name, context.MessageId);
-            return false;
-        }
-        catch (Exception error)
-        {
+            {
+                host.Logger.ConflictRepeated(destination.Name, context.Name, context.MessageId);
+                return false;
+            }
             onFailure(error);
             throw;
         }
@@ -130,15 +140,29 @@ internal sealed class Delivery(
     {
         Activity.Current = null;
         var name = $"process {context.Name}";
-        // Without a listener the trace must still reach the logs and the next message.
-        var activity = Activities.StartActivity(name, ActivityKind.Consumer, context.TraceParent)
-            ?? (context.TraceParent is null ? null : new Activity(name).SetParentId(context.TraceParent).Start());
+        var activity = context is { IsDelayed: true, TraceParent: { } enqueuer }
+            ? StartLinkedTrace(name, enqueuer)
+            : Activities.StartActivity(name, ActivityKind.Consumer, context.TraceParent)
+                // Without a listener the trace must still reach the logs and the next message.
+                ?? (context.TraceParent is null ? null : new Activity(name).SetParentId(context.TraceParent).Start());
         return activity
             ?.SetTag("messaging.system", "trilha")
             .SetTag("messaging.operation.type", "process")
             .SetTag("messaging.operation.name", "process")
             .SetTag("messaging.destination.name", destination.Name)
             .SetTag("messaging.message.id", context.MessageId.ToString());
+    }
+
+    // As a child, a reminder would join a trace that ended long ago, and a recurring message would make one that never ends.
+    private Activity StartLinkedTrace(string name, string enqueuer)
+    {
+        ActivityLink[] links = ActivityContext.TryParse(enqueuer, null, isRemote: true, out var linked)
+            ? [new(linked)]
+            : [];
+        var activity = Activities.StartActivity(name, ActivityKind.Consumer, default(ActivityContext), links: links)
+            ?? new Activity(name).SetIdFormat(ActivityIdFormat.W3C).Start();
+        context.TraceParent = activity.Id; // for a transport's CloudEvent
+        return activity;
     }
 
     private async Task RunMiddlewareAsync(int index)

@@ -36,6 +36,7 @@ internal sealed record RecordedMessage(
             Aggregate = aggregate,
             Sequence = Sequence,
             IsRecorded = true,
+            IsDelayed = headers.DueAt > WrittenAt,
             CorrelationId = headers.CorrelationId,
             CausationId = headers.CausationId,
             TraceParent = headers.TraceParent,

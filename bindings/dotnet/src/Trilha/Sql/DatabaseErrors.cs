@@ -97,15 +97,19 @@ internal static partial class DatabaseErrors
             || IsUnavailable(error.InnerException)
         );
 
-    /// <summary>Whether the transaction lost a race: a concurrency token, a serialization failure or a deadlock.</summary>
-    public static bool IsConflict(Exception? error) =>
+    /// <summary>Finds the cause that may be a lost race: a concurrency exception, a serialization failure or a deadlock.</summary>
+    public static Exception? FindConflict(Exception? error) =>
         error switch
         {
             // With these, the handler has decided what follows.
-            null or MessageRejectedException or DestinationUnavailableException => false,
-            DbException { SqlState: "40001" or "40P01" } or System.Data.DBConcurrencyException => true,
-            _ => IsConcurrencyException(error.GetType()) || IsConflict(error.InnerException),
+            null or MessageRejectedException or DestinationUnavailableException => null,
+            DbException { SqlState: "40001" or "40P01" } or System.Data.DBConcurrencyException => error,
+            _ => IsConcurrencyException(error.GetType()) ? error : FindConflict(error.InnerException),
         };
+
+    /// <summary>Whether the server saw the other transaction of a conflict. A routine's RAISE can have the same code without one.</summary>
+    public static bool IsProvenRace(Exception conflict) =>
+        conflict is DbException && conflict.Data["Routine"] is not "exec_stmt_raise";
 
     // By name, because this package does not depend on EF Core.
     private static bool IsConcurrencyException(Type? type) =>
