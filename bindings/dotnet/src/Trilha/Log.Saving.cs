@@ -25,7 +25,7 @@ internal static partial class Log
         102,
         LogLevel.Warning,
         "Events of type {EventTypes} were raised but not saved before their context was cleared or disposed. "
-            + "Call SaveChanges after the last event."
+            + "Call SaveChanges after the last event, unless the work was given up on purpose."
     )]
     public static partial void EventsNotSaved(this ILogger logger, IEnumerable<string> eventTypes);
 

@@ -31,7 +31,7 @@ internal static partial class Log
     [LoggerMessage(
         3,
         LogLevel.Warning,
-        "Messages of type {MessageTypes} were enqueued but not saved, and are forgotten. Call SaveChanges after Enqueue or Audit."
+        "Messages of type {MessageTypes} were enqueued but not saved, and are forgotten. Call SaveChanges after Enqueue or Audit, unless the work was given up on purpose."
     )]
     public static partial void MessagesNotSaved(this ILogger logger, IEnumerable<string> messageTypes);
 

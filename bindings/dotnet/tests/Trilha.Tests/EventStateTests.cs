@@ -14,6 +14,13 @@ public class EventStateTests
         OtherRow,
     }
 
+    public enum Unsaved
+    {
+        Property,
+        NewChild,
+        RemovedChild,
+    }
+
     [Theory, EveryCase]
     public async Task A_catch_block_does_not_send_the_event_of_the_failed_work(Store store, bool changesRow)
     {
@@ -103,7 +110,71 @@ public class EventStateTests
         other.Name = "removed";
         await db.SaveChangesAsync();
         Assert.Equal(["removed"], app.Messages);
-        Assert.False(app.Logged("Warning: Messages"));
+        // A removal that was part of the failed save may also have been given up.
+        Assert.Equal(removedBefore, app.Logged("Warning: Messages"));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_failed_removal_that_becomes_an_update_gets_a_warning(bool byUpdate, bool ofChild)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = (app.Db(), new Order { Lines = { new() } });
+        await db.Save(order);
+        app.Database.Query("CREATE TRIGGER kept BEFORE DELETE ON Line BEGIN SELECT RAISE(ABORT, 'in use'); END");
+        order.Raise(new Approved("removed"));
+        db.Remove(ofChild ? order.Lines[0] : (object)order);
+        await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        foreach (var entry in db.ChangeTracker.Entries().Where(entry => entry.State == EntityState.Deleted).ToList())
+            entry.State = byUpdate ? EntityState.Modified : EntityState.Unchanged;
+        order.Name = "archived";
+        await db.SaveChangesAsync();
+        Assert.Equal(["archived"], app.Orders);
+        Assert.True(app.Logged(InDoubt));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_conflict_that_is_resolved_with_SetValues_warns_if_the_change_is_stored_already(
+        bool isSame,
+        bool storeWins
+    )
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        Approve(order);
+        app.Database.Query($"UPDATE orders SET version = 5, name = '{(isSame ? "approved" : "other")}'");
+        await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
+        var stored = db.Entry(order).GetDatabaseValues()!;
+        db.Entry(order).OriginalValues.SetValues(stored);
+        if (storeWins)
+            db.Entry(order).CurrentValues.SetValues(stored);
+        await db.SaveChangesAsync();
+        Assert.Equal(isSame || storeWins, app.Logged("Warning: Messages of type Approved"));
+    }
+
+    [Theory, EveryCase]
+    public async Task Requests_that_end_with_unsaved_rows_share_one_warning(Unsaved unsaved, bool enqueues, bool clears)
+    {
+        await using App app = new(Store.Sqlite);
+        for (var request = 0; request < 3; request++)
+        {
+            using var db = app.Db();
+            Order order = new() { Lines = { new() } };
+            await db.Save(order);
+            if (enqueues)
+                db.Enqueue(new Approved("a"), new AggregateKey("order", "1"));
+            else
+                order.Raise(new Approved("a"));
+            if (unsaved == Unsaved.Property)
+                order.Name = "changed";
+            else if (unsaved == Unsaved.NewChild)
+                order.Lines.Add(new());
+            else
+                order.Lines.Clear();
+            if (clears)
+                db.ChangeTracker.Clear();
+        }
+        var isDiscarded = clears && !enqueues && unsaved == Unsaved.Property;
+        Assert.Equal(isDiscarded ? 0 : 1, app.Log.Count(line => line.StartsWith("Warning")));
     }
 
     [Theory, EveryCase]
@@ -175,11 +246,12 @@ public class EventStateTests
             using var scope = app.Host.Services.CreateScope();
             var db = scope.ServiceProvider.GetRequiredService<PurchasingDb>();
             var order = db.Orders.Single();
+            order.Version++;
             if (saves)
                 db.SaveChanges();
             order.Raise(new Approved("late"));
         }
-        Assert.Equal(2, app.Log.Count(line => line.StartsWith(NotSaved)));
+        Assert.Equal(saves ? 2 : 1, app.Log.Count(line => line.StartsWith(NotSaved)));
     }
 
     [Theory, EveryCase]

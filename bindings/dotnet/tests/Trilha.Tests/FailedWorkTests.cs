@@ -150,16 +150,68 @@ public class FailedWorkTests
     }
 
     [Fact]
-    public async Task A_bulk_retry_reports_a_collected_event()
+    public async Task A_bulk_update_after_a_failed_save_and_Clear_reports_no_event()
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
         Approve(order);
         await FailSave(app, db);
         db.ChangeTracker.Clear();
-        RenameInBulk(db);
+        db.Orders.ExecuteUpdate(set => set.SetProperty(each => each.Name, "failed"));
         db.Dispose();
-        AssertLossReported(app);
+        Assert.Empty(app.Messages);
+        Assert.False(app.Logged("Warning"));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_retry_that_finds_its_change_made_and_saves_another_field_reports_nothing(bool enqueues)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        if (enqueues)
+            db.Enqueue(new Approved(order.Name = "approved"), order);
+        else
+            Approve(order);
+        app.Database.Query("UPDATE orders SET name = 'approved'");
+        await FailSave(app, db);
+        db.ChangeTracker.Clear();
+        db.Orders.Single().Version++;
+        await db.SaveChangesAsync();
+        db.Dispose();
+        Assert.Empty(app.Messages);
+        Assert.False(app.Logged("Warning"));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_retry_after_a_rollback_and_Clear_warns_only_without_its_Enqueue(bool enqueuesAgain)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        using (db.Database.BeginTransaction())
+            db.Enqueue(new Approved(order.Name = "approved"), order);
+        db.ChangeTracker.Clear();
+        order = db.Orders.Single();
+        order.Name = "approved";
+        if (enqueuesAgain)
+            db.Enqueue(new Approved("approved"), order);
+        await db.SaveChangesAsync();
+        Assert.Equal(!enqueuesAgain, app.Logged("Warning"));
+    }
+
+    [Fact]
+    public async Task A_retry_after_Clear_inside_a_TransactionScope_reports_nothing()
+    {
+        await using App app = new(Store.Postgres);
+        var (db, _) = await StoredOrder(app);
+        using (new System.Transactions.TransactionScope())
+        {
+            Approve(db.Orders.Single());
+            db.ChangeTracker.Clear();
+        }
+        Approve(db.Orders.Single());
+        await db.SaveChangesAsync();
+        app.AssertSaved("approved");
+        Assert.False(app.Logged("Warning"));
     }
 
     [Theory, EveryCase]

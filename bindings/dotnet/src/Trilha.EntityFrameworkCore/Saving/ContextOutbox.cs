@@ -51,7 +51,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         return rows =>
         {
             if (rows != 0)
-                Pending.FailedWork.BulkWrites.Add(type, span);
+                Pending.Dropped.WrittenInBulk(type, span);
         };
     }
 
@@ -176,7 +176,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
                         cancellationToken
                     )
                     .ConfigureAwait(false);
-            Pending.FailedWork.ReplaceWith([described]);
+            Pending.Dropped.ReplaceWith([described]);
         }
         catch (Exception error)
         {

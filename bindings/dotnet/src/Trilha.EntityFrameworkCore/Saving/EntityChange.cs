@@ -107,12 +107,25 @@ internal sealed class EntityChange
     /// <summary>Whether any of its properties has a new value, whichever that is.</summary>
     public bool Overlaps(IUpdateEntry entry) => changed.Exists(each => !Holds(entry, each.Property, each.Before));
 
-    /// <summary>Whether a fresh copy changes one of its properties from a value that someone else stored, as the retry of an increment does.</summary>
-    public bool MayBeRecomputedIn(IUpdateEntry copy) =>
-        changed.Exists(each =>
-            HasNewValue(copy, each.Property)
-            && !each.Property.GetValueComparer().Equals(copy.GetOriginalValue(each.Property), each.Before)
+    /// <summary>Whether the entity still has this kind of change, with values that its row lacks.</summary>
+    public bool IsPendingIn(IUpdateEntry entry) =>
+        entry.EntityState == Kind
+        && changed.TrueForAll(each =>
+            HasNewValue(entry, each.Property)
+            || each.Property.IsConcurrencyToken
+            || each.Property.ValueGenerated.HasFlag(ValueGenerated.OnUpdate)
         );
+
+    /// <summary>Whether a fresh copy writes one of its values again, or recomputes one that someone else has changed, as an increment does.</summary>
+    public bool MayBeRepeatedIn(IUpdateEntry copy) =>
+        changed.Count == 0
+            ? ExtentIn(copy) != ChangeExtent.Nothing
+            : changed.Exists(each =>
+                Holds(copy, each.Property, each.After)
+                    ? copy.IsModified(each.Property)
+                    : HasNewValue(copy, each.Property)
+                        && !each.Property.GetValueComparer().Equals(copy.GetOriginalValue(each.Property), each.Before)
+            );
 
     /// <summary>Whether the row of an entity that is unchanged again proves that nobody has stored this change.</summary>
     public bool IsRevertedIn(IUpdateEntry entry) =>

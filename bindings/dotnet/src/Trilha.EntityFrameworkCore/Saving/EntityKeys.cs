@@ -2,6 +2,8 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
@@ -18,22 +20,31 @@ internal static class EntityKeys
         if (entry.State == EntityState.Detached)
             entry = entry.Context.Entry(entry.Entity);
         var type = entry.Metadata;
-        var parts = type.FindPrimaryKey()!.Properties.Select(entry.Property).ToList();
-        if (parts.Exists(part => part.IsTemporary) || (entry.State == EntityState.Detached && !entry.IsKeySet))
+        if (
+            type.FindPrimaryKey()!.Properties.Any(part => entry.Property(part).IsTemporary)
+            || (entry.State == EntityState.Detached && !entry.IsKeySet)
+        )
         {
             throw new InvalidOperationException(
                 $"This {type.ClrType.Name} has no key yet. Add it to the context and call Enqueue, which waits for the save."
             );
         }
+        return Of(entry.GetInfrastructure());
+    }
+
+    public static AggregateKey Of(IUpdateEntry entry)
+    {
+        var type = entry.EntityType;
         var key = string.Join(
             '/',
-            parts.Select(part =>
-                Format(
-                    part.Metadata.GetTypeMapping().Converter is { } converter
-                        ? converter.ConvertToProvider(part.CurrentValue)
-                        : part.CurrentValue
+            type.FindPrimaryKey()!
+                .Properties.Select(part =>
+                    Format(
+                        part.GetTypeMapping().Converter is { } converter
+                            ? converter.ConvertToProvider(entry.GetCurrentValue(part))
+                            : entry.GetCurrentValue(part)
+                    )
                 )
-            )
         );
         if (key.Length is 0 or > KeyLengthMax)
             key = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(key)));

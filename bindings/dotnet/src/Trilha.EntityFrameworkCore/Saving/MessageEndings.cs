@@ -2,75 +2,51 @@ using Microsoft.Extensions.Logging;
 
 namespace Trilha;
 
-/// <summary>Gives messages their last state, and logs each one that was not simply stored.</summary>
+/// <summary>Ends messages, and logs each one that was not simply stored.</summary>
 internal sealed class MessageEndings(Producer producer)
 {
     private ILogger Logger => producer.Host.Logger;
 
     public void Saved(SaveBatch batch)
     {
-        foreach (var group in batch.Actions.GroupBy(each => each.Value, each => each.Key))
+        foreach (var messages in batch.Actions.GroupBy(each => each.Value, each => each.Key))
         {
-            switch (group.Key)
-            {
-                case SaveAction.Store:
-                    End(group, MessageState.Stored);
-                    break;
-                case SaveAction.StoreAndWarn:
-                    End(group, MessageState.Stored, Logger.MessagesInDoubt);
-                    break;
-                case SaveAction.Drop:
-                    End(group, MessageState.Dropped, Logger.MessagesDiscarded);
-                    break;
-                case SaveAction.DropAndWarn:
-                    End(group, MessageState.Dropped, Logger.MessagesDropped);
-                    break;
-                case SaveAction.ReportCleared:
-                    End(group, MessageState.Reported, Logger.EventsCleared);
-                    break;
-            }
+            End(
+                messages,
+                messages.Key switch
+                {
+                    SaveAction.StoreAndWarn => Logger.MessagesInDoubt,
+                    SaveAction.Drop => Logger.MessagesDiscarded,
+                    SaveAction.DropAndWarn => Logger.MessagesDropped,
+                    SaveAction.ReportCleared => Logger.EventsCleared,
+                    _ => null,
+                }
+            );
         }
     }
 
-    /// <summary>Ends messages that no save took. One whose work has failed needs no warning: its caller got the exception.</summary>
+    /// <summary>Ends messages that no save took. One whose work failed or was undone needs no warning: its caller knows.</summary>
     public void Unsaved(IEnumerable<PendingMessage> messages, Func<PendingMessage, bool> isExpected)
     {
-        List<PendingMessage> dropped = [];
-        List<PendingMessage> collected = [];
-        List<PendingMessage> enqueued = [];
-        foreach (var message in messages)
-        {
-            if (message.HasFailed || isExpected(message))
-                dropped.Add(message);
-            else if (message.Origin != MessageOrigin.Collected)
-                enqueued.Add(message);
-            else if (message.State is MessageState.Waiting or MessageState.Doubted)
-                collected.Add(message);
-            else
-                dropped.Add(message);
-        }
-        End(dropped, MessageState.Dropped, Logger.MessagesDiscarded);
-        End(collected, MessageState.Reported, Logger.EventsNotSaved);
-        End(enqueued, MessageState.Reported, Logger.MessagesNotSaved);
+        var byWarning = messages.ToLookup(message => !message.IsGivenUp && !isExpected(message));
+        End(byWarning[false], Logger.MessagesDiscarded);
+        End(byWarning[true].Where(message => message.Origin == MessageOrigin.Collected), Logger.EventsNotSaved);
+        End(byWarning[true].Where(message => message.Origin != MessageOrigin.Collected), Logger.MessagesNotSaved);
     }
 
-    public void WarnOfDoubt(IEnumerable<PendingMessage> messages) => Log(messages, Logger.MessagesInDoubt);
-
-    public void WarnOfDrop(IEnumerable<PendingMessage> messages) => Log(messages, Logger.MessagesDropped);
-
-    private void End(IEnumerable<PendingMessage> messages, MessageState state, Action<IEnumerable<string>>? log = null)
-    {
-        foreach (var message in messages.Where(message => !message.HasEnded))
-            message.MoveTo(state);
-        if (log is not null)
-            Log(messages, log);
-    }
-
-    private void Log(IEnumerable<PendingMessage> messages, Action<IEnumerable<string>> log)
+    public void Log(IEnumerable<PendingMessage> messages, Action<IEnumerable<string>> log)
     {
         var types = messages.Select(message => message.Value.GetType()).Distinct().Where(IsTaken).ToList();
         if (types.Count > 0)
             log(types.ConvertAll(type => type.Name));
+    }
+
+    private void End(IEnumerable<PendingMessage> messages, Action<IEnumerable<string>>? log)
+    {
+        foreach (var message in messages.Where(message => !message.HasEnded))
+            message.MoveTo(MessageState.Ended);
+        if (log is not null)
+            Log(messages, log);
     }
 
     // The application may dispatch its other events by itself.

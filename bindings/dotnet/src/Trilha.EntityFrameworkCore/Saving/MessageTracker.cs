@@ -29,6 +29,9 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
 
     public IEnumerable<MessageSource> Sources => sources.Values;
 
+    /// <summary>The changes that were unsaved when a save of the present messages failed.</summary>
+    public Dictionary<IUpdateEntry, EntityChange> FailedRows { get; } = [];
+
     public void Add(PendingMessage message)
     {
         message.Number = NextNumber++;
@@ -93,6 +96,8 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
             UpdateChange(message);
             message.HasFailed = true;
         }
+        foreach (var row in IsEmpty ? [] : entities.All.Where(EntityChange.IsWritten))
+            FailedRows.TryAdd(row, EntityChange.Of(row)!);
     }
 
     /// <summary>A handler or the work of ExecuteInTransactionAsync has failed.</summary>
@@ -121,6 +126,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
             throw new System.Diagnostics.UnreachableException($"{left.Value.GetType().Name} is still {left.State}.");
         messages.Clear();
         sources.Clear();
+        FailedRows.Clear();
     }
 
     private static void UpdateChange(PendingMessage message)

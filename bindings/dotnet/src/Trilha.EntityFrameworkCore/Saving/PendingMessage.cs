@@ -5,7 +5,7 @@ namespace Trilha;
 
 /// <summary>What has happened to the work that a message describes.</summary>
 /// <remarks>
-/// A message only moves down this list, and ends in one of the last three states. <see cref="MessageTracker"/> and
+/// A message only moves down this list. <see cref="MessageTracker"/> and
 /// <see cref="UndoDetector"/> move it while it waits, and <see cref="SaveRules"/> says how a save ends it.
 /// </remarks>
 internal enum MessageState
@@ -25,14 +25,8 @@ internal enum MessageState
     /// <summary>Its entity was reloaded or reset, and the change was never stored.</summary>
     Undone,
 
-    /// <summary>A save has written it, so it shares the fate of that save's rows.</summary>
-    Stored,
-
-    /// <summary>It was discarded together with its work.</summary>
-    Dropped,
-
-    /// <summary>It was not stored, and a warning has named it.</summary>
-    Reported,
+    /// <summary>It was stored, or discarded.</summary>
+    Ended,
 }
 
 internal enum MessageOrigin
@@ -52,7 +46,7 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     public object Value { get; set; } = value;
     public MessageOrigin Origin => origin;
     public MessageState State { get; private set; }
-    public bool HasEnded => State >= MessageState.Stored;
+    public bool HasEnded => State == MessageState.Ended;
 
     /// <summary>Its aggregate, if that is an entity.</summary>
     public MessageSource? Source { get; init; }
@@ -84,12 +78,14 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     /// <summary>Whether the application got an exception from the save or transaction that should store it.</summary>
     public bool HasFailed { get; set; }
 
+    public bool IsGivenUp => HasFailed || State > MessageState.Doubted;
+
     /// <summary>Whether it is an event that has left its entity's list.</summary>
     public bool IsCleared => origin == MessageOrigin.Collected && Source!.Events.ElementAtOrDefault(Position) != this;
 
     public void MoveTo(MessageState next)
     {
-        if (HasEnded || next <= State)
+        if (next <= State)
             throw new UnreachableException($"{Value.GetType().Name} cannot go from {State} to {next}.");
         State = next;
     }

@@ -21,10 +21,10 @@ internal sealed class PendingMessages
         Producer = producer;
         endings = new(producer);
         Entities = new(context);
-        FailedWork = new(Entities);
+        Dropped = new(Entities);
         Events = new(producer.Module.Collectors);
         Tracker = new(Entities, Events);
-        Undo = new(context, Entities, Tracker, staleRows);
+        Undo = new(context, Entities, Tracker);
     }
 
     public Producer Producer { get; }
@@ -32,7 +32,7 @@ internal sealed class PendingMessages
     public EntityEvents Events { get; }
     public MessageTracker Tracker { get; }
     public UndoDetector Undo { get; }
-    public FailedWork FailedWork { get; }
+    public DroppedEnqueues Dropped { get; }
 
     /// <summary>Set from a managed transaction's save that did not accept its changes, until they are accepted.</summary>
     public bool AwaitsAcceptance { get; set; }
@@ -95,7 +95,7 @@ internal sealed class PendingMessages
             .Enqueued.Where(each => each.Headers!.TenantId == tenant && each.Headers.DelayKey == key)
             .ToList();
         foreach (var message in found)
-            message.MoveTo(MessageState.Dropped);
+            message.MoveTo(MessageState.Ended);
         return found.Count > 0;
     }
 
@@ -151,7 +151,8 @@ internal sealed class PendingMessages
             AddPending(batch);
         }
 
-        endings.WarnOfDrop(FailedWork.TakeMissingFrom(batch));
+        Dropped.ReplaceWith(batch.Actions.Keys.Where(batch.Stores));
+        endings.Log(Dropped.TakeMissingFrom(rows), Producer.Host.Logger.MessagesDropped);
         foreach (var (row, message, outcome) in RolledBackMessages.MissingFrom(batch))
         {
             var entity = row.EntityType.ClrType.Name;
@@ -168,7 +169,7 @@ internal sealed class PendingMessages
     {
         hasSaved = true;
         endings.Saved(batch);
-        FailedWork.Saved(batch);
+        Dropped.Saved(batch);
         // Only a mapper or a command's interceptor can have added these, too late for this save.
         endings.Unsaved(Tracker.Messages, isExpected: _ => false);
         Reset();
@@ -189,12 +190,14 @@ internal sealed class PendingMessages
         AwaitsAcceptance = false;
     }
 
-    /// <summary>The application discards all changes, and with them the events that describe one.</summary>
+    /// <summary>The application discards all changes, and with them the messages that describe one.</summary>
     public void Clear()
     {
         Tracker.Observe();
-        FailedWork.Remember(Tracker.Messages);
-        Forget(IsDiscardedWithChange);
+        Tracker.ApplyRollbacks();
+        Dropped.Remember(Tracker.Messages);
+        var isRoutine = MayEndRoutinely();
+        Forget(message => (message.Change is not null && !Undo.HasBulkWrite) || (isRoutine && WasReported(message)));
     }
 
     /// <summary>The context is disposed, or returns to its pool.</summary>
@@ -202,6 +205,7 @@ internal sealed class PendingMessages
     public void Close(Delivery? delivery)
     {
         Tracker.Leave();
+        var isRoutine = true;
         try
         {
             Tracker.Observe();
@@ -209,7 +213,8 @@ internal sealed class PendingMessages
                 var source in Tracker.Sources.Where(source => source.Entry.EntityState == EntityState.Detached).ToList()
             )
                 Tracker.Observe(source.Entry);
-            FailedWork.Remember(Tracker.Messages);
+            Dropped.Remember(Tracker.Messages.Where(message => message.IsGivenUp));
+            isRoutine = MayEndRoutinely();
             if (delivery is not null)
                 Entities.DetectChanges();
         }
@@ -225,16 +230,9 @@ internal sealed class PendingMessages
                 delivery.Context.MessageId,
                 context.GetType().Name
             );
-        endings.WarnOfDrop(FailedWork.TakeWrittenInBulk());
+        endings.Log(Dropped.TakeMissingFrom([]), Producer.Host.Logger.MessagesDropped);
         // Another context may have stored a cleared event.
-        Forget(message => message.IsCleared || IsRoutine(message));
-
-        // A request that fails its validation ends like one that forgets to save, and parts nothing. One warning is enough for both.
-        bool IsRoutine(PendingMessage message) =>
-            !hasSaved
-            && message.State == MessageState.Waiting
-            && IsDiscardedWithChange(message)
-            && !Producer.Host.IsFirstReport((nameof(Log.EventsNotSaved), Module.Name, message.Value.GetType()));
+        Forget(message => message.IsCleared || (isRoutine && WasReported(message)));
     }
 
     /// <summary>Ends every message without storing it.</summary>
@@ -248,6 +246,7 @@ internal sealed class PendingMessages
         }
         endings.Unsaved(Tracker.Messages, isExpected);
         staleRows.Reset();
+        Undo.Scopes.Unwatch();
         Reset();
 
         static bool IsVoid(PendingMessage message) =>
@@ -268,8 +267,11 @@ internal sealed class PendingMessages
         Events.Read(TrackedEntities.EntityOf(entry)).Count > 0
         || (context.ChangeTracker.AutoDetectChangesEnabled && UntrackedEntities.AnyHeldBy(entry, Entities));
 
-    private bool IsDiscardedWithChange(PendingMessage message) =>
-        message is { Origin: MessageOrigin.Collected, Change: not null } && !Undo.HasBulkWrite;
+    // A request that fails its validation ends like one that forgets to save, so one warning serves both. A message after the last write is always a loss.
+    private bool MayEndRoutinely() => Tracker.IsEmpty || !(hasSaved || Undo.HasBulkWrite) || Entities.HasAnyChange();
+
+    private bool WasReported(PendingMessage message) =>
+        !Producer.Host.IsFirstReport((nameof(Log.EventsNotSaved), Module.Name, message.Value.GetType()));
 
     private void Reset()
     {
@@ -284,7 +286,7 @@ internal sealed class PendingMessages
         Tracker.ApplyRollbacks();
         Undo.BeforeSave();
         List<PendingMessage> messages = [.. Tracker.Messages];
-        SaveRules rules = new(messages, Entities, staleRows, batch.Rows, Undo.HasBulkWrite);
+        SaveRules rules = new(messages, Tracker.FailedRows, Entities, staleRows, batch.Rows, Undo.HasBulkWrite);
         foreach (var message in messages)
         {
             var action = rules.ActionFor(message);
@@ -302,7 +304,7 @@ internal sealed class PendingMessages
         }
         // These end even if the save fails, because their successors then wait in their place.
         foreach (var message in messages.Where(message => batch.Actions[message] == SaveAction.Replace))
-            message.MoveTo(MessageState.Dropped);
+            message.MoveTo(MessageState.Ended);
     }
 
     private void AddPending(SaveBatch batch)
@@ -334,10 +336,11 @@ internal sealed class PendingMessages
         batch.Durable.AddRange(earlier.Durable);
         batch.Events.AddRange(earlier.Events);
         var isStillStored = unacceptedSave?.Record?.IsActive == true;
-        endings.WarnOfDoubt(
+        endings.Log(
             earlier.Durable.Where(message =>
                 isStillStored || (message.Change is not null && !EntityChange.IsWritten(message.Source!.Entry))
-            )
+            ),
+            Producer.Host.Logger.MessagesInDoubt
         );
     }
 

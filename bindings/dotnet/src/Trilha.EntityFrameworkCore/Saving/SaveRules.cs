@@ -23,16 +23,25 @@ internal enum SaveAction
 }
 
 /// <summary>Chooses each message's action from its state and from the rows of one save. It changes nothing.</summary>
+/// <remarks>
+/// An event does not name its change, so no rule is always right. The tracking promises this much, and no more:
+/// <list type="number">
+/// <item>Code that calls Clear() after a failed save, and raises or enqueues again in its retry, gets the right messages and no warning.</item>
+/// <item>A retry that stores its change without its dropped Enqueue gets a warning (<see cref="DroppedEnqueues"/>).</item>
+/// <item>Code that goes on with the same objects gets the right messages, a warning or a refusal (this class).</item>
+/// <item>Messages that end together with their unsaved rows warn at most once for each class (<see cref="PendingMessages"/>).</item>
+/// </list>
+/// SQL that bypasses the context is not seen. Where two programs make the same calls, warn, and add no case for either.
+/// </remarks>
 internal sealed class SaveRules(
     List<PendingMessage> messages,
+    Dictionary<IUpdateEntry, EntityChange> failedRows,
     TrackedEntities entities,
     StaleRows staleRows,
     IList<IUpdateEntry> rows,
     bool hasBulkWrite
 )
 {
-    private readonly HashSet<PendingMessage> repeatedOnStaleRows = staleRows.FindRepetitions(messages);
-
     private ILookup<object, PendingMessage> BySubject => field ??= messages.ToLookup(message => message.Subject);
 
     private HashSet<Type> TypesSinceFailure =>
@@ -40,6 +49,14 @@ internal sealed class SaveRules(
 
     private List<IUpdateEntry> RowsWithoutMessage =>
         field ??= [.. rows.Except(messages.Select(message => message.Source?.Entry).OfType<IUpdateEntry>())];
+
+    // The rows of a failed save that this one does not repeat, and the entities that hold them.
+    private HashSet<IUpdateEntry> AlteredRows =>
+        field ??= [
+            .. failedRows
+                .Where(row => !row.Value.IsPendingIn(row.Key))
+                .SelectMany(row => entities.HoldersOf(row.Key).Append(row.Key)),
+        ];
 
     public SaveAction ActionFor(PendingMessage message)
     {
@@ -94,15 +111,19 @@ internal sealed class SaveRules(
     // Plain assignments can take a change back, but they can also continue the work, so they prove nothing.
     private SaveAction ForWaiting(PendingMessage message)
     {
-        var extent = MayBeSoftDelete(message) ? ChangeExtent.Whole : ExtentOf(message);
-        var isInDoubt = message.HasFailed
-            ? extent is ChangeExtent.Nothing or ChangeExtent.Part || IsRaisedAgain(message)
-            : extent is ChangeExtent.Nothing && IsTakenBack(message);
-        return isInDoubt || repeatedOnStaleRows.Contains(message) ? SaveAction.StoreAndWarn : SaveAction.Store;
+        var isInDoubt = message.HasFailed ? !RepeatsFailedSave(message) : IsTakenBack(message);
+        return isInDoubt || staleRows.IsRepeated(message) ? SaveAction.StoreAndWarn : SaveAction.Store;
     }
 
+    private bool RepeatsFailedSave(PendingMessage message) =>
+        ExtentOf(message) is not (ChangeExtent.Nothing or ChangeExtent.Part)
+        && (message.Change is null ? AlteredRows.Count == 0 : !AlteredRows.Contains(message.Source!.Entry))
+        && !IsRaisedAgain(message);
+
     private static bool IsTakenBack(PendingMessage message) =>
-        !EntityChange.IsWritten(message.Source!.Entry) || !message.Change!.Overlaps(message.Source.Entry);
+        ExtentOf(message) is ChangeExtent.Nothing
+        && !MayBeSoftDelete(message)
+        && !(EntityChange.IsWritten(message.Source!.Entry) && message.Change!.Overlaps(message.Source.Entry));
 
     // The trail cannot be corrected, so each entry in doubt needs a successor of its own.
     private SaveAction ForAudit(PendingMessage entry)

@@ -34,10 +34,16 @@ internal sealed class ScopeWatcher
         watched = scope;
         scope.TransactionCompleted += (_, ended) =>
         {
-            if (ended.Transaction?.TransactionInformation.Status == System.Transactions.TransactionStatus.Aborted)
+            if (
+                watched is not null
+                && ended.Transaction?.TransactionInformation.Status == System.Transactions.TransactionStatus.Aborted
+            )
                 hasRolledBack = true;
         };
     }
+
+    /// <summary>The context holds no entity any more, so the rollback of its present scope concerns none.</summary>
+    public void Unwatch() => watched = null;
 
     public void Reset() => hasRolledBack = false;
 }

@@ -1,51 +1,33 @@
-using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.Update;
-
 namespace Trilha;
 
-/// <summary>Knows the entities that a context takes for saved, although their save has rolled back.</summary>
+/// <summary>Knows the messages whose save has rolled back, although the context still takes its rows for saved.</summary>
 /// <remarks>If the application repeats its work on them, EF Core finds nothing to write, and only the message is stored.</remarks>
 internal sealed class StaleRows
 {
-    private readonly List<Save> saves = [];
+    private Dictionary<object, TransactionSpan> stored = [];
     private TransactionRecord? transaction;
 
     public void Saved(SaveBatch batch, TransactionRecord? record, TransactionSpan? span)
     {
         // What is intact after its transaction has committed.
-        if (record != transaction || record is null)
-            saves.RemoveAll(save => save.Span.Outcome == SpanOutcome.Intact);
+        if (stored.Count > 0 && (record != transaction || record is null))
+            stored = stored.Where(each => each.Value.Outcome != SpanOutcome.Intact).ToDictionary();
         transaction = record;
-        if (span is not null && batch.Durable.Count > 0)
-            saves.Add(new(span, [.. batch.Durable.Select(SubjectOf)], [.. batch.Rows]));
+        foreach (var message in batch.Durable)
+        {
+            if (span is not null)
+                stored[SubjectOf(message)] = span;
+            else if (stored.Count > 0)
+                stored.Remove(SubjectOf(message));
+        }
     }
 
-    public void Reloaded(IUpdateEntry entry)
-    {
-        foreach (var save in saves.Where(HasRolledBack))
-            save.Rows.Remove(entry);
-    }
+    public bool IsRepeated(PendingMessage message) =>
+        stored.Count > 0 && stored.GetValueOrDefault(SubjectOf(message)) is { Outcome: not SpanOutcome.Intact };
 
-    /// <summary>The messages that repeat one of a rolled-back save, while a row of that save is not written again.</summary>
-    public HashSet<PendingMessage> FindRepetitions(List<PendingMessage> messages)
-    {
-        var subjects = saves
-            .Where(save => HasRolledBack(save) && save.Rows.Any(IsStale))
-            .SelectMany(save => save.Subjects)
-            .ToHashSet();
-        return subjects.Count == 0 ? [] : [.. messages.Where(message => subjects.Contains(SubjectOf(message)))];
-    }
-
-    public void Reset() => saves.Clear();
-
-    private static bool HasRolledBack(Save save) => save.Span.Outcome != SpanOutcome.Intact;
-
-    private static bool IsStale(IUpdateEntry row) =>
-        row.EntityState != EntityState.Detached && !EntityChange.WritesWholeRow(row);
+    public void Reset() => stored.Clear();
 
     // An entity's MessageSource ends with each save, but its entry stays.
     private static object SubjectOf(PendingMessage message) =>
         message.Source is { } source ? (message.Value.GetType(), source.Entry) : message.Subject;
-
-    private sealed record Save(TransactionSpan Span, List<object> Subjects, HashSet<IUpdateEntry> Rows);
 }

@@ -20,6 +20,20 @@ internal sealed class TrackedEntities(DbContext context)
 
     public bool HasUnsavedRows => states.GetEntriesForState(added: true, modified: true, deleted: true).Any();
 
+    /// <summary>Also finds what DetectChanges would, without generating keys in the application's objects.</summary>
+    public bool HasAnyChange() =>
+        states.Entries.Any(entry =>
+            EntityChange.Exists(entry)
+            || UntrackedEntities.AnyHeldBy(entry, this)
+            || entry
+                .EntityType.GetNavigations()
+                .Any(navigation =>
+                    entry[navigation] is IEnumerable<object> held
+                    && navigation.IsCollection
+                    && held.Count() < states.GetDependents(entry, navigation.ForeignKey).Count()
+                )
+        );
+
     public static object EntityOf(IUpdateEntry entry) => ((InternalEntityEntry)entry).Entity;
 
     /// <summary>Does what EF Core does between two attempts of a save.</summary>

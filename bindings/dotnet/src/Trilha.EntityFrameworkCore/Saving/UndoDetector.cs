@@ -8,12 +8,7 @@ namespace Trilha;
 /// A change to Unchanged proves nothing by itself: Attach() and a soft delete pass through that state and keep their
 /// work, and so does the reload of an entity that had no change. The entity's values tell these apart.
 /// </remarks>
-internal sealed class UndoDetector(
-    DbContext context,
-    TrackedEntities entities,
-    MessageTracker tracker,
-    StaleRows staleRows
-)
+internal sealed class UndoDetector(DbContext context, TrackedEntities entities, MessageTracker tracker)
 {
     // By entry, from StateChanging to StateChanged: the new values that it had, if any.
     private readonly Dictionary<IUpdateEntry, EntityChange?> resetting = [];
@@ -98,10 +93,7 @@ internal sealed class UndoDetector(
             return;
         }
         if (isReload)
-        {
             RolledBackMessages.Restored(TrackedEntities.EntityOf(entry));
-            staleRows.Reloaded(entry);
-        }
         Undo(entry, tracker.NextNumber, isReload);
         if (hadChange)
             GiveUp(entry, tracker.NextNumber);

@@ -2,15 +2,22 @@ using Microsoft.Extensions.Logging;
 
 namespace Trilha.Simulation.Tests.Careless;
 
-/// <summary>Judges requests by what an operator could see: the tables, read with plain SQL, and the log's warnings.</summary>
+/// <summary>Judges requests by what an operator could see: the tables, read with plain SQL, and the log's warnings. It checks the rule that SaveRules states.</summary>
 public sealed class Oracle(ScratchDatabase database) : ILoggerProvider, ILogger
 {
     private readonly List<string> warnings = [];
+    private readonly HashSet<Field> reportedAsAbandoned = [];
 
     /// <summary>Returns the violations of the request that has just ended, and removes its rows.</summary>
     public List<string> Judge(Request request)
     {
         List<string> violations = [];
+        if (
+            request.Abandoned is { Field: var field }
+            && warnings.RemoveAll(IsAboutAbandoned) > 0
+            && !reportedAsAbandoned.Add(field)
+        )
+            violations.Add($"a class that ended with its unsaved rows was reported again: {field}");
         if (request.WasRefused && request.Promise != Promise.NeverSilent)
             violations.Add("correct work was refused");
         if (warnings.Count > 0 && request.Promise == Promise.Quiet)
@@ -21,18 +28,23 @@ public sealed class Oracle(ScratchDatabase database) : ILoggerProvider, ILogger
         foreach (var edit in request.Edits)
         {
             var changes = cells.Count(cell => cell.Contains(edit.Token));
-            var messages = payloads.Count(payload => payload.Contains(edit.Token));
+            var messages =
+                payloads.Count(payload => payload.Contains(edit.Token))
+                + request.StoredByOthers.Count(other => other.Token == edit.Token);
             var isReported = warnings.Exists(warning => warning.Contains($"{edit.Field}Set"));
             if (changes != messages && !(isReported && request.Promise == Promise.NeverSilent))
                 violations.Add(
                     $"{changes} changes have {messages} messages{(isReported ? "" : " in silence")}: {edit}"
                 );
-            if (changes == 0 && request.Confirmed.Contains(edit))
+            if (changes == 0 && request.Confirmed.Exists(confirmed => confirmed.Token == edit.Token))
                 violations.Add($"a call succeeded without storing its change: {edit}");
         }
         warnings.Clear();
         database.Execute("DELETE FROM \"Forms\"");
         return violations;
+
+        bool IsAboutAbandoned(string warning) =>
+            warning.Contains("but not saved") && warning.Contains($"{request.Abandoned!.Field}Set");
     }
 
     public ILogger CreateLogger(string categoryName) => this;

@@ -19,7 +19,7 @@ public sealed record Edit(Form Form, Field Field, Channel Channel, string Token)
 /// <summary>What a request may expect, from the most to the least.</summary>
 public enum Promise
 {
-    /// <summary>Rows and messages agree, with no warning and no refusal.</summary>
+    /// <summary>Rows and messages agree, with no warning and no refusal. Code that clears the context after a failure keeps this.</summary>
     Quiet,
 
     /// <summary>Rows and messages agree, with no refusal.</summary>
@@ -43,12 +43,28 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
     /// <summary>The edits whose save returned, and that nothing undid.</summary>
     public List<Edit> Confirmed { get; } = [];
 
+    /// <summary>The edits that another writer has stored and announced, so that the request's message would be a repetition.</summary>
+    public List<Edit> StoredByOthers { get; } = [];
+
+    /// <summary>The edit that was left unsaved together with its message.</summary>
+    public Edit? Abandoned { get; private set; }
+
     public Promise Promise { get; private set; }
     public bool WasRefused { get; private set; }
 
     public async Task RunAsync()
     {
-        Func<Edit, Task>[] keeping = [Save, Detach, WinConflict, Retry, Dispatch];
+        Func<Edit, Task>[] keeping =
+        [
+            Save,
+            Detach,
+            WinConflict,
+            Retry,
+            Dispatch,
+            ClearAndRetry,
+            ClearAndRetry,
+            ClearAndFindItDone,
+        ];
         Func<Edit, Task>[] resetting =
         [
             AttachAndUpdate,
@@ -56,6 +72,8 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
             Reload,
             Reset,
             LoseConflict,
+            AcceptStoredValues,
+            FailRemoval,
             FailManagedWork,
             RollBack,
             RollBackToSavepoint,
@@ -73,6 +91,8 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
             }
             if (dice.OneIn(8))
                 await RaiseAfterLastSave(NewEdit() with { Channel = Channel.Event });
+            else if (dice.OneIn(6))
+                FailValidation(NewEdit());
         }
         catch (TrilhaException error) when (error.Code == "TRANSACTION_NOT_REPEATABLE")
         {
@@ -168,6 +188,101 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         db.Entry(edit.Form).Property(form => form.Version).OriginalValue = stored!.GetValue<int>(nameof(Form.Version));
         await SaveAsync();
         Confirmed.Add(edit);
+    }
+
+    private async Task ClearAndRetry(Edit edit)
+    {
+        do
+        {
+            await (dice.OneIn(2) ? ConflictAsync(edit) : FailInTransactionAsync(edit));
+            edit = ClearAndLoad(edit);
+        } while (dice.OneIn(3));
+        // An entity raises its event again, but an Enqueue may stand before the loop.
+        if (edit is { Channel: Channel.Enqueue, IsTraceable: true } && dice.OneIn(2))
+        {
+            Steps.Add("without Enqueue");
+            Expect(Promise.NeverSilent);
+            edit.Form.Set(edit.Field, edit.Token);
+            await SaveAsync();
+            return;
+        }
+        await Save(edit);
+    }
+
+    private async Task ClearAndFindItDone(Edit edit)
+    {
+        if (edit is not { Field: Field.Plain, IsTraceable: true })
+            return;
+        await StoreAsOtherWriterAsync(edit);
+        await ConflictAsync(edit);
+        ClearAndLoad(edit).Form.Remark += "!";
+        await SaveAsync();
+    }
+
+    private async Task AcceptStoredValues(Edit edit)
+    {
+        if (edit.Field != Field.Plain)
+            return;
+        Expect(Promise.NeverSilent);
+        await StoreAsOtherWriterAsync(edit);
+        await ConflictAsync(edit);
+        var entry = db.Entry(edit.Form);
+        var stored = (await entry.GetDatabaseValuesAsync())!;
+        entry.Property(form => form.Version).OriginalValue = stored.GetValue<int>(nameof(Form.Version));
+        entry.Property(form => form.Plain).OriginalValue = stored.GetValue<string>(nameof(Form.Plain));
+        await SaveAsync();
+    }
+
+    // The message announces a removal that never happens, so no row gets its token.
+    private async Task FailRemoval(Edit edit)
+    {
+        Expect(Promise.NeverSilent);
+        Form other = new();
+        db.Add(other);
+        await SaveAsync();
+        await db.Database.ExecuteSqlAsync($"""UPDATE "Forms" SET "Version" = 100 WHERE "Id" = {other.Id}""");
+        db.Remove(other);
+        Send(edit with { Form = other }, new ListForm().Set(edit.Field, edit.Token));
+        await Assert.ThrowsAsync<DbUpdateConcurrencyException>(SaveAsync);
+        foreach (var entry in new[] { db.Entry((object)other), db.Entry((object)other.Owned) })
+            entry.State = dice.OneIn(2) ? EntityState.Unchanged : EntityState.Modified;
+        db.Entry(other).Property(form => form.Version).OriginalValue = 100;
+        other.Remark = "archived";
+        await SaveAsync();
+    }
+
+    private void FailValidation(Edit edit)
+    {
+        Steps.Add(nameof(FailValidation));
+        Apply(Abandoned = edit);
+        if (dice.OneIn(2))
+            db.ChangeTracker.Clear();
+    }
+
+    private Task FailInTransactionAsync(Edit edit) =>
+        db
+            .Database.CreateExecutionStrategy()
+            .ExecuteAsync(async () =>
+            {
+                await using var transaction = await db.Database.BeginTransactionAsync();
+                await ConflictAsync(edit);
+            });
+
+    private Task StoreAsOtherWriterAsync(Edit edit)
+    {
+        StoredByOthers.Add(edit);
+        return db.Database.ExecuteSqlAsync(
+            $"""UPDATE "Forms" SET "Plain" = {edit.Token} WHERE "Id" = {edit.Form.Id}"""
+        );
+    }
+
+    private Edit ClearAndLoad(Edit edit)
+    {
+        Steps.Add("clear");
+        db.ChangeTracker.Clear();
+        var loaded = db.Forms.Include(form => form.Children).ToDictionary(form => form.Id);
+        forms = forms.ConvertAll(form => loaded[form.Id]);
+        return edit with { Form = loaded[edit.Form.Id] };
     }
 
     private async Task FailManagedWork(Edit edit)
@@ -314,7 +429,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         var free = forms
             .SelectMany(_ => Enum.GetValues<Field>(), (form, field) => (Form: form, Field: field))
             .Where(place => place.Field != Field.Element || place.Form is ListForm)
-            .Except(Edits.Select(edit => (edit.Form, edit.Field)))
+            .Where(place => !Edits.Exists(edit => edit.Form.Id == place.Form.Id && edit.Field == place.Field))
             .ToList();
         // Mostly the first forms, so that moves meet each other's leftovers.
         var (chosen, field) = free[dice.Next(Math.Min(free.Count, 11))];
