@@ -97,6 +97,25 @@ public class SaveTests
     }
 
     [Theory, EveryCase]
+    public async Task A_module_names_the_company_of_its_tenant_s_messages(Store store)
+    {
+        string? company = "north";
+        await using App app = new(store) { Purchasing = t => t.TenantFrom(_ => "acme").CompanyFrom(_ => company) };
+        var (db, order) = (app.Db(), Order.Approved("collected"));
+        await db.Save(order);
+        db.Enqueue(new Approved("enqueued"), order);
+        db.Enqueue(new Approved("explicit"), order, new() { CompanyId = "south" });
+        db.Enqueue(new Approved("another tenant"), order, new() { TenantId = "globex" });
+        company = null;
+        db.Enqueue(new Approved("none"), order);
+        await db.SaveChangesAsync();
+        Assert.Equal(
+            ["acme|north", "acme|north", "acme|south", "acme|", "globex|"],
+            app.Stored("tenant_id, company_id")
+        );
+    }
+
+    [Theory, EveryCase]
     public async Task An_unsaved_message_is_forgotten_with_a_warning(Store store, bool pooled, bool byClear)
     {
         await using App app = new(store) { Pooled = pooled };

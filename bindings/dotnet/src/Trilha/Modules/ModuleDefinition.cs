@@ -67,6 +67,7 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public bool OrderedInbox { get; set; }
     public bool InstallsAudit { get; set; }
     public Func<object, string?>? Tenant { get; set; }
+    public Func<object, string?>? Company { get; set; }
 
     public Dictionary<Type, MessageDefinition> Messages { get; } = [];
     public HashSet<Route> Routes { get; } = [];

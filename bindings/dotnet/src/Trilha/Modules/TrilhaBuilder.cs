@@ -161,6 +161,15 @@ public sealed class TrilhaBuilder<TContext>
         return this;
     }
 
+    /// <summary>Names the company of new messages, which is a subdivision of their tenant. If it returns nothing, a handler's messages inherit their company, and others have none.</summary>
+    /// <remarks>It does not apply to a message whose <see cref="EnqueueOptions.TenantId"/> names another tenant than <see cref="TenantFrom"/>.</remarks>
+    public TrilhaBuilder<TContext> CompanyFrom(Func<TContext, string?> company)
+    {
+        ArgumentNullException.ThrowIfNull(company);
+        module.Company = context => context is TContext own ? company(own) : null;
+        return this;
+    }
+
     /// <summary>Makes this module's migrations install the audit trail, which all modules of its database share. The console and erasures need it too.</summary>
     public TrilhaBuilder<TContext> WithAudit()
     {

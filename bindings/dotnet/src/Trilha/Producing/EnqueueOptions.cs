@@ -12,7 +12,7 @@ public sealed class EnqueueOptions
     /// <summary>The tenant, in place of the one from <c>TenantFrom</c>.</summary>
     public string? TenantId { get; init; }
 
-    /// <summary>A subdivision of the tenant.</summary>
+    /// <summary>A subdivision of the tenant, in place of the one from <c>CompanyFrom</c>.</summary>
     public string? CompanyId { get; init; }
 
     /// <summary>Links the messages of one flow. Outside a handler, the default is the id of the current trace.</summary>

@@ -27,7 +27,9 @@ internal sealed record MessageHeaders(
         var tenant = RequireTenant(module, context, options?.TenantId);
         return new(
             tenant,
-            options?.CompanyId ?? (cause?.TenantId == tenant ? cause.CompanyId : null),
+            options?.CompanyId
+                ?? FindCompany(module, context, tenant)
+                ?? (cause?.TenantId == tenant ? cause.CompanyId : null),
             options?.CorrelationId
                 ?? cause?.CorrelationId
                 ?? (activity is null ? Guid.NewGuid() : Guid.Parse(activity.TraceId.ToHexString())),
@@ -42,6 +44,14 @@ internal sealed record MessageHeaders(
         module.Tenant?.Invoke(context) is { } own && !string.IsNullOrWhiteSpace(own)
             ? own
             : Delivery.Current?.Context.TenantId ?? (module.Tenant is null ? DefaultTenant : null);
+
+    // A company belongs to its tenant, so the context's company does not go with a message for another one.
+    private static string? FindCompany(ModuleDefinition module, object context, string tenant) =>
+        module.Company?.Invoke(context) is { } own
+        && !string.IsNullOrWhiteSpace(own)
+        && (module.Tenant is null || FindTenant(module, context) == tenant)
+            ? own
+            : null;
 
     public static string RequireTenant(ModuleDefinition module, object context, string? given) =>
         given
