@@ -58,3 +58,10 @@ SELECT f.worker, f.destination, f.blocked::int::int8, f.calls, f.seconds, f.mess
 -- row: destination text, lanes int, seconds int, locked_by int
 -- The routine's file names its locks and index.
 SELECT f.destination, f.lanes, f.seconds, f.locked_by FROM {{p}}outbox_stalls() f;
+
+-- name: backlog_types
+-- statement: reads
+-- params: all_delayed bool
+-- row: destination text, message_type text, version text, routed bool, waiting int, delayed int
+-- The routine's file names its locks and index.
+SELECT f.destination, f.message_type, f.version, f.routed::int::int8, f.waiting, f.delayed FROM {{p}}outbox_backlog_types($1::int8 <> 0) f;

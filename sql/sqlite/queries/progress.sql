@@ -58,3 +58,26 @@ FROM (SELECT s.name, s.horizon, CASE WHEN l.state = 'R' THEN l.due_us
     FROM idle s CROSS JOIN {{p}}outbox_lane l ON l.destination = s.destination WHERE (l.state = 'L' OR (l.state = 'R' AND NOT s.sending))
         AND (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id) IS NULL) x
 WHERE x.since < x.horizon GROUP BY x.name ORDER BY x.name;
+
+-- name: backlog_types
+-- No locks. The rule is that of PostgreSQL's outbox_backlog_types. Indexes: the primary keys, and outbox_delayed_due.
+WITH later AS MATERIALIZED (
+    SELECT message_type, version, destinations, count(*) AS messages FROM (
+        SELECT * FROM (SELECT message_type, version, destinations FROM {{p}}outbox_delayed ORDER BY due_us LIMIT iif(?1, 0, 10000))
+        UNION ALL SELECT * FROM (SELECT message_type, version, destinations FROM {{p}}outbox_delayed LIMIT iif(?1, -1, 0)))
+    GROUP BY 1, 2, 3),
+routed AS MATERIALIZED (
+    SELECT x.*, (SELECT sum(DISTINCT 1 << r.destination) FROM {{p}}outbox_route r
+        WHERE r.type_pattern IN (x.message_type, substr(x.message_type, 1, length(r.type_pattern) - 1) || '*')
+            AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.type_pattern IN (x.message_type, substr(x.message_type, 1, length(h.type_pattern) - 1) || '*'))) AS targets
+    FROM later x),
+found AS (
+    SELECT d.name, m.message_type, m.version, 1 AS waiting, 0 AS delayed FROM {{p}}outbox_destination d CROSS JOIN {{p}}outbox_message m
+    WHERE m.rowid IN (SELECT o.rowid FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message o WHERE l.destination = d.destination
+        AND o.aggregate_id = l.aggregate_id AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> l.destination) & 1 = 1 LIMIT 10000)
+    UNION ALL SELECT d.name, x.message_type, x.version, 0, x.messages FROM routed x
+    JOIN {{p}}outbox_destination d ON (coalesce(x.targets, x.destinations) >> d.destination) & 1 = 1)
+SELECT name, message_type, version, 0, sum(waiting), sum(delayed) FROM found GROUP BY 1, 2, 3
+UNION ALL SELECT name, type_pattern, NULL, max(installed), 0, 0 FROM (
+    SELECT d.name, r.type_pattern, 1 AS installed FROM {{p}}outbox_route r JOIN {{p}}outbox_destination d ON d.destination = r.destination
+    UNION ALL SELECT destination_name, type_pattern, 0 FROM {{p}}outbox_route_history) GROUP BY 1, 2;

@@ -48,7 +48,7 @@ void trilha_doctor_hosted_relay(trilha_doctor *d, const trilha_doctor_applicatio
 /* --- types without a handler -------------------------------------------------------------------------------------- */
 
 typedef struct unhandled_type {
-  trilha_text destination, name;
+  trilha_text destination, name, first_id;
   int64_t lanes;
   bool lasts;
 } unhandled_type;
@@ -69,10 +69,32 @@ static trilha_status note_lane(void *user, const trilha_outbox_lane *lane) {
   if (type->lanes++ == 0) {
     type->destination = trilha_text_of(trilha_arena_copy(&all->arena, lane->destination));
     type->name = trilha_text_of(trilha_arena_copy(&all->arena, lane->message_type));
+    type->first_id = trilha_text_of(trilha_arena_copy(&all->arena, lane->message_id));
     all->count++;
   }
   type->lasts |= trilha_doctor_age_s(lane->head_at) >= UNHANDLED_S;
   return TRILHA_OK;
+}
+
+static trilha_status keep_version(void *version, const trilha_outbox_entry *entry) {
+  if (((trilha_buffer *)version)->size == 0) trilha_buffer_add_text(version, entry->version);
+  return TRILHA_OK;
+}
+
+/* It names the version, because a handler may take the type's others. The command reaches all tenants, and cannot be
+ * undone, so it is in no tenant's report and is not the finding's fix. */
+static void describe_discard(trilha_doctor *d, const unhandled_type *type, trilha_buffer *out) {
+  TRILHA_BUFFER_SCOPED version = {0};
+  if (d->about.tenant.data != NULL ||
+      trilha_outbox_message(d->outbox, type->first_id, keep_version, &version, NULL) != TRILHA_OK)
+    return;
+  trilha_buffer_add_string(out, ": `trilha outbox discard --destination");
+  trilha_doctor_add_word(out, type->destination);
+  trilha_buffer_add_string(out, " --all-of-type");
+  trilha_doctor_add_word(out, type->name);
+  trilha_buffer_add_string(out, " --type-version");
+  trilha_doctor_add_word(out, trilha_buffer_text(&version));
+  trilha_buffer_add_string(out, " --reason unhandled --yes`");
 }
 
 void trilha_doctor_unhandled(trilha_doctor *d, trilha_text tenant) {
@@ -88,14 +110,17 @@ void trilha_doctor_unhandled(trilha_doctor *d, trilha_text tenant) {
                                       .destination = type->destination,
                                       .tenant = tenant,
                                       .count = type->lanes};
+    TRILHA_BUFFER_SCOPED discard = {0};
+    describe_discard(d, type, &discard);
     trilha_doctor_fix(d, "outbox lanes");
     trilha_doctor_fix_option(d, "destination", type->destination);
     trilha_doctor_report(d, type->lasts ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
                          "no handler takes `%.*s` at %.*s. Its messages wait without using attempts. Deploy the "
-                         "handler, or discard them",
+                         "handler, or discard them for good%.*s",
                          "nenhum handler aceita `%.*s` em %.*s. Suas mensagens esperam sem gastar tentativas. Implante "
-                         "o handler ou descarte-as",
-                         TEXT_ARGUMENTS(type->name), TEXT_ARGUMENTS(type->destination));
+                         "o handler ou descarte-as de vez%.*s",
+                         TEXT_ARGUMENTS(type->name), TEXT_ARGUMENTS(type->destination),
+                         TEXT_ARGUMENTS(trilha_buffer_text(&discard)));
   }
   trilha_arena_done(&all.arena);
 }

@@ -144,6 +144,8 @@ void trilha_doctor_unhandled(trilha_doctor *d, trilha_text tenant);
 
 /* hung.c. It adds to the check of an outbox's workers. */
 void trilha_doctor_hung_workers(trilha_doctor *d);
+/* Adds the option of the time limit as evidence, if the next finding is about HANDLER_TIMED_OUT. */
+void trilha_doctor_name_time_limit(trilha_doctor *d);
 
 /* delayed.c. It adds to the check of an outbox's lanes. */
 void trilha_doctor_delayed(trilha_doctor *d);

@@ -2,6 +2,12 @@
 #include "doctor/check.h"
 #include "trilha/inspect.h"
 
+void trilha_doctor_name_time_limit(trilha_doctor *d) {
+  if (trilha_text_is(d->about.code, "HANDLER_TIMED_OUT"))
+    trilha_doctor_evidence(d, "The time limit is the option HandlerTimeout in .NET, and timeoutMs in Node",
+                           "O tempo limite é a opção HandlerTimeout no .NET, e timeoutMs no Node");
+}
+
 static void report_calls(trilha_doctor *d, const trilha_hung_worker *hung) {
   d->about = (trilha_finding_about){.kind = "calls_hung",
                                     .code = TRILHA_TEXT("HANDLER_TIMED_OUT"),
@@ -10,6 +16,7 @@ static void report_calls(trilha_doctor *d, const trilha_hung_worker *hung) {
   trilha_doctor_evidence(d, "{It|The oldest} has run for %lld s in %.*s, with the message %.*s",
                          "{Ela|A mais antiga} executa há %lld s em %.*s, com a mensagem %.*s", (long long)hung->seconds,
                          TEXT_ARGUMENTS(hung->worker), TEXT_ARGUMENTS(hung->message_id));
+  trilha_doctor_name_time_limit(d);
   trilha_doctor_fix(d, "outbox lanes");
   trilha_doctor_fix_option(d, "destination", hung->destination);
   trilha_doctor_report(

@@ -366,6 +366,7 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
                                     .tenant = s->tenant,
                                     .since = group->since,
                                     .count = group->lanes};
+  trilha_doctor_name_time_limit(d);
   if (is_dead)
     report_dead(s, group);
   else if (is_outage)

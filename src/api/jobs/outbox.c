@@ -2,6 +2,7 @@
 #include "jobs/jobs_internal.h"
 #include "trilha/breaker.h"
 #include "trilha/delayed.h"
+#include "trilha/inspect.h"
 
 trilha_outbox_options trilha_job_outbox_options(trilha_job *job) {
   /* An empty url fails like any malformed one, when the outbox is opened. */
@@ -129,9 +130,34 @@ static trilha_status list_outbox(trilha_job *job, trilha_error *error) {
   return status;
 }
 
+static void backlog_members(trilha_buffer *out, const trilha_backlog_type *type) {
+  trilha_view_text(out, "destination", type->destination);
+  trilha_view_text(out, "message_type", type->message_type);
+  trilha_view_text(out, "version", type->version);
+  trilha_view_bool(out, "routed", type->routed);
+  trilha_view_number(out, "waiting", type->waiting);
+  trilha_view_number(out, "delayed", type->delayed);
+}
+
+static trilha_status add_backlog_type(void *out, const trilha_backlog_type *type) {
+  TRILHA_VIEW_OBJECT(out, backlog_members, type);
+  return TRILHA_OK;
+}
+
+static trilha_status list_backlog_types(trilha_job *job, trilha_error *error) {
+  const bool all_delayed = trilha_job_flag(job, "allDelayed");
+  trilha_status status = trilha_job_open_outbox(job, error);
+  if (status != TRILHA_OK) return status;
+  trilha_buffer_add_char(&job->out, '[');
+  status = trilha_inspect_backlog_types(job->outbox, all_delayed, add_backlog_type, &job->out, error);
+  trilha_buffer_add_char(&job->out, ']');
+  return status;
+}
+
 const trilha_job_kind trilha_outbox_jobs[] = {
     {"installOutbox", install_outbox, .arguments = TRILHA_JOB_OUTBOX "routes retiredRoutes", .without_log = true},
     {"listOutbox", list_outbox, .arguments = TRILHA_JOB_OUTBOX "which", .without_log = true},
+    {"listBacklogTypes", list_backlog_types, .arguments = TRILHA_JOB_OUTBOX "allDelayed", .without_log = true},
     {"advanceOutbox", advance_outbox, .arguments = TRILHA_JOB_OUTBOX "ms", .without_log = true},
     {"resetOutbox", reset_outbox, .arguments = TRILHA_JOB_OUTBOX "confirmation", .without_log = true},
     {0},

@@ -114,6 +114,31 @@ trilha_status trilha_inspect_hung_workers(trilha_outbox *outbox, trilha_hung_wor
   return trilha_statement_on_outbox(outbox->store, trilha_sql_hung_workers(visit_hung, &list), error);
 }
 
+typedef struct backlog_list {
+  trilha_backlog_type_visit visit;
+  void *user;
+} backlog_list;
+
+static trilha_status visit_backlog(void *user, const trilha_sql_backlog_types_row *row, trilha_error *err) {
+  const backlog_list *list = user;
+  const trilha_backlog_type type = {.size = sizeof type,
+                                    .destination = row->destination,
+                                    .message_type = row->message_type,
+                                    .version = row->version,
+                                    .routed = row->routed,
+                                    .waiting = row->waiting,
+                                    .delayed = row->delayed};
+  return list->visit(list->user, &type);
+}
+
+trilha_status trilha_inspect_backlog_types(trilha_outbox *outbox, bool all_delayed, trilha_backlog_type_visit visit,
+                                           void *user, trilha_error *error) {
+  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and visit");
+  const trilha_sql_backlog_types_params params = {.all_delayed = all_delayed};
+  backlog_list list = {visit, user};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_backlog_types(&params, visit_backlog, &list), error);
+}
+
 trilha_status trilha_inspect_writable(trilha *log, trilha_error *error) {
   const trilha_deadline deadline = trilha_deadline_in_ms(TRIAL_MS);
   trilha_statement_call call = trilha_sql_try_report();

@@ -168,6 +168,8 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20270102090000_outbox_crash_pause.sql',
     '../../../sql/postgres/outbox/20270102230000_outbox_routines.sql',
     '../../../sql/postgres/outbox/20270102235959_needs_0_3_0.sql',
+    '../../../sql/postgres/outbox/20270103230000_outbox_routines.sql',
+    '../../../sql/postgres/outbox/20270103235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -139,6 +139,40 @@ def test_a_discard_names_reason_and_reconciliation_and_shows_as_discarded():
         assert sent["aggregate_sequence"] == "2" and sent["previous_sequence"] == "0"
 
 
+def test_all_of_type_discards_one_type_and_keeps_what_another_destination_gets():
+    with Producer() as producer:
+        for key, kind in (("1", "invoice.old"), ("1", "invoice.old"), ("1", "invoice.issued"), ("2", "invoice.old")):
+            producer.say(key, kind)
+        with sqlite3.connect(producer.path / "app.db") as db:
+            db.execute("INSERT INTO billing_outbox_enqueue_delayed (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
+                       "correlation_id, due_at) VALUES ('acme', 'invoice', '1', 'invoice.old', '1.0.0', '{}', 'billing', ?, '2100-01-01T00:00:00Z')", (CORRELATION,))
+        db.close()
+        words = ("discard", "--all-of-type", "invoice.old", "--reason", "retired", "--json")
+
+        def counts(*more):
+            outcome = producer.outbox(*words, *more)
+            assert outcome.status == 0, outcome
+            return [parsed(outcome.out)[0][name] for name in ("discarded", "cancelled", "waiting", "delayed")]
+
+        assert producer.outbox(*words, "--code", "NO_HANDLER").status == 2
+        assert producer.outbox("discard", "--type-version", "1.0.0", "--reason", "retired").status == 2
+        assert counts("--destination", "erp") == [0, 0, 3, 1]
+        assert counts("--destination", "erp", "--type-version", "2.0.0", "--yes") == [0, 0, 0, 0]
+        assert counts("--destination", "erp", "--yes") == [3, 0, 0, 1]
+        assert [line["message_type"] for line in parsed(producer.work("erp", "--stdout").out)] == ["invoice.issued"]
+        assert counts("--yes") == [3, 1, 0, 0]
+
+
+def test_all_of_type_needs_a_reconciliation_for_a_message_that_was_sent():
+    with Producer() as producer:
+        producer.say()
+        producer.work("erp", *REFUSING)
+        words = ("discard", "--all-of-type", "invoice.issued", "--destination", "erp", "--reason", "retired", "--yes")
+        refused = producer.outbox(*words)
+        assert refused.status == 1 and "RECONCILIATION_MISSING" in refused.err, refused
+        assert producer.outbox(*words, "--reconciliation", "erp does not know it").out == "1 discarded, 0 delayed cancelled\n"
+
+
 REFUSING = ("--exec", "sh", "-c", "exit 65")
 
 

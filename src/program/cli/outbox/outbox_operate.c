@@ -6,6 +6,7 @@
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "cli/outbox/discard_type.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -225,6 +226,8 @@ static trilha_status operate(trilha_cli *cli, const trilha_cli_args *args, trilh
       .reason = trilha_cli_text(args, "reason"),
       .reconciliation = discard ? trilha_cli_text(args, "reconciliation") : (trilha_text){0},
       .override_reconciliation = discard && trilha_cli_has(args, "override")};
+  if (discard && trilha_cli_has(args, "all-of-type"))
+    return trilha_cli_discard_type(cli, args, outbox, &operation, error);
   return args->operand_count > 0 ? operate_one(cli, args, outbox, &operation, discard, error)
                                  : operate_many(cli, args, outbox, &operation, discard, error);
 }
@@ -251,7 +254,15 @@ static int trilha_cli_run_outbox_retry(trilha_cli *cli, const trilha_cli_args *a
 }
 
 static int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args *args) {
-  return run_operation(cli, args, discard);
+  static const char *const needed[] = {"all-of-type", "reason"};
+  if (!trilha_cli_has(args, "all-of-type") && !trilha_cli_has(args, "type-version"))
+    return run_operation(cli, args, discard);
+  const int status = check_needed(cli, args, needed, 2);
+  if (status != TRILHA_EXIT_OK) return status;
+  if (args->operand_count > 0 || trilha_cli_has(args, "code") || trilha_cli_has(args, "before"))
+    return trilha_cli_usage(cli, "--all-of-type takes no message id, --code or --before",
+                            "--all-of-type não aceita id de mensagem, --code nem --before");
+  return trilha_cli_with_outbox(cli, args, discard);
 }
 
 /* --- correct ----------------------------------------------------------------------------------------------------- */
@@ -390,7 +401,10 @@ const trilha_cli_verb trilha_cli_verb_outbox_retry =
    .run = trilha_cli_run_outbox_retry};
 
 static const trilha_cli_option outbox_discard_options[] = {
-    SCHEMA, DESTINATION("for which destination (required)", "para qual destino (obrigatório)"), REASON,
+    SCHEMA, DESTINATION("for which destination (required, except with --all-of-type)", "para qual destino (obrigatório, exceto com --all-of-type)"), REASON,
+    {"all-of-type", 0, TRILHA_CLI_TEXT, false, 0, "TYPE",
+     {"all waiting and delayed messages of this type, as when it has no handler any more; needs --yes", "todas as mensagens deste tipo em espera ou adiadas, como quando ele não tem mais handler; exige --yes"}},
+    {"type-version", 0, TRILHA_CLI_TEXT, false, 0, "VERSION", {"with --all-of-type: only this version", "com --all-of-type: só esta versão"}},
     {"reconciliation", 0, TRILHA_CLI_TEXT, false, 0, "TEXT",
      {"what the destination knows of the message; default: a receipt recorded since the failure", "o que o destino sabe da mensagem; padrão: um recibo registrado após a falha"}},
     {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
@@ -407,7 +421,10 @@ const trilha_cli_verb trilha_cli_verb_outbox_discard =
                 "registre isso."},
    .manual = "If the message may have been sent, a discard needs a receipt from after the failure, --reconciliation or "
              "--override. --code and --before select up to 1,000 dead heads. --code ROUTE_REMOVED selects the heads of "
-             "a destination that has no route and no worker.",
+             "a destination that has no route and no worker. --all-of-type discards a type's messages as they reach the heads "
+             "of their lanes, and ends when none has come for five seconds. It needs a reconciliation only for a message whose "
+             "last attempt failed in a handler. It cancels the delayed ones too, unless another destination gets them. "
+             "Without --yes it counts them, the waiting ones among 10,000 of each destination.",
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,
@@ -415,7 +432,9 @@ const trilha_cli_verb trilha_cli_verb_outbox_discard =
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = outbox_discard_options,
    .examples = {{"trilha outbox discard 01a2b0fb-1bdad6a5 --schema billing --destination erp --reason duplicate --reconciliation 'the ERP has it as invoice 77'",
-                 {"after checking the destination", "depois de conferir o destino"}}},
+                 {"after checking the destination", "depois de conferir o destino"}},
+                {"trilha outbox discard --schema billing --destination erp --all-of-type invoice.reminder --reason 'no longer sent'",
+                 {"count what --yes would discard", "contar o que --yes descartaria"}}},
    .run = trilha_cli_run_outbox_discard};
 
 static const trilha_cli_option outbox_correct_options[] = {
