@@ -16,7 +16,9 @@ public static class TrilhaRelayServiceCollectionExtensions
         services.AddTrilhaOperator(configure).TryAddSingleton<RelayService>();
         services.TryAddSingleton<IRelay>(provider => provider.GetRequiredService<RelayService>());
         services.TryAddSingleton(provider => new TrilhaRelay(provider.GetRequiredService<RelayService>()));
-        return services.AddHostedService(provider => provider.GetRequiredService<RelayService>());
+        return services
+            .AddHostedService(provider => provider.GetRequiredService<RelayService>())
+            .AddHostedService<UnhandledCheck>();
     }
 
     /// <summary>Adds <see cref="TrilhaOperator"/> and the outboxes' health and metrics to a process that does not deliver. <see cref="AddTrilhaRelay"/> includes it.</summary>

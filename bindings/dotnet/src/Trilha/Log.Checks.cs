@@ -88,4 +88,59 @@ internal static partial class Log
             + "Check anything else in an endpoint filter. To confirm that it needs no user, call AllowAnonymous() on it."
     )]
     public static partial void AuthorizationIgnored(this ILogger logger, string route);
+
+    [LoggerMessage(
+        209,
+        LogLevel.Warning,
+        "{Schema} routes {MessageName} to {Destination}, which has no handler for it in this process, as after a rollback. "
+            + "Unless another process has one, each such message blocks its aggregate there. Deploy the handler, or remove the route: {Command}"
+    )]
+    public static partial void RouteUnhandled(
+        this ILogger logger,
+        string schema,
+        string messageName,
+        string destination,
+        string command
+    );
+
+    [LoggerMessage(
+        210,
+        LogLevel.Warning,
+        "{Schema} holds {Waiting} waiting and {Delayed} delayed {MessageName} {Version} for {Destination}, which has no handler for them in this process. "
+            + "Unless another process has one, each blocks its aggregate there when it is due. Deploy the handler, or discard them for good: {Command}"
+    )]
+    public static partial void MessagesUnhandled(
+        this ILogger logger,
+        string schema,
+        long waiting,
+        long delayed,
+        string messageName,
+        string version,
+        string destination,
+        string command
+    );
+
+    [LoggerMessage(
+        211,
+        LogLevel.Debug,
+        "{Schema} has {Count} routes or message types without a handler in this process."
+    )]
+    public static partial void UnhandledChecked(this ILogger logger, string schema, int count);
+
+    [LoggerMessage(212, LogLevel.Debug, "Could not check whether {Schema} has messages without a handler: {Cause}")]
+    public static partial void UnhandledNotChecked(this ILogger logger, string schema, string cause);
+
+    [LoggerMessage(
+        213,
+        LogLevel.Warning,
+        "{Destination} was cancelled at its time limit while it handled {MessageName} {MessageId}. "
+            + "If it needs longer, raise HandlerTimeout in AddTrilhaRelay, or under Outboxes for the module {Module} alone."
+    )]
+    public static partial void HandlerTimedOut(
+        this ILogger logger,
+        string destination,
+        string messageName,
+        Guid messageId,
+        string module
+    );
 }
