@@ -31,6 +31,13 @@ public sealed class Service : IDisposable
     public Process Process { get; }
     public string Url => FindLine("Now listening on")!.Split(' ')[^1];
 
+    /// <summary>What Trilha has logged as a warning or worse. The console writes an entry's text on the line after its category.</summary>
+    public IEnumerable<string> Warnings =>
+        output
+            .Zip(output.Skip(1))
+            .Where(lines => lines.First?.Split('[')[0] is "warn: Trilha" or "fail: Trilha" or "crit: Trilha")
+            .Select(lines => $"{lines.Second}");
+
     public static async Task<Service> StartAsync(string name, params IEnumerable<string> settings)
     {
         Service service = new(name, settings);

@@ -9,7 +9,8 @@ public sealed class Tour(HttpClient api, string erp, TextWriter output)
 {
     public static Task Main() => RunAsync(Console.Out);
 
-    public static async Task RunAsync(
+    /// <summary>Returns the warnings that Trilha has logged in the three programs.</summary>
+    public static async Task<List<string>> RunAsync(
         TextWriter output,
         string? database = null,
         string credential = "purchasing_worker"
@@ -46,6 +47,7 @@ public sealed class Tour(HttpClient api, string erp, TextWriter output)
             );
             using HttpClient client = new() { BaseAddress = new(api.Url) };
             await new Tour(client, erp.Url, output).ShowAsync();
+            return [.. api.Warnings, .. erp.Warnings, .. worker.Warnings];
         }
         finally
         {

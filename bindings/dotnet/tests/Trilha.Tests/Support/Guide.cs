@@ -1,3 +1,5 @@
+using System.ComponentModel.DataAnnotations;
+using System.ComponentModel.DataAnnotations.Schema;
 using System.Data.Common;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Mvc.Testing;
@@ -22,13 +24,17 @@ internal sealed partial class Snippets
     public CancellationToken ct = default;
     public string connectionString = "",
         userId = "";
+    public Dictionary<string, string> tenantDatabases = [];
     public Uri brokerUri = null!;
     public int id = 1;
 }
 
 internal interface IDomainEvent : MediatR.INotification;
 
-internal sealed record OrderApproved(int OrderId, decimal Total) : IDomainEvent;
+internal sealed record OrderApproved(int OrderId, decimal Total) : IDomainEvent, IHasUser
+{
+    public string? UserId { get; set; }
+}
 
 internal sealed record OrderOverdue(int OrderId);
 
@@ -36,24 +42,39 @@ internal sealed record OrderPlaced(int OrderId, decimal Total);
 
 internal sealed record OrderStarted(Order Order);
 
+internal sealed record OrderSnapshot(int OrderId, decimal Total);
+
 internal abstract class AggregateRoot
 {
-    public abstract IReadOnlyList<IDomainEvent> DomainEvents { get; }
-    public abstract void ClearDomainEvents();
+    private readonly List<IDomainEvent> events = [];
+
+    [NotMapped]
+    public IReadOnlyList<IDomainEvent> DomainEvents => events;
+
+    public void ClearDomainEvents() => events.Clear();
+
+    protected void Raise(IDomainEvent raised) => events.Add(raised);
 }
 
-internal abstract class Order : AggregateRoot
+internal sealed class Order : AggregateRoot
 {
-    public int Id { get; }
-    public decimal Total { get; }
-    public abstract void Approve();
+    public int Id { get; init; }
+    public decimal Total { get; init; }
+    public bool IsApproved { get; private set; }
+
+    [ConcurrencyCheck]
+    public int Version { get; private set; }
+
+    public void Approve()
+    {
+        (IsApproved, Version) = (true, Version + 1);
+        Raise(new OrderApproved(Id, Total));
+    }
 }
 
 internal sealed class PurchasingDb(DbContextOptions<PurchasingDb> options) : DbContext(options)
 {
     public DbSet<Order> Orders => Set<Order>();
-
-    protected override void OnModelCreating(ModelBuilder modelBuilder) => modelBuilder.Ignore<Order>();
 }
 
 internal abstract class UpdateForecast : IMessageHandler<OrderApproved>
@@ -67,6 +88,11 @@ internal sealed class BudgetDb(DbContextOptions<BudgetDb> options) : DbContext(o
 }
 
 internal sealed class CurrentTenant
+{
+    public string? Id { get; set; }
+}
+
+internal sealed class CurrentUser
 {
     public string? Id { get; set; }
 }
