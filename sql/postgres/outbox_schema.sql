@@ -124,6 +124,10 @@ CREATE FUNCTION billing.outbox_attempts_reveal(p_message uuid, p_user text, p_re
 CREATE FUNCTION billing.outbox_audit_write(entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_backlog_types(p_all_delayed boolean) RETURNS TABLE(destination text, message_type text, version text, routed boolean, waiting bigint, delayed bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -868,6 +872,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_set_tenant_paused(text, text, boolean, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_hung_workers()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_stalls()', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_backlog_types(boolean)', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_enqueue(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_destination_number(text)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
