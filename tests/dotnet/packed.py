@@ -98,7 +98,7 @@ class Shop:
                 invoices = until(lambda: len(listed := json.loads(self.run(read))) >= count and listed)
             finally:
                 app.terminate()
-        assert app.returncode == 0 and "fail:" not in log.read_text(), log.read_text()[-4000:]
+        assert app.returncode == 0 and not re.search("fail:|warn: Trilha", log.read_text()), log.read_text()[-4000:]
         return sorted(invoice["total"] for invoice in invoices)
 
 
