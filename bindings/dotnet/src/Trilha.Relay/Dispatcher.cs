@@ -119,6 +119,8 @@ internal sealed class Dispatcher(
         catch (Exception error)
         {
             failure = Describe(error, message, call.Cancellation.IsCancellationRequested);
+            if (failure.Code == "HANDLER_TIMED_OUT" && !stopping.IsCancellationRequested)
+                host.Logger.HandlerTimedOut(destination.Name, message.Name, message.MessageId, message.Origin);
         }
         handle.Acknowledge(id, failure);
     }

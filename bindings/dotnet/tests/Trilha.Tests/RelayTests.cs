@@ -122,6 +122,8 @@ public class RelayTests
             app.Database.Query("SELECT * FROM outbox_purchasing.outbox_lane").Single()
         );
         Assert.Empty(app.Reservations);
+        Assert.True(app.Logged("raise HandlerTimeout in AddTrilhaRelay, or under Outboxes for the module purchasing"));
+        await app.FindingAsync(finding => finding.Text.Contains("the option HandlerTimeout"));
     }
 
     [Fact]
