@@ -9,8 +9,8 @@ public sealed class Tour(HttpClient api, string erp, TextWriter output)
 {
     public static Task Main() => RunAsync(Console.Out);
 
-    /// <summary>Returns the warnings that Trilha has logged in the three programs.</summary>
-    public static async Task<List<string>> RunAsync(
+    /// <summary>Returns the warnings that Trilha has logged in the three programs: before the ERP refuses an order, and in all.</summary>
+    public static async Task<(List<string> Healthy, List<string> All)> RunAsync(
         TextWriter output,
         string? database = null,
         string credential = "purchasing_worker"
@@ -46,8 +46,12 @@ public sealed class Tour(HttpClient api, string erp, TextWriter output)
                 "Reminders=0 0 8 1 1 ? 2099"
             );
             using HttpClient client = new() { BaseAddress = new(api.Url) };
-            await new Tour(client, erp.Url, output).ShowAsync();
-            return [.. api.Warnings, .. erp.Warnings, .. worker.Warnings];
+            Tour tour = new(client, erp.Url, output);
+            var warnings = api.Warnings.Concat(erp.Warnings).Concat(worker.Warnings);
+            var (approved, other) = await tour.ShowVotesAsync();
+            var healthy = warnings.ToList();
+            await tour.ShowRepairAsync(approved, other);
+            return (healthy, warnings.ToList());
         }
         finally
         {
@@ -55,7 +59,7 @@ public sealed class Tour(HttpClient api, string erp, TextWriter output)
         }
     }
 
-    private async Task ShowAsync()
+    private async Task<(string Approved, string Other)> ShowVotesAsync()
     {
         output.WriteLine("\n1. The last vote commits with its budget entry and its notice.");
         var (approved, other) = (await DecideAsync("acme", 700), await DecideAsync("globex", 900));
@@ -70,7 +74,11 @@ public sealed class Tour(HttpClient api, string erp, TextWriter output)
                 .Reverse()
         )
             Show("audit", $"{row!["action"]} by {row["user"]}");
+        return (approved, other);
+    }
 
+    private async Task ShowRepairAsync(string approved, string other)
+    {
         output.WriteLine("\n3. A failure: the ERP does not know the supplier of acme's order.");
         await CallAsync(
             "buyer@acme",

@@ -92,7 +92,7 @@ public class AdoptionTests : Scenario
     [Theory]
     [InlineData(Store.Sqlite)]
     [InlineData(Store.Postgres)]
-    public async Task The_demo_prints_what_the_README_shows_and_warns_only_of_its_staged_failure(Store store)
+    public async Task The_demo_prints_what_the_README_shows_and_logs_no_warning_before_its_staged_failure(Store store)
     {
         using StringWriter output = new();
         var warnings = await Tour.RunAsync(
@@ -101,9 +101,8 @@ public class AdoptionTests : Scenario
             Login
         );
         Assert.Equal(Regex.Match(Read("README.md"), "(?s)```text\n(.*?)```").Groups[1].Value, output.ToString());
-        // The order that the ERP refuses is the only fault of the tour.
-        Assert.All(warnings, warning => Assert.Contains("WEBHOOK_REFUSED", warning));
-        Assert.NotEmpty(warnings);
+        Assert.Empty(warnings.Healthy);
+        Assert.NotEmpty(warnings.All);
     }
 
     private static string Read(string path, [CallerFilePath] string own = "") =>
