@@ -2,21 +2,18 @@
 import contextlib
 import functools
 import http.client
-import itertools
 import json
 import os
 import pathlib
 import pwd
-import random
 import re
 import shutil
 import subprocess
 import tempfile
-import threading
-import time
 
 from dotnet.packed import ROOT, packages, shell
 from support import wait_until
+from support.traffic import Traffic
 
 SCRATCH = tempfile.TemporaryDirectory(prefix="trilha-deployed-")
 USER = pwd.getpwuid(os.getuid()) if os.getuid() else pwd.getpwnam("nobody")
@@ -75,52 +72,21 @@ class Replica(contextlib.ExitStack):
 
 
 class Load(contextlib.ExitStack):
-    """Two replicas under steady requests. Each client posts one account's entries in order, and repeats a request that failed."""
+    """Two replicas under steady requests."""
 
     def __init__(self, database: str) -> None:
         super().__init__()
-        self.database, self.lock, self.ending = database, threading.Lock(), threading.Event()
+        self.database = database
         self.replicas: list[Replica] = []
-        self.in_flight: dict[int, Replica] = {}
-        self.acknowledged: list[tuple[int, int]] = []
-        self.failures: list[Exception] = []
         for _ in range(2):
             self.add()
-        self.started = time.monotonic()
-        self.clients = [threading.Thread(target=self.post_entries, args=(account,), daemon=True) for account in range(CLIENTS)]
-        for client in self.clients:
-            client.start()
-        self.callback(self.end)
+        self.traffic = self.enter_context(Traffic(lambda: self.replicas, range(CLIENTS), REQUESTS_A_SECOND, "/entries/{}/{}".format))
+        self.acknowledged, self.failures, self.go_on, self.end = self.traffic.acknowledged, self.traffic.failures, self.traffic.go_on, self.traffic.end
 
     def add(self) -> None:
         self.replicas.append(self.enter_context(Replica(self.database)))
 
     def remove_oldest(self) -> Replica:
-        with self.lock:
-            replica = self.replicas.pop(0)
-        wait_until(lambda: replica not in list(self.in_flight.values()), "the balancer's requests end")
+        replica = self.replicas[0]
+        self.traffic.drain(replica, self.replicas)
         return replica
-
-    def post_entries(self, account: int) -> None:
-        number = 1
-        for tick in itertools.count(account, CLIENTS):
-            if self.ending.wait(self.started + tick / REQUESTS_A_SECOND - time.monotonic()):
-                return
-            with self.lock:
-                replica = self.in_flight[account] = random.choice(self.replicas)
-            try:
-                replica.post(f"/entries/{account}/{number}")
-                self.acknowledged.append((account, number))
-                number += 1
-            except (OSError, http.client.HTTPException) as failure:
-                self.failures.append(failure)
-            del self.in_flight[account]
-
-    def go_on(self, requests: int = 300) -> None:
-        goal = len(self.acknowledged) + requests
-        wait_until(lambda: len(self.acknowledged) >= goal, f"{requests} more requests succeed")
-
-    def end(self) -> None:
-        self.ending.set()
-        for client in self.clients:
-            client.join()

@@ -1,0 +1,43 @@
+// What every module has. A module's messages go to the next module, whose handlers store an effect and send the message of the next step.
+using Microsoft.EntityFrameworkCore;
+using Trilha;
+
+record Work(int Account, int Number, int WorkMs);
+
+abstract record Message(int Step, Work Work);
+
+[PrimaryKey(nameof(Account), nameof(Number))]
+sealed record Entry(int Account, int Number);
+
+sealed record Effect(long Id, int Account, int Step, int Number, int Attempt, string Host);
+
+abstract class ModuleDb(DbContextOptions options, string schema) : DbContext(options)
+{
+    public void Send(int step, Work work)
+    {
+        if (MessageOf(step, work) is { } message)
+            this.Enqueue(message, new AggregateKey("account", $"{work.Account}"));
+    }
+
+    /// <summary>Returns null after the last step.</summary>
+    protected abstract Message? MessageOf(int step, Work work);
+
+    protected override void OnModelCreating(ModelBuilder modelBuilder)
+    {
+        modelBuilder.Entity<Entry>().ToTable("entries", schema);
+        modelBuilder.Entity<Effect>().ToTable("effects", schema);
+    }
+}
+
+sealed class Handler<TDb, TMessage>(TDb db) : IMessageHandler<TMessage>
+    where TDb : ModuleDb
+    where TMessage : Message
+{
+    public async Task HandleAsync(TMessage message, MessageContext context, CancellationToken cancellationToken)
+    {
+        var (step, work) = message;
+        await Task.Delay(work.WorkMs, cancellationToken);
+        db.Add(new Effect(0, work.Account, step, work.Number, context.Attempt, Environment.MachineName));
+        db.Send(step + 1, work);
+    }
+}

@@ -1,0 +1,57 @@
+// What every module has. A module's messages go to the next module, whose handler stores an effect and sends the message of the next step.
+require('reflect-metadata');
+const { hostname } = require('node:os');
+const { setTimeout: sleep } = require('node:timers/promises');
+const { Dependencies, Injectable, Module } = require('@nestjs/common');
+const { Inbox, OnOutboxMessage, Outbox, OutboxModule, transaction } = require('trilha/outbox/nestjs');
+const { DataSource } = require('typeorm');
+
+function decorate({ prototype }, method, ...decorators) {
+  Reflect.decorate(decorators, prototype, method, Object.getOwnPropertyDescriptor(prototype, method));
+}
+
+function feature({ name, previous, next, steps }) {
+  const schema = `outbox_${name}`;
+
+  class Service {
+    constructor(db, outbox) {
+      Object.assign(this, { db, outbox });
+      this.inbox = new Inbox(db, { schema, consumer: name });
+    }
+
+    /** A client may repeat it after a failure. */
+    post(work) {
+      return transaction(this.db, async (tx) => {
+        const sql = `INSERT INTO ${name}.entries VALUES ($1, $2) ON CONFLICT DO NOTHING RETURNING 1`;
+        const added = await tx.query(sql, [work.account, work.number]);
+        if (added.length > 0) await this.send(tx, 1, work);
+        return added.length;
+      });
+    }
+
+    send(tx, step, work) {
+      const aggregate = { aggregate_type: 'account', aggregate_key: `${work.account}` };
+      return this.outbox.enqueue(tx, { message_type: `${name}.step${step}`, ...aggregate, payload: { step, work } });
+    }
+
+    handle(message, delivery) {
+      this.once ??= this.inbox.handler(async (tx, { payload: { step, work } }, { attempt }) => {
+        await sleep(work.workMs);
+        const sql = `INSERT INTO ${name}.effects VALUES (DEFAULT, $1, $2, $3, $4, $5)`;
+        await tx.query(sql, [work.account, step, work.number, attempt, hostname()]);
+        if (step < steps) await this.send(tx, step + 1, work);
+      });
+      return this.once(message, delivery);
+    }
+  }
+  decorate(Service, 'handle', OnOutboxMessage(name, `outbox_${previous}`));
+  Reflect.decorate([Injectable(), Dependencies(DataSource, Outbox)], Service);
+
+  class Feature {}
+  const routes = Object.fromEntries(Array.from({ length: steps }, (_, i) => [`${name}.step${i + 1}`, next]));
+  const outbox = OutboxModule.register({ schema, origin: name, install: { routes } });
+  Module({ imports: [outbox], providers: [Service] })(Feature);
+  return { Feature, Service };
+}
+
+module.exports = { decorate, feature };

@@ -1,0 +1,147 @@
+"""test_grown.py BUILD dotnet|nestjs PROXY [ADDON]: twenty modules on three replicas in containers. See README.md."""
+import contextlib
+import functools
+import os
+import pathlib
+import re
+import sys
+import tempfile
+import time
+
+from grown import applications, container
+from grown.applications import STEPS, Application
+from grown.database import Database
+from grown.pod import next_delay_s
+from grown.system import Cost, System
+from release.dotnet_application import pack, use_sdk
+from support import tap, wait_until
+
+BUILD, LANGUAGE, PROXY = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2], pathlib.Path(sys.argv[3]).resolve()
+MODULES = int(os.environ.get("TRILHA_TEST_MODULES", "20"))
+CONNECTION_LIMIT = 90
+REQUESTS_A_SECOND = 2  # each causes STEPS messages
+SCRATCH = tempfile.TemporaryDirectory(prefix="trilha-grown-")
+KEPT = contextlib.ExitStack()
+
+
+@functools.cache
+def application() -> Application:
+    if not container.is_possible():
+        tap.skip("this machine allows no user namespaces")
+    if LANGUAGE == "nestjs":
+        return applications.nestjs(MODULES, pathlib.Path(SCRATCH.name), pathlib.Path(sys.argv[4] if sys.argv[4:] else tap.skip("the addon was not built")))
+    use_sdk()
+    return applications.dotnet(MODULES, pathlib.Path(SCRATCH.name), pack(BUILD), BUILD / "grown-nuget-cache")
+
+
+def database(modules: list[str]) -> Database:
+    return Database(os.environ.get("TRILHA_TEST_POSTGRES_URL") or tap.skip("no PostgreSQL server"), PROXY, modules, CONNECTION_LIMIT)
+
+
+def report(what: str, cost: Cost) -> None:
+    held = cost.connections
+    print(f"# {what}: {cost.seconds:.0f} s, {cost.round_trips} round trips, {len(cost.log_lines)} log lines; then the relays held {held.of_relays} connections "
+          f"with {held.relays_memory_mb:.0f} MB, and the application {held.of_application}", flush=True)
+
+
+@functools.cache
+def running() -> System:
+    """The cases share one system, because its start takes longer than most of them. Each uses accounts of its own."""
+    system = KEPT.enter_context(System(application(), KEPT.enter_context(database(application().modules))))
+    report("the start", system.cost_of(system.start))
+    return system
+
+
+def new_accounts(system: System) -> range:
+    """Two for each module."""
+    first = max((account for _, account in system.database.rows_of("entries", '"Account"')), default=-1) + 1
+    return range(first, first + 2 * MODULES)
+
+
+def attempts(system: System, accounts: range) -> set[int]:
+    return {attempt for _, account, attempt in system.database.rows_of("effects", '"Account", "Attempt"') if account in accounts}
+
+
+def test_each_replica_is_process_1_with_its_own_host_name_and_tmp() -> None:
+    for pod in running().serving:
+        process = pathlib.Path(f"/proc/{pod.ready.pid()}")
+        assert re.search(r"NSpid:.*\s1\n", (process / "status").read_text())
+        assert (process / "cmdline").read_text().startswith(application().image.command[0])
+        assert (process / "root/tmp").stat().st_dev != pathlib.Path("/tmp").stat().st_dev
+        assert (process / "ns/uts").readlink() != pathlib.Path("/proc/self/ns/uts").readlink()
+
+
+def test_light_traffic_has_each_effect_once_and_in_order_and_logs_nothing() -> None:
+    system = running()
+    accounts = new_accounts(system)
+    with system.traffic(accounts, REQUESTS_A_SECOND) as traffic:
+        busy = system.cost_of(lambda: (traffic.go_on(2 * len(accounts)), system.check_effects(traffic)))
+    report(f"{STEPS * len(traffic.acknowledged)} messages", busy)
+    report("idle", idle := system.cost_of(lambda: time.sleep(10)))
+    assert not traffic.failures and not busy.log_lines + idle.log_lines, (traffic.failures[:5], busy.log_lines[:10], idle.log_lines[:10])
+    assert attempts(system, accounts) == {1}
+    assert busy.round_trips > STEPS * len(traffic.acknowledged) and busy.connections.of_relays >= len(system.serving) and busy.connections.relays_memory_mb > 0
+
+
+def test_a_burst_on_few_accounts_keeps_their_order() -> None:
+    system = running()
+    with system.traffic(new_accounts(system)[:4], 100) as traffic:
+        traffic.go_on(100)
+        system.check_effects(traffic)
+    assert not traffic.failures, traffic.failures[:5]
+
+
+def test_a_rolling_deployment_fails_no_request_and_uses_no_attempt() -> None:
+    system = running()
+    accounts = new_accounts(system)[:8]
+    with system.traffic(accounts, REQUESTS_A_SECOND, work_ms=300) as traffic:
+        traffic.go_on(len(accounts))
+        assert all(system.roll(traffic)), "a replica outlasted its grace period"
+        traffic.go_on(len(accounts))
+        system.check_effects(traffic)
+    assert not traffic.failures and attempts(system, accounts) == {1}, (traffic.failures[:5], system.problems()[-10:])
+
+
+def test_kills_and_restarts_in_new_containers_harm_no_effect() -> None:
+    system = running()
+    accounts, pod, interrupted = new_accounts(system)[:8], system.serving[0], []
+    leases = " UNION ALL ".join(f"SELECT lease_owner FROM outbox_{module}.outbox_lane WHERE state = 'L'" for module in application().modules)
+
+    def holds_a_lease(host: str) -> bool:
+        return any(owner.startswith(f"{host}:") for owner, in system.database.query(leases))
+
+    with system.traffic(accounts, REQUESTS_A_SECOND, work_ms=500) as traffic:
+        while len(interrupted) < 2 or not any(interrupted):  # a call can end just before the kill
+            assert len(interrupted) < 5, "no kill interrupted a delivery"
+            host = pod.ready.host
+            wait_until(functools.partial(holds_a_lease, host), "the replica handles a message")
+            pod.kill()
+            interrupted.append(holds_a_lease(host))
+            pod.await_ready()
+        traffic.go_on(len(accounts))
+        system.check_effects(traffic)
+    assert len(pod.containers) == 1 + len(interrupted), "a container ended by itself"
+
+
+def test_the_oracle_finds_a_lost_a_repeated_a_reordered_and_a_misplaced_effect() -> None:
+    def faults(*effects: tuple[int, int, int], acknowledged: tuple[int, int] = (0, 2)) -> list[str]:
+        with database(["m00", "m01"]) as rows:
+            rows.query("INSERT INTO m00.entries VALUES (0, 1), (0, 2);"
+                       + "".join(f"INSERT INTO m0{module}.effects VALUES (DEFAULT, 0, {step}, {number});" for module, step, number in effects))
+            return rows.faults([acknowledged])
+
+    right = [(step % 2, step, number) for step in range(1, STEPS + 1) for number in (1, 2)]
+    assert not faults(*right) and faults(*right, acknowledged=(0, 3))
+    for wrong in (right[1:], [*right, right[-1]], [right[1], right[0], *right[2:]], [(0, 1, 1), *right[1:]]):
+        assert faults(*wrong), wrong
+
+
+def test_restarts_wait_as_in_kubernetes() -> None:
+    delays = [next_delay_s(None, 1)]
+    for ran_s in (1, 1, 1, 1, 1, 1, 599, 600, 1):
+        delays.append(next_delay_s(delays[-1], ran_s))
+    assert delays == [0, 10, 20, 40, 80, 160, 300, 300, 0, 10]
+
+
+with SCRATCH, KEPT:
+    tap.run(globals())
