@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
@@ -29,7 +28,7 @@ internal static class EntityKeys
                 $"This {type.ClrType.Name} has no key yet. Add it to the context and call Enqueue, which waits for the save."
             );
         }
-        return Of(entry.GetInfrastructure());
+        return Of(TrackedEntities.Unwrap(entry));
     }
 
     public static AggregateKey Of(IUpdateEntry entry)

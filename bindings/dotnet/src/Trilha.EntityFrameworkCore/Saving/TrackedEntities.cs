@@ -1,4 +1,5 @@
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.ChangeTracking.Internal;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata;
@@ -35,6 +36,8 @@ internal sealed class TrackedEntities(DbContext context)
         );
 
     public static object EntityOf(IUpdateEntry entry) => ((InternalEntityEntry)entry).Entity;
+
+    public static IUpdateEntry Unwrap(EntityEntry entry) => entry.GetInfrastructure();
 
     /// <summary>Does what EF Core does between two attempts of a save.</summary>
     public static void DiscardGeneratedValues(IEnumerable<IUpdateEntry> entries)
