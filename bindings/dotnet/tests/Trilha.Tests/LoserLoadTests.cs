@@ -73,7 +73,8 @@ public class LoserLoadTests(Xunit.Abstractions.ITestOutputHelper output)
         await db.SaveChangesAsync();
         await first.DeliveredAsync();
         Assert.Equal(["200"], first.Database.Query("SELECT total FROM counter"));
-        output.WriteLine($"calls: {apps.Sum(app => app.Calls.Count)}, failures: {apps.Sum(app => app.Failures.Count)}");
+        Assert.Empty(apps.SelectMany(app => app.Failures));
+        output.WriteLine($"calls: {apps.Sum(app => app.Calls.Count)}");
     }
 
     [Fact]

@@ -100,7 +100,9 @@ internal sealed class ConflictQueue
 
         public Stopwatch RepeatTime => field ??= new();
 
-        public TimeSpan WaitMax => unexplained == 0 || HasRaces ? Timeout.InfiniteTimeSpan : UnexplainedWaitMax;
+        // Without a version, only repeats that take turns can show a race.
+        public TimeSpan WaitMax =>
+            expectedBefore is null || unexplained == 0 || HasRaces ? Timeout.InfiniteTimeSpan : UnexplainedWaitMax;
 
         // A repeat that succeeds shows that this destination's handlers do race.
         private bool HasRaces => Volatile.Read(ref queue.lastWinAt) > recently;
