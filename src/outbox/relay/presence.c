@@ -13,7 +13,10 @@ static trilha_text owner_of(const trilha_relay *relay) {
 
 static void tell_failure(trilha_relay *relay, const trilha_error *why) {
   trilha_fields fields = {0};
-  if (atomic_exchange(&relay->unheard, true)) return; /* told once, until it is heard again */
+  atomic_store(&relay->unheard, true);
+  /* A handler on SQLite holds the write lock for longer than a heartbeat waits. That matters only if it goes on. */
+  if (strcmp(why->code, "STORE_BUSY") == 0 && atomic_fetch_add(&relay->busy_beats, 1) + 1 < BEATS_MISSED_MAX) return;
+  if (atomic_exchange(&relay->beat_logged, true)) return; /* once, until a heartbeat succeeds */
   trilha_fields_error(&fields, why);
   trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.unregistered",
               "the worker cannot write its heartbeat: it keeps delivering, but operators cannot list or drain it",
@@ -104,6 +107,8 @@ static void beat(trilha_relay *relay, trilha_outbox_store *store) {
   }
   now_told(relay, &said.since);
   atomic_store(&relay->unheard, false);
+  atomic_store(&relay->beat_logged, false);
+  atomic_store(&relay->busy_beats, 0);
   declare(relay, store);
   trilha_relay_store_hung_calls(relay, store);
   if (drain) begin_drain(relay);

@@ -333,7 +333,9 @@ struct trilha_relay {
   atomic_bool stopping;
   atomic_bool draining;    /* takes no more, finishes what it holds, and ends */
   atomic_bool path_told;   /* that another path has a type, once */
-  atomic_bool unheard;     /* it could not say that it is there, which was told */
+  atomic_bool unheard;     /* its last heartbeat failed */
+  atomic_bool beat_logged; /* and a warning has said so */
+  atomic_int busy_beats;   /* in a row, that found the database locked */
   _Atomic int64_t beat_ns; /* when it is to be said again, by the monotonic clock */
   _Atomic int64_t sent, failed, dead, leases_lost;
   trilha_relay_counts

@@ -47,6 +47,16 @@ public class GuideTests
         Assert.DoesNotContain(log.Log, line => !line.StartsWith("Information") && !line.StartsWith("Debug"));
     }
 
+    [Fact]
+    public async Task A_handler_that_holds_the_lock_of_SQLite_through_one_heartbeat_logs_no_warning()
+    {
+        await using App app = new(Store.Sqlite) { Handle = call => Task.Delay(TimeSpan.FromSeconds(7), call.Token) };
+        await app.StartRelayAsync();
+        await app.SendAsync(new Approved("a"));
+        await app.DeliveredAsync();
+        Assert.DoesNotContain(app.Log, line => line.StartsWith("Warning"));
+    }
+
     private static async Task<IHost> BuildAsync(TestDatabase database, App log, Witness witness)
     {
         var builder = Host.CreateEmptyApplicationBuilder(null);
