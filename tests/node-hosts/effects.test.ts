@@ -7,6 +7,7 @@ import { PrismaPg } from '@prisma/adapter-pg';
 import { defer } from 'rxjs';
 import { Inbox, afterCommit, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
 import { waitForOutbox } from 'trilha/testing';
+import { DataSource, EntitySchema } from 'typeorm';
 import { PrismaClient } from './generated-postgresql/client.ts';
 import { CLIENTS } from './orms.ts';
 import { INBOX, STORES, Shop, faultsOf, ignore, message, received, undo } from './shop.ts';
@@ -130,6 +131,37 @@ for (const store of STORES)
     assert.match(colonies, /'x' and 'y'/);
     assert.deepEqual([others, shop.logged.filter((each) => each === 'inbox.consumer_shared').length], [[], 2]);
   });
+
+test('effects: a read that TypeORM caches in a table is no write', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const entities = [new EntitySchema({ name: 'price', columns: { id: { type: 'int', primary: true } } })];
+  const db = new DataSource({ type: 'postgres', url: shop.url, entities, synchronize: true, cache: true });
+  await db.initialize();
+  shop.atEnd(() => db.destroy());
+  await transaction(db, () => db.manager.find('price', { cache: true }));
+  assert.equal((await db.query('SELECT FROM "query-result-cache"')).length, 1);
+  assert.deepEqual(await warnings(shop), []);
+  await transaction(db, () => db.manager.insert('price', { id: 1 }));
+  assert.deepEqual(await faultsOf(shop.bus), [[], ['transaction.bypassed']]);
+});
+
+test('effects: a query builder of TypeORM that is returned without execute() gets a warning', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const db = await shop.typeorm();
+  const inbox = new Inbox(db, INBOX);
+  const forgetful = (tx) => tx.createQueryBuilder().insert().into('effect').values({ note: 'built' });
+  await deliver(shop, db, { billing: inbox.handler((tx) => forgetful(tx).execute()) });
+  await deliver(shop, db, { billing: inbox.handler((tx) => tx.getRepository('effect').find()) });
+  await transaction(db, (tx) => tx.createQueryBuilder().select('1'));
+  assert.deepEqual(await warnings(shop), []);
+  await deliver(shop, db, { billing: inbox.handler(forgetful) });
+  await transaction(db, (tx) => [forgetful(tx)]);
+  assert.deepEqual(
+    (await warnings(shop)).map((line) => /^query.not_executed: (.*) returned/.exec(line)?.[1]),
+    ['forgetful', "a transaction's work"],
+  );
+  await shop.has('built', 1, 0);
+});
 
 test("effects: Prisma's transaction lasts as long as its handler may, or as its options say", async (t) => {
   const shop = await Shop.open(t, 'postgresql');

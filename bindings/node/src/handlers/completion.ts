@@ -2,6 +2,8 @@
 import { types } from 'node:util';
 import type { AroundDelivery, Delivery } from './delivery.js';
 import { invalidArgument } from '../foundation/errors.js';
+import { reportToAll } from '../health/host-faults.js';
+import type { RunningDelivery } from './running-delivery.js';
 
 interface Observable {
   subscribe(observer: { next(value: unknown): void; error(error: unknown): void; complete(): void }): {
@@ -29,6 +31,19 @@ function holds(value: unknown, test: (item: unknown) => boolean, depth = 0): boo
 
 const isWork = (value: unknown): boolean => isThenable(value) || isObservable(value);
 
+/** TypeORM's query builders, unlike Drizzle's, are no thenables. */
+function isWriteBuilder(value: unknown): boolean {
+  const type = (value as { expressionMap?: { queryType?: unknown } } | null | undefined)?.expressionMap?.queryType;
+  return typeof type === 'string' && type !== 'select';
+}
+
+function warnOfBuilders(result: unknown, delivery: Delivery | undefined): void {
+  if (!holds(result, isWriteBuilder)) return;
+  const who = (delivery as RunningDelivery | undefined)?.handlerName ?? "a transaction's work";
+  const message = `${who} returned a query builder of TypeORM, which writes nothing by itself: call its execute()`;
+  reportToAll({ level: 'warn', name: 'query.not_executed', message });
+}
+
 /** Waits for all, also after a failure, so that the colony's next delivery does not overlap this one. */
 async function completeAll(results: unknown[]): Promise<unknown[]> {
   return (await Promise.allSettled(results)).map((outcome) => {
@@ -45,6 +60,7 @@ export function completionOf(result: unknown, delivery: Delivery | undefined): u
     return completeAll(result.map(async (item) => await completionOf(item, delivery)));
   if (types.isGeneratorObject(result))
     throw invalidArgument('the handler returned a generator, whose body never runs: make it an async function');
+  warnOfBuilders(result, delivery);
   if (!isObservable(result)) return result;
   return new Promise((resolve, error) => {
     const signal = delivery?.signal;
@@ -61,13 +77,17 @@ export function completionOf(result: unknown, delivery: Delivery | undefined): u
 /**
  * @internal Completes the queries in an array that a transaction's work returns. Each is replaced with its promise,
  * because Drizzle would run it again for the caller. An Observable belongs to the caller, and may never end.
+ * So does a running promise beside other values, as in `[id, delivered]`, which may settle only after the commit.
  */
 export async function completeQueries<R>(result: R, onObservable: () => void): Promise<R> {
   if (holds(result, isObservable)) onObservable();
+  warnOfBuilders(result, undefined);
   if (!holds(result, isThenable)) return result;
+  const hasValues = holds(result, (item) => Boolean(item) && !isThenable(item));
+  const isQuery = (item: unknown): boolean => isThenable(item) && !(hasValues && types.isPromise(item));
   const started: Promise<unknown>[] = [];
   const start = (item: unknown): unknown => {
-    if (!holds(item, isThenable)) return item;
+    if (!holds(item, isQuery)) return item;
     if (Array.isArray(item)) return item.map(start);
     started.push(Promise.resolve(item));
     return started.at(-1);

@@ -90,9 +90,17 @@ function intercept(
   };
 }
 
+/** A read with the option `cache` stores its result in a table. */
+function usesResultCache(dataSource: object | undefined, query: string): boolean {
+  const { cache } = (dataSource as { options?: { cache?: { tableName?: string } } } | undefined)?.options ?? {};
+  return Boolean(cache) && query.includes(`"${cache?.tableName ?? 'query-result-cache'}"`);
+}
+
 const TYPEORM_SUBSCRIBER = {
   beforeQuery({ query, queryRunner }: { query: string; queryRunner: Shapes }): void {
-    if (scopes.getStore() !== undefined) checkStatement(dataSourceOf(queryRunner)?.driver, queryRunner, query);
+    if (scopes.getStore() === undefined) return;
+    const dataSource = dataSourceOf(queryRunner);
+    if (!usesResultCache(dataSource, query)) checkStatement(dataSource?.driver, queryRunner, query);
   },
 };
 
