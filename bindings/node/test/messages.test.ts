@@ -279,8 +279,62 @@ test("a test drops the types that its modules do not handle, and the application
   const partial = await start([billing(calls)], testBusOptions({ store }));
   await partial.deliver(new Paid({ id: 1 }));
   await partial.deliver(new Placed(ORDER));
-  await partial.app.close();
   assert.deepEqual([calls, named('outbox.unhandled_in_test').length], [[ORDER], 1]);
   await assert.rejects((await start([billing(calls)])).enqueue(new Paid({ id: 1 })), { code: 'NO_ROUTE' });
   assert.deepEqual(named('relay.handler_missing'), []);
+});
+
+test('a test that has closed leaves no dropping route to a running application', async (t) => {
+  const { start, store } = await open(t);
+  const running = await start([billing([])]);
+  const partial = await start([], testBusOptions({ store }));
+  await partial.deliver(new Paid({ id: 1 }));
+  await partial.app.close();
+  await assert.rejects(running.enqueue(new Paid({ id: 1 })), { code: 'NO_ROUTE' });
+  await running.deliver(new Placed(ORDER));
+});
+
+test('a handler that replaces the dropping route of a killed test says that it misses earlier messages', async (t) => {
+  const { start, named } = await open(t);
+  const { bus } = await start([]);
+  await bus.installOutbox({ schema: 'outbox', routes: { placed: 'unhandled-in-test' } });
+  await start([billing([])]);
+  assert.match(named('outbox.route_added').join(), /^'billing' gets placed from now on/);
+});
+
+test('a test does not drop a type that install.routes has', async (t) => {
+  const { start, store, named } = await open(t);
+  const calls: string[] = [];
+  const relay = { handlers: { mail: ({ message_type }: OutboxEnvelope) => void calls.push(message_type) } };
+  const { deliver } = await start([], { ...testBusOptions({ store }), relay, install: { routes: { 'pa*': 'mail' } } });
+  await deliver(new Paid({ id: 1 }));
+  assert.deepEqual([calls, named('outbox.unhandled_in_test')], [['paid'], []]);
+});
+
+test('a copied class that keeps its type is named, and a subclass or a class of the same name is not', async (t) => {
+  const { start, named } = await open(t);
+  await start([]);
+  const define = () => class Shipped extends Message<Order>('shipped', ofOrder) {};
+  class Express extends define() {}
+  class Returned extends Message<Order>('shipped', ofOrder) {}
+  class Lost extends Message<Order>('shipped', ofOrder) {}
+  for (const Class of [Express, define(), Message<Order>('shipped', ofOrder)]) new Class(ORDER);
+  assert.deepEqual(named('message.type_shared'), []);
+  Lost.from({ ...new Returned(ORDER) } as unknown as OutboxEnvelope);
+  assert.match(
+    named('message.type_shared').join(),
+    /Shipped and Returned both have the type shipped.*Shipped and Lost/,
+  );
+});
+
+test('transaction() commits without waiting for a promise that its work returns beside a value', async (t) => {
+  const { start, db } = await open(t);
+  const calls: unknown[] = [];
+  const { app } = await start([billing(calls)]);
+  const [, delivered] = await transaction(db, async (tx) => [
+    await app.get(Outbox).enqueue(tx, new Placed(ORDER)),
+    until(() => calls.length > 0),
+  ]);
+  await delivered;
+  assert.deepEqual(calls, [ORDER]);
 });

@@ -94,6 +94,8 @@ export class DeclaredHandlers {
   readonly unstartedRelays = new Set<string>();
   /** OutboxModule.forRoot()'s: installs its outbox and routes. */
   prepareOutbox: (() => Promise<void>) | undefined;
+  /** OutboxModule.forRoot()'s: removes the routes that only a test needs. */
+  leaveOutbox: (() => Promise<unknown>) | undefined;
   /** With `install: false`: names the routes that the outbox lacks. */
   whyNotReady: (() => Promise<string | undefined>) | undefined;
   readonly #startTimer: NodeJS.Timeout;

@@ -38,6 +38,7 @@ abstract class OutermostModule implements OnModuleDestroy, OnApplicationShutdown
   /** The HTTP server has answered its last request by now. */
   async onApplicationShutdown(): Promise<void> {
     await Promise.all(this.buses.map((bus) => bus.drain('shutdown')));
+    for (const bus of this.buses) await bus.declared.leaveOutbox?.();
   }
 }
 

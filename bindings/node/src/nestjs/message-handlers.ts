@@ -8,16 +8,23 @@ import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { checkBegin, isRunner } from '../outbox/database.js';
 import { Inbox } from '../outbox/inbox.js';
 import { definedTypes } from '../outbox/message.js';
-import { type DeclaredRoutes, UNHANDLED_IN_TEST, checkRoutes, storeRoutes } from '../relay/declared-routes.js';
+import {
+  type DeclaredRoutes,
+  UNHANDLED_IN_TEST,
+  checkRoutes,
+  removeTestRoutes,
+  storeRoutes,
+} from '../relay/declared-routes.js';
 import { type OutboxHandler, outboxUrl } from '../relay/relay.js';
 import { type TypeHandler, withTypeHandlers } from '../relay/relay-limits.js';
-import { type Route, expectNoRoute, routesOf } from '../relay/routes.js';
+import { type Route, expectNoRoute, routesOf, takes } from '../relay/routes.js';
 import type { KnownOutbox, Session } from '../session/session.js';
 import { whenDatabaseAnswers } from './database-wait.js';
 import { type DeclaredHandler, ofKind } from './discovery.js';
 import { EventBusService } from './event-bus.service.js';
 
 const ROUTE_CHECK_WAIT_MS = 2000;
+const TEST_CLEANUP_WAIT_MS = 10_000;
 /** The root of every Test.createTestingModule(). */
 const TESTING_ROOT = 'RootTestModule';
 
@@ -64,11 +71,16 @@ export class MessageHandlers {
     const [outbox, routes] = [this.outbox(session), this.routes()];
     for (const [, destination] of routes.retired)
       if (!routes.wanted.some((route) => route[1] === destination)) expectNoRoute(session, destination);
-    if (this.settings.installs)
-      return await whenDatabaseAnswers(
+    if (this.settings.installs) {
+      await whenDatabaseAnswers(
         () => storeRoutes(session, outbox, routes),
         (line) => session.log(line),
       );
+      let removed: Promise<unknown> | undefined;
+      declared.leaveOutbox = () =>
+        (removed ??= within(TEST_CLEANUP_WAIT_MS, removeTestRoutes(session, outbox, routes)));
+      return;
+    }
     declared.whyNotReady = () =>
       checkRoutes(session, outbox, routes).catch(
         ({ code }: TrilhaError) => `the outbox's routes cannot be read: ${code}`,
@@ -138,8 +150,11 @@ export class MessageHandlers {
       this.bus?.session.test.isTest === true ||
       [...this.modules.values()].some(({ metatype }) => metatype?.name === TESTING_ROOT);
     if (!isTest || !this.settings.installs) return [];
-    const handled = new Set(this.all().map(({ declaration }) => declaration.message.type));
-    return [...definedTypes].filter((type) => !handled.has(type));
+    const patterns = [
+      ...this.all().map(({ declaration }) => declaration.message.type),
+      ...routesOf(this.settings.routes).map(([pattern]) => pattern),
+    ];
+    return [...definedTypes].filter((type) => !patterns.some((pattern) => takes(pattern, type)));
   }
 
   private routes(): DeclaredRoutes {

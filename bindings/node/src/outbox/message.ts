@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { snapshotPayload } from '../foundation/payload.js';
+import { reportToAll } from '../health/host-faults.js';
 import type { OutboxEnvelope } from '../relay/relay.js';
 import { refuseUnknownOptions } from '../session/native.js';
 import type { OutboxMessage } from './outbox.js';
@@ -62,6 +63,21 @@ export interface MessageClass<Type extends string, Payload> {
 /** @internal The types of all classes that this process has loaded. */
 export const definedTypes = new Set<string>();
 
+/** By type: the name of the first class that was used for it. */
+const classNames = new Map<string, string>();
+
+/** A copied class that keeps its type would reach the other's handlers. A subclass counts as its parent. */
+function warnOfSharedType(type: string, base: object, used: { name: string }): void {
+  const parent = Object.getPrototypeOf(used) as typeof used | null;
+  if (parent === null) return;
+  if (parent !== base) return warnOfSharedType(type, base, parent);
+  const first = classNames.get(type) ?? used.name;
+  classNames.set(type, first);
+  if (first === used.name) return;
+  const message = `the classes ${first} and ${used.name} both have the type ${type}, so the handlers of each get the other's messages: give each its own type, or both one name if they are the same message`;
+  reportToAll({ level: 'warn', name: 'message.type_shared', message });
+}
+
 /** The error names only paths, because a validator's own text can quote values. */
 function validated(type: string, schema: MessageSchema<unknown, unknown> | undefined, json: unknown): unknown {
   if (schema === undefined) return json;
@@ -115,10 +131,11 @@ export function Message<Out extends object, In = Out, Type extends string = stri
   checkDefinition(type, options);
   const { aggregate, key, schema } = options;
   definedTypes.add(type);
-  return class {
+  return class Base {
     static readonly type = type;
 
     constructor(given: Out, members?: OtherMembers) {
+      warnOfSharedType(type, Base, new.target);
       const payload = (schema ? payloadToStore(type, schema, given) : given) as Out | undefined;
       const id: unknown = payload?.[key];
       if (typeof id === 'string' ? id === '' : !Number.isFinite(id)) {
@@ -136,6 +153,7 @@ export function Message<Out extends object, In = Out, Type extends string = stri
     static from(envelope: OutboxEnvelope): unknown {
       if (envelope?.message_type !== type)
         throw invalidArgument(`${this.name}.from() takes a message of ${type}, not of ${envelope?.message_type}`);
+      warnOfSharedType(type, Base, this);
       const message = Object.create(this.prototype, Object.getOwnPropertyDescriptors(envelope)) as object;
       return Object.assign(message, { payload: validated(type, schema, envelope.payload) });
     }

@@ -31,8 +31,7 @@ function readableRoutes(session: Session, outbox: KnownOutbox): Promise<Route[] 
 
 /** A type that had no route has no earlier messages, because their enqueue failed. */
 function warnOfEarlierMessages(session: Session, before: Route[], [type, destination]: Route): void {
-  const overlaps = ([pattern, other]: Route): boolean =>
-    other !== UNHANDLED_IN_TEST && (takes(pattern, type) || takes(type, pattern));
+  const overlaps = ([pattern]: Route): boolean => takes(pattern, type) || takes(type, pattern);
   if (destination === UNHANDLED_IN_TEST || delivers(before, [type, destination]) || !before.some(overlaps)) return;
   const message = `'${destination}' gets ${type} from now on, and the messages of that type that were enqueued earlier do not reach it. If a process that enqueues them was deployed first, repair what they missed`;
   session.warnOnce('outbox.route_added', message, { pattern: type, destination });
@@ -57,6 +56,17 @@ export async function storeRoutes(session: Session, outbox: KnownOutbox, declare
     declared,
     before.filter((route) => !removed.includes(route)),
   );
+}
+
+/** @internal An application that shares the database must get NO_ROUTE again. If this fails, the next start removes them. */
+export async function removeTestRoutes(
+  session: Session,
+  outbox: KnownOutbox,
+  { wanted }: DeclaredRoutes,
+): Promise<void> {
+  const retiredRoutes = wanted.filter((route) => route[1] === UNHANDLED_IN_TEST).flat();
+  if (retiredRoutes.length === 0 || session.closing) return;
+  await session.job('installOutbox', { ...outbox, retiredRoutes }).catch(() => undefined);
 }
 
 /** @internal Changes nothing. Returns what the operator must do, or undefined if the outbox has the wanted routes. */
