@@ -1,7 +1,8 @@
 # The tests of the .NET packages. Each builds its project with the SDK, into dotnet/ of the build folder.
 if get_option('tests') and get_option('b_sanitize') == 'none'
   foreach name, arguments : {
-    'core' : ['Trilha.Tests', 'Suite!=processes', 'Suite!=rabbitmq', 'Suite!=setups'],
+    # Its cases mostly wait, so xUnit's default of one at a time for each core leaves the cores idle.
+    'core' : ['Trilha.Tests', 'Suite!=processes', 'Suite!=rabbitmq', 'Suite!=setups', 'xUnit.MaxParallelThreads=3x'],
     'processes' : ['Trilha.Tests', 'Suite=processes'],
     'purchasing' : ['Purchasing'],
     'rabbitmq' : ['Trilha.Tests', 'Suite=rabbitmq'],
