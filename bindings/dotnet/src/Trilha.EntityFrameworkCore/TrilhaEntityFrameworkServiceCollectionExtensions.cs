@@ -62,6 +62,9 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
         services.Decorate<IModelCacheKeyFactory>((inner, _) => new SchemaCacheKeyFactory(inner));
         services.Decorate<IMigrationsModelDiffer>((inner, provider) => new SchemaDiffer(inner, Link(provider)));
         services.Decorate<IMigrationCommandExecutor>((inner, _) => new InstallCommandExecutor(inner));
+        services.Decorate<IMigrator>(
+            (inner, provider) => new ScriptMigrator(inner, provider.GetRequiredService<ICurrentDbContext>().Context)
+        );
         return services;
 
         static ContextLink Link(IServiceProvider provider) => provider.GetRequiredService<ContextLink>();

@@ -106,6 +106,26 @@ public class HostLifetimeTests
         );
     }
 
+    [Fact]
+    public async Task A_handler_may_call_another_hosts_tester_but_not_its_own()
+    {
+        await using App app = new(Store.Sqlite) { Register = services => services.AddTrilhaTesting() },
+            other = new(Store.Sqlite) { Register = app.Register };
+        using CancellationTokenSource limit = new(TimeSpan.FromSeconds(40));
+        app.Handle = async call =>
+        {
+            await other.Tester.DeliverAsync();
+            await app.Tester.DeliverAsync(cancellationToken: call.Token);
+        };
+        await app.SendAsync(new Exported("a"));
+        await other.SendAsync(new Exported("b"));
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(() =>
+            app.Tester.DeliverAsync(cancellationToken: limit.Token)
+        );
+        Assert.Contains("would wait for itself", error.Message);
+        Assert.Single(other.Calls);
+    }
+
     private sealed class SlowDisposal(Action dispose) : IDisposable
     {
         public void Dispose() => dispose();

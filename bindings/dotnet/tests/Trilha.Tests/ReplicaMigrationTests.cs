@@ -1,4 +1,5 @@
 using System.Data.Common;
+using System.Text.RegularExpressions;
 using Dapper;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
@@ -116,6 +117,23 @@ public class ReplicaMigrationTests
 
         steps = "drop-view prices outbox";
         await MigrateThreeAsync(database, null, async: false);
+        AssertApplied(database);
+    }
+
+    [Theory]
+    [InlineData(MigrationsSqlGenerationOptions.Default)]
+    [InlineData(MigrationsSqlGenerationOptions.Idempotent)]
+    public void A_script_commits_the_history_row_with_the_operations(MigrationsSqlGenerationOptions options)
+    {
+        using var database = Prepare(TestDatabase.Empty(Store.Postgres), "outbox audit route prices");
+        using var db = Open(database);
+        // Each part ends with a commit, after which the tool that runs the script may be killed.
+        var parts = Regex.Split(db.GetService<IMigrator>().GenerateScript("Old", null, options), @"(?<=\nCOMMIT;)");
+        Assert.Equal(3, parts.Length);
+        database.Query(parts[0]);
+        Assert.Equal(["100"], database.Query("SELECT cents FROM prices"));
+        Assert.Equal(["20000103000000_Later"], db.Database.GetPendingMigrations());
+        database.Query(options == MigrationsSqlGenerationOptions.Idempotent ? string.Concat(parts) : parts[1]);
         AssertApplied(database);
     }
 

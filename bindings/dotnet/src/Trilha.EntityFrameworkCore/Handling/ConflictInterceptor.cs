@@ -1,6 +1,6 @@
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
@@ -15,17 +15,22 @@ internal sealed class ConflictInterceptor : SaveChangesInterceptor
         if (Delivery.Current is not { } delivery)
             return result;
         HashCode version = new();
-        foreach (var entry in eventData.Entries)
+        foreach (var entry in eventData.Entries.Select(TrackedEntities.Unwrap))
         {
-            version.Add(entry.Metadata.Name);
-            var (expected, countsKey) = (entry.OriginalValues, !IsUnread(entry));
-            foreach (var property in entry.Metadata.GetFlattenedProperties())
+            version.Add(entry.EntityType.Name);
+            var countsKey = !IsUnread(entry);
+            foreach (var property in entry.EntityType.GetFlattenedProperties())
             {
-                if (
-                    (property.IsConcurrencyToken || (countsKey && property.IsPrimaryKey()))
-                    && expected[property] is { } value
-                )
-                    version.Add(property.GetValueComparer().GetHashCode(value));
+                if (!property.IsConcurrencyToken && !(countsKey && property.IsPrimaryKey()))
+                    continue;
+                // The stored value, because an array or an object may be a new instance in each call.
+                var expected = entry.GetOriginalValue(property);
+                if (property.GetTypeMapping().Converter is { } converter)
+                    expected = converter.ConvertToProvider(expected);
+                if (expected is byte[] bytes)
+                    version.AddBytes(bytes);
+                else
+                    version.Add(expected);
             }
         }
         delivery.NoteConflict(eventData.Exception, version.ToHashCode());
@@ -39,10 +44,10 @@ internal sealed class ConflictInterceptor : SaveChangesInterceptor
     ) => new(ThrowingConcurrencyException(eventData, result));
 
     // EF Core takes a new object that has a key for an update. Each call may generate another key, which shows no change of the database.
-    private static bool IsUnread(EntityEntry entry) =>
-        entry.State == EntityState.Modified
-        && entry.Properties.All(property =>
-            property.Metadata.IsForeignKey()
-            || property.Metadata.GetValueComparer().Equals(property.OriginalValue, property.CurrentValue)
-        );
+    private static bool IsUnread(IUpdateEntry entry) =>
+        entry.EntityState == EntityState.Modified
+        && EntityChange.WritesWholeRow(entry)
+        && entry
+            .EntityType.GetProperties()
+            .All(property => property.IsForeignKey() || !EntityChange.HasNewValue(entry, property));
 }

@@ -142,7 +142,7 @@ internal sealed class EntityChange
     private static EntityState KindOf(IUpdateEntry entry) =>
         IsWritten(entry) ? entry.EntityState : EntityState.Modified;
 
-    private static bool HasNewValue(IUpdateEntry entry, IProperty property) =>
+    public static bool HasNewValue(IUpdateEntry entry, IProperty property) =>
         entry.CanHaveOriginalValue(property) && !Holds(entry, property, entry.GetOriginalValue(property));
 
     private static bool Holds(IUpdateEntry entry, IProperty property, object? value) =>

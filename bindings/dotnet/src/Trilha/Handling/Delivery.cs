@@ -24,6 +24,8 @@ internal sealed class Delivery(
     /// <summary>The delivery that the caller runs in. A task or timer that outlives its handler has none.</summary>
     public static Delivery? Current => Ambient.Value is { ended: false } running ? running : null;
 
+    public TrilhaHost Host => host;
+
     public MessageContext Context => context;
 
     /// <summary>Cancels the save and the commit. A handler that ends after its time limit still commits, until the relay has given up on it.</summary>

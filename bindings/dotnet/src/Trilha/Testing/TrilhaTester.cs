@@ -45,6 +45,10 @@ public sealed class TrilhaTester
     /// <param name="cancellationToken">Passed to the handlers.</param>
     public async Task DeliverAsync(DateTimeOffset? dueBy = null, CancellationToken cancellationToken = default)
     {
+        if (Delivery.Current is { } running && running.Host == host)
+            throw new InvalidOperationException(
+                $"The handler of {running.Context.Name} calls DeliverAsync(), and would wait for itself. Call it from the test: it also delivers what handlers produce."
+            );
         if (recorder.KeepsRelay)
         {
             if (dueBy is not null)
