@@ -194,10 +194,10 @@ def test_an_upgrade_extends_a_backup_role_and_closes_only_new_objects():
                 site.execute(f"GRANT SELECT ON core.event_log, core.archived_event TO {report}")
             before = psql(site.url(), held.format(report))
             for command in COMMANDS:
-                if scripted:
-                    succeeds(site, "psql", start_psql(site, "psql", *(f"--file={file}" for file in export(site, command))))
-                else:
+                if not scripted:
                     site.run(*command)
+                elif files := export(site, command):  # the newest release may lack nothing, and psql would then read its input
+                    succeeds(site, "psql", start_psql(site, "psql", *(f"--file={file}" for file in files)))
             subprocess.run(["pg_dump", "--schema=core", "--schema=billing", site.url("reader")], stdout=subprocess.DEVNULL, check=True)
             after = psql(site.url(), held.format(report))
             assert after == before, set(after.split()) ^ set(before.split())
