@@ -173,6 +173,22 @@ def test_all_of_type_needs_a_reconciliation_for_a_message_that_was_sent():
         assert producer.outbox(*words, "--reconciliation", "erp does not know it").out == "1 discarded, 0 delayed cancelled\n"
 
 
+def test_all_of_type_keeps_a_message_whose_worker_holds_it_or_has_died():
+    with Producer() as producer:
+        producer.say()
+        producer.run("worker", "run", *STORE, "--destination", "erp", "--once", "--exec", "sh", "-c", "kill -9 $PPID")
+        assert [lane["status"] for lane in producer.lanes("--destination", "erp")] == ["Dispatching"]
+        words = ("discard", "--all-of-type", "invoice.issued", "--destination", "erp", "--reason", "retired", "--yes")
+        held = producer.outbox(*words, "--override")
+        assert held.out == "0 discarded, 0 delayed cancelled\n" and "1 still wait" in held.err, held
+        with sqlite3.connect(producer.path / "app.db") as db:
+            db.execute("UPDATE billing_outbox_lane SET due_us = 1 WHERE state = 'L'")
+        db.close()
+        refused = producer.outbox(*words)
+        assert refused.status == 1 and "RECONCILIATION_MISSING" in refused.err, refused
+        assert producer.outbox(*words, "--override").out == "1 discarded, 0 delayed cancelled\n"
+
+
 REFUSING = ("--exec", "sh", "-c", "exit 65")
 
 

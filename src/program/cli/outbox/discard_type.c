@@ -18,7 +18,7 @@ enum { PAGE_ROWS = 500, IDLE_MS = 5000, POLL_MS = 250 };
 
 typedef struct candidate {
   trilha_text id, destination;
-  bool is_untried; /* no handler has failed on it */
+  bool is_untried; /* no handler may have run for it */
 } candidate;
 
 typedef struct counts {
@@ -119,8 +119,10 @@ static trilha_status note_head(void *user, const trilha_outbox_lane *lane) {
   s->rows++;
   s->place = lane->place;
   if (!trilha_text_equal(lane->message_type, s->type) || !is_earlier(s, lane->head_at)) return TRILHA_OK;
-  const bool is_untried =
-      trilha_text_is(lane->error_code, "NO_HANDLER") || (lane->error_code.data == NULL && lane->attempts == 0);
+  if (trilha_text_is(lane->status, "Dispatching")) return TRILHA_OK; /* a later pass sees how the attempt ended */
+  /* An owner is left of a lease that ran out, so its worker may have sent the message. */
+  const bool is_untried = lane->owner.data == NULL && (trilha_text_is(lane->error_code, "NO_HANDLER") ||
+                                                       (lane->error_code.data == NULL && lane->attempts == 0));
   return keep(s, lane->message_id, lane->destination, is_untried);
 }
 

@@ -423,8 +423,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_discard =
              "--override. --code and --before select up to 1,000 dead heads. --code ROUTE_REMOVED selects the heads of "
              "a destination that has no route and no worker. --all-of-type discards a type's messages as they reach the heads "
              "of their lanes, and ends when none has come for five seconds. It needs a reconciliation only for a message whose "
-             "last attempt failed in a handler. It cancels the delayed ones too, unless another destination gets them. "
-             "Without --yes it counts them, the waiting ones among 10,000 of each destination.",
+             "last attempt failed in a handler or lost its worker. It cancels the delayed ones too, unless another destination gets them. "
+             "It reaches all tenants. Without --yes it counts them, once for each destination, the waiting ones among 10,000 of each.",
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,
