@@ -21,7 +21,7 @@ internal sealed class DroppedEnqueues(TrackedEntities entities)
         HashSet<IEntityType>? changed = null;
         foreach (var message in messages.Where(message => message.Origin != MessageOrigin.Collected))
         {
-            changed ??= [.. entities.All.Where(EntityChange.IsWritten).Select(entry => entry.EntityType)];
+            changed ??= [.. entities.All.Where(EntityChange.Exists).Select(entry => entry.EntityType)];
             dropped.Add(new(message, RowOf(message), changed));
         }
     }
@@ -68,18 +68,18 @@ internal sealed class DroppedEnqueues(TrackedEntities entities)
     private static AggregateKey? RowOf(PendingMessage message) =>
         message.Source is { } source ? EntityKeys.Of(source.Entry) : null;
 
-    private static bool MayBeWrittenBy(
-        IList<IUpdateEntry> rows,
-        ILookup<AggregateKey, IUpdateEntry> byKey,
-        Dropped each
-    )
+    private bool MayBeWrittenBy(IList<IUpdateEntry> rows, ILookup<AggregateKey, IUpdateEntry> byKey, Dropped each)
     {
         var change = each.Message.Change;
         // A retry repeats what its transaction enqueued, though perhaps in a later save. So only the whole change counts then.
         var mayFollow = each.Message.Span is { Outcome: not SpanOutcome.Intact };
         if (!each.IsUntraceable)
+        {
+            // An owned entity in the same table has the same key.
             return byKey[each.Row!]
-                .Any(row => change!.MayBeRepeatedIn(row) && (!mayFollow || change.ExtentIn(row) == ChangeExtent.Whole));
+                .Where(row => row.EntityType == each.Message.Source!.Entry.EntityType)
+                .Any(row => MayRepeat(row, each) && (!mayFollow || change!.ExtentIn(row) == ChangeExtent.Whole));
+        }
         if (mayFollow)
             return false;
         return change is null
@@ -88,6 +88,16 @@ internal sealed class DroppedEnqueues(TrackedEntities entities)
                 row.EntityState == EntityState.Added && row.EntityType == each.Message.Source!.Entry.EntityType
             );
     }
+
+    // If the work is in the entity's children, the entity itself may only have a stamp, which differs in each attempt.
+    private bool MayRepeat(IUpdateEntry copy, Dropped each) =>
+        each.Message.Change!.MayBeRepeatedIn(copy)
+        || (
+            each.Message.Change.IsTouchedIn(copy)
+            && entities
+                .ChangedDependentsOf(copy, onlyHeld: true)
+                .Exists(row => each.ChangedTypes.Contains(row.EntityType))
+        );
 
     private bool MayBeWrittenInBulk(Dropped each) =>
         each.Message is { Change: not null, Source.Entry.EntityType: var own }

@@ -111,9 +111,7 @@ internal sealed class EntityChange
     public bool IsPendingIn(IUpdateEntry entry) =>
         entry.EntityState == Kind
         && changed.TrueForAll(each =>
-            HasNewValue(entry, each.Property)
-            || each.Property.IsConcurrencyToken
-            || each.Property.ValueGenerated.HasFlag(ValueGenerated.OnUpdate)
+            HasNewValue(entry, each.Property) || each.Property.ValueGenerated.HasFlag(ValueGenerated.OnUpdate)
         );
 
     /// <summary>Whether a fresh copy writes one of its values again, or recomputes one that someone else has changed, as an increment does.</summary>
@@ -126,6 +124,9 @@ internal sealed class EntityChange
                     : HasNewValue(copy, each.Property)
                         && !each.Property.GetValueComparer().Equals(copy.GetOriginalValue(each.Property), each.Before)
             );
+
+    /// <summary>Whether a fresh copy gives one of its properties any new value.</summary>
+    public bool IsTouchedIn(IUpdateEntry copy) => changed.Exists(each => HasNewValue(copy, each.Property));
 
     /// <summary>Whether the row of an entity that is unchanged again proves that nobody has stored this change.</summary>
     public bool IsRevertedIn(IUpdateEntry entry) =>

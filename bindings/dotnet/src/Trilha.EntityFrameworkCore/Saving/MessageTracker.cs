@@ -186,6 +186,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
                     Source = source,
                     Span = transaction?.Span,
                     Change = change ??= EntityChange.Of(source.Entry),
+                    Earlier = EarlierFailure.Take(value, source.Entity),
                 };
                 Add(message);
             }

@@ -78,6 +78,9 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     /// <summary>Whether the application got an exception from the save or transaction that should store it.</summary>
     public bool HasFailed { get; set; }
 
+    /// <summary>Set if it is an event of work that failed before its entity was tracked again.</summary>
+    public EarlierFailure? Earlier { get; init; }
+
     public bool IsGivenUp => HasFailed || State > MessageState.Doubted;
 
     /// <summary>Whether it is an event that has left its entity's list.</summary>

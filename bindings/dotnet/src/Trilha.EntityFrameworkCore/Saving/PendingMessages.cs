@@ -196,6 +196,7 @@ internal sealed class PendingMessages
         Tracker.Observe();
         Tracker.ApplyRollbacks();
         Dropped.Remember(Tracker.Messages);
+        EarlierFailure.Remember(Tracker.Sources);
         var isRoutine = MayEndRoutinely();
         Forget(message => (message.Change is not null && !Undo.HasBulkWrite) || (isRoutine && WasReported(message)));
     }
@@ -214,6 +215,7 @@ internal sealed class PendingMessages
             )
                 Tracker.Observe(source.Entry);
             Dropped.Remember(Tracker.Messages.Where(message => message.IsGivenUp));
+            EarlierFailure.Remember(Tracker.Sources);
             isRoutine = MayEndRoutinely();
             if (delivery is not null)
                 Entities.DetectChanges();

@@ -112,6 +112,8 @@ internal sealed class SaveRules(
     private SaveAction ForWaiting(PendingMessage message)
     {
         var isInDoubt = message.HasFailed ? !RepeatsFailedSave(message) : IsTakenBack(message);
+        if (message.Earlier is { } failure)
+            isInDoubt |= !failure.IsRepeatedBy(message.Source!.Entry) || BySubject[message.Subject].Count() > 1;
         return isInDoubt || staleRows.IsRepeated(message) ? SaveAction.StoreAndWarn : SaveAction.Store;
     }
 

@@ -22,18 +22,22 @@ internal sealed class TrackedEntities(DbContext context)
     public bool HasUnsavedRows => states.GetEntriesForState(added: true, modified: true, deleted: true).Any();
 
     /// <summary>Also finds what DetectChanges would, without generating keys in the application's objects.</summary>
-    public bool HasAnyChange() =>
-        states.Entries.Any(entry =>
-            EntityChange.Exists(entry)
-            || UntrackedEntities.AnyHeldBy(entry, this)
-            || entry
-                .EntityType.GetNavigations()
-                .Any(navigation =>
-                    entry[navigation] is IEnumerable<object> held
-                    && navigation.IsCollection
-                    && held.Count() < states.GetDependents(entry, navigation.ForeignKey).Count()
-                )
-        );
+    public bool HasAnyChange()
+    {
+        if (states.Entries.Any(entry => EntityChange.Exists(entry) || UntrackedEntities.AnyHeldBy(entry, this)))
+            return true;
+        try
+        {
+            // Only relationships between tracked entities are left.
+            DetectChanges();
+            return HasUnsavedRows;
+        }
+        catch (InvalidOperationException)
+        {
+            // It has found a change that cannot be saved, such as a severed required relationship.
+            return true;
+        }
+    }
 
     public static object EntityOf(IUpdateEntry entry) => ((InternalEntityEntry)entry).Entity;
 
