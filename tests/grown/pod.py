@@ -27,6 +27,7 @@ class Pod:
     def __init__(self, image: Image, name: str, logs: pathlib.Path, variables: dict[str, str]) -> None:
         self.name, self.port, self.containers = name, 0, list[Container]()
         self.ready: Container | None = None
+        self.ended = set[Container]()  # by stop() or kill()
         self.stopping, self.starting = threading.Event(), threading.Lock()
         self.supervisor = threading.Thread(target=self.supervise, args=(image, logs, variables), daemon=True)
         self.supervisor.start()
@@ -64,20 +65,29 @@ class Pod:
 
     def kill(self) -> None:
         """As the kernel does when memory runs out. The pod then restarts."""
+        self.send(signal.SIGKILL).process.wait()
+
+    def send(self, number: signal.Signals) -> Container:
         container = self.containers[-1]
-        container.signal(signal.SIGKILL)
-        container.process.wait()
+        if container.process.poll() is None:
+            self.ended.add(container)
+            container.signal(number)
+        return container
+
+    def crashed(self) -> list[Container]:
+        """The containers that have ended by themselves. A restart would hide them."""
+        return [each for each in self.containers if each.process.returncode is not None and each not in self.ended]
 
     def stop(self, grace_s: float = GRACE_S) -> bool:
-        """Sends SIGTERM, and SIGKILL after the grace period. Returns whether the container ended before that."""
+        """Sends SIGTERM, and SIGKILL after the grace period. Returns whether the container ended before that, and without a failure."""
         with self.starting:
             self.stopping.set()
-        self.containers[-1].signal(signal.SIGTERM)
+        self.send(signal.SIGTERM)
         self.supervisor.join(grace_s)
         in_time = not self.supervisor.is_alive()
         self.kill()
         self.supervisor.join()
-        return in_time
+        return in_time and self.containers[-1].process.returncode in (0, 128 + signal.SIGTERM)
 
     def log_lines(self) -> Iterator[str]:
         for container in self.containers:

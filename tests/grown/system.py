@@ -57,14 +57,13 @@ class System(contextlib.ExitStack):
         return Traffic(lambda: [pod for pod in self.serving if pod.is_ready()], accounts, requests_a_second,
                        lambda account, number: f"/entries/{account}/{number}?workMs={random.randint(0, 2 * work_ms)}")
 
-    def roll(self, traffic: Traffic) -> list[bool]:
-        """Replaces each replica once its successor is ready. Returns whether each ended within its grace period."""
-        in_time = []
+    def roll(self, traffic: Traffic) -> None:
+        """Replaces each replica once its successor is ready. Each must end in good order, within its grace period."""
         for old in list(self.serving):
             self.add().await_ready()
             traffic.drain(old, self.serving)
-            in_time.append(old.stop())
-        return in_time
+            last = old.containers[-1]
+            assert old.stop(), f"{last.host} ended with status {last.process.returncode}:\n{last.log()[-4000:]}"
 
     def log_lines(self) -> dict[Pod, list[str]]:
         return {pod: list(pod.log_lines()) for pod in self.all_pods}
@@ -80,7 +79,10 @@ class System(contextlib.ExitStack):
         return Cost(time.monotonic() - started, self.database.gauge.round_trips - round_trips, self.database.connections(), lines)
 
     def check_effects(self, traffic: Traffic) -> None:
-        """Ends the traffic, waits for every message, and checks the application's rows."""
+        """Ends the traffic, waits for every message, and checks the application's rows and that no replica has crashed."""
         traffic.end()
         wait_until(lambda: self.database.undelivered() == 0, lambda: "every message is delivered:\n" + "\n".join(self.problems()[-20:]), 600, pause_s=1)
-        assert traffic.acknowledged and not (faults := self.database.faults(traffic.acknowledged)), "\n".join(faults[:20])
+        assert traffic.acknowledged, f"no request succeeded: {traffic.failures[-3:]}"
+        assert not (faults := self.database.faults(traffic.acknowledged)), "\n".join(faults[:20])
+        for container in (container for pod in self.all_pods for container in pod.crashed()):
+            raise AssertionError(f"{container.host} ended by itself, with status {container.process.returncode}:\n{container.log()[-4000:]}")
