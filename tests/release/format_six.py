@@ -5,7 +5,7 @@ import pathlib
 import shutil
 import socket
 
-from release import kafka_data
+from kafka import mock_broker
 from release.deployment import ROOT
 from release.format_three import SHIPPING, deliver, enqueue, kill_when, register
 from release.scenario import identifier
@@ -85,13 +85,12 @@ def use_crashes(site):
 
 
 def use_first_start(site):
-    """Without its recorded start, a new consumer would begin at the topic's end."""
-    with kafka_data.broker(site.path / "kafka") as brokers:
-        configure_kafka(site, brokers)
-        site.run("kafka", "topics", "--create")
-        enqueue(site, "label.printed", "before the second start")
-        deliver(site, "labels", "--kafka")
-        site.run(*LABELS, "--once")
+    """Without its recorded start, a new consumer would begin at the topic's end. The mock needs no Java under tools/test-ahead."""
+    configure_kafka(site, f"{mock_broker.HOST}:{mock_broker.Broker().listen()}")
+    site.run("kafka", "topics", "--create")
+    enqueue(site, "label.printed", "before the second start")
+    deliver(site, "labels", "--kafka")
+    site.run(*LABELS, "--once")
     del site.variables["TRILHA_CONFIG"]
     assert "before the second start" in site.read("labels")
 
