@@ -1,4 +1,4 @@
-"""test_update.py BUILD: an application on the packages of 0.5.0 is updated to this tree's under traffic, and rolled back."""
+"""test_update.py BUILD [RELEASE]: an application on a release's packages (default: the last) is updated to this tree's under traffic, and rolled back."""
 import contextlib
 import functools
 import os
@@ -11,14 +11,16 @@ import tempfile
 from collections.abc import Callable
 
 from release import previous
-from release.deployment import ROOT, Deployment
-from release.dotnet_application import CONTEXTS, Application, connection_string, pack, use_sdk
+from release.deployment import HERE, ROOT, Deployment
+from release.dotnet_application import CONTEXTS, RECORDED, Application, connection_string, pack, use_sdk
 from support import tap, wait_until
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SCRATCH = tempfile.TemporaryDirectory()
 OLD, NEW = pathlib.Path(SCRATCH.name, "old"), pathlib.Path(SCRATCH.name, "new")
-RELEASE, LAST_MIGRATION = "0.5.0", "20270101235959_needs_0_3_0.sql"
+RELEASE = sys.argv[2] if sys.argv[2:] else RECORDED[-1]
+LAST_MIGRATION = max(line.rpartition("/")[2] for each in RECORDED[:RECORDED.index(RELEASE) + 1]
+                     for line in (HERE / each / "migrations.sha256").read_text().splitlines())
 TIMEOUT_S = 180
 
 
@@ -26,7 +28,7 @@ TIMEOUT_S = 180
 def updated() -> Application:
     """Builds OLD, follows the steps of an update, and builds NEW."""
     use_sdk()
-    application = Application(RELEASE, previous.build_nuget(RELEASE), SCRATCH.name, BUILD / "update-nuget-cache")
+    application = Application(RELEASE, previous.build_nuget(RELEASE), SCRATCH.name, BUILD / f"update-{RELEASE}-nuget-cache")
     output = application.folder / "bin/Debug/net10.0"
     shutil.copy(ROOT / "tests/dotnet/update/Program.cs", application.folder)
     application.command("dotnet", "build", "--no-restore")

@@ -32,7 +32,7 @@ NEEDS = (
     Need("postgres-18", "tools/install-postgres 18", 0, "postgres_*_18 connection-tls"),
     Need("minio", "tools/install-minio", 5, "archive-bucket node-archive tests/simulate/"),
     Need("nuget-packages", f"bindings/dotnet/scripts/pack {BUILD} {BUILD}/nuget", 30,
-         "tests/dotnet/ dotnet-purchasing mounted-aspnet release-dotnet grown-dotnet"),
+         "tests/dotnet/ dotnet-purchasing mounted-aspnet release-dotnet* grown-dotnet"),
 )
 
 
