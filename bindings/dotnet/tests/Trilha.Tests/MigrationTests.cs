@@ -19,6 +19,8 @@ public class MigrationTests
     [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.4.0", "e9d3496ae002a7ad")]
     [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.5.0", "85f3792a32d4c472")]
     [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.5.0", "09076e6093d4b167")]
+    [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.6.0", "ca3b1d8fc75bb542")]
+    [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.6.0", "b14f2964183820f3")]
     public void The_SQL_of_a_released_migration_never_changes(string provider, string release, string digest)
     {
         MigrationBuilder builder = new(provider);
