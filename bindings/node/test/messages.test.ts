@@ -247,7 +247,7 @@ test('forRootAsync uses an imported bus, and released handlers run beside typed 
   assert.deepEqual([calls.sort(), await bus.getLastSequence(), logged], [[2, ORDER], 1n, []]);
 });
 
-test('a converted handler keeps its inbox, and is told of the pattern that it no longer needs', async (t) => {
+test('a converted handler keeps its inbox, and gets a warning of the pattern that it no longer needs', async (t) => {
   const { store, db, boot, start, named } = await open(t);
   const calls: string[] = [];
   const handlers = { billing: new Inbox(db, { schema: 'shop', consumer: 'old' }).handler(() => calls.push('old')) };

@@ -4,7 +4,7 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 
 namespace Trilha.Tests;
 
-/// <summary>Conflicts of an entity that keeps no original values, and whose key and token are objects that each read creates anew.</summary>
+/// <summary>Conflicts of an entity that keeps no original values, and whose key and token are objects that each read creates again.</summary>
 public class ConflictModelTests
 {
     [Fact]
