@@ -76,7 +76,9 @@ def pq(b: Build) -> None:
         (b.source / f"lib{name}.a").symlink_to(crypto)
     b.configure("--with-ssl=openssl", "--without-readline", "--without-zlib", "--without-icu", f"CPPFLAGS=-I{b.include}", f"LDFLAGS=-L{b.source}",
                 f"--sysconfdir={PROTECTED_FOLDER}")
-    replace(b, "src/Makefile.global", r"\.obj\b", ".o")  # zig's default suffix, for which there are no rules
+    # configure records the compiler's suffix, which is .o or .obj depending on the build of zig. The makefiles have rules only for .o.
+    makefile = b.source / "src/Makefile.global"
+    write_if_changed(makefile, re.sub(r"\.obj\b", ".o", makefile.read_text()))
     b.make("-C", "src/backend", "generated-headers")
     archives = ("src/port/libpgport_shlib.a", "src/common/libpgcommon_shlib.a")
     for archive in archives:
