@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import pathlib
+import shutil
 import subprocess
 import urllib.parse
 
@@ -77,6 +78,26 @@ def test_doctor_notes_a_server_that_is_not_verified() -> None:
         for query, noted in (("ssl=true", True), (f"sslmode=verify-ca&sslrootcert={authority}", False)):
             outcome = folder.run("doctor", TRILHA_STORE=f"{database.url}?{query}")
             assert outcome.status == 0 and ("server is not verified" in outcome.out) == noted, outcome
+
+
+def test_a_default_client_certificate_that_cannot_be_read_counts_as_absent():
+    # Without these capabilities, root obeys a file's mode.
+    ordinary = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+    with tls_server() as (database, authority), Folder() as folder:
+        trusted, home = shutil.copyfile(authority, folder.path / "trusted.crt"), folder.path / "home"
+        certificate = home / ".postgresql/postgresql.crt"
+        certificate.parent.mkdir(parents=True)
+        certificate.touch(0)
+
+        def outcome(query):
+            return subprocess.run([*ordinary, program.PROGRAM, "events", "list"], cwd=folder.path, capture_output=True, text=True, check=False,
+                                  env={"HOME": str(home), "PATH": os.environ["PATH"], "TRILHA_STORE": f"{database.url.partition('?')[0]}?{query}"})
+
+        for mode in (0, 0o700):
+            home.chmod(mode)
+            for query in ("sslmode=require", f"sslmode=verify-full&sslrootcert={trusted}"):
+                assert (done := outcome(query)).returncode == 0, done
+            assert outcome(f"sslmode=require&sslcert={certificate}").returncode == 4
 
 
 def libpq_18() -> str:

@@ -2,6 +2,8 @@
  *
  * Prisma, Npgsql and node-postgres use those certificates when no CA is named, whereas libpq fails. libpq 16 added
  * sslrootcert=system. Earlier versions take that for a missing file, and connect without verifying. */
+#include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,11 +17,27 @@ static bool is_empty(const char *value) {
   return value == NULL || *value == '\0';
 }
 
-/* Looks where libpq looks when no CA is named. */
-static bool has_default_root_file(void) {
-  char folder[PATH_MAX], path[PATH_MAX];
+/* Where libpq looks for a file that the connection string does not name. */
+static bool default_path(const char *name, char path[PATH_MAX]) {
+  char folder[PATH_MAX];
   return trilha_os_settings_folder("postgresql", folder, sizeof folder) &&
-         snprintf(path, sizeof path, "%s/root.crt", folder) < (int)sizeof path && access(path, F_OK) == 0;
+         snprintf(path, PATH_MAX, "%s/%s", folder, name) < PATH_MAX;
+}
+
+static bool has_default_root_file(void) {
+  char path[PATH_MAX];
+  return default_path("root.crt", path) && access(path, F_OK) == 0;
+}
+
+/* As when a process has changed its account and kept root's HOME. libpq then refuses TLS, although it goes on without a
+ * client certificate if the file does not exist. */
+static bool is_default_certificate_unreadable(void) {
+  char path[PATH_MAX];
+  if (!default_path("postgresql.crt", path)) return false;
+  const int file = open(path, O_RDONLY | O_CLOEXEC);
+  if (file < 0) return errno == EACCES;
+  close(file);
+  return false;
 }
 
 bool trilha_pg_has_root_file(const char *root) {
@@ -63,6 +81,8 @@ trilha_status trilha_pg_url_add_trust(trilha_url_dialect dialect, trilha_buffer 
   const char *mode = trilha_pg_conninfo_value(options, "sslmode");
   /* node-postgres's word can also come from PGSSLMODE, which libpq reads itself. */
   if (mode != NULL && strcmp(mode, "no-verify") == 0) trilha_pg_conninfo_add(conninfo, "sslmode", "require");
+  if (is_empty(trilha_pg_conninfo_value(options, "sslcert")) && is_default_certificate_unreadable())
+    trilha_pg_conninfo_add(conninfo, "sslcert", "/dev/null/absent"); /* sslcertmode needs libpq 16 */
   const trilha_status status =
       add_trust(dialect, mode == NULL ? "" : mode, trilha_pg_conninfo_value(options, "sslrootcert"), conninfo, err);
   PQconninfoFree(options);
