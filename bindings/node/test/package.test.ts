@@ -182,9 +182,7 @@ if (process.env.TRILHA_TEST_GIT === '1') {
       cwd: PACKAGE,
       encoding: 'utf8',
     }).split('\n');
-    assert.equal(
-      run(install('from-git', `git+file://${root}#${commit}::path:bindings/node`), 'first.mjs', fence('js')),
-      fence('text'),
-    );
+    const app = install('from-git', '--allow-git=root', `git+file://${root}#${commit}::path:bindings/node`);
+    assert.equal(run(app, 'first.mjs', fence('js')), fence('text'));
   });
 }
