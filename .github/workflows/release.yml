@@ -16,6 +16,7 @@ env:
   RELEASE_AUTHOR: ${{ vars.RELEASE_AUTHOR }}
   RELEASE_NPM_REGISTRY: ${{ vars.RELEASE_NPM_REGISTRY }}
   RELEASE_NUGET_SOURCE: ${{ vars.RELEASE_NUGET_SOURCE }}
+  RELEASE_NUGET_USER: ${{ vars.RELEASE_NUGET_USER }}
 jobs:
   plan:
     runs-on: ubuntu-24.04
@@ -133,12 +134,12 @@ jobs:
     runs-on: ubuntu-24.04
     permissions:
       contents: write
-      id-token: write # for npm's provenance
+      id-token: write # for trusted publishing
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: ^24.5.0 # the first whose npm has trusted publishing
       - uses: actions/setup-dotnet@v5
         with:
           dotnet-version: 10.0.x
@@ -146,9 +147,14 @@ jobs:
         with:
           name: release
           path: build/dist
+      - id: nuget
+        if: env.RELEASE_NUGET_USER != ''
+        uses: NuGet/login@v1
+        with:
+          user: ${{ env.RELEASE_NUGET_USER }}
       - run: tools/release publish build/dist
         env:
           GH_TOKEN: ${{ github.token }}
-          NPM_CONFIG_PROVENANCE: ${{ vars.RELEASE_NPM_PROVENANCE == 'true' }}
+          NPM_CONFIG_PROVENANCE: ${{ vars.RELEASE_NPM_PROVENANCE }} # empty leaves the choice to npm
           RELEASE_NPM_TOKEN: ${{ secrets.RELEASE_NPM_TOKEN }}
-          RELEASE_NUGET_KEY: ${{ secrets.RELEASE_NUGET_KEY }}
+          RELEASE_NUGET_KEY: ${{ steps.nuget.outputs.NUGET_API_KEY || secrets.RELEASE_NUGET_KEY }}

@@ -2,5 +2,5 @@
 if get_option('tests') and get_option('b_sanitize') == 'none'
   test('publication-freeze', python, args : files('test_freeze.py'), protocol : 'tap', suite : 'tools', timeout : 120)
   test('publication-publish', python, args : [files('test_publish.py'), exe_trilha, libs_trilha.get_shared_lib(), node_addon],
-    protocol : 'tap', suite : ['processes', 'plain'], timeout : 600, priority : 1)
+    protocol : 'tap', suite : ['processes', 'plain'], timeout : 1200, priority : 1)
 endif

@@ -17,6 +17,7 @@ from dist_steps.toolchain import TARGETS
 from programs import running, shell
 from release_steps import files, settings, version
 from support import free_port, tap
+from trusted import trusting_registry
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -79,7 +80,8 @@ class Registries:
         return output
 
     def filled(self) -> list[str]:
-        return [name for name in ("archives", "npm", "feed") if any(self.folder.glob(f"{name}/**/?rilha*.*"))]
+        """Those that have something public."""
+        return [name for name, below in {"archives": "v*", "npm": "**", "feed": "**"}.items() if any(self.folder.glob(f"{name}/{below}/?rilha*.*"))]
 
 
 @contextlib.contextmanager
@@ -97,7 +99,7 @@ def registries() -> Iterator[Registries]:
 
 def test_nothing_is_published_while_a_setting_is_missing_or_the_packages_have_another() -> None:
     with registries() as site:
-        for name in settings.SETTINGS:
+        for name in settings.SETTINGS | settings.NUGET_KEY:
             assert f"{name} is missing" in site.publish(dist(), 1, **{name: ""})
         assert "RELEASE_NUGET_SOURCE is invalid" in site.publish(dist(), 1, RELEASE_NUGET_SOURCE="feed")
         assert site.publish(dist(), 1, RELEASE_LICENSE="Another").count("instead of 'Another'") == 1 + len(files.NUGET)
@@ -123,16 +125,43 @@ def test_a_publication_that_failed_halfway_is_completed_only_by_the_same_files()
     other = changed(f"gzip </dev/null >>{files.NPM}; {WRITE_SUMS}")
     with registries() as site:
         assert "npm failed" in site.publish(dist(), 1, RELEASE_NPM_TOKEN="expired")
-        assert "another build" in site.publish(other, 1)
-        assert site.filled() == ["archives"]
+        assert site.filled() == []
         assert "dotnet failed" in site.publish(dist(), 1, RELEASE_NUGET_SOURCE=f"{site.folder}/config.yaml/feed")
         assert site.filled() == ["archives", "npm"]
+        assert f"v{VERSION} has this version from another build" in site.publish(changed(f"echo >>trilha-{VERSION}-sources.tar; {WRITE_SUMS}"), 1)
         for _ in range(2):
             site.publish(dist())
         shell(f"""cmp npm/trilha/*.tgz '{dist()}/{files.NPM}'; cd archives/v{VERSION}; sha256sum --check '{dist()}/SHA256SUMS'
                   for package in *.nupkg; do cmp $package ../../feed/$package; done""", site.folder)
         shutil.rmtree(site.folder / "archives")
-        assert f"{site.url}/ has this version from another build" in site.publish(other, 1)
+        assert f"{site.url} has this version from another build" in site.publish(other, 1)
+        assert not (site.folder / "archives").exists()
+
+
+def test_the_workflow_needs_no_stored_secret() -> None:
+    with registries() as site, trusting_registry(site.url, site.settings["RELEASE_NPM_TOKEN"]) as npm:
+        def check(status: int, **others: str) -> str:
+            return shell("tools/release check-settings", ROOT, status, **site.settings | npm.workflow | {"RELEASE_NUGET_KEY": ""} | others)
+
+        assert "RELEASE_NUGET_USER is missing" in check(1, RELEASE_NUGET_USER="")
+        assert "RELEASE_NUGET_USER is invalid" in check(1, RELEASE_NUGET_USER="owner@example.invalid")
+        check(0, RELEASE_NUGET_USER="owner")
+        check(0, RELEASE_NUGET_USER="", RELEASE_NUGET_KEY="stored")
+        output = site.publish(dist(), 1, **npm.workflow)
+        assert "no trusted publisher" in output and "first version by hand" in output and site.filled() == [], output
+        npm.has_publisher = True
+        site.publish(dist(), **npm.workflow)
+        assert site.filled() == ["archives", "npm", "feed"]
+
+
+def test_the_first_version_goes_to_npm_by_hand_and_the_workflow_completes_the_release() -> None:
+    with registries() as site, trusting_registry(site.url, site.settings["RELEASE_NPM_TOKEN"]) as npm:
+        site.publish(dist(), 1, **npm.workflow)
+        (site.folder / "login").write_text(f"registry={site.url}/\n{site.url.removeprefix('http:')}/:_authToken={npm.token}\n")
+        shell(f"npm publish ./{files.NPM} --access public", site.folder / f"archives/.v{VERSION}.draft",
+              npm_config_userconfig=f"{site.folder}/login", npm_config_registry=site.url, npm_config_cache=f"{site.folder}/cache")
+        site.publish(dist(), **npm.workflow)
+        assert site.filled() == ["archives", "npm", "feed"]
 
 
 def check_links(text: str) -> None:
