@@ -114,12 +114,18 @@ static void beat(trilha_relay *relay, trilha_outbox_store *store) {
   if (drain) begin_drain(relay);
 }
 
+/* Relays that started together drift apart, so that their heartbeats do not queue for connections. */
+static int64_t after_interval(int64_t now_ns) {
+  enum { JITTER_MS = 499 };
+  return now_ns + (TRILHA_RELAY_BEAT_MS - now_ns / 1000 % JITTER_MS) * INT64_C(1000000);
+}
+
 void trilha_relay_beat(trilha_relay_worker *worker) {
   trilha_relay *relay = worker->relay;
   int64_t due = atomic_load(&relay->beat_ns), now = trilha_clock_monotonic_ns();
   if (now < due) return;
   /* Whoever moves the time does it, unless one that began long ago still waits for its database. */
-  if (!atomic_compare_exchange_strong(&relay->beat_ns, &due, now + TRILHA_RELAY_BEAT_MS * INT64_C(1000000)) ||
+  if (!atomic_compare_exchange_strong(&relay->beat_ns, &due, after_interval(now)) ||
       atomic_exchange(&relay->telling, true))
     return;
   beat(relay, worker->store);

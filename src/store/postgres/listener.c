@@ -1,5 +1,5 @@
 /* store/postgres/listener: the thread and the connection on which a pool receives and sends notifications, and
- * asks its watcher's questions.
+ * asks its watcher's questions. The thread also shrinks the pool.
  *
  * It sends NOTIFY for the log after the commit, so that publishing never waits for it (NOTIFY takes a cluster-wide lock
  * at commit), and many commits share one. None is sent while nobody listens: listeners hold a mark (an advisory lock)
@@ -225,6 +225,7 @@ static orders read_orders(session *g) {
 /* Polls the watcher, and sleeps until its next poll at the latest. */
 static void sleep_until_needed(session *g, trilha_deadline until) {
   const bool was_connected = g->connection.pg != NULL;
+  until = trilha_deadline_earlier(until, trilha_pg_pool_shrink(g->pool));
   until = trilha_deadline_earlier(until, poll_watcher(g));
   if (was_connected && g->connection.pg == NULL) return;
   if (was_connected) read_notifications(g); /* those that came with the answers */

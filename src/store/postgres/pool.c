@@ -6,7 +6,10 @@
  *
  * A blocked statement keeps its connection, and one cause usually blocks all callers with the same use of the same
  * schema. Such a group therefore gets another connection only while more are free than it already holds. All colonies'
- * cursors are one group, so a colony has a limit within it. */
+ * cursors are one group, so a colony has a limit within it.
+ *
+ * The pool's size follows its work. It opens BASE_SIZE connections on demand, not counting those that a slow statement
+ * holds. It opens a further one when callers keep waiting, and closes it when it is hardly used. */
 #include "pool.h"
 
 #include <string.h>
@@ -21,8 +24,25 @@ enum {
   RENEWALS_MAX = 2,   /* of one store */
   MIGRATIONS_MAX = 2, /* of all schemas together: they wait for each other's locks */
   SLOW_MS = 250,      /* a use or a wait this long is no longer ordinary */
-  FULL_MS = 5000      /* before a server that refused a connection is asked for one more */
+  FULL_MS = 5000,     /* before a server that refused a connection is asked for one more */
+  RECHECK_MS = 50     /* between a waiter's checks, because admission also depends on the time */
 };
+
+enum {
+  BASE_SIZE = 3,       /* connections that stay open */
+  GROW_MS = 200,       /* the pressure that opens one more */
+  RELIEF_DIVISOR = 10, /* pressure falls so much more slowly than it rises */
+  FIRST_USES = 32,     /* a store's first uses are a start or a health check, whose burst ends by itself, */
+  FIRST_DIVISOR = 16,  /* so their waits count for so much less */
+  USE_MS_MIN = 10,     /* what a use, or a change of a session's settings, counts for at least */
+  REVIEW_MS = 6000,    /* longer than the heartbeat interval */
+  KEEP_MS = 60         /* of use between two reviews keep a further connection open */
+};
+
+#define NS_PER_MS INT64_C(1000000)
+
+/* Holds a slot while its connection is being closed. */
+static const trilha_pg_store closer;
 
 typedef struct trilha_pg_waiter {
   struct trilha_pg_waiter *next;
@@ -30,6 +50,8 @@ typedef struct trilha_pg_waiter {
   trilha_pg_use use;
   uint64_t colony;
   trilha_deadline slow_at;
+  trilha_deadline urgent_at; /* half of its time is over, so it gets a new connection whatever the pressure */
+  bool lacks_connection;     /* it waits only because the pool has not grown */
   pthread_cond_t decided;
   trilha_pg_slot *slot; /* assigned */
   trilha_status status; /* not OK: the server is unreachable, as `err` reports */
@@ -95,9 +117,31 @@ static unsigned count_open(const trilha_pg_pool *pool) {
   return count;
 }
 
+static void add_pressure(trilha_pg_pool *pool, int64_t ns) {
+  const int64_t sum = pool->pressure_ns + ns, most = 2 * NS_PER_MS * GROW_MS;
+  pool->pressure_ns = sum < 0 ? 0 : sum < most ? sum : most;
+}
+
+/* Call it before the queue changes. */
+static void update_pressure(trilha_pg_pool *pool, int64_t now_ns) {
+  const int64_t elapsed_ns = now_ns - pool->pressure_at_ns;
+  int64_t change_ns = -elapsed_ns / RELIEF_DIVISOR;
+  for (const waiter *w = pool->queue; w != NULL && change_ns < elapsed_ns; w = w->next)
+    if (w->lacks_connection) change_ns = w->store->uses > FIRST_USES ? elapsed_ns : elapsed_ns / FIRST_DIVISOR;
+  add_pressure(pool, change_ns);
+  pool->pressure_at_ns = now_ns;
+}
+
+static bool may_grow(const trilha_pg_pool *pool, const waiter *w, int64_t now_ns) {
+  unsigned serving = 0;
+  for (const trilha_pg_slot *slot = pool->slots; slot < pool->slots + TRILHA_PG_POOL_SIZE; slot++)
+    serving += slot->holder == NULL ? slot->connected : now_ns < slot->slow_at.monotonic_ns;
+  return serving < BASE_SIZE || pool->pressure_ns >= GROW_MS * NS_PER_MS || now_ns >= w->urgent_at.monotonic_ns;
+}
+
 /* Prefers a session with the right settings, then one with the defaults, then a new one, which saves the round trips
  * of changing settings back and forth. */
-static trilha_pg_slot *choose_slot(trilha_pg_pool *pool, int64_t profile, int64_t now_ns) {
+static trilha_pg_slot *choose_slot(trilha_pg_pool *pool, waiter *w, int64_t profile, int64_t now_ns) {
   trilha_pg_slot *plain = NULL, *closed = NULL, *other = NULL;
   for (trilha_pg_slot *slot = pool->slots; slot < pool->slots + TRILHA_PG_POOL_SIZE; slot++) {
     if (slot->holder != NULL) continue;
@@ -108,7 +152,14 @@ static trilha_pg_slot *choose_slot(trilha_pg_pool *pool, int64_t profile, int64_
   if (plain != NULL) return plain;
   const unsigned open = count_open(pool);
   if (open > 0 && now_ns < pool->full_until.monotonic_ns) return other;
-  return closed == NULL || (other != NULL && open >= pool->demand) ? other : closed;
+  if (closed == NULL || (other != NULL && open >= pool->demand)) return other;
+  if (may_grow(pool, w, now_ns)) {
+    pool->pressure_ns = 0;
+    return closed;
+  }
+  if (other != NULL && w->store->uses > FIRST_USES) add_pressure(pool, USE_MS_MIN * NS_PER_MS);
+  w->lacks_connection = other == NULL;
+  return other;
 }
 
 static trilha_pg_slot *closed_slot(trilha_pg_pool *pool) {
@@ -119,14 +170,16 @@ static trilha_pg_slot *closed_slot(trilha_pg_pool *pool) {
 
 static bool admit(trilha_pg_pool *pool, waiter *w, int64_t now_ns) {
   trilha_pg_use use = w->use;
+  w->lacks_connection = false;
   if (!store_may_take(pool, w->store, &use) || !group_may_take(pool, w, use, now_ns)) return false;
   if (use == TRILHA_PG_INSPECT) w->slot = closed_slot(pool);
-  if (w->slot == NULL) w->slot = choose_slot(pool, profile_for(w->store, use), now_ns);
+  if (w->slot == NULL) w->slot = choose_slot(pool, w, profile_for(w->store, use), now_ns);
   if (w->slot == NULL) return false;
   w->slot->holder = w->store;
   w->slot->use = use;
   w->slot->colony = w->colony;
-  w->slot->slow_at.monotonic_ns = now_ns + (int64_t)SLOW_MS * 1000000;
+  w->slot->taken_ns = now_ns;
+  w->slot->slow_at.monotonic_ns = now_ns + SLOW_MS * NS_PER_MS;
   return true;
 }
 
@@ -134,6 +187,7 @@ static bool admit(trilha_pg_pool *pool, waiter *w, int64_t now_ns) {
 static void dispatch(trilha_pg_pool *pool) {
   if (pool->queue == NULL) return;
   const int64_t now_ns = trilha_clock_monotonic_ns();
+  update_pressure(pool, now_ns);
   for (int pass = 0; pass < 2; pass++)
     for (waiter **link = &pool->queue; *link != NULL;) {
       waiter *w = *link;
@@ -155,11 +209,13 @@ static waiter **link_to(trilha_pg_pool *pool, const waiter *w) {
 static void wait_in_queue(trilha_pg_pool *pool, waiter *w, trilha_deadline deadline) {
   trilha_cond_init(&w->decided);
   *link_to(pool, NULL) = w;
-  while (w->slot == NULL && w->status == TRILHA_OK && !trilha_deadline_passed(deadline))
-    if (!trilha_cond_wait(&w->decided, &pool->lock,
-                          trilha_deadline_earlier(deadline, trilha_deadline_in_ms(SLOW_MS))) &&
-        w == pool->queue)
-      dispatch(pool); /* admission also depends on the time */
+  while (w->slot == NULL && w->status == TRILHA_OK && !trilha_deadline_passed(deadline)) {
+    const bool was_urgent = trilha_deadline_passed(w->urgent_at);
+    const trilha_deadline until =
+        trilha_deadline_earlier(was_urgent ? deadline : w->urgent_at, trilha_deadline_in_ms(RECHECK_MS));
+    if (trilha_cond_wait(&w->decided, &pool->lock, until)) continue;
+    if (w == pool->queue || (w->lacks_connection && trilha_deadline_passed(w->urgent_at))) dispatch(pool);
+  }
   if (w->slot == NULL && w->status == TRILHA_OK) *link_to(pool, w) = w->next;
   pthread_cond_destroy(&w->decided);
 }
@@ -169,23 +225,41 @@ static void release(trilha_pg_slot *slot) {
   slot->colony = 0;
   slot->connected = slot->connection.pg != NULL;
   slot->profile = slot->connection.profile;
+  if (!slot->connected) slot->used_ns = 0;
 }
 
 /* --- taking ------------------------------------------------------------------------------------------------------- */
 
+/* The listener's thread closes the further connections, so that they also end when no call follows. */
+static void wake_listener(trilha_pg_pool *pool) {
+  pthread_mutex_lock(&pool->members_lock);
+  if (pool->listener.waker.fd >= 0 && !pool->listener.stopping) trilha_pg_listener_wake(pool);
+  pthread_mutex_unlock(&pool->members_lock);
+}
+
 /* Everybody in the queue has been refused since the last change, so a newcomer that is admitted overtakes nobody. */
-static trilha_pg_slot *acquire(const trilha_pg_store *s, trilha_pg_use use, uint64_t colony, trilha_deadline deadline,
+static trilha_pg_slot *acquire(trilha_pg_store *s, trilha_pg_use use, uint64_t colony, trilha_deadline deadline,
                                bool *ret_outdated, trilha_error *err) {
   trilha_pg_pool *pool = s->pool;
-  const int64_t now_ns = trilha_clock_monotonic_ns();
-  waiter w = {.store = s, .use = use, .colony = colony, .slow_at = {now_ns + (int64_t)SLOW_MS * 1000000}, .err = err};
   pthread_mutex_lock(&pool->lock);
+  const int64_t now_ns = trilha_clock_monotonic_ns();
+  waiter w = {.store = s,
+              .use = use,
+              .colony = colony,
+              .slow_at = {now_ns + SLOW_MS * NS_PER_MS},
+              .urgent_at = {now_ns / 2 + deadline.monotonic_ns / 2},
+              .err = err};
+  s->uses++;
+  update_pressure(pool, now_ns);
   if (!admit(pool, &w, now_ns)) wait_in_queue(pool, &w, deadline);
   if (w.slot != NULL) {
     *ret_outdated = w.slot->epoch != pool->epoch;
     w.slot->epoch = pool->epoch;
   }
+  const bool grows = w.slot != NULL && !w.slot->connected && count_open(pool) > BASE_SIZE;
+  if (grows && use != TRILHA_PG_INSPECT) pool->review_at = trilha_deadline_in_ms(REVIEW_MS);
   pthread_mutex_unlock(&pool->lock);
+  if (grows) wake_listener(pool);
   if (w.slot == NULL && w.status == TRILHA_OK)
     trilha_error_set(err, TRILHA_TIMEOUT, "STORE_BUSY",
                      "timed out waiting for a free connection in the pool: look for blocked statements in "
@@ -296,6 +370,7 @@ trilha_pg_connection *trilha_pg_take_idle(trilha_pg_store *s) {
     if (slot->holder != NULL || !slot->connected) continue;
     slot->holder = s;
     slot->use = TRILHA_PG_WRITE;
+    slot->taken_ns = trilha_clock_monotonic_ns();
     c = &slot->connection;
   }
   pthread_mutex_unlock(&s->pool->lock);
@@ -304,8 +379,11 @@ trilha_pg_connection *trilha_pg_take_idle(trilha_pg_store *s) {
 
 void trilha_pg_give_back(trilha_pg_store *s, trilha_pg_connection *c) {
   if (c->pg != NULL && PQtransactionStatus(c->pg) != PQTRANS_IDLE) trilha_pg_disconnect(c); /* releases its locks */
+  trilha_pg_slot *slot = (trilha_pg_slot *)(void *)c;
   pthread_mutex_lock(&s->pool->lock);
-  release((trilha_pg_slot *)(void *)c);
+  const int64_t held_ns = trilha_clock_monotonic_ns() - slot->taken_ns;
+  slot->used_ns += held_ns > USE_MS_MIN * NS_PER_MS ? held_ns : USE_MS_MIN * NS_PER_MS;
+  release(slot);
   dispatch(s->pool);
   pthread_mutex_unlock(&s->pool->lock);
 }
@@ -317,6 +395,40 @@ void trilha_pg_renew_sessions(trilha_pg_store *s) {
 }
 
 /* --- the pool's size ---------------------------------------------------------------------------------------------- */
+
+/* Releases the lock meanwhile. */
+static void close_idle(trilha_pg_pool *pool, trilha_pg_slot *slot) {
+  slot->holder = &closer;
+  slot->use = TRILHA_PG_WRITE;
+  pthread_mutex_unlock(&pool->lock);
+  trilha_pg_disconnect(&slot->connection);
+  pthread_mutex_lock(&pool->lock);
+  release(slot);
+  dispatch(pool);
+}
+
+/* The least used connection that the pool can spare, or NULL. */
+static trilha_pg_slot *find_spare(trilha_pg_pool *pool) {
+  trilha_pg_slot *least = NULL;
+  unsigned connected = 0;
+  for (trilha_pg_slot *slot = pool->slots; slot < pool->slots + TRILHA_PG_POOL_SIZE; slot++) {
+    connected += slot->connected && (slot->holder == NULL || slot->use != TRILHA_PG_INSPECT);
+    if (slot->holder == NULL && slot->connected && (least == NULL || slot->used_ns <= least->used_ns)) least = slot;
+  }
+  return connected > BASE_SIZE && least != NULL && least->used_ns < KEEP_MS * NS_PER_MS ? least : NULL;
+}
+
+trilha_deadline trilha_pg_pool_shrink(trilha_pg_pool *pool) {
+  pthread_mutex_lock(&pool->lock);
+  if (trilha_deadline_passed(pool->review_at)) {
+    pool->review_at = trilha_deadline_in_ms(REVIEW_MS);
+    for (trilha_pg_slot *slot; (slot = find_spare(pool)) != NULL;) close_idle(pool, slot);
+    for (size_t i = 0; i < TRILHA_PG_POOL_SIZE; i++) pool->slots[i].used_ns = 0;
+  }
+  const trilha_deadline next = count_open(pool) > BASE_SIZE ? pool->review_at : TRILHA_NO_DEADLINE;
+  pthread_mutex_unlock(&pool->lock);
+  return next;
+}
 
 /* An outbox has one owner, and so one call at a time. */
 static unsigned demand_of(const trilha_pg_store *s) {
@@ -336,14 +448,7 @@ void trilha_pg_pool_remove_demand(const trilha_pg_store *s) {
   for (trilha_pg_slot *slot = pool->slots + TRILHA_PG_POOL_SIZE; slot-- > pool->slots;) {
     TRILHA_ASSERT(slot->holder != s);
     if (pool->demand == 0) break; /* the last member sends its notification, and then closes them */
-    if (slot->holder != NULL || !slot->connected || count_open(pool) <= pool->demand) continue;
-    slot->holder = s;
-    slot->use = TRILHA_PG_WRITE;
-    pthread_mutex_unlock(&pool->lock);
-    trilha_pg_disconnect(&slot->connection);
-    pthread_mutex_lock(&pool->lock);
-    release(slot);
-    dispatch(pool);
+    if (slot->holder == NULL && slot->connected && count_open(pool) > pool->demand) close_idle(pool, slot);
   }
   pthread_mutex_unlock(&pool->lock);
 }

@@ -18,6 +18,8 @@ typedef struct trilha_pg_slot {
   trilha_pg_use use;
   uint64_t colony;         /* of the holder's use, as in trilha_pg_parameters */
   trilha_deadline slow_at; /* of the holder's use */
+  int64_t taken_ns;        /* when that use began */
+  int64_t used_ns;         /* since the pool's last review */
   bool connected;          /* when it was last taken or given back */
   int64_t profile;         /* connection.profile when it was given back */
   uint64_t epoch;          /* the pool's, when it was last taken */
@@ -54,6 +56,9 @@ struct trilha_pg_pool {
   unsigned demand;                /* the most connections that the members can use at once */
   uint64_t epoch;                 /* a connection of an earlier one is replaced before its next use */
   trilha_deadline full_until;     /* the server refused one more connection: none is tried until then */
+  int64_t pressure_ns;            /* how long callers have recently waited for the pool to grow */
+  int64_t pressure_at_ns;         /* when that was last updated */
+  trilha_deadline review_at;      /* when the connections that were hardly used are closed */
   atomic_bool starved;            /* a full server left it no connection, so the listener must not hold one */
 
   pthread_mutex_t members_lock;
@@ -73,6 +78,8 @@ void trilha_pg_pool_leave(trilha_pg_store *s);
 /* pool.c. Adds the store's share to the pool's demand, or removes it and closes idle connections beyond the rest. */
 void trilha_pg_pool_add_demand(const trilha_pg_store *s);
 void trilha_pg_pool_remove_demand(const trilha_pg_store *s);
+/* Closes the connections that the work no longer needs, and returns when to call it again. Call it without a lock. */
+trilha_deadline trilha_pg_pool_shrink(trilha_pg_pool *pool);
 /* An open connection that is idle now, or NULL. Never waits or connects. */
 trilha_pg_connection *trilha_pg_take_idle(trilha_pg_store *s);
 

@@ -9,7 +9,7 @@
 
 #include "postgres_fixture.h"
 #include "store/delivery.h"
-#include "store/postgres/postgres_internal.h"
+#include "store/postgres/pool.h"
 #include "support/wake_ups.h"
 
 enum { LONG_MS = 600000, LONGER_MS = 700000, CROWD = 20, TWO_CROWDS = 40, POOL = TRILHA_PG_POOL_SIZE };
@@ -180,6 +180,82 @@ static void a_hundred_stores_work_on_eleven_connections_and_the_last_closes_them
   assert_int_equal(claim(parts[ALL - 1].outbox), 0);
   close_parts(parts + ALL - 1, 1);
   fixture_await(f->sql, SESSIONS, 0);
+}
+
+static void open_outboxes(const fixture *f, trilha_pg_store **stores, size_t count) {
+  const address a = named(f->url, "shared");
+  for (size_t i = 0; i < count; i++) {
+    const char schema[] = {(char)('a' + i), '\0'};
+    const trilha_store_options options = {.url = trilha_text_of(a.text)};
+    assert_int_equal(trilha_pg_open_for_outbox(&options, schema, &stores[i], NULL), TRILHA_OK);
+  }
+}
+
+typedef struct caller {
+  pthread_t thread;
+  trilha_pg_store *store;
+  const atomic_bool *ends;
+} caller;
+
+/* Each use is short, so only the sum of the waits can make the pool grow. */
+static void *use_until_the_end(void *user) {
+  const caller *me = user;
+  do {
+    trilha_pg_connection *c = NULL;
+    if (trilha_pg_take_writer(me->store, TRILHA_NO_DEADLINE, &c, NULL) != TRILHA_OK) return user;
+    trilha_clock_sleep_ms(2);
+    trilha_pg_give_back(me->store, c);
+  } while (!atomic_load(me->ends));
+  return NULL;
+}
+
+static void start_callers(caller *callers, trilha_pg_store **stores, size_t count, const atomic_bool *ends) {
+  for (size_t i = 0; i < count; i++) {
+    callers[i] = (caller){.store = stores[i], .ends = ends};
+    assert_int_equal(pthread_create(&callers[i].thread, NULL, use_until_the_end, &callers[i]), 0);
+  }
+}
+
+static void join_callers(caller *callers, size_t count) {
+  for (size_t i = 0; i < count; i++) {
+    void *failed = NULL;
+    pthread_join(callers[i].thread, &failed);
+    assert_null(failed);
+  }
+}
+
+#define SESSION_IDS \
+  "SELECT sum(pid) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'shared'"
+
+/* A review is the moment at which the pool closes connections. */
+static void await_review(trilha_pg_pool *pool) {
+  const int64_t due_ns = trilha_pg_pool_shrink(pool).monotonic_ns;
+  while (trilha_pg_pool_shrink(pool).monotonic_ns == due_ns) trilha_clock_sleep_ms(20);
+}
+
+static void the_pool_grows_for_steady_work_keeps_its_connections_meanwhile_and_shrinks_by_itself(void **state) {
+  enum { BASE = 3, BUSY = 6 };
+  fixture *f = *state;
+  trilha_pg_store *stores[CROWD];
+  trilha_pg_connection *held[BASE];
+  caller callers[CROWD];
+  atomic_bool ends = true;
+  open_outboxes(f, stores, CROWD);
+  for (int i = 0; i < BASE; i++) held[i] = take(&stores[i]->port, TRILHA_PG_WRITE);
+  for (int i = 0; i < BASE; i++) trilha_pg_give_back(stores[i], held[i]);
+  start_callers(callers, stores, CROWD, &ends);
+  join_callers(callers, CROWD);
+  assert_int_equal(fixture_number(f->sql, SESSIONS), BASE);
+  atomic_store(&ends, false);
+  start_callers(callers, stores, BUSY, &ends);
+  fixture_await(f->sql, SESSIONS, BUSY);
+  const int64_t ids = fixture_number(f->sql, SESSION_IDS);
+  await_review(stores[0]->pool);
+  assert_int_equal(fixture_number(f->sql, SESSION_IDS), ids);
+  atomic_store(&ends, true);
+  join_callers(callers, BUSY);
+  fixture_await(f->sql, SESSIONS, BASE);
+  for (int i = 0; i < CROWD; i++) trilha_pg_close(stores[i]);
 }
 
 static void a_full_server_makes_callers_wait_for_the_connections_that_there_are(void **state) {
@@ -353,20 +429,14 @@ static void a_locked_colony_with_many_groups_starves_no_other_colony(void **stat
 /* As when a synchronous standby is away, and the writes of many outboxes hang. */
 static void a_renewal_and_a_read_find_a_connection_whatever_writers_hold(void **state) {
   fixture *f = *state;
-  const address a = named(f->url, "shared");
   trilha_store *log = open_log(f->url);
   trilha_pg_store *stores[POOL];
   trilha_pg_connection *held[POOL], *c = NULL;
   trilha_error err = {0};
   trilha_lease lease;
   acquire_lease(log, &lease);
-  for (int i = 0; i < POOL; i++) {
-    const char schema[] = {(char)('a' + i), '\0'};
-    assert_int_equal(
-        trilha_pg_open_for_outbox(&(trilha_store_options){.url = trilha_text_of(a.text)}, schema, &stores[i], NULL),
-        TRILHA_OK);
-    if (i < POOL - 2) held[i] = take(&stores[i]->port, TRILHA_PG_WRITE);
-  }
+  open_outboxes(f, stores, POOL);
+  for (int i = 0; i < POOL - 2; i++) held[i] = take(&stores[i]->port, TRILHA_PG_WRITE);
   assert_int_equal(trilha_pg_take_writer(stores[POOL - 1], trilha_deadline_in_ms(1), &c, &err), TRILHA_TIMEOUT);
   assert_string_equal(err.code, "STORE_BUSY");
   c = take(log, TRILHA_PG_READ);
@@ -591,6 +661,7 @@ int main(void) {
 #define ON_MIGRATED(test) cmocka_unit_test_setup_teardown(test, fixture_migrated, fixture_teardown)
   const struct CMUnitTest tests[] = {
       ON_MIGRATED(a_hundred_stores_work_on_eleven_connections_and_the_last_closes_them),
+      ON_MIGRATED(the_pool_grows_for_steady_work_keeps_its_connections_meanwhile_and_shrinks_by_itself),
       ON_MIGRATED(a_full_server_makes_callers_wait_for_the_connections_that_there_are),
       ON_MIGRATED(a_full_server_is_recognised_among_several_hosts),
       ON_MIGRATED(the_open_connections_serve_everybody_after_the_password_has_changed),
