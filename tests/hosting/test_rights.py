@@ -182,6 +182,28 @@ def test_every_kind_of_drift_is_reported_and_repaired():
         assert c.privileges("restored") == {row for row in right if row[2] not in ("colony", "anon")}
 
 
+def test_an_install_takes_the_migration_lock_only_if_it_has_something_to_repair():
+    with Cluster("app") as c:
+        c.install()
+        c.trilha("owner", "outbox", "grant", "app", *SHOP, "--duty", "producer")
+        c.sql("owner", "GRANT SELECT ON shop.outbox_lane TO app")
+        right = c.privileges()
+        c.sql(None, "SELECT pg_advisory_lock(7526741208934106113), pg_advisory_lock(7526741208934106114)")
+        warnings = c.install()
+        assert "kept: role app " in warnings and "waits" not in warnings, warnings
+        c.sql(None, "SELECT pg_advisory_unlock_all()")
+
+        index = "SELECT count(*) FROM pg_indexes WHERE schemaname = 'shop'"
+        function = "SELECT prosecdef, md5(prosrc) FROM pg_proc WHERE oid = 'shop.outbox_grant(text, text)'::regprocedure"
+        before = c.sql("owner", index), c.sql("owner", function)
+        for damage in ("REVOKE ALL ON ALL ROUTINES IN SCHEMA shop FROM app", "ALTER FUNCTION shop.outbox_grant SECURITY DEFINER",
+                       "CREATE OR REPLACE FUNCTION shop.outbox_grant(role_name text, duty text) RETURNS void LANGUAGE plpgsql "
+                       "SET search_path = pg_catalog, pg_temp AS 'BEGIN END'", "DROP INDEX shop.outbox_receipt_applied"):
+            c.sql("owner", damage)
+            c.install()
+            assert c.privileges() == right and (c.sql("owner", index), c.sql("owner", function)) == before, damage
+
+
 def test_a_dropped_role_does_not_pass_its_duty_to_a_namesake():
     with Cluster("app") as c:
         c.trilha("owner", "init")

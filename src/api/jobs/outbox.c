@@ -1,4 +1,6 @@
 /* jobs/outbox: opens a job's outbox, and has the jobs that install and describe one. */
+#include <stdlib.h>
+
 #include "jobs/jobs_internal.h"
 #include "trilha/breaker.h"
 #include "trilha/delayed.h"
@@ -31,10 +33,30 @@ static trilha_status compare_route(void *user, trilha_text type_pattern, trilha_
   return TRILHA_OK;
 }
 
+typedef struct wanted_routes {
+  wanted_route *items;
+  size_t count;
+} wanted_routes;
+
+static trilha_status compare_routes(void *user, trilha_text type_pattern, trilha_text destination) {
+  const wanted_routes *all = user;
+  for (size_t i = 0; i < all->count; i++) (void)compare_route(&all->items[i], type_pattern, destination);
+  return TRILHA_OK;
+}
+
 /* An application installs at every start, often with a login that may not add routes. */
-static trilha_status ensure_route(trilha_outbox *outbox, wanted_route route, trilha_error *error) {
-  if (trilha_outbox_routes(outbox, compare_route, &route, NULL) == TRILHA_OK && route.exists) return TRILHA_OK;
-  return trilha_outbox_route_add(outbox, route.type_pattern, route.destination, error);
+static trilha_status ensure_routes(trilha_outbox *outbox, const trilha_text *pairs, size_t count, trilha_error *error) {
+  if (count == 0) return TRILHA_OK;
+  wanted_routes all = {calloc(count, sizeof *all.items), count};
+  if (all.items == NULL) return trilha_error_no_memory(error);
+  for (size_t i = 0; i < count; i++) all.items[i] = (wanted_route){pairs[2 * i], pairs[2 * i + 1], false};
+  const bool listed = trilha_outbox_routes(outbox, compare_routes, &all, NULL) == TRILHA_OK;
+  trilha_status status = TRILHA_OK;
+  for (const wanted_route *route = all.items; status == TRILHA_OK && route < all.items + count; route++)
+    if (!listed || !route->exists)
+      status = trilha_outbox_route_add(outbox, route->type_pattern, route->destination, error);
+  free(all.items);
+  return status;
 }
 
 /* Another replica may remove the route at the same time. */
@@ -51,8 +73,7 @@ static trilha_status install_outbox(trilha_job *job, trilha_error *error) {
   const trilha_text *retired = trilha_job_tuples(job, "retiredRoutes", 2, &retired_count);
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_install(job->outbox, false, NULL, NULL, error);
-  for (size_t i = 0; status == TRILHA_OK && i + 1 < count; i += 2)
-    status = ensure_route(job->outbox, (wanted_route){routes[i], routes[i + 1], false}, error);
+  if (status == TRILHA_OK) status = ensure_routes(job->outbox, routes, count / 2, error);
   /* After the additions, so that a type which changes its destination always has a route. */
   for (size_t i = 0; status == TRILHA_OK && i + 1 < retired_count; i += 2)
     status = retire_route(job->outbox, (wanted_route){retired[i], retired[i + 1], false}, error);

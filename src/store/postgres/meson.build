@@ -212,7 +212,8 @@ postgres_unit_queries = custom_target('postgres_unit_queries', output : ['postgr
 
 postgres_install_queries = custom_target('postgres_install_queries', output : ['postgres_install_queries.c', 'postgres_install_queries.h'],
   input : files('../../../sql/postgres/install/rights.sql', '../../../sql/postgres/install/script.sql',
-    '../../../sql/postgres/install/locks.sql', '../../../sql/postgres/install/indexes.sql'),
+    '../../../sql/postgres/install/locks.sql', '../../../sql/postgres/install/indexes.sql',
+    '../../../sql/postgres/install/unchanged.sql'),
   command : [tool_embed_sql, 'queries', 'install', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 postgres_rights = custom_target('postgres_rights', output : ['postgres_rights.c', 'postgres_rights.h'], depfile : 'postgres_rights.d',
   command : [find_program('../../../tools/embed-rights'), meson.project_source_root() / 'sql/postgres', '@OUTPUT0@', '@OUTPUT1@', '@DEPFILE@'])
@@ -239,6 +240,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'install/rights.c',
     'install/script.c',
     'install/template.c',
+    'install/unchanged.c',
     'install/upgrade.c',
     'late_pq.c',
     'inspect.c',

@@ -63,11 +63,17 @@ trilha_status trilha_pg_rights_compare(trilha_pg_rights *r, trilha_pg_connection
                                        trilha_error *err) TRILHA_MUST_USE;
 /* Runs the rights step, after the migrations. It changes nothing in a dry run or for a role that is not the owner. */
 trilha_status trilha_pg_rights_repair(trilha_pg_rights *r, trilha_pg_connection *c, trilha_error *err) TRILHA_MUST_USE;
+/* Takes in the result of the query state. Returns whether the schema has the tables of a current installation. */
+bool trilha_pg_rights_read_state(trilha_pg_rights *r, const PGresult *state);
+/* Whether the rights step would grant, revoke or forget anything. Call it after the owner's comparison. */
+bool trilha_pg_rights_need_repair(const trilha_pg_rights *r);
+/* Finds what is only reported. trilha_pg_rights_repair() includes it. */
+trilha_status trilha_pg_rights_survey(trilha_pg_rights *r, trilha_pg_connection *c, trilha_error *err) TRILHA_MUST_USE;
 /* Emits the findings as diagnostics. Call it after the commit. */
 void trilha_pg_rights_report(const trilha_pg_rights *r, const trilha_diagnostics *sink);
 void trilha_pg_rights_done(trilha_pg_rights *r);
 
-/* --- upgrade.c, indexes.c -------------------------------------------------------------------------------- */
+/* --- upgrade.c, unchanged.c, indexes.c ------------------------------------------------------------------- */
 
 /* One run of `trilha init` or `trilha outbox install`. Set the members down to `verify`, and zero the rest. */
 typedef struct trilha_pg_upgrade {
@@ -89,6 +95,9 @@ typedef struct trilha_pg_upgrade {
 /* Returns TIMEOUT (STORE_BUSY) if other sessions were in the way for s->migration_wait_ms. */
 trilha_status trilha_pg_upgrade_run(trilha_pg_upgrade *u, trilha_migration_report report, void *user,
                                     trilha_error *err) TRILHA_MUST_USE;
+/* True: `found` and `rights` are filled in, and the caller ends the open transaction. False: both are empty again, and
+ * the connection is idle or closed. */
+bool trilha_pg_is_unchanged(trilha_pg_upgrade *u, trilha_pg_rights *rights);
 /* Whether the pending migrations start the automatic jump of sequence numbers in an existing log or outbox. */
 bool trilha_pg_starts_jumping(const trilha_migrations *found);
 /* Warns of that. Call it outside a transaction, because one of its queries may fail. */

@@ -10,6 +10,17 @@ enum { STAGE, ROLE, OBJECT, STATEMENT };                                     /* 
 enum { STAGE_OWNER = 1, STAGE_GRANT = 4, STAGE_KEPT = 5, STAGE_BACKUP = 6 }; /* stages 2 and 3 revoke */
 enum { HAS_OBJECTS, HAS_DUTY_TABLE, IS_OWNER };                              /* columns of the query state */
 
+bool trilha_pg_rights_read_state(trilha_pg_rights *r, const PGresult *state) {
+  r->is_owner = trilha_pg_get_bool(state, 0, IS_OWNER);
+  return trilha_pg_get_bool(state, 0, HAS_OBJECTS) && trilha_pg_get_bool(state, 0, HAS_DUTY_TABLE);
+}
+
+/* The differences are ordered by their stage. */
+bool trilha_pg_rights_need_repair(const trilha_pg_rights *r) {
+  return PQntuples(r->missing_roles) > 0 ||
+         (PQntuples(r->differences) > 0 && trilha_pg_get_i64(r->differences, 0, STAGE) < STAGE_KEPT);
+}
+
 trilha_status trilha_pg_rights_compare(trilha_pg_rights *r, trilha_pg_connection *c, bool migrating,
                                        trilha_error *err) {
   trilha_pg_marks marks = {.outbox = r->outbox};
@@ -44,9 +55,14 @@ trilha_status trilha_pg_rights_repair(trilha_pg_rights *r, trilha_pg_connection 
     if (status == TRILHA_OK) status = trilha_pg_script(c, sql.data, err);
     if (status != TRILHA_OK) trilha_error_while(err, "setting the rights");
   }
-  if (status != TRILHA_OK || r->outbox != NULL || !r->is_owner) return status;
+  return status == TRILHA_OK ? trilha_pg_rights_survey(r, c, err) : status;
+}
+
+trilha_status trilha_pg_rights_survey(trilha_pg_rights *r, trilha_pg_connection *c, trilha_error *err) {
+  if (r->outbox != NULL || !r->is_owner) return TRILHA_OK;
   const trilha_pg_marks marks = {0};
-  status = trilha_pg_install_query(c, trilha_sql_install_shared_reach, &marks, NULL, &r->shared_reach, err);
+  const trilha_status status =
+      trilha_pg_install_query(c, trilha_sql_install_shared_reach, &marks, NULL, &r->shared_reach, err);
   if (status != TRILHA_OK) return status;
   return trilha_pg_install_query(c, trilha_sql_install_row_security_gaps, &marks, NULL, &r->row_security_gaps, err);
 }

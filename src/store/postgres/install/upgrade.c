@@ -183,26 +183,38 @@ static const char *outcome_of(const trilha_pg_upgrade *u, int i) {
   return u->dry_run ? "pending" : "applied";
 }
 
+/* Closes the connection, which rolls back what is open, and ends what the scripts left in the session. */
+static trilha_status upgrade(trilha_pg_upgrade *u, trilha_pg_rights *rights, bool *ret_done, trilha_error *err) {
+  u->next_report = trilha_deadline_in_ms(FIRST_REPORT_MS);
+  trilha_status status = u->c->pg == NULL ? trilha_pg_connect(u->s->target, u->c, TRILHA_NO_DEADLINE, err) : TRILHA_OK;
+  if (status == TRILHA_OK) status = attempt_until_deadline(u, rights, err);
+  const bool done = status == TRILHA_OK && *u->found.newer == '\0', changes = rights->migrating && !u->dry_run;
+  if (done && has_tables(u)) status = trilha_pg_finish_indexes(u, err);
+  trilha_pg_disconnect(u->c);
+  /* The statements that other sessions prepared may no longer fit. */
+  if (done && changes && (u->outbox == NULL || has_tables(u))) trilha_pg_renew_sessions(u->s);
+  if (status != TRILHA_OK && !u->dry_run && has_tables(u) && (done || changes || u->prepared)) add_advice(u, done, err);
+  *ret_done = done;
+  return status;
+}
+
 trilha_status trilha_pg_upgrade_run(trilha_pg_upgrade *u, trilha_migration_report report, void *user,
                                     trilha_error *err) {
   trilha_pg_rights rights = {.outbox = u->outbox, .dry_run = u->dry_run};
   trilha_error cause = {0};
   trilha_status status = trilha_pg_take(u->s, TRILHA_PG_MIGRATE, TRILHA_NO_DEADLINE, &u->c, err);
   if (status != TRILHA_OK) return status;
-  u->next_report = trilha_deadline_in_ms(FIRST_REPORT_MS);
-  status = attempt_until_deadline(u, &rights, &cause);
-  const bool done = status == TRILHA_OK && *u->found.newer == '\0', changes = rights.migrating && !u->dry_run;
-  if (done && has_tables(u)) status = trilha_pg_finish_indexes(u, &cause);
-  trilha_pg_disconnect(u->c); /* rolls back what is open, and ends what the scripts left in the session */
-  /* The statements that other sessions prepared may no longer fit. */
-  if (done && changes && (u->outbox == NULL || has_tables(u))) trilha_pg_renew_sessions(u->s);
+  bool done = false;
+  if (!u->dry_run && trilha_pg_is_unchanged(u, &rights)) {
+    status = trilha_pg_commit_migration(u->s, u->c, false, &cause); /* a synchronous standby must have what was found */
+    done = status == TRILHA_OK;
+  } else {
+    status = upgrade(u, &rights, &done, &cause);
+  }
   trilha_pg_give_back(u->s, u->c);
   if (done) trilha_pg_rights_report(&rights, &u->s->diagnostics);
   trilha_pg_rights_done(&rights);
-  if (status != TRILHA_OK) {
-    if (!u->dry_run && has_tables(u) && (done || changes || u->prepared)) add_advice(u, done, &cause);
-    return trilha_error_copy(err, &cause);
-  }
+  if (status != TRILHA_OK) return trilha_error_copy(err, &cause);
   for (int i = 0; report != NULL && i < u->found.count; i++) report(user, u->found.known[i].name, outcome_of(u, i));
   return TRILHA_OK;
 }
