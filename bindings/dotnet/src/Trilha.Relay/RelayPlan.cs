@@ -244,11 +244,16 @@ internal sealed class RelayPlan
             var pool = Setting(sharers.Key ?? "", "Maximum Pool Size", "MaxPoolSize") is { } size
                 ? int.Parse(size, CultureInfo.InvariantCulture)
                 : DefaultPoolSize;
-            var share = sharers.Key is null
-                ? DefaultConcurrency
-                : Math.Clamp(pool / 2 / sharers.Count(), 1, DefaultConcurrency);
+            var share =
+                sharers.Key is null || oneWriter is not null || options.MaxConcurrency is not null
+                    ? null
+                    : new PoolShare(pool / 2, sharers.Count());
+            var count = options.MaxConcurrency ?? Math.Min(share?.MostForOne ?? DefaultConcurrency, DefaultConcurrency);
             foreach (var destination in sharers)
-                Slots[destination.Name] = oneWriter ?? new(options.MaxConcurrency ?? share);
+            {
+                Slots[destination.Name] = oneWriter ?? new(count, share: share);
+                share?.Members.Add(Slots[destination.Name]);
+            }
         }
     }
 }
