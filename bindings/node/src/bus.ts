@@ -606,10 +606,10 @@ export class EventBus {
   }
 
   /** Without an event log, the outboxes are the store. */
-  async #probeStore(): Promise<Pick<Health, 'pendingDeadLetters'>> {
+  async #probeStore(checks: Checks): Promise<Pick<Health, 'pendingDeadLetters'>> {
     const session = this.#session;
     if (session.hasLog) return { pendingDeadLetters: (await this.obterEstatisticasDLQ()).total_pendentes };
-    await Promise.all(session.outboxes.map((outbox) => session.job('listOutbox', { ...outbox, which: 'known' })));
+    await Promise.all(checks.toProbe().map((outbox) => session.job('listOutbox', { ...outbox, which: 'known' })));
     return {};
   }
 
@@ -617,9 +617,10 @@ export class EventBus {
   async health(timeoutMs = 2000): Promise<Health> {
     try {
       if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
+      const checks = (this.#checks ??= new Checks(this.#session));
       const [statistics, results] = await Promise.all([
-        within(timeoutMs, this.#probeStore()),
-        (this.#checks ??= new Checks(this.#session)).results(timeoutMs / 2),
+        within(timeoutMs, this.#probeStore(checks)),
+        checks.results(timeoutMs / 2),
       ]);
       if (statistics === undefined)
         return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };

@@ -37,20 +37,37 @@ trilha_doctor_options trilha_job_health_options(const trilha_job *job, trilha_pi
                                  .user = picture};
 }
 
-void trilha_job_check_outbox(const trilha_job *job, const trilha_doctor_options *options,
-                             const trilha_doctor_outbox *where, trilha_outbox *outbox, const trilha_error *error) {
+static void check_open_outbox(const trilha_job *job, const trilha_doctor_options *options,
+                              const trilha_doctor_options *of_relays, const trilha_doctor_outbox *where,
+                              trilha_outbox *outbox, const trilha_error *error) {
   trilha_doctor_run_outbox(options, where, outbox, error);
-  const bool purges = trilha_hosted_check(job->caller.async, options, where);
+  const bool purges = trilha_hosted_check(job->caller.async, of_relays, where);
   if (!purges && outbox != NULL && has_answered(options->user)) check_purged(job, options, where, outbox);
 }
 
+void trilha_job_check_outbox(const trilha_job *job, const trilha_doctor_options *options,
+                             const trilha_doctor_outbox *where, trilha_outbox *outbox, const trilha_error *error) {
+  check_open_outbox(job, options, options, where, outbox, error);
+}
+
+static void ignore_finding(void *user, const trilha_finding *finding) {}
+
+/* The `part` "relay" is the state of this process's relays, which asks no database. "database" is the rest, which a
+ * caller may keep for a while. Without a part, both are checked. */
 static void check_outbox(const trilha_job *job, const trilha_doctor_options *options,
                          const trilha_doctor_outbox *where) {
+  const trilha_text part = trilha_job_text(job, "part");
+  if (trilha_text_is(part, "relay")) {
+    (void)trilha_hosted_check(job->caller.async, options, where);
+    return;
+  }
+  trilha_doctor_options of_relays = *options;
+  if (trilha_text_is(part, "database")) of_relays.visit = ignore_finding;
   const trilha_outbox_options opening = {where->url, where->schema, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
   trilha_outbox *outbox = NULL;
   trilha_error error = {0};
   error.status = trilha_outbox_open(&opening, &outbox, &error);
-  trilha_job_check_outbox(job, options, where, outbox, &error);
+  check_open_outbox(job, options, &of_relays, where, outbox, &error);
   trilha_outbox_close(outbox);
 }
 
@@ -81,6 +98,6 @@ static trilha_status check_health(trilha_job *job, trilha_error *error) {
 }
 
 const trilha_job_kind trilha_health_jobs[] = {
-    {"checkHealth", check_health, .arguments = "url schema server retentionOption", .without_log = true},
+    {"checkHealth", check_health, .arguments = "url schema server part retentionOption", .without_log = true},
     {0},
 };

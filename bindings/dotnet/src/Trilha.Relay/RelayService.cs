@@ -126,7 +126,7 @@ internal sealed class RelayService(
         started?.Relays.Values.Any(relay => relay.Schema == source.Schema && relay.Url == RelayPlan.UrlOf(source))
         == true;
 
-    public IReadOnlyList<RelayFinding> CheckHealth()
+    public async Task<IReadOnlyList<RelayFinding>> CheckHealthAsync()
     {
         if (host.Recorder is { KeepsRelay: false } || plan is { IsInMemory: true })
             return [];
@@ -134,24 +134,7 @@ internal sealed class RelayService(
         {
             if (started is not null)
             {
-                return
-                [
-                    .. started.Relays.Values.SelectMany(
-                        relay =>
-                            started
-                                .Handle.Call<HealthResult>(
-                                    "checkHealth",
-                                    new HealthArguments(relay.Url, relay.Schema, "AddTrilhaRelay(o => o.Purge())")
-                                )
-                                .Findings,
-                        (relay, finding) =>
-                            finding with
-                            {
-                                Schema = relay.Schema,
-                                Text = RelayHandle.CompleteAdvice(finding.Text),
-                            }
-                    ),
-                ];
+                return await started.Health.FindAsync().ConfigureAwait(false);
             }
         }
         catch (ObjectDisposedException)
@@ -274,5 +257,8 @@ internal sealed class RelayService(
         Dictionary<long, RelayArguments> Relays,
         Dispatcher Dispatcher,
         PasswordRefresh Passwords
-    );
+    )
+    {
+        public RelayHealth Health { get; } = new(Handle, Relays.Values);
+    }
 }

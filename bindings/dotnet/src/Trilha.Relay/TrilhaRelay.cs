@@ -15,7 +15,8 @@ public sealed class TrilhaRelay
 
     internal TrilhaRelay(RelayService service) => this.service = service;
 
-    /// <summary>Runs the checks of <c>trilha status</c> on the relay's outboxes. A database that cannot be reached is a finding, and no exception.</summary>
+    /// <summary>Runs the checks of <c>trilha status</c> on the relay's outboxes. A database that cannot be reached is a finding, and no exception.
+    /// With more than four outboxes, it reuses recent results.</summary>
     public Task<IReadOnlyList<RelayFinding>> CheckHealthAsync(CancellationToken cancellationToken = default) =>
-        Task.Run(service.CheckHealth, cancellationToken).WaitAsync(cancellationToken);
+        Task.Run(service.CheckHealthAsync, cancellationToken).WaitAsync(cancellationToken);
 }

@@ -2,7 +2,8 @@
 import type { Health } from '../bus.js';
 import { completeAdvice } from '../session/native.js';
 import { now, within } from '../foundation/timers.js';
-import type { Session } from '../session/session.js';
+import type { KnownOutbox, Session } from '../session/session.js';
+import { FEW, Samples } from './samples.js';
 
 /** A check that found a problem or could not run. `trilha doctor` shows its cause and its remedy. */
 export interface HealthFinding {
@@ -40,8 +41,16 @@ const describe = ({ check, kind, code, text, subject }: Finding): HealthWarning 
   subject,
 });
 
+const needsAction = ({ level, state }: Finding): boolean => level === 'problem' || state === 'unknown';
+const subjectOf = ({ schema }: KnownOutbox): string => `outbox ${schema ?? 'default'}`;
+
 export class Checks {
   readonly #session: Session;
+  readonly #outboxes = new Samples<KnownOutbox, Finding[]>(
+    async (outbox) =>
+      (await this.#shared({ ...outbox, part: 'database' }, 0)) ?? [{ ...UNFINISHED, subject: subjectOf(outbox) }],
+    (findings) => findings.some(needsAction),
+  );
   readonly #runs = new Map<string, { findings: Promise<Finding[] | undefined>; validUntil: number }>();
 
   constructor(session: Session) {
@@ -54,15 +63,17 @@ export class Checks {
       (await within(timeoutMs, this.#shared(options, validMs))) ?? [{ ...UNFINISHED, subject }];
     const runs = hasLog ? [run('log', {}), run('log', { server: true }, DATABASE_VALID_MS)] : [];
     const databases = new Set(hasLog ? [store] : []);
-    for (const outbox of outboxes) {
-      const subject = `outbox ${outbox.schema ?? 'default'}`;
-      runs.push(run(subject, outbox));
+    const sampled = this.#outboxes.read(outboxes, timeoutMs);
+    for (const [index, outbox] of outboxes.entries()) {
+      const subject = subjectOf(outbox);
+      runs.push(sampled.then((all) => (all[index] === 'late' ? [{ ...UNFINISHED, subject }] : (all[index] ?? []))));
+      runs.push(within(timeoutMs, this.#shared({ ...outbox, part: 'relay' }, 0)).then((found) => found ?? []));
       if (!databases.has(outbox.url)) runs.push(run(subject, { ...outbox, server: true }, DATABASE_VALID_MS));
       databases.add(outbox.url);
     }
     // health() has the count of the log's dead letters.
     const all = (await Promise.all(runs)).flat().filter(({ kind }) => kind !== 'dead_letters');
-    const findings = all.filter(({ level, state }) => level === 'problem' || state === 'unknown');
+    const findings = all.filter(needsAction);
     const warnings = all.filter(({ level, state }) => level === 'warning' && state !== 'unknown');
     const deadMessages = all.reduce((sum, { kind, count }) => sum + (kind === 'lanes_dead' ? Number(count) : 0), 0);
     return {
@@ -70,6 +81,22 @@ export class Checks {
       ...(warnings.length > 0 && { warnings: warnings.map(describe) }),
       ...(deadMessages > 0 && { deadMessages }),
     };
+  }
+
+  /** The outboxes that a probe reads. Of many in one database: the first, and a few whose checks have failed. */
+  toProbe(): KnownOutbox[] {
+    const { outboxes } = this.#session;
+    return [...new Set(outboxes.map(({ url }) => url))].flatMap((url) => {
+      const all = outboxes.filter((outbox) => outbox.url === url);
+      if (all.length <= FEW) return all;
+      return all.filter((outbox, index) => index === 0 || this.#isUnreadable(outbox)).slice(0, FEW);
+    });
+  }
+
+  /** A dead letter, for one, is no reason to doubt that. */
+  #isUnreadable(outbox: KnownOutbox): boolean {
+    const findings = this.#outboxes.last(outbox) ?? [];
+    return findings.some((each) => needsAction(each) && each.check !== 'lanes' && each.check !== 'workers');
   }
 
   /** Calls that overlap share one run, so probes do not pile up on a store that hangs. */

@@ -1,25 +1,38 @@
+using System.Collections.Concurrent;
+
 namespace Trilha;
 
 /// <summary>Checks that each module's database has what its code needs, on the application's own connections. The texts name no host or login.</summary>
-internal static class Availability
+internal sealed class Availability(TrilhaHost host)
 {
     private const string ApplyAdvice =
         "Apply the pending migrations. If there are none, as after a squash or with EnsureCreated, call TrilhaOutbox.InstallAsync().";
 
-    public static async Task<IReadOnlyList<Fault>> FindFaultsAsync(TrilhaHost host)
+    private static readonly TimeSpan Reuse = TimeSpan.FromSeconds(5);
+
+    // By connection string, so that every probe reaches every database.
+    private readonly ConcurrentDictionary<string, HealthSamples<ModuleDefinition, Fault>> samples = new();
+
+    public async Task<IReadOnlyList<Fault>> FindFaultsAsync()
     {
         // A module with a database for each tenant has none to check, and one tenant's outage must not stop the others.
-        var modules = (await host.AddressesAsync().ConfigureAwait(false))
+        var reads = (await host.AddressesAsync().ConfigureAwait(false))
             .Where(each => !string.IsNullOrEmpty(each.Value.ConnectionString))
-            .Select(each => each.Key);
+            .GroupBy(each => each.Value.ConnectionString!, each => each.Key)
+            .Select(modules =>
+                samples
+                    .GetOrAdd(modules.Key, _ => new(CheckAsync, fault => !fault.OnlyDegrades, Reuse) { AwaitsProof = true })
+                    .ReadAsync(modules)
+            );
+        return [.. (await Task.WhenAll(reads).ConfigureAwait(false)).SelectMany(faults => faults)];
+    }
+
+    private async Task<IReadOnlyList<Fault>> CheckAsync(ModuleDefinition module)
+    {
         using CancellationTokenSource limit = new(SharedCheck.Timeout);
-        List<Fault> faults = [];
-        foreach (var module in modules)
-        {
-            if (await FindFaultAsync(host, module, limit.Token).ConfigureAwait(false) is { } fault)
-                faults.Add(fault with { Text = $"{module.Name}: {fault.Text}" });
-        }
-        return faults;
+        return await FindFaultAsync(host, module, limit.Token).ConfigureAwait(false) is { } fault
+            ? [fault with { Text = $"{module.Name}: {fault.Text}" }]
+            : [];
     }
 
     private static async Task<Fault?> FindFaultAsync(TrilhaHost host, ModuleDefinition module, CancellationToken limit)

@@ -23,7 +23,7 @@ public static class TrilhaHealthChecksBuilderExtensions
                     options.Registrations.Add(
                         new(
                             "trilha",
-                            new SharedCheck(() => Availability.FindFaultsAsync(host)),
+                            new SharedCheck(new Availability(host).FindFaultsAsync),
                             HealthStatus.Unhealthy,
                             ["ready"]
                         )

@@ -36,7 +36,7 @@ internal sealed record RelayArguments(
     ErasureArguments? Erasures
 );
 
-internal sealed record HealthArguments(string Url, string Schema, string RetentionOption);
+internal sealed record HealthArguments(string Url, string Schema, string Part, string RetentionOption);
 
 internal sealed record HealthResult(IReadOnlyList<RelayFinding> Findings);
 

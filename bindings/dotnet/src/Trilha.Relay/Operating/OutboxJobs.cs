@@ -16,6 +16,7 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
     };
 
     private readonly SemaphoreSlim calls = new(CallsMax);
+    private HealthSamples<(string, string), RelayFinding>? samples;
 
     public RelayOptions Options => options.Value;
 
@@ -75,29 +76,16 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
     {
         if (host.Recorder is { KeepsRelay: false })
             return [];
-        List<RelayFinding> findings = relay is null
-            ? []
-            : [.. await RunBlocking(relay.CheckHealth).ConfigureAwait(false)];
-        foreach (var source in await SourcesAsync().ConfigureAwait(false))
-        {
-            if (relay?.Reads(source) == true)
-                continue;
-            var result = await CallAsync<HealthResult>(source, "checkHealth", new { }, CancellationToken.None)
-                .ConfigureAwait(false);
-            findings.AddRange(
-                result.Findings.Select(finding =>
-                    finding with
-                    {
-                        Schema = source.Schema,
-                        Text = RelayHandle.CompleteAdvice(finding.Text),
-                    }
-                )
-            );
-        }
+        var others = (await SourcesAsync().ConfigureAwait(false)).Where(source => relay?.Reads(source) != true);
+        var ofOthers = LazyInitializer
+            .EnsureInitialized(ref samples, () => RelayHealth.SamplesOf<(string, string)>(CheckAsync))
+            .ReadAsync(others.Select(source => (source.Schema, source.ConnectionString)));
+        List<RelayFinding> findings = relay is null ? [] : [.. await relay.CheckHealthAsync().ConfigureAwait(false)];
+        findings.AddRange(await ofOthers.ConfigureAwait(false));
         return
         [
             .. findings
-                .Where(finding => finding.Kind != "never_purged")
+                .Where(RelayHealth.Degrades)
                 .Select(finding => $"{finding.Schema}: {finding.Text}"),
         ];
     }
@@ -143,4 +131,12 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
             TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
             TaskScheduler.Default
         );
+
+    private async Task<IReadOnlyList<RelayFinding>> CheckAsync((string Schema, string ConnectionString) outbox)
+    {
+        RelaySource source = new(outbox.Schema, outbox.ConnectionString);
+        var result = await CallAsync<HealthResult>(source, "checkHealth", new { }, CancellationToken.None)
+            .ConfigureAwait(false);
+        return RelayHealth.FindingsOf(result, source.Schema);
+    }
 }

@@ -1,0 +1,44 @@
+namespace Trilha;
+
+/// <summary>The findings about this process's relays, which are always current, and about their outboxes, which are sampled.</summary>
+internal sealed class RelayHealth(RelayHandle handle, IReadOnlyCollection<RelayArguments> relays)
+{
+    private readonly HealthSamples<(string Url, string Schema), RelayFinding> outboxes = SamplesOf<(
+        string Url,
+        string Schema
+    )>(outbox => OutboxJobs.RunBlocking(() => Check(handle, outbox.Url, outbox.Schema, "database")));
+
+    public static HealthSamples<TOutbox, RelayFinding> SamplesOf<TOutbox>(
+        Func<TOutbox, Task<IReadOnlyList<RelayFinding>>> check
+    )
+        where TOutbox : notnull => new(check, Degrades, reuse: TimeSpan.FromSeconds(15));
+
+    public static bool Degrades(RelayFinding finding) => finding.Kind != "never_purged";
+
+    public static IReadOnlyList<RelayFinding> FindingsOf(HealthResult result, string schema) =>
+        [
+            .. result.Findings.Select(finding =>
+                finding with
+                {
+                    Schema = schema,
+                    Text = RelayHandle.CompleteAdvice(finding.Text),
+                }
+            ),
+        ];
+
+    /// <exception cref="ObjectDisposedException">The relay has stopped.</exception>
+    public async Task<IReadOnlyList<RelayFinding>> FindAsync() =>
+        [
+            .. await outboxes.ReadAsync(relays.Select(relay => (relay.Url, relay.Schema))).ConfigureAwait(false),
+            .. relays.SelectMany(relay => Check(handle, relay.Url, relay.Schema, "relay")),
+        ];
+
+    private static IReadOnlyList<RelayFinding> Check(RelayHandle handle, string url, string schema, string part) =>
+        FindingsOf(
+            handle.Call<HealthResult>(
+                "checkHealth",
+                new HealthArguments(url, schema, part, "AddTrilhaRelay(o => o.Purge())")
+            ),
+            schema
+        );
+}

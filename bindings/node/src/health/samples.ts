@@ -1,0 +1,88 @@
+// Keeps the newest result of a check for each of many subjects, so that a probe's time does not grow with their number.
+// A few subjects are all checked at every probe. Of more, a probe checks two, and has the outdated results renewed in
+// the background. Nothing runs while nobody probes.
+import { now, within } from '../foundation/timers.js';
+
+/** @internal */
+export const FEW = 4;
+const AT_ONCE = 2;
+/** The age from which a result is renewed. */
+const REUSE_MS = 15_000;
+/** A probe waits a part of its time for results that are missing, faulty or older than this. */
+const TOO_OLD_MS = 30_000;
+
+class Sample<S, R> {
+  readonly subject: S;
+  result: R | undefined;
+  endedAt = -Infinity;
+  faulty = false;
+  running = false;
+  /** Resolves at the end of its next check. */
+  next!: Promise<void>;
+  #ended: (() => void) | undefined;
+
+  constructor(subject: S) {
+    this.subject = subject;
+    this.renewNext();
+  }
+
+  renewNext(): void {
+    this.#ended?.();
+    this.next = new Promise((resolve) => (this.#ended = resolve));
+  }
+
+  isOlderThan(ms: number): boolean {
+    return this.faulty || now() - this.endedAt >= ms;
+  }
+}
+
+/** @internal */
+export class Samples<S, R> {
+  readonly #check: (subject: S) => Promise<R>;
+  readonly #isFaulty: (result: R) => boolean;
+  readonly #samples = new Map<string, Sample<S, R>>();
+  #due: Sample<S, R>[] = [];
+  #running = 0;
+
+  /** `check` must not reject. A faulty result is not reused. */
+  constructor(check: (subject: S) => Promise<R>, isFaulty: (result: R) => boolean) {
+    this.#check = check;
+    this.#isFaulty = isFaulty;
+  }
+
+  last(subject: S): R | undefined {
+    return this.#sampleOf(subject).result;
+  }
+
+  /** A subject's result is 'late' if its check has run for all of `timeoutMs`, and undefined if none has begun in time. */
+  async read(subjects: S[], timeoutMs: number): Promise<(R | 'late' | undefined)[]> {
+    const all = subjects.map((subject) => this.#sampleOf(subject));
+    const idle = all.filter((each) => !each.running).sort((a, b) => a.endedAt - b.endedAt || 0);
+    const fresh = all.length <= FEW ? FEW : Math.max(0, Math.min(AT_ONCE, AT_ONCE + 1 - this.#running));
+    const faultyFirst = [...idle].sort((a, b) => Number(b.faulty) - Number(a.faulty));
+    for (const sample of faultyFirst.slice(0, fresh)) void this.#run(sample);
+    this.#due = idle.filter((each) => !each.running && each.isOlderThan(REUSE_MS));
+    const late = new Set(all.filter((each) => each.running));
+    const required = [...late].map((each) => each.next.then(() => late.delete(each)));
+    const wanted = this.#due.filter((each) => each.isOlderThan(TOO_OLD_MS)).map((each) => each.next);
+    await within(timeoutMs, Promise.all([...required, ...wanted]));
+    return all.map((each) => (late.has(each) ? 'late' : each.result));
+  }
+
+  #sampleOf(subject: S): Sample<S, R> {
+    const key = JSON.stringify(subject);
+    const sample = this.#samples.get(key) ?? new Sample<S, R>(subject);
+    this.#samples.set(key, sample);
+    return sample;
+  }
+
+  async #run(sample: Sample<S, R>): Promise<void> {
+    sample.running = true;
+    this.#running++;
+    const result = await this.#check(sample.subject);
+    Object.assign(sample, { result, endedAt: now(), faulty: this.#isFaulty(result), running: false });
+    sample.renewNext();
+    this.#running--;
+    for (let next; this.#running < AT_ONCE && (next = this.#due.shift());) void this.#run(next);
+  }
+}
