@@ -13,8 +13,7 @@ enum {
   RECHECK_INTERVALS = 15,
   SLOW_REST_FACTOR = 200, /* a slow question is not asked for this multiple of its duration */
   GROWTH_SHARE = 4,       /* each pause is longer by this part */
-  RECHECK_STEPS = 32,     /* owners that became idle together read again at different steps, */
-  RECHECK_STEP_MS = 100   /* so that they need not wait for connections */
+  JITTER_STEPS = 32
 };
 
 static int64_t now_of(const trilha_watch *w) {
@@ -89,7 +88,7 @@ void trilha_watch_arm(trilha_watch *w, int64_t number, int64_t first_ms) {
   w->recheck_ns = now_ns + (recheck_ms > TRILHA_WATCH_RECHECK_MS ? recheck_ms : TRILHA_WATCH_RECHECK_MS) * NS_PER_MS;
   pthread_mutex_lock(&watcher->lock);
   atomic_store(&w->state, TRILHA_WATCH_ARMED);
-  w->recheck_ns += (int64_t)(watcher->armings % RECHECK_STEPS) * RECHECK_STEP_MS * NS_PER_MS;
+  w->recheck_ns += (int64_t)(watcher->armings % JITTER_STEPS) * TRILHA_WATCH_JITTER_MS * NS_PER_MS / JITTER_STEPS;
   w->arming = ++watcher->armings;
   w->number = number;
   schedule(w, now_ns, first_ms);

@@ -28,6 +28,7 @@
 
 enum {
   TRILHA_WATCH_RECHECK_MS = 15000, /* the shortest interval of an owner's reads without a wake-up */
+  TRILHA_WATCH_JITTER_MS = 3200,   /* the most that is added to it, so that owners do not queue for connections */
   TRILHA_WATCH_SLOW_US = 2000,     /* a question that takes longer twice in a row is slow */
   TRILHA_WATCH_FAILED_MS = 1000    /* after a failed poll, its questions are not asked for so long */
 };

@@ -196,9 +196,12 @@ static void a_short_first_pause_grows_to_the_interval(void **state) {
 
 static void an_owner_reads_although_every_answer_is_no(void **state) {
   find_nothing(0);
+  find_nothing(1);
+  assert_int_not_equal(trilha_watch_recheck(&w.watches[0]).monotonic_ns,
+                       trilha_watch_recheck(&w.watches[1]).monotonic_ns);
   pass(TRILHA_WATCH_RECHECK_MS - 1);
   assert_false(trilha_watch_is_due(&w.watches[0]));
-  pass(1);
+  pass(1 + TRILHA_WATCH_JITTER_MS);
   assert_true(trilha_watch_is_due(&w.watches[0]));
 }
 
