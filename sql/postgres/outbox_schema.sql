@@ -373,6 +373,12 @@ $_$;
 CREATE FUNCTION billing.outbox_handler_declare(p_destination text, p_guarantee text, p_because text, p_worker text) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_handler_places() RETURNS TABLE(module text, message_type text, handler text, destination text, moving_from text, fault text, fault_age_s bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_handler_places_put(p_places jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_handlers() RETURNS TABLE(destination text, guarantee text, because text, worker text, declared_at timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -458,6 +464,9 @@ CREATE FUNCTION billing.outbox_import_table(p_mapping jsonb) RETURNS text
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_is_conflict(p_code text, p_text text) RETURNS boolean
     LANGUAGE sql IMMUTABLE
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_is_served(p_destination text) RETURNS boolean
+    LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) RETURNS record
     LANGUAGE sql SECURITY DEFINER
@@ -848,6 +857,11 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'inbox_repeat', '', 'SELECT', ''),
     ('table', 'inbox_order', '', 'SELECT', ''),
     ('function', 'inbox_fault(text, text, uuid, text)', '', 'EXECUTE', ''),
+    ('table', 'outbox_handler_place', '', 'SELECT', ''),
+    ('function', 'outbox_handler_places()', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_handler_places_put(jsonb)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_waiting_only_at(text, text, text, boolean)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_is_served(text)', 'relay', 'EXECUTE', ''),
     ('table', 'outbox_attempt', '', 'SELECT', ''),
     ('table', 'outbox_pause', '', 'SELECT', ''),
     ('function', 'outbox_attempt_add(smallint, bigint, bigint, timestamptz, text, text, text)', '', 'EXECUTE', ''),
@@ -1370,6 +1384,9 @@ CREATE FUNCTION billing.outbox_unreconciled(p_destination text, p_messages jsonb
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_waiting_only_at(p_type text, p_destination text, p_other text, p_routed boolean) RETURNS TABLE(message_id uuid, total bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_wake_failed_heads(p_destination text, p_limit bigint) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1702,6 +1719,15 @@ CREATE TABLE billing.outbox_handler (
     declared_at timestamp with time zone NOT NULL,
     CONSTRAINT outbox_handler_guarantee_known CHECK ((guarantee = ANY (ARRAY['atomic'::text, 'durable'::text, 'best effort'::text]))),
     CONSTRAINT outbox_handler_reason_given CHECK (((guarantee <> 'best effort'::text) OR (because <> ''::text)))
+);
+CREATE TABLE billing.outbox_handler_place (
+    module text NOT NULL,
+    message_type text NOT NULL,
+    handler text NOT NULL,
+    destination text NOT NULL,
+    moving_from text NOT NULL,
+    fault text,
+    fault_at timestamp with time zone
 );
 CREATE SEQUENCE billing.outbox_highest_purged
     START WITH 1
@@ -2101,6 +2127,8 @@ ALTER TABLE ONLY billing.outbox_former_destination
     ADD CONSTRAINT outbox_former_destination_pkey PRIMARY KEY (destination, retired_at);
 ALTER TABLE ONLY billing.outbox_handler
     ADD CONSTRAINT outbox_handler_pkey PRIMARY KEY (destination);
+ALTER TABLE ONLY billing.outbox_handler_place
+    ADD CONSTRAINT outbox_handler_place_pkey PRIMARY KEY (module, message_type, handler);
 ALTER TABLE ONLY billing.outbox_identity_change
     ADD CONSTRAINT outbox_identity_change_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_import_aggregate

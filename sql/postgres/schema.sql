@@ -946,6 +946,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'resealed_value', 'writer,operator', 'SELECT', ''),
     ('table', 'resealed_value', 'operator', 'INSERT', 'subject_id,key_id,event_id,under_key,ciphertext'),
     ('table', 'resealed_value', 'operator', 'DELETE', ''),
+    ('table', 'erased_mention', 'writer,operator', 'SELECT', ''),
+    ('table', 'erased_mention', 'operator', 'INSERT', 'subject_id,digest,value_size,key_id,erased_ms'),
+    ('table', 'erased_mention', 'operator', 'UPDATE', 'key_id,erased_ms'),
     ('table', 'kafka_forward_hold', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'kafka_forward_holds_store(jsonb)', 'writer', 'EXECUTE', ''),
     ('table', 'archive_fingerprint', 'reader,writer,operator', 'SELECT', ''),
@@ -1433,6 +1436,13 @@ CREATE SEQUENCE core.dead_letter_queue_id_seq
     NO MAXVALUE
     CACHE 1;
 ALTER SEQUENCE core.dead_letter_queue_id_seq OWNED BY core.dead_letter_queue.id;
+CREATE TABLE core.erased_mention (
+    subject_id text NOT NULL COLLATE pg_catalog."C",
+    digest text NOT NULL COLLATE pg_catalog."C",
+    value_size bigint NOT NULL,
+    key_id text NOT NULL,
+    erased_ms bigint NOT NULL
+);
 CREATE TABLE core.erasure_ledger (
     line_number bigint NOT NULL,
     line text NOT NULL
@@ -1790,6 +1800,8 @@ ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.dead_letter_queue
     ADD CONSTRAINT dead_letter_queue_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.erased_mention
+    ADD CONSTRAINT erased_mention_pkey PRIMARY KEY (digest, subject_id);
 ALTER TABLE ONLY core.erasure_ledger
     ADD CONSTRAINT erasure_ledger_pkey PRIMARY KEY (line_number);
 ALTER TABLE ONLY core.event_key
@@ -2474,6 +2486,13 @@ GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_writer;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_operator;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_reader;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_writer;
+GRANT SELECT ON TABLE core.erased_mention TO trilha_operator;
+GRANT SELECT ON TABLE core.erased_mention TO trilha_writer;
+GRANT INSERT(subject_id) ON TABLE core.erased_mention TO trilha_operator;
+GRANT INSERT(digest) ON TABLE core.erased_mention TO trilha_operator;
+GRANT INSERT(value_size) ON TABLE core.erased_mention TO trilha_operator;
+GRANT INSERT(key_id),UPDATE(key_id) ON TABLE core.erased_mention TO trilha_operator;
+GRANT INSERT(erased_ms),UPDATE(erased_ms) ON TABLE core.erased_mention TO trilha_operator;
 GRANT SELECT ON TABLE core.erasure_ledger TO trilha_operator;
 GRANT SELECT ON TABLE core.erasure_ledger TO trilha_writer;
 GRANT INSERT(line_number) ON TABLE core.erasure_ledger TO trilha_operator;

@@ -657,6 +657,17 @@ CREATE TABLE billing_outbox_handler (
     CONSTRAINT outbox_handler_reason_given CHECK (guarantee <> 'best effort' OR because <> '')
 ) STRICT;
 
+CREATE TABLE billing_outbox_handler_place (
+    module       TEXT NOT NULL,
+    message_type TEXT NOT NULL,
+    handler      TEXT NOT NULL,
+    destination  TEXT NOT NULL,
+    moving_from  TEXT NOT NULL, -- empty: it runs only at its destination
+    fault        TEXT,          -- the damage of its last move that left out a step
+    fault_us     INTEGER,
+    CONSTRAINT outbox_handler_place_pkey PRIMARY KEY (module, message_type, handler)
+) STRICT, WITHOUT ROWID;
+
 CREATE VIEW billing_outbox_hold AS
 SELECT d.name, CASE WHEN (SELECT s.dispatch_held FROM billing_outbox_state s) THEN 'DISPATCH_HELD'
         WHEN EXISTS (SELECT 1 FROM billing_outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED' END AS dispatch,

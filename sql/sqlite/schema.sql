@@ -380,6 +380,15 @@ BEGIN
     UPDATE core_dead_letter_queue SET status = 'resolved', resolvido_em = substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z' WHERE id = NEW.id;
 END;
 
+CREATE TABLE core_erased_mention (
+    subject_id TEXT    NOT NULL,
+    digest     TEXT    NOT NULL, -- keyed hash of the tenant and the subject's value in lower case
+    value_size INTEGER NOT NULL, -- in bytes; only texts of this size are hashed
+    key_id     TEXT    NOT NULL, -- the key that the erasure's ledger line names
+    erased_ms  INTEGER NOT NULL,
+    CONSTRAINT core_erased_mention_pkey PRIMARY KEY (digest, subject_id)
+) STRICT, WITHOUT ROWID;
+
 CREATE TABLE core_erasure_ledger (
     line_number INTEGER PRIMARY KEY,
     line        TEXT NOT NULL -- as in a ledger file

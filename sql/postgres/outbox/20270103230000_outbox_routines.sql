@@ -27,3 +27,50 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_backlog_types(p_all_delayed boolean)
     SELECT f.name, f.message_type, f.version, false, sum(f.waiting)::bigint, sum(f.delayed)::bigint FROM found f GROUP BY 1, 2, 3
     UNION ALL SELECT s.destination, s.type_pattern, NULL, s.installed, 0, 0 FROM {{p}}outbox_route_states() s
 $$;
+
+-- source: outbox/outbox_handler_places.sql 17221c23e70173e269d379c0bb5602c3a710159b0efd1a056273f0f0192f9c07
+
+-- Lists where the handlers of .NET modules ran last.
+-- No locks. Reads one row for each handler and message type.
+CREATE OR REPLACE FUNCTION {{p}}outbox_handler_places()
+    RETURNS TABLE (module text, message_type text, handler text, destination text, moving_from text, fault text, fault_age_s bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT h.module, h.message_type, h.handler, h.destination, h.moving_from, h.fault, extract(epoch FROM now() - h.fault_at)::bigint FROM {{p}}outbox_handler_place h
+$$;
+
+-- source: outbox/outbox_handler_places_put.sql d6872ec2e27e2939106ee796adaa7b6ff64d3ac221e90ff81e2b7ffd2cc8c843
+
+-- Records where handlers of .NET modules run.
+-- p_places is an array of [module, message type, handler, destination, moving_from, fault]. Of replicas that start together, only the first changes a row.
+-- Locks the rows in order. Index: outbox_handler_place_pkey.
+CREATE OR REPLACE FUNCTION {{p}}outbox_handler_places_put(p_places jsonb) RETURNS void LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    INSERT INTO {{p}}outbox_handler_place AS h (module, message_type, handler, destination, moving_from, fault, fault_at)
+    SELECT e ->> 0, e ->> 1, e ->> 2, e ->> 3, e ->> 4, e ->> 5, CASE WHEN e ->> 5 IS NOT NULL THEN now() END FROM jsonb_array_elements(p_places) e ORDER BY 1, 2, 3
+    ON CONFLICT (module, message_type, handler) DO UPDATE SET destination = excluded.destination, moving_from = excluded.moving_from,
+        fault = coalesce(excluded.fault, h.fault), fault_at = coalesce(excluded.fault_at, h.fault_at)
+    WHERE (h.destination, h.moving_from) <> (excluded.destination, excluded.moving_from)
+$$;
+
+-- source: outbox/outbox_is_served.sql 8716f099b34dc54396bd6b4df6cf972d0d34c3864671b8664eb2961a4ac9a99b
+
+-- Whether a live worker delivers to a destination.
+-- No locks. Reads one row for each worker.
+CREATE OR REPLACE FUNCTION {{p}}outbox_is_served(p_destination text) RETURNS boolean LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT EXISTS (SELECT FROM {{p}}outbox_worker w WHERE w.expected_by > now() AND p_destination = ANY (string_to_array(w.destinations, ', ')))
+$$;
+
+-- source: outbox/outbox_waiting_only_at.sql f3bf5761b33df8ca8f56a4ff8dca4673942aeef9eafa78ac31bc24b08c862c65
+
+-- Lists the first 100 messages of a type that wait at one destination and not at another, with their total.
+-- p_routed chooses those that the other destination has finished, or else those that were never routed to it.
+-- No locks. Reads the destination's lanes and their waiting messages, by the primary keys.
+CREATE OR REPLACE FUNCTION {{p}}outbox_waiting_only_at(p_type text, p_destination text, p_other text, p_routed boolean) RETURNS TABLE (message_id uuid, total bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT m.message_id, count(*) OVER () FROM {{p}}outbox_destination d
+    JOIN {{p}}outbox_lane l ON l.destination = d.destination
+    JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> d.destination) & 1 = 1
+    LEFT JOIN {{p}}outbox_destination o ON o.name = p_other AND (m.destinations >> o.destination) & 1 = 1
+    WHERE d.name = p_destination AND m.message_type = p_type AND (o.name IS NOT NULL) = p_routed AND NOT EXISTS (
+        SELECT FROM {{p}}outbox_lane x WHERE x.destination = o.destination AND x.aggregate_id = m.aggregate_id AND x.head_sequence <= m.aggregate_sequence)
+    ORDER BY m.message_id LIMIT 100
+$$;

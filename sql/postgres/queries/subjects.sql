@@ -241,6 +241,19 @@ INSERT INTO core.erasure_ledger (line_number, line)
 SELECT b.n + (SELECT coalesce(pg_catalog.max(l.line_number), 0) FROM core.erasure_ledger l), b.line
 FROM pg_catalog.jsonb_array_elements_text($1::text::jsonb) WITH ORDINALITY b (line, n);
 
+-- name: erased_mentions
+-- statement: reads
+-- row: subject_id text, digest text, value_size int, key_id text, erased_ms int
+-- No locks. Reads one row for each erasure of mentions.
+SELECT m.subject_id, m.digest, m.value_size, m.key_id, m.erased_ms FROM core.erased_mention m;
+
+-- name: erased_mention_put
+-- statement: writes
+-- params: subject_id text, digest text, value_size int, key_id text, erased_ms int
+-- erased_ms only moves forward. Locks the row. Index: erased_mention_pkey.
+INSERT INTO core.erased_mention AS m (subject_id, digest, value_size, key_id, erased_ms) VALUES ($1::text, $2::text, $3::int8, $4::text, $5::int8)
+ON CONFLICT (digest, subject_id) DO UPDATE SET key_id = excluded.key_id, erased_ms = excluded.erased_ms WHERE m.erased_ms < excluded.erased_ms;
+
 -- name: resealed_get
 -- statement: reads
 -- params: subject_id text, key_id text, event_id text

@@ -145,6 +145,15 @@ SELECT line_number, line FROM core_erasure_ledger WHERE line_number >= CAST(?1 A
 -- Needs the write transaction. Index: the table itself.
 INSERT INTO core_erasure_ledger (line) SELECT value FROM json_each(?1) ORDER BY key;
 
+-- name: erased_mentions
+-- Reads one row for each erasure of mentions, and needs no index.
+SELECT subject_id, digest, value_size, key_id, erased_ms FROM core_erased_mention;
+
+-- name: erased_mention_put
+-- Needs the write transaction. Index: the table itself.
+INSERT INTO core_erased_mention (subject_id, digest, value_size, key_id, erased_ms) VALUES (?1, ?2, ?3, ?4, ?5)
+ON CONFLICT (digest, subject_id) DO UPDATE SET key_id = excluded.key_id, erased_ms = excluded.erased_ms WHERE erased_ms < excluded.erased_ms;
+
 -- name: resealed_get
 -- The value sorts before the key. Index: the table itself.
 SELECT event_id, under_key, ciphertext FROM core_resealed_value WHERE subject_id = ?1 AND key_id = ?2 AND event_id IN (?3, '')

@@ -83,6 +83,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20270102110000_kafka_first_start.sql',
     '../../../sql/postgres/migrations/20270102230000_routines.sql',
     '../../../sql/postgres/migrations/20270102235959_needs_0_3_0.sql',
+    '../../../sql/postgres/migrations/20270103120000_erased_mentions.sql',
+    '../../../sql/postgres/migrations/20270103235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -168,6 +170,7 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20270102090000_outbox_crash_pause.sql',
     '../../../sql/postgres/outbox/20270102230000_outbox_routines.sql',
     '../../../sql/postgres/outbox/20270102235959_needs_0_3_0.sql',
+    '../../../sql/postgres/outbox/20270103121000_outbox_handler_places.sql',
     '../../../sql/postgres/outbox/20270103230000_outbox_routines.sql',
     '../../../sql/postgres/outbox/20270103235959_needs_0_3_0.sql',
   ),

@@ -73,6 +73,8 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20270101235959_needs_0_3_0.sql',
     '../../../sql/sqlite/migrations/20270102110000_kafka_first_start.sql',
     '../../../sql/sqlite/migrations/20270102235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/migrations/20270103120000_erased_mentions.sql',
+    '../../../sql/sqlite/migrations/20270103235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -138,6 +140,8 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20270102080000_outbox_hung_calls.sql',
     '../../../sql/sqlite/outbox/20270102090000_outbox_crash_pause.sql',
     '../../../sql/sqlite/outbox/20270102235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/outbox/20270103121000_outbox_handler_places.sql',
+    '../../../sql/sqlite/outbox/20270103235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -128,7 +128,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_restore_step; DROP INDEX core_event_log_aggregate_sequence_idx;"
               "DROP TABLE core_cursor_anchor; DROP TABLE core_consumer_pause; DROP TABLE core_consumer_progress;"
               "DROP TABLE core_subject_key; DROP TABLE core_subject_key_state; DROP TABLE core_sealed_grant;"
-              "DROP TABLE core_erasure_ledger; DROP TABLE core_resealed_value;"
+              "DROP TABLE core_erasure_ledger; DROP TABLE core_resealed_value; DROP TABLE core_erased_mention;"
               "DROP TABLE core_kafka_window; DROP TABLE core_kafka_source; DROP TABLE core_kafka_handover;"
               "DROP TABLE core_kafka_feed; DROP TABLE core_kafka_topic; DROP TABLE core_kafka_unread;"
               "DROP TABLE core_kafka_first_start;"
