@@ -2,7 +2,7 @@
 import json
 import uuid
 
-from release.deployment import TIMEOUT_S, Deployment, records
+from release.deployment import OUTBOX, TIMEOUT_S, Deployment, records
 from support import wait_until
 
 SEALED = {"x-redacao": {"selar": {"titular": "/who"}}}
@@ -58,3 +58,23 @@ def roll(store, program, old, release):
         replayed = records(site.run("events", "replay", "--type", "demand", "--colony", "open").stdout)
         assert [event["payload_estado"] for event in replayed] == 3 * ["apagado"] + 2 * ["completo"]
         assert "HIV" not in str(site.query(texts))
+
+
+def share_a_ledger_with_mentions(program, old):
+    """The earlier release restores a backup with this version's ledger, and this version then erases the mentions."""
+    with Deployment("sqlite", program) as site:
+        site.variables["TRILHA_ERASURE_LEDGER"] = str(site.path / "ledger")
+        site.run("init")
+        site.run("outbox", "install", *OUTBOX)
+        site.run("outbox", "route", "*", "erp", *OUTBOX)
+        site.run("registry", "apply", site.write("demand.json", json.dumps(TYPE)))
+        site.run("publish", "--ndjson", stdin=line({"who": "ana"}, tenant_id="acme"))
+        site.execute("INSERT INTO {p}outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id) "
+                     f"VALUES ('acme', 'order', '1', 'note', '1.0.0', json_object('who', 'ana', 'street', 'Bromelia'), 'test', '{uuid.uuid4()}')")
+        site.run("backup", "copy.db")
+        site.run("subject", "erase", "ana", "--tenant", "acme", "--mentions", "--reason", "test", "--yes")
+        copy = ("--store", "sqlite:copy.db")
+        assert "again: 1" in site.run("subject", "reapply", *copy, program=old).stdout
+        site.run("subject", "reapply", *copy)
+        sent = site.run("worker", "run", *copy, *OUTBOX, "--destination", "erp", "--once", "--stdout").stdout
+        assert "trilha_apagado" in sent and "Bromelia" not in sent, sent

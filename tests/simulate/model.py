@@ -66,6 +66,7 @@ class Item:
     state: str = ABSENT
     position: int = 0  # in the order of commits
     sequence: int | None = None  # in the log, once it was acknowledged or read
+    mentions: bool = False  # its person, in a type without rules for that
     erased: bool = False
     corrected: bool = False
     note: str | None = None  # of the correction that is certainly in force
@@ -93,7 +94,7 @@ class Item:
         return tenant == self.tenant and (payload.get("n") == self.number or (self.erased and self.version == UNREGISTERED and "n" not in payload))
 
     def payload(self):
-        sealed = {"person": self.person, "text": f"zq-{self.number:04}.x9-kw"} if self.type == SEALED else {}
+        sealed = {"person": self.person, "text": f"zq-{self.number:04}.x9-kw"} if self.type == SEALED or self.mentions else {}
         return {"n": self.number, **sealed}
 
 
@@ -148,18 +149,17 @@ class Model:
     def sealed_for(self, tenant, *people):
         return [item for item in self.items if item.type == SEALED and item.tenant == tenant and item.person in people]
 
-    def erase(self, person, tenant):
-        self.erasures += 1
-        for item in self.sealed_for(tenant, person):
-            item.erased = True
+    def mentioning(self, tenant, *people):
+        return [item for item in self.items if item.mentions and item.tenant == tenant and item.person in people]
 
     @contextlib.contextmanager
-    def erasure(self, tenant, *people):
+    def erasure(self, tenant, *people, mentions=False):
         """While it lasts, a running service may deliver their items with or without the sealed values."""
-        self.being_erased = self.sealed_for(tenant, *people)
+        self.being_erased = self.sealed_for(tenant, *people) + (self.mentioning(tenant, *people) if mentions else [])
         yield
-        for person in people:
-            self.erase(person, tenant)
+        self.erasures += len(people)
+        for item in self.being_erased:
+            item.erased = True
         self.being_erased = []
 
     def allow_repeats(self, *sinks):

@@ -70,7 +70,7 @@ class Outside:
         require(not (readable and item.erased), 4, f"an erased value was delivered to {sink}", item)
         if sink in self.model.colonies and sink != GRANTED:
             require(not readable, 4, "a colony without a grant got a sealed value", item)
-        elif item.type == SEALED and item not in self.model.being_erased and not item.erased and not (item.abandoned and sink == GRANTED):
+        elif (item.type == SEALED or (item.mentions and sink == WEBHOOK)) and item not in self.model.being_erased and not item.erased and not (item.abandoned and sink == GRANTED):
             require(readable == {item.number}, 4, f"a value that was not erased did not reach {sink}", (item, payload))
         return item
 

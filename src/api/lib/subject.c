@@ -199,7 +199,7 @@ trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request 
   if (status == TRILHA_OK && ret_erasure != NULL)
     status = trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
   if (status == TRILHA_OK) status = trilha_sealer_refuse_damaged(handle->sealer, &own, error);
-  if (status == TRILHA_OK) status = trilha_sealer_erase(handle->sealer, &own, &erasure, error);
+  if (status == TRILHA_OK) status = trilha_sealer_erase(handle->sealer, &own, false, &erasure, error);
   if (status == TRILHA_OK && !own.dry_run) status = trilha_sealer_remove_clear_texts(handle->sealer, error);
   if (status != TRILHA_OK || ret_erasure == NULL) return status;
   return trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);

@@ -71,11 +71,42 @@ static bool names_an_id(const trilha_json_value *key) {
 }
 
 /* Any amount may equal a numeric subject, so a number counts only under a name that ends in "id". */
+static bool may_name_a_subject(const trilha_json_value *value) {
+  return value->type == TRILHA_JSON_STRING || (value->type == TRILHA_JSON_NUMBER && names_an_id(value - 1));
+}
+
 bool trilha_person_is_mentioned(const trilha_person *p, const trilha_json_value *root) {
   const trilha_text subject = p->request->subject;
   for (const trilha_json_value *at = root + 1, *end = trilha_json_next(root); at < end; at++)
-    if ((at->type == TRILHA_JSON_STRING || (at->type == TRILHA_JSON_NUMBER && names_an_id(at - 1))) &&
-        at->size == subject.size && strncasecmp(at->u.text, subject.data, subject.size) == 0)
+    if (may_name_a_subject(at) && at->size == subject.size && strncasecmp(at->u.text, subject.data, subject.size) == 0)
       return true;
   return false;
+}
+
+/* In a payload that does not parse, any part may be the value. Those of one size are adjacent in the list. */
+static trilha_status search_bytes(trilha_sealer *sealer, trilha_text payload, trilha_mention_search *search,
+                                  trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0, size = 0; i < trilha_targets_mention_count(search->targets); i++) {
+    if (trilha_targets_mention_at(search->targets, i).value_size == size) continue;
+    size = trilha_targets_mention_at(search->targets, i).value_size;
+    for (size_t at = 0; status == TRILHA_OK && !search->found && at + size <= payload.size; at++)
+      status = trilha_mention_search_try(sealer, search, (trilha_text){payload.data + at, size}, err);
+  }
+  return status;
+}
+
+trilha_status trilha_person_find_erased_mention(const trilha_person *p, const trilha_enqueued_content *content,
+                                                trilha_text aggregate_key, trilha_mention_search *search,
+                                                trilha_error *err) {
+  trilha_sealer *sealer = trilha_bus_sealer(p->parts->bus);
+  const trilha_json_value *root = content->root;
+  if (trilha_targets_mention_count(search->targets) == 0) return TRILHA_OK;
+  trilha_status status = trilha_mention_search_try(sealer, search, aggregate_key, err);
+  if (root == NULL)
+    return status == TRILHA_OK ? search_bytes(sealer, content->publication.payload, search, err) : status;
+  for (const trilha_json_value *at = root + 1; status == TRILHA_OK && at < trilha_json_next(root); at++)
+    if (may_name_a_subject(at))
+      status = trilha_mention_search_try(sealer, search, (trilha_text){at->u.text, at->size}, err);
+  return status;
 }

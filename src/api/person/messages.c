@@ -1,6 +1,7 @@
 /* person/messages: reads the messages of one outbox, and reports or erases those about the person. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/fault.h"
 #include "person/person_internal.h"
@@ -56,7 +57,7 @@ static void work_done(work *w) {
 
 static trilha_status match(work *w, const trilha_attribution *a, content *c, trilha_error *err) {
   TRILHA_BUFFER_SCOPED pointers = {0};
-  bool found = false, readable = false;
+  bool found = false, readable = false, with_mentions = false;
   trilha_target tenant = {0};
   if (w->p->request->subject.data == NULL && a->subjects.size != 0) {
     const trilha_status status = trilha_targets_tenant(trilha_bus_sealer(w->p->parts->bus), w->p->targets,
@@ -72,7 +73,8 @@ static trilha_status match(work *w, const trilha_attribution *a, content *c, tri
     if (w->p->request->subject.data == NULL && !covered) target = NULL;
     c->shared |= target == NULL && !s->erased;
     if (target == NULL) continue;
-    memcpy(c->id, s->id, sizeof c->id);
+    if (!with_mentions) memcpy(c->id, s->id, sizeof c->id);
+    with_mentions |= a->refused && trilha_targets_erase_mentions_of(w->p->targets, s->id, w->m->created_us);
     found = true;
     readable |= !s->erased;
     c->covered |= !s->erased && covered;
@@ -82,21 +84,33 @@ static trilha_status match(work *w, const trilha_attribution *a, content *c, tri
   c->has_form = !a->refused;
   /* Emptying a refused payload would take the other subjects' values too, so that needs the operator's consent. */
   c->state = !readable ? "erased" : a->refused && c->shared ? "mentioned" : "readable";
+  c->covered &= !(a->refused && c->shared) || with_mentions;
   c->pointers = (trilha_text){trilha_arena_copy(&w->arena, trilha_buffer_text(&pointers)), pointers.size};
   return c->pointers.data == NULL ? trilha_error_no_memory(err) : trilha_buffer_check(&pointers, err);
 }
 
-static void match_mention(const work *w, content *c) {
-  const trilha_text subject = w->p->request->subject, payload = c->enqueued.publication.payload;
-  if (subject.data == NULL || !trilha_subject_id_parse(trilha_text_of(w->p->targets->subject_id), c->id)) return;
-  const bool mentioned = c->enqueued.root == NULL
-                             ? memmem(payload.data, payload.size, subject.data, subject.size) != NULL
-                             : trilha_person_is_mentioned(w->p, c->enqueued.root);
-  if (!mentioned && !trilha_text_equal(w->m->aggregate_key, subject)) return;
-  const trilha_target *target = trilha_targets_find(w->p->targets, c->id);
+/* The same test as for an erased mention, which has only a hash of the value. */
+static bool mentions_request(const work *w, const content *c) {
+  const trilha_text subject = w->p->request->subject, payload = c->enqueued.publication.payload,
+                    key = w->m->aggregate_key;
+  if (subject.data == NULL) return false;
+  if (key.size == subject.size && strncasecmp(key.data, subject.data, key.size) == 0) return true;
+  if (c->enqueued.root != NULL) return trilha_person_is_mentioned(w->p, c->enqueued.root);
+  for (size_t at = 0; at + subject.size <= payload.size; at++)
+    if (strncasecmp(payload.data + at, subject.data, subject.size) == 0) return true;
+  return false;
+}
+
+static trilha_status match_mention(const work *w, content *c, trilha_error *err) {
+  trilha_mention_search search = {
+      .targets = w->p->targets, .tenant_id = w->m->tenant_id, .enqueued_us = w->m->created_us};
+  const trilha_status status = trilha_person_find_erased_mention(w->p, &c->enqueued, w->m->aggregate_key, &search, err);
+  if (status != TRILHA_OK || !(search.found || mentions_request(w, c))) return status;
   c->state = "mentioned";
   c->shared = true;
-  c->covered = w->m->created_us <= target->covers_us;
+  c->covered = search.found;
+  memcpy(c->id, search.id, sizeof c->id);
+  return TRILHA_OK;
 }
 
 /* Without a key, only a message can show that an id such as 17.5 is real, and not a damaged one that matches 175. */
@@ -123,10 +137,10 @@ static trilha_status add_content(work *w, int64_t revision, trilha_text payload,
   trilha_status status = trilha_person_parse(&w->arena, payload, &c.enqueued.root, err);
   if (status == TRILHA_OK && c.enqueued.root != NULL) status = trilha_person_attribute(w->p, &c.enqueued, &a, err);
   if (status == TRILHA_OK) status = match(w, &a, &c, err);
-  if (status == TRILHA_OK && c.state == NULL && (a.subjects.size == 0 || a.refused)) match_mention(w, &c);
+  const bool is_decided = c.covered || (c.state != NULL && strcmp(c.state, "mentioned") != 0);
+  if (status == TRILHA_OK && !is_decided && (a.subjects.size == 0 || a.refused)) status = match_mention(w, &c, err);
   trilha_buffer_done(&a.subjects);
   if (status != TRILHA_OK || c.state == NULL) return status;
-  c.covered &= strcmp(c.state, "mentioned") != 0 || w->p->parts->scope.erase_mentions;
   trilha_buffer_append(&w->contents, &c, sizeof c);
   return trilha_buffer_check(&w->contents, err);
 }

@@ -11,10 +11,7 @@ static void person_done(trilha_person *p) {
 }
 #define PERSON_SCOPED __attribute__((cleanup(person_done))) trilha_person
 
-static void targets_done(trilha_targets *targets) {
-  trilha_buffer_done(&targets->items);
-}
-#define TARGETS_SCOPED __attribute__((cleanup(targets_done))) trilha_targets
+#define TARGETS_SCOPED __attribute__((cleanup(trilha_targets_done))) trilha_targets
 
 typedef trilha_status (*source_step)(trilha_person *p, const trilha_person_source *source, trilha_error *err);
 
@@ -102,22 +99,35 @@ static trilha_status search_outbox(trilha_person *p, const trilha_person_source 
 
 /* --- erasures in outboxes ---------------------------------------------------------------------------------- */
 
+/* Adds the outbox's record of an erasure: of the targets first, and then of their mentions. Those have records of their
+ * own, because a release before 0.7.0 records the subject's erasure without erasing them. */
+static void add_erasure(const trilha_targets *targets, size_t index, trilha_buffer *json) {
+  const size_t subjects = TRILHA_PERSON_COUNT(trilha_target, &targets->items);
+  char id[TRILHA_SUBJECT_ID_SIZE], digest[TRILHA_SUBJECT_ID_SIZE] = "";
+  trilha_mention_target t = {0};
+  if (index < subjects) {
+    t.subject = TRILHA_PERSON_ITEMS(const trilha_target, &targets->items)[index];
+  } else {
+    t = trilha_targets_mention_at(targets, index - subjects);
+    trilha_hex(t.digest, sizeof t.digest, digest);
+  }
+  trilha_hex(t.subject.id, sizeof t.subject.id, id);
+  if (t.subject.covers_us != 0)
+    trilha_buffer_add_format(json, "%s[\"%s%s\",%lld]", json->size == 1 ? "" : ",", id, digest,
+                             (long long)t.subject.covers_us);
+}
+
 /* Counts into *pending the erasures that the outbox lacks or, without `pending`, records them as applied. */
 static trilha_status send_erasures(const trilha_person *p, const trilha_person_source *source, int64_t *pending,
                                    trilha_error *err) {
-  const trilha_target *all = TRILHA_PERSON_ITEMS(const trilha_target, &p->targets->items);
-  const size_t count = TRILHA_PERSON_COUNT(trilha_target, &p->targets->items);
+  const size_t count =
+      TRILHA_PERSON_COUNT(trilha_target, &p->targets->items) + trilha_targets_mention_count(p->targets);
   trilha_status status = TRILHA_OK;
   for (size_t from = 0; status == TRILHA_OK && from < count; from += TRILHA_PERSON_BATCH) {
     TRILHA_BUFFER_SCOPED json = {0};
     int64_t number = 0;
     trilha_buffer_add_char(&json, '[');
-    for (size_t i = from; i < count && i < from + TRILHA_PERSON_BATCH; i++) {
-      char id[TRILHA_SUBJECT_ID_SIZE];
-      trilha_hex(all[i].id, sizeof all[i].id, id);
-      if (all[i].covers_us != 0)
-        trilha_buffer_add_format(&json, "%s[\"%s\",%lld]", json.size == 1 ? "" : ",", id, (long long)all[i].covers_us);
-    }
+    for (size_t i = from; i < count && i < from + TRILHA_PERSON_BATCH; i++) add_erasure(p->targets, i, &json);
     trilha_buffer_add_char(&json, ']');
     const trilha_sql_person_pending_params params = {.erasures = trilha_buffer_text(&json)};
     const trilha_statement_call call =
@@ -344,12 +354,14 @@ trilha_status trilha_person_erase(const trilha_person_parts *parts, const trilha
   bool skipped = false;
   if (request.dry_run || (!targets.has_keys && !request.force))
     status = preview(request.dry_run ? parts : &silent, &request, &targets, &skipped, err);
-  if (status == TRILHA_OK) status = trilha_sealer_erase(sealer, &request, ret_erasure, err);
+  if (status == TRILHA_OK)
+    status = trilha_sealer_erase(sealer, &request, parts->scope.erase_mentions, ret_erasure, err);
   if (status == TRILHA_NOT_FOUND && skipped)
     trilha_error_while(err, "leaving out an outbox that `trilha subject report` names");
   if (status != TRILHA_OK || request.dry_run) return status;
   PERSON_SCOPED p = {.parts = parts, .request = &request, .targets = &targets, .counts = true, .erases = true};
   status = trilha_targets_of(sealer, &request, false, &targets, err);
+  if (status == TRILHA_OK) status = trilha_targets_load_mentions(sealer, &targets, err);
   if (status == TRILHA_OK) status = run(&p, err);
   ret_erasure->already_erased &= p.changed == 0 && p.unreached == 0;
   return status == TRILHA_OK ? check_complete(&p, err) : status;
@@ -386,6 +398,8 @@ trilha_status trilha_person_sweep(const trilha_person_parts *parts, trilha_text 
   PERSON_SCOPED count = {.parts = &counting, .request = &request, .targets = &targets};
   trilha_status status = trilha_targets_erased(trilha_bus_sealer(parts->bus), &targets, err);
   if (status != TRILHA_OK || targets.items.size == 0) return status;
+  status = trilha_targets_load_mentions(trilha_bus_sealer(parts->bus), &targets, err);
+  if (status != TRILHA_OK) return status;
   activate(parts);
   status = each_source(&count, count_pending, err);
   *ret_pending = count.pending;

@@ -72,6 +72,10 @@ trilha_status trilha_person_attribute(const trilha_person *p, const trilha_enque
                                       trilha_attribution *attribution, trilha_error *err) TRILHA_MUST_USE;
 /* Whether the request's subject is one of the payload's strings or ids. */
 bool trilha_person_is_mentioned(const trilha_person *p, const trilha_json_value *root);
+/* Searches the same texts, and the aggregate key, for a value whose mentions are erased. */
+trilha_status trilha_person_find_erased_mention(const trilha_person *p, const trilha_enqueued_content *content,
+                                                trilha_text aggregate_key, trilha_mention_search *search,
+                                                trilha_error *err) TRILHA_MUST_USE;
 
 /* messages.c */
 /* Sleeps for a moment. False: the erasure has used up its time for waiting. */

@@ -16,11 +16,12 @@ typedef struct target {
 
 typedef struct erasing {
   const trilha_subject_request *request;
-  trilha_erasures list;  /* what this call has put into the ledger */
-  trilha_buffer targets; /* sorted */
-  trilha_buffer keyless; /* the targets that had no live key when they were recorded */
-  int64_t recorded_ms;   /* when the last of those was, by the key store's clock */
-  int64_t strangers;     /* subjects with neither a key nor a recorded erasure */
+  trilha_erasures list;   /* what this call has put into the ledger */
+  trilha_buffer targets;  /* sorted */
+  trilha_buffer keyless;  /* the targets that had no live key when they were recorded */
+  trilha_mention mention; /* if the messages that mention the subject are erased too */
+  int64_t recorded_ms;    /* when the last of those was, by the key store's clock */
+  int64_t strangers;      /* subjects with neither a key nor a recorded erasure */
   bool any_live;
 } erasing;
 
@@ -215,8 +216,19 @@ static trilha_status add_erasure(erasing *e, const target *t, const trilha_buffe
   if (status != TRILHA_OK) return status;
   trilha_erasure_item *item = trilha_erasures_at(&e->list, trilha_erasures_size(&e->list) - 1);
   item->key_left = true;
+  item->entry.mention = e->mention;
   trilha_ledger_format(lines, &item->entry);
   return TRILHA_OK;
+}
+
+static trilha_status store_mentions(const erasing *e, size_t first, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = first; status == TRILHA_OK && i < trilha_erasures_size(&e->list); i++) {
+    const trilha_ledger_entry *entry = &trilha_erasures_at(&e->list, i)->entry;
+    status =
+        trilha_mention_store(e->list.keys, &(trilha_erased_mention){e->mention, entry->name, entry->erased_ms}, err);
+  }
+  return status;
 }
 
 /* Each batch has its own time, which is directly before its keys are destroyed. */
@@ -234,6 +246,7 @@ static trilha_status record_batch(erasing *e, const target *targets, size_t coun
   if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.before_ledger")) status = fault(err);
   if (status == TRILHA_OK) status = trilha_ledger_append(sealer, &lines, err);
   if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.after_ledger")) status = fault(err);
+  if (status == TRILHA_OK && e->mention.size != 0) status = store_mentions(e, first, err);
   if (status == TRILHA_OK) status = trilha_erasures_destroy(&e->list, first, false, err);
   if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.after_key")) status = fault(err);
   return status == TRILHA_OK && e->keyless.size != keyless ? read_clock(e->list.keys, &e->recorded_ms, err) : status;
@@ -296,7 +309,7 @@ static trilha_status erase(erasing *e, const trilha_key_name *tenant, int64_t cu
   return status == TRILHA_OK ? trilha_erasures_catch_up(sealer, e->request->user, err) : status;
 }
 
-trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_request *request,
+trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_request *request, bool with_mentions,
                                   trilha_erasure *ret_erasure, trilha_error *err) {
   __attribute__((cleanup(erasing_done))) erasing e = {.request = request};
   trilha_key_name tenant = {0};
@@ -308,6 +321,8 @@ trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_re
   if (status == TRILHA_OK) status = trilha_erasures_open(&e.list, sealer, err);
   if (status == TRILHA_OK) status = survey(&e, ret_erasure, err);
   if (status == TRILHA_OK) status = trilha_ledger_need(sealer, err);
+  if (status == TRILHA_OK && with_mentions)
+    status = trilha_mention_of(sealer, request->tenant_id, request->subject, &e.mention, err);
   if (status == TRILHA_OK)
     status =
         request->dry_run ? trilha_erasures_examine(&e.list, NULL, err) : erase(&e, &tenant, cursor, ret_erasure, err);

@@ -19,6 +19,7 @@ enum { CENTISECOND_MS = 10 }; /* the precision of an event's criado_em */
 void trilha_erasures_done(trilha_erasures *list) {
   trilha_arena_done(&list->arena);
   trilha_buffer_done(&list->items);
+  trilha_buffer_done(&list->mentions);
 }
 
 trilha_status trilha_erasures_open(trilha_erasures *list, trilha_sealer *sealer, trilha_error *err) {
@@ -68,12 +69,17 @@ static trilha_status take_entry(void *user, const trilha_ledger_entry *entry, tr
   list->has_foreign |= !own;
   list->has_header |= own && entry->is_header;
   if (own && entry->is_header) list->header_is_current = trilha_text_is(entry->wrapped, list->index.wrapped);
-  return own && !entry->is_header ? trilha_erasures_add(list, entry, err) : TRILHA_OK;
+  if (!own || entry->is_header) return TRILHA_OK;
+  const trilha_erased_mention erased = {entry->mention, entry->name, entry->erased_ms};
+  if (entry->mention.size != 0) trilha_buffer_append(&list->mentions, &erased, sizeof erased);
+  const trilha_status status = trilha_buffer_check(&list->mentions, err);
+  return status == TRILHA_OK ? trilha_erasures_add(list, entry, err) : status;
 }
 
 trilha_status trilha_erasures_load(trilha_erasures *list, trilha_ledger_mark after, trilha_error *err) {
   size_t kept = 0;
   trilha_buffer_clear(&list->items);
+  trilha_buffer_clear(&list->mentions);
   list->reading = (trilha_ledger_reading){.after = after, .visit = take_entry, .user = list};
   const trilha_status status = trilha_ledger_read(list->sealer, &list->reading, err);
   trilha_items_sort(&list->items, sizeof(trilha_erasure_item));

@@ -15,12 +15,15 @@ typedef struct trilha_target {
   int64_t covers_us; /* its erasure covers messages enqueued up to then; 0: it was never erased */
 } trilha_target;
 
-/* The subjects that a search is for. Zero-initialise; free `items`. */
+/* The subjects that a search is for. Zero-initialise. */
 typedef struct trilha_targets {
   trilha_buffer items;                     /* trilha_target, sorted by id */
+  trilha_buffer mentions;                  /* empty until trilha_targets_load_mentions() */
   char subject_id[TRILHA_SUBJECT_ID_SIZE]; /* of a request; else empty */
   bool has_keys;                           /* the key store knows one of them */
 } trilha_targets;
+
+void trilha_targets_done(trilha_targets *targets);
 
 /* Sets the ids of a request's subject. Without `create`: NOT_FOUND (SUBJECT_NOT_FOUND) when nothing was ever sealed. */
 trilha_status trilha_targets_of(trilha_sealer *sealer, const trilha_subject_request *request, bool create,
@@ -44,6 +47,32 @@ bool trilha_subject_id_parse(trilha_text text, unsigned char *ret_id);
 trilha_status trilha_targets_audit(trilha_sealer *sealer, const trilha_subject_request *request,
                                    const trilha_targets *targets, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_subject_not_found(const trilha_subject_request *request, trilha_error *err);
+
+/* Loads the targets' erasures that also cover the messages which only mention them. Needs no keyring. */
+trilha_status trilha_targets_load_mentions(trilha_sealer *sealer, trilha_targets *targets,
+                                           trilha_error *err) TRILHA_MUST_USE;
+size_t trilha_targets_mention_count(const trilha_targets *targets);
+
+typedef struct trilha_mention_target {
+  trilha_target subject;                         /* `covers_us` is that of this erasure */
+  unsigned char digest[TRILHA_SUBJECT_ID_BYTES]; /* keyed hash of the value */
+  size_t value_size;
+} trilha_mention_target;
+trilha_mention_target trilha_targets_mention_at(const trilha_targets *targets, size_t index);
+/* Whether a subject's mentions are erased in a message of that time. */
+bool trilha_targets_erase_mentions_of(const trilha_targets *targets, const unsigned char *id, int64_t enqueued_us);
+
+/* A search of one message for values whose mentions are erased. */
+typedef struct trilha_mention_search {
+  const trilha_targets *targets;
+  trilha_text tenant_id;
+  int64_t enqueued_us;
+  bool found;                                /* out */
+  unsigned char id[TRILHA_SUBJECT_ID_BYTES]; /* out: of the subject */
+} trilha_mention_search;
+/* Compares one text of the message, ignoring ASCII case. Needs the keyring only for a text of a value's size. */
+trilha_status trilha_mention_search_try(trilha_sealer *sealer, trilha_mention_search *search, trilha_text text,
+                                        trilha_error *err) TRILHA_MUST_USE;
 
 typedef struct trilha_event_search {
   const trilha_targets *targets;

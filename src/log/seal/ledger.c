@@ -1,7 +1,8 @@
 /* seal/ledger: the ledger's lines, and reading and appending them wherever it is kept.
  *
  * A header has the members of an erasure too, for a key store that does not exist, so that release 0.2.0 skips it.
- * So does an erasure of a detached copy, whose real names are in members of their own. */
+ * So does an erasure of a detached copy, whose real names are in members of their own. An erasure of mentions is an
+ * ordinary line with two more members, which releases before 0.7.0 ignore. */
 #include "seal/ledger.h"
 
 #include <inttypes.h>
@@ -30,12 +31,18 @@ static bool copy_id(trilha_text id, char out[17]) {
   return true;
 }
 
-/* An original's lines have no depth. */
-static bool parse_depth(trilha_text text, int64_t *ret_depth) {
+/* A positive number in a string. An absent one leaves *ret_number as it is. */
+static bool parse_number(trilha_text text, int64_t *ret_number) {
   char digits[17], *end = NULL;
   if (!copy_id(text, digits)) return text.data == NULL;
-  *ret_depth = strtoll(digits, &end, 10);
-  return *end == '\0' && *ret_depth > 0;
+  *ret_number = strtoll(digits, &end, 10);
+  return *end == '\0' && *ret_number > 0;
+}
+
+static bool parse_mention(const trilha_json_value *object, trilha_mention *ret_mention) {
+  const trilha_text digest = trilha_json_member_string(object, "mention");
+  if (!parse_number(trilha_json_member_string(object, "mention_size"), &ret_mention->size)) return false;
+  return ret_mention->size == 0 ? digest.data == NULL : trilha_subject_id_parse(digest, ret_mention->digest);
 }
 
 trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, trilha_ledger_entry *ret_entry) {
@@ -53,7 +60,7 @@ trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, 
                                      .kid = trilha_json_member_string(object, "kid"),
                                      .wrapped = trilha_json_member_string(object, "wrapped"),
                                      .log_since = trilha_json_member_string(object, "log_since")};
-  if (!parse_depth(trilha_json_member_string(object, "copy_depth"), &ret_entry->copy_depth)) return TRILHA_INVALID;
+  if (!parse_number(trilha_json_member_string(object, "copy_depth"), &ret_entry->copy_depth)) return TRILHA_INVALID;
   if (ret_entry->is_header)
     return trilha_text_is(format, FORMAT) && copy_id(trilha_json_member_string(object, "of"), ret_entry->key_store)
                ? TRILHA_OK
@@ -63,7 +70,7 @@ trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, 
       trilha_key_name_parse(trilha_json_member_string(object, of_copy ? "copy_titular_id" : "titular_id"),
                             trilha_json_member_string(object, of_copy ? "copy_key_id" : "key_id"), &ret_entry->name) &&
       copy_id(trilha_json_member_string(object, of_copy ? "of" : "key_store"), ret_entry->key_store) &&
-      ret_entry->erased_ms != 0;
+      ret_entry->erased_ms != 0 && parse_mention(object, &ret_entry->mention);
   return ok ? TRILHA_OK : TRILHA_INVALID;
 }
 
@@ -89,6 +96,12 @@ void trilha_ledger_format(trilha_buffer *lines, const trilha_ledger_entry *entry
   trilha_buffer_add_format(lines, "\"erased_at\":\"%s\",\"titular_id\":\"%s\",\"key_id\":\"%s\",\"key_store\":\"%s\"",
                            erased_at, name.subject, name.id, entry->is_header || of_copy ? "none" : entry->key_store);
   add_member(lines, "tenant_id", entry->tenant_id);
+  if (entry->mention.size != 0) {
+    char digest[TRILHA_SUBJECT_ID_SIZE];
+    trilha_hex(entry->mention.digest, sizeof entry->mention.digest, digest);
+    trilha_buffer_add_format(lines, ",\"mention\":\"%s\",\"mention_size\":\"%" PRId64 "\"", digest,
+                             entry->mention.size);
+  }
   add_member(lines, "log_since", entry->log_since);
   add_member(lines, "kid", entry->kid);
   add_member(lines, "wrapped", entry->wrapped);

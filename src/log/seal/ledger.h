@@ -5,10 +5,24 @@
 #ifndef TRILHA_SEAL_LEDGER_H
 #define TRILHA_SEAL_LEDGER_H
 
+#include "seal/find.h"
 #include "seal/seal_internal.h"
 
 enum { TRILHA_ERASURE_BATCH = 500 }; /* erasures of one statement */
 enum { TRILHA_NO_KEY_BYTE = 0xFF };  /* fills the id of a key that never existed */
+
+/* A subject's value, by which an erasure finds the messages that only mention it. */
+typedef struct trilha_mention {
+  unsigned char digest[TRILHA_SUBJECT_ID_BYTES]; /* a keyed hash */
+  int64_t size;                                  /* of the value; 0: the erasure leaves such messages */
+} trilha_mention;
+
+/* An erasure of the messages that mention a subject. */
+typedef struct trilha_erased_mention {
+  trilha_mention mention;
+  trilha_key_name name;
+  int64_t erased_ms;
+} trilha_erased_mention;
 
 /* An erasure, or the header that a key store writes before its first one. Texts may be absent. */
 typedef struct trilha_ledger_entry {
@@ -16,6 +30,7 @@ typedef struct trilha_ledger_entry {
   char key_store[17]; /* the id of the key store */
   int64_t erased_ms;  /* by the clock of the log's database */
   trilha_text tenant_id;
+  trilha_mention mention;
   bool is_header;
   /* Of a header: the wrapped key of subject ids, which a backup from before the first sealed event lacks, and when the
    * log's first type was registered, which identifies that backup. */
@@ -90,6 +105,7 @@ typedef struct trilha_erasures {
   trilha_buffer items;
   /* What loading found. */
   trilha_ledger_reading reading;
+  trilha_buffer mentions; /* trilha_erased_mention, in the order of the ledger */
   bool has_header, has_foreign;
   bool header_is_current; /* the last one has `index` as it is wrapped now */
 } trilha_erasures;
@@ -105,6 +121,7 @@ static inline size_t trilha_erasures_size(const trilha_erasures *list) {
 
 /* list->index.wrapped is empty when nothing was ever sealed. */
 trilha_status trilha_erasures_open(trilha_erasures *list, trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+/* The item does not get the entry's mention. */
 trilha_status trilha_erasures_add(trilha_erasures *list, const trilha_ledger_entry *entry,
                                   trilha_error *err) TRILHA_MUST_USE;
 /* Replaces the items with this key store's entries after a mark: sorted, and for each key only the latest. */
@@ -134,6 +151,20 @@ void trilha_erasures_wait(void);
 trilha_status trilha_erasures_append_tombstones(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
 /* A ledger entry cannot be taken back, so a role that could not finish an erasure is refused before it writes one. */
 trilha_status trilha_erasures_check_rights(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+
+/* --- mentions.c: lists are buffers of trilha_erased_mention --------------------------------------------------- */
+
+trilha_status trilha_mention_of(trilha_sealer *sealer, trilha_text tenant_id, trilha_text value,
+                                trilha_mention *ret_mention, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_mention_store(trilha_store *keys, const trilha_erased_mention *erased,
+                                   trilha_error *err) TRILHA_MUST_USE;
+/* Append those that only the loaded lines, or only the key store, have. */
+trilha_status trilha_mentions_only_in_ledger(const trilha_erasures *list, trilha_buffer *out,
+                                             trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_mentions_only_in_store(const trilha_erasures *list, trilha_buffer *out,
+                                            trilha_error *err) TRILHA_MUST_USE;
+/* Stores those that only the loaded lines have. */
+trilha_status trilha_mentions_apply(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
 
 /* --- the other files --------------------------------------------------------------------------------------- */
 

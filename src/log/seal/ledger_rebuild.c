@@ -186,6 +186,25 @@ static trilha_status take_tenant(void *user, const trilha_event *event, trilha_e
   return tenant == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
+/* A mention goes on the line of its erasure, if that is lacking too. The items are sorted before and after. */
+static trilha_status add_lacking_mentions(const trilha_erasures *ledger, trilha_erasures *lacking, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED mentions = {0};
+  trilha_status status = trilha_mentions_only_in_store(ledger, &mentions, err);
+  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_ITEM_COUNT(trilha_erased_mention, &mentions); i++) {
+    const trilha_erased_mention *m = &TRILHA_ITEMS(const trilha_erased_mention, &mentions)[i];
+    const trilha_erasure_item *found = trilha_erasures_find(lacking, &m->name);
+    if (found != NULL && found->entry.erased_ms == m->erased_ms && found->entry.mention.size == 0) {
+      trilha_erasures_at(lacking, (size_t)(found - trilha_erasures_at(lacking, 0)))->entry.mention = m->mention;
+      continue;
+    }
+    status = trilha_erasures_add(lacking, &(trilha_ledger_entry){.name = m->name, .erased_ms = m->erased_ms}, err);
+    if (status != TRILHA_OK) break;
+    trilha_erasures_at(lacking, trilha_erasures_size(lacking) - 1)->entry.mention = m->mention;
+    trilha_items_sort(&lacking->items, sizeof(trilha_erasure_item));
+  }
+  return status;
+}
+
 static trilha_status find_lacking(const trilha_erasures *ledger, trilha_erasures *lacking, trilha_error *err) {
   static const trilha_text tombstone = {TRILHA_TOMBSTONE_TYPE, sizeof TRILHA_TOMBSTONE_TYPE - 1};
   TRILHA_BUFFER_SCOPED rows = {0};
@@ -207,6 +226,7 @@ static trilha_status find_lacking(const trilha_erasures *ledger, trilha_erasures
       if (known == NULL || known->entry.erased_ms < entry.erased_ms) status = trilha_erasures_add(lacking, &entry, err);
     }
   } while (status == TRILHA_OK && rows.size != 0);
+  if (status == TRILHA_OK) status = add_lacking_mentions(ledger, lacking, err);
   if (status != TRILHA_OK || lacking->items.size == 0) return status;
   const trilha_stream_options tombstones = {.types = &tombstone, .type_count = 1};
   return trilha_eventlog_stream_sealed(ledger->sealer->parts.eventlog, &tombstones, take_tenant, lacking, NULL, NULL,

@@ -11,9 +11,10 @@ enum { RUNNING_MS = 30000 }; /* an erasure that is younger may still be running 
 
 /* The list holds only pending erasures. */
 static trilha_status complete(const trilha_erasures *list, trilha_text user, trilha_error *err) {
-  if (list->items.size == 0) return TRILHA_OK;
+  trilha_status status = trilha_mentions_apply(list, err);
+  if (status != TRILHA_OK || list->items.size == 0) return status;
   const trilha_subject_request request = {.user = user};
-  trilha_status status = trilha_erasures_audit(list, 0, &request, "Deleted", "trilha.erasure.reapplied", err);
+  status = trilha_erasures_audit(list, 0, &request, "Deleted", "trilha.erasure.reapplied", err);
   if (status == TRILHA_OK) status = trilha_erasures_destroy(list, 0, true, err);
   if (status == TRILHA_OK) trilha_erasures_wait();
   if (status == TRILHA_OK) status = trilha_erasures_reseal(list, err);
@@ -64,7 +65,7 @@ static const char *presence(const trilha_erasures *list) {
 
 trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_state *state, trilha_error *err) {
   TRILHA_ERASURES_SCOPED list = {0};
-  TRILHA_BUFFER_SCOPED kept = {0};
+  TRILHA_BUFFER_SCOPED kept = {0}, unlisted = {0}, unapplied = {0};
   trilha_status status = trilha_erasures_open(&list, sealer, err);
   if (status == TRILHA_OK && state->in_use) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
   state->ledger = trilha_ledger_name(sealer);
@@ -72,11 +73,17 @@ trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_s
   state->ledger_state = presence(&list);
   state->ledger_entries = (int64_t)trilha_erasures_size(&list);
   if (strcmp(state->ledger_state, "ok") != 0) return TRILHA_OK;
-  if (state->ledger_entries < state->erased) state->ledger_state = "incomplete";
-  status = trilha_erasures_load_tail(&list, err);
+  status = trilha_mentions_only_in_store(&list, &unlisted, err);
+  if (state->ledger_entries < state->erased || unlisted.size != 0) state->ledger_state = "incomplete";
+  /* Not only the tail: a release before 0.7.0 marks a line as applied without its mention. */
+  if (status == TRILHA_OK) status = trilha_mentions_only_in_ledger(&list, &unapplied, err);
+  if (status == TRILHA_OK) status = trilha_erasures_load_tail(&list, err);
   if (status == TRILHA_OK) status = trilha_erasures_examine(&list, NULL, err);
   trilha_erasures_keep_pending(&list);
   state->ledger_pending = (int64_t)trilha_erasures_size(&list);
+  for (size_t i = 0; i < TRILHA_ITEM_COUNT(trilha_erased_mention, &unapplied); i++)
+    state->ledger_pending +=
+        trilha_erasures_find(&list, &TRILHA_ITEMS(const trilha_erased_mention, &unapplied)[i].name) == NULL;
   if (status == TRILHA_OK) status = trilha_statement_run(list.keys, trilha_sql_resealed_keys_count_into(&kept), err);
   if (kept.size != 0) state->erased_keys_kept = strtoll(kept.data, NULL, 10);
   return status;
@@ -105,11 +112,13 @@ static trilha_status count_erased(void *user, const trilha_sql_keys_count_row *r
 
 /* Once the ledger is applied, the key store has all its keys. More than those show that it is an old copy. */
 static trilha_status require_complete(trilha_erasures *list, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED unlisted = {0};
   int64_t erased = 0;
   const trilha_statement_call call = trilha_sql_keys_count(count_erased, &erased);
   trilha_status status = trilha_statement_run(list->keys, call, err);
   if (status == TRILHA_OK) status = trilha_erasures_load(list, (trilha_ledger_mark){0}, err);
-  if (status != TRILHA_OK || erased <= (int64_t)trilha_erasures_size(list)) return status;
+  if (status == TRILHA_OK) status = trilha_mentions_only_in_store(list, &unlisted, err);
+  if (status != TRILHA_OK || (erased <= (int64_t)trilha_erasures_size(list) && unlisted.size == 0)) return status;
   return trilha_error_set(
       err, TRILHA_CONFLICT, "ERASURE_LEDGER_INCOMPLETE",
       "the erasure ledger %s lacks erasures that the database has, so it may lack later ones too. " WAY_ON,

@@ -122,7 +122,8 @@ trilha_status trilha_sealer_replay(trilha_sealer *sealer, trilha_text colonia, t
                                    int64_t *ret_cursor, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_subject_id(trilha_sealer *sealer, const trilha_subject_request *request,
                                        char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_request *request,
+/* `with_mentions`: records that the outbox messages which mention the single subject are erased too. */
+trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_request *request, bool with_mentions,
                                   trilha_erasure *ret_erasure, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count,
                                     trilha_error *err) TRILHA_MUST_USE;

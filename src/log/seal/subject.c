@@ -135,6 +135,6 @@ trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_r
   trilha_status status = trilha_targets_of(sealer, request, false, &targets, err);
   if (status == TRILHA_OK) status = trilha_targets_audit(sealer, request, &targets, err);
   if (status == TRILHA_OK) status = trilha_sealer_search(sealer, &search, err);
-  trilha_buffer_done(&targets.items);
+  trilha_targets_done(&targets);
   return status != TRILHA_OK || targets.has_keys || v.called ? status : trilha_subject_not_found(request, err);
 }

@@ -11,6 +11,11 @@ static int compare(const void *a, const void *b) {
   return memcmp(a, b, TRILHA_SUBJECT_ID_BYTES);
 }
 
+void trilha_targets_done(trilha_targets *targets) {
+  trilha_buffer_done(&targets->items);
+  trilha_buffer_done(&targets->mentions);
+}
+
 const trilha_target *trilha_targets_find(const trilha_targets *targets, const unsigned char *id) {
   const size_t count = TRILHA_ITEM_COUNT(trilha_target, &targets->items);
   return count == 0 ? NULL : bsearch(id, targets->items.data, count, sizeof(trilha_target), compare);

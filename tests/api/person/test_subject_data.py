@@ -208,7 +208,7 @@ def test_another_database_is_searched_if_registered_and_named_if_not_and_its_res
         register(shop.url)
         assert counts(log.erase("ana", *ACME, "--json"))["message", "mentioned"] == 1 and holding(shop) == []
         assert "Bromelia" not in json.dumps(report(log, verb="export")) and holding(shop, "Bromelia")
-        assert "does not record --mentions" in log.erase("ana", *ACME, "--mentions").err
+        log.erase("ana", *ACME, "--mentions")
         assert holding(shop, "Bromelia") == []
 
         register(backup.url)
@@ -216,7 +216,7 @@ def test_another_database_is_searched_if_registered_and_named_if_not_and_its_res
         backup.restore("begin")
         assert "SUBJECT_INCOMPLETE" in backup.run("restore", "finish", "--reason", "test", status=4).err, "it needs the keyring"
         backup.run("restore", "finish", "--reason", "test", **log.env)
-        assert holding(backup) == []
+        assert holding(backup) == holding(backup, "Bromelia") == []
 
 
 @tap.only_if(KIND == "postgresql")

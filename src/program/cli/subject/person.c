@@ -16,8 +16,6 @@
 #define SAY_SUBJECT_NO_EVENTS "nothing is held about this subject", "nada está guardado sobre este titular"
 #define SAY_MENTIONED       "messages that mention the subject, but that no rule attributes to it alone, are not erased: check them with `trilha subject report`, and add --mentions to empty them", \
                             "mensagens que citam o titular, mas que nenhuma regra atribui só a ele, não são apagadas: confira com `trilha subject report` e use --mentions para esvaziá-las"
-#define SAY_NOT_IN_LEDGER   "warning: the erasure ledger does not record --mentions; repeat this command after a restore or a failover", \
-                            "aviso: o registro de apagamentos não guarda --mentions; repita este comando após uma restauração ou um failover"
 #define SAY_ERASE_WHOM      "give exactly one of SUBJECT, --list and --all", "informe exatamente um entre SUBJECT, --list e --all"
 /* clang-format on */
 
@@ -89,7 +87,6 @@ static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha 
   request.force = trilha_cli_has(args, "force");
   trilha_cli_subject_sources(cli, add_count, &l, &scope);
   scope.sources.scope.erase_mentions = trilha_cli_has(args, "mentions");
-  if (scope.sources.scope.erase_mentions && !request.dry_run) trilha_cli_say(cli, SAY_NOT_IN_LEDGER);
   if (cli->json)
     return erase_as_json(
         cli,
