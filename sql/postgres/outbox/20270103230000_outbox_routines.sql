@@ -59,6 +59,14 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_is_served(p_destination text) RETURNS boo
     SELECT EXISTS (SELECT FROM {{p}}outbox_worker w WHERE w.expected_by > now() AND p_destination = ANY (string_to_array(w.destinations, ', ')))
 $$;
 
+-- source: outbox/outbox_purge_periods.sql a6ce47c5e4423f5607dd80061f9a32d6545b437d6a730546576205367290bc6f
+
+-- The periods of the last scheduled purge, as outbox_purge_claim got them, or NULL if none has begun within that time. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_purge_periods(p_within_ms bigint) RETURNS text
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT s.settings FROM {{p}}outbox_purge_schedule s WHERE s.id = 1 AND s.at > now() - p_within_ms * interval '1 ms'
+$$;
+
 -- source: outbox/outbox_waiting_only_at.sql f3bf5761b33df8ca8f56a4ff8dca4673942aeef9eafa78ac31bc24b08c862c65
 
 -- Lists the first 100 messages of a type that wait at one destination and not at another, with their total.

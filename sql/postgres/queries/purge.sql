@@ -9,6 +9,13 @@
 /* acknowledges nothing */
 SELECT {{p}}outbox_purge_claim($1::int8, $2::text)::int::int8;
 
+-- name: purge_periods
+-- statement: reads
+-- params: within_ms int
+-- row: settings text
+-- No locks. Reads the row of outbox_purge_schedule.
+SELECT {{p}}outbox_purge_periods($1::int8);
+
 -- name: purge_is_due
 -- statement: reads
 -- params: age_ms int, with_aggregates bool

@@ -8,6 +8,10 @@ INSERT INTO {{p}}outbox_purge_schedule (id, at_us, settings) SELECT 1, ?20, ?2 W
 WHERE ?1 = 0 OR settings <> ?2 OR at_us NOT BETWEEN ?20 - ?1 * 1000 AND ?20;
 SELECT changes();
 
+-- name: purge_periods
+-- Reads one row by its key.
+SELECT settings FROM {{p}}outbox_purge_schedule WHERE id = 1 AND at_us > ?20 - ?1 * 1000;
+
 -- name: purge_is_due
 -- Reads the first entry of four indexes.
 SELECT EXISTS (SELECT 1 FROM {{p}}outbox_delivery WHERE delivered_us < ?20 - ?1 * 1000)

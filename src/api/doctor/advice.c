@@ -51,9 +51,11 @@ static const struct {
     {"max_in_flight permite", "maxInFlight permite", "MaxConcurrency permite"},
     {"older than retry_days", "older than retryDays", "older than Retention.RetryWindow"},
     {"sources[].purge_interval_s", "retention", "Retention"},
+    {"sources[].messages_days", "retention.messagesDays", "Retention.Messages"},
+    {"sources[].inbox_days", "retention.inboxDays", "Retention.Inbox"},
     {"sources[].receipts_days", "retention.receiptsDays", "Retention.Receipts"},
-    {"sources[].aggregates_days", "retention.aggregatesDays", "--aggregates (purge run)"},
-    {"sources[].inbox_marks_days", "retention.inboxMarksDays", "--inbox-marks (purge run)"},
+    {"sources[].aggregates_days", "retention.aggregatesDays", "Retention.Aggregates"},
+    {"sources[].inbox_marks_days", "retention.inboxMarksDays", "Retention.InboxMarks"},
 };
 
 static trilha_text after(trilha_text text, size_t size) {

@@ -2,6 +2,7 @@
 #include "trilha/purge.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/error.h"
@@ -135,6 +136,27 @@ static trilha_status claim(const purge *p, int64_t interval_ms, bool *ret_claime
   const trilha_sql_purge_claim_params params = {.interval_ms = interval_ms, .settings = trilha_text_of(settings)};
   *ret_claimed = false;
   return ask(p, trilha_sql_purge_claim_into(&params, ret_claimed), error);
+}
+
+trilha_status trilha_retention_scheduled(trilha_outbox *outbox, int64_t within_ms, trilha_retention *ret_retention,
+                                         trilha_error *error) {
+  trilha_retention *r = ret_retention;
+  if (outbox == NULL || r == NULL || r->size < sizeof *r)
+    return trilha_outbox_missing(error, "the outbox, and the result with its size");
+  if (within_ms <= 0 || within_ms > PURGE_MS_MAX) return refuse_range(error, "within_ms", within_ms, 1, PURGE_MS_MAX);
+  TRILHA_BUFFER_SCOPED settings = {0};
+  const trilha_sql_purge_periods_params params = {.within_ms = within_ms};
+  const trilha_status status =
+      trilha_statement_on_outbox(outbox->store, trilha_sql_purge_periods_into(&params, &settings), error);
+  if (status != TRILHA_OK) return status;
+  *r = (trilha_retention){.size = r->size, .purge = {.messages_ms = -1, .inbox_ms = -1}};
+  /* In the order in which claim() writes them. */
+  int64_t *const periods[] = {&r->purge.messages_ms, &r->purge.inbox_ms, &r->receipts_ms, &r->aggregates_ms,
+                              &r->inbox_marks_ms};
+  char *at = settings.data;
+  for (size_t i = 0; settings.size > 0 && i < sizeof periods / sizeof periods[0]; i++)
+    *periods[i] = strtoll(at, &at, 10);
+  return trilha_buffer_check(&settings, error);
 }
 
 static stage stage_of(const purge *p, int64_t older_ms, trilha_purge_part *part) {
