@@ -50,6 +50,7 @@ if get_option('tests')
     ['messages', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['routes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['metrics', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['hosted', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['crashes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['late-database', ['postgresql'], ['node', 'processes']],

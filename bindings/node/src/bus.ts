@@ -29,6 +29,7 @@ import {
 } from './foundation/dto.js';
 import { TrilhaError, invalidArgument } from './foundation/errors.js';
 import { withHostFaults } from './health/host-faults.js';
+import { Metrics, type MetricsOptions } from './health/metrics.js';
 import { KafkaSubscriptions } from './log/kafka.js';
 import { type OptionNames, refuseUnknownOptions } from './session/native.js';
 import {
@@ -171,6 +172,7 @@ export class EventBus {
   declare reprocessDeadLetters: EventBus['reprocessarPendentesDLQ'];
 
   readonly #session: Session;
+  #metrics: Metrics | undefined;
   #checks?: Checks;
   readonly #workers = new Set<RunningWorker>();
   readonly #kafka = new KafkaSubscriptions();
@@ -559,6 +561,15 @@ export class EventBus {
   /** Returns the metrics and repairs of an outbox. A `url` can name a login that has the operator duty. */
   outboxOperator(which: WhichOutbox = {}): OutboxOperator {
     return outboxOperator(this.#session, which, () => this.relays.forEach((relay) => relay.wake()));
+  }
+
+  /**
+   * Returns the metrics of the log and of every outbox that this bus uses, in Prometheus's text format.
+   *
+   * A database that cannot be read is no error: its `trilha_store_up` or `trilha_outbox_up` is 0.
+   */
+  prometheusMetrics(options: MetricsOptions = {}): Promise<string> {
+    return (this.#metrics ??= new Metrics(this.#session)).text(options);
   }
 
   /** Registers event types, all or none, as the option `types` does. */

@@ -90,3 +90,4 @@ export type {
   RevealedErrors,
 } from './relay/outbox-records.js';
 export type { RetentionOptions, RetentionPeriods } from './relay/retention.js';
+export type { MetricsOptions } from './health/metrics.js';

@@ -1,6 +1,7 @@
-/* jobs/metrics: an outbox's metrics as JSON, with the names and units that the service exports. */
+/* jobs/metrics: the metrics of an outbox and of the log, with the names and units that the service exports. */
 #include "view/metrics.h"
 #include "jobs/jobs_internal.h"
+#include "view/prometheus.h"
 
 /* `user` has a buffer for the samples of each metric. */
 static trilha_status add_sample(void *user, const trilha_outbox_gauge *gauge) {
@@ -49,7 +50,60 @@ static trilha_status outbox_metrics(trilha_job *job, trilha_error *error) {
   return status;
 }
 
+static bool has_dead_letters(const trilha_dead_letter_statistics *letters, const char *colony) {
+  for (size_t i = 0; i < letters->count; i++)
+    if (strcmp(letters->pendentes_por_colonia[i].colonia, colony) == 0) return true;
+  return false;
+}
+
+/* A consumer's colony has a sample of 0 while it has no dead letters. */
+static void write_dead_letters(const trilha_dead_letter_statistics *letters, const trilha_consumer_states *consumers,
+                               trilha_buffer *out) {
+  trilha_metrics_write_dead_letters_head(out);
+  for (size_t i = 0; i < letters->count; i++)
+    trilha_metrics_write_dead_letters(letters->pendentes_por_colonia[i].colonia,
+                                      letters->pendentes_por_colonia[i].pendentes, out);
+  for (size_t i = 0; i < consumers->count; i++) {
+    const char *colony = consumers->items[i].colonia;
+    size_t first = 0;
+    while (strcmp(consumers->items[first].colonia, colony) != 0) first++;
+    if (first == i && !has_dead_letters(letters, colony)) trilha_metrics_write_dead_letters(colony, 0, out);
+  }
+}
+
+static trilha_status write_log(trilha *log, trilha_buffer *out, trilha_error *error) {
+  int64_t last_sequence = 0;
+  trilha_dead_letter_statistics *letters = NULL;
+  trilha_consumer_states *consumers = NULL;
+  trilha_restore *restore = NULL;
+  trilha_restore_state state = {.size = sizeof state};
+  trilha_status status = trilha_last_sequence(log, &last_sequence, error);
+  if (status == TRILHA_OK) status = trilha_dead_letter_stats(log, &letters, error);
+  if (status == TRILHA_OK) status = trilha_consumers_list(log, (trilha_text){NULL, 0}, &consumers, error);
+  if (status == TRILHA_OK) status = trilha_restore_of_log(log, &restore, error);
+  if (status == TRILHA_OK) status = trilha_restore_status(restore, &state, error);
+  if (status == TRILHA_OK) {
+    trilha_metrics_write_restore(&state, out);
+    trilha_metrics_write_last_sequence(last_sequence, out);
+    write_dead_letters(letters, consumers, out);
+    trilha_metrics_write_consumers(consumers, out);
+    status = trilha_buffer_check(out, error);
+  }
+  trilha_restore_free(restore);
+  trilha_consumer_states_free(consumers);
+  trilha_dead_letter_statistics_free(letters);
+  return status;
+}
+
+static trilha_status log_metrics(trilha_job *job, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  const trilha_status status = write_log(job->handle, &text, error);
+  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_text, "text", trilha_buffer_text(&text));
+  return status;
+}
+
 const trilha_job_kind trilha_metrics_jobs[] = {
+    {"logMetrics", log_metrics, .arguments = ""},
     {"outboxMetrics", outbox_metrics, .arguments = TRILHA_JOB_OUTBOX "tenants", .without_log = true},
     {0},
 };

@@ -7,8 +7,7 @@
 
 trilha_status trilha_serve_restore_of_log(trilha *handle, trilha_restore_state *ret_state,
                                           trilha_error *err) TRILHA_MUST_USE;
-/* Both are for the log. The first adds the member "restore" to an open object. */
+/* Adds the log's member "restore" to an open object. */
 void trilha_serve_restore_write_status(const trilha_restore_state *state, trilha_buffer *out);
-void trilha_serve_restore_write_metrics(const trilha_restore_state *state, trilha_buffer *out);
 
 #endif

@@ -25,6 +25,7 @@
 #include "trilha/errors.h"
 #include "trilha/outbox.h"
 #include "view/object.h"
+#include "view/prometheus.h"
 
 /* --- who may in (gate.c) ------------------------------------------------------------------------------------- */
 
@@ -232,9 +233,6 @@ struct trilha_serve {
   atomic_uint reprocesses;             /* running now */
 };
 
-/* HELP and TYPE of a metric, and a label with its value escaped. */
-void trilha_metrics_head(trilha_buffer *out, const char *name, const char *type, const char *help);
-void trilha_metrics_label(trilha_buffer *out, const char *name, const char *value);
 void trilha_metrics_write(trilha_serve *serve, trilha_buffer *out);
 void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out);
 /* The handler of the second listener (status.c). */

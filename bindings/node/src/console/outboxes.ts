@@ -56,8 +56,16 @@ function mergeRepeats(listed: readonly ConsoleOutbox[]): ConsoleOutbox[] {
   return [...merged.values()];
 }
 
+/** @internal */
+export interface NamedOutbox extends Pick<ConsoleOutbox, 'schema' | 'tenants'> {
+  name: string;
+  database: string | undefined;
+  url: string;
+  retryMs: number | undefined;
+}
+
 /** @internal As the library reads them. */
-export function outboxArguments(session: Session, listed: readonly ConsoleOutbox[] | undefined): object[] {
+export function outboxArguments(session: Session, listed: readonly ConsoleOutbox[] | undefined): NamedOutbox[] {
   const used = [...(noted.get(session) ?? [])];
   // An installation may reach the same database by another address, such as past a pooler.
   const installed = session.outboxes

@@ -28,6 +28,8 @@ const QUERIES_MAX = 8;
 const CHECKS_MAX = 8;
 /** The same for the console. Its requests without a user need no database, so they have their own threads too. */
 const CONSOLE_MAX = 8;
+/** The same for metrics, which a scrape asks of every outbox at once. */
+const METRICS_MAX = 8;
 const REDELIVERIES_MAX = 32;
 /** These wait for handlers, which may need a query to finish: they must not use up the queries' threads. */
 const REDELIVERIES = ['reprocess', 'redeliver'];
@@ -49,6 +51,7 @@ export class Jobs {
   readonly #queries = new Semaphore(QUERIES_MAX);
   readonly #redeliveries = new Semaphore(REDELIVERIES_MAX);
   readonly #checks = new Semaphore(CHECKS_MAX);
+  readonly #metrics = new Semaphore(METRICS_MAX);
   readonly #console = new Semaphore(CONSOLE_MAX);
   readonly #anonymousConsole = new Semaphore(CONSOLE_MAX);
   readonly #running = new Map<number, Running>();
@@ -73,6 +76,7 @@ export class Jobs {
 
   #threadsFor(job: string, options: object): Semaphore {
     if (REDELIVERIES.includes(job)) return this.#redeliveries;
+    if (job === 'outboxMetrics') return this.#metrics;
     if (job === 'answerConsole') return 'user' in options ? this.#console : this.#anonymousConsole;
     return job === 'checkHealth' ? this.#checks : this.#queries;
   }
