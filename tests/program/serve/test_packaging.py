@@ -1,11 +1,11 @@
 # serve: the unit, the alerts and the dashboard that are shipped are sound, and name metrics that the server has.
-import json
 import re
 import shutil
 import subprocess
 import tempfile
 
 from support import program, tap
+from support.prometheus import queries_by_row
 from support.tls_server import TlsServer
 
 PACKAGING = program.ROOT / "packaging"
@@ -39,6 +39,22 @@ tests:
               summary: 1 tenants of billing are at their quota for erp
               description: They have more lanes due. trilha outbox status names the tenants; trilha outbox lanes --tenant lists their lanes.
       - {{eval_time: 44m, alertname: TrilhaOutboxTenantAtQuota, exp_alerts: []}}
+  # Replicas that Kubernetes replaces raise one alert, and do not restart its wait. Only the database without a worker is named.
+  - interval: 30s
+    input_series:
+      - {{series: 'trilha_outbox_lanes_dead{{source="billing",destination="erp",instance="a",pod="a",node="1"}}', values: 1x20 stale}}
+      - {{series: 'trilha_outbox_lanes_dead{{source="billing",destination="erp",instance="b",pod="b",node="2"}}', values: _x15 1x40}}
+      - {{series: 'trilha_outbox_lanes_dead{{source="billing",destination="erp",instance="c",pod="c",node="2"}}', values: _x15 1x40}}
+      - {{series: 'trilha_outbox_workers{{source="billing",database="acme",instance="b"}}', values: 0x60}}
+      - {{series: 'trilha_outbox_lanes_ready{{source="billing",database="acme",destination="erp",instance="b"}}', values: 1x60}}
+      - {{series: 'trilha_outbox_workers{{source="billing",database="idle",instance="b"}}', values: 0x60}}
+      - {{series: 'trilha_outbox_lanes_ready{{source="billing",database="idle",destination="erp",instance="b"}}', values: 0x60}}
+    promql_expr_test:
+      - expr: 'count without (alertstate, severity, source) (ALERTS{{alertstate="firing"}})'
+        eval_time: 16m
+        exp_samples:
+          - {{labels: '{{alertname="TrilhaOutboxLaneDead",destination="erp"}}', value: 1}}
+          - {{labels: '{{alertname="TrilhaOutboxWithoutWorker",database="acme"}}', value: 1}}
   # One tenant fails at erp. All of crm is down, which has an alert of its own.
   - interval: 30s
     input_series:
@@ -69,9 +85,10 @@ def test_a_tenant_that_stays_at_its_quota_is_told_and_one_that_was_there_for_mom
 
 
 def test_alerts_and_dashboard_name_metrics_that_the_server_has():
-    dashboard = json.loads((PACKAGING / "grafana-dashboard.json").read_text())
+    rows = queries_by_row(PACKAGING / "grafana-dashboard.json")
+    del rows["Handlers (.NET)"]
     texts = re.findall(r"expr: (.*)", (PACKAGING / "prometheus-rules.yaml").read_text())
-    texts += [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
+    texts += [query for queries in rows.values() for query in queries]
     used = {name for text in texts for name in re.findall(r"\b(?:trilha_\w+|dead_letter_queue_pending)", text)}
     with TlsServer() as server:
         server.until(lambda: server.metric("trilha_store_up") == 1)
