@@ -36,7 +36,7 @@ internal sealed class RelayPlan
             .Modules.Where(module => !options.Sources.Any(source => source.Schema == module.Schema))
             .ToList();
         if (
-            unsourced.Find(module => module.Routes.Count == 0 && options.Of(host, module.Schema).SetsDelivery) is
+            unsourced.Find(module => options.Of(host, module.Schema).SetsDelivery && !unsourced.Exists(other => other.Schema == module.Schema && other.Routes.Count > 0)) is
             { } consumer
         )
         {
@@ -106,6 +106,14 @@ internal sealed class RelayPlan
     /// <summary>The file or database that a connection string names, for comparing two of them.</summary>
     public static string DatabaseOf(string connectionString) =>
         FileOf(connectionString) ?? Setting(connectionString, "Database", "DB") ?? "";
+
+    /// <summary>The same with its server. One database may still have several, as through a pooler.</summary>
+    public static (string? Host, string Port, string Database) LocationOf(string connectionString) =>
+        (
+            Setting(connectionString, "Host", "Server"),
+            Setting(connectionString, "Port") ?? "5432",
+            DatabaseOf(connectionString)
+        );
 
     public static bool LacksPassword(string connectionString) =>
         FileOf(connectionString) is null && Setting(connectionString, "Password", "PWD", "PSW") is null;

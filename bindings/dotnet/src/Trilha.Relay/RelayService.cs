@@ -248,7 +248,7 @@ internal sealed class RelayService(
             "WEBHOOK_ADDRESS" =>
                 ". In .NET, add its range to the webhook's AllowedNetworks, such as 10.0.0.0/8, or 127.0.0.0/8 and ::1/128 for localhost.",
             "WINDOW_INVALID" =>
-                ". In .NET, the lease is LeaseDuration, the send timeout is HandlerTimeout, and Retention has Messages, Inbox, Receipts, RetryWindow and RestoreWindow.",
+                ". In .NET, the lease is LeaseDuration, the send timeout is HandlerTimeout, and Retention has Messages, Inbox, Receipts, Aggregates, InboxMarks, RetryWindow and RestoreWindow.",
             _ => null,
         };
 

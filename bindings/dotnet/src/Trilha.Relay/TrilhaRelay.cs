@@ -12,11 +12,15 @@ public sealed record RelayFinding(string Schema, string Level, string? Kind, str
 public sealed class TrilhaRelay
 {
     private readonly RelayService service;
+    private readonly OutboxJobs jobs;
 
-    internal TrilhaRelay(RelayService service) => this.service = service;
+    internal TrilhaRelay(RelayService service, OutboxJobs jobs) => (this.service, this.jobs) = (service, jobs);
 
     /// <summary>Runs the checks of <c>trilha status</c> on the relay's outboxes. A database that cannot be reached is a finding, and no exception.
     /// With more than four outboxes, it reuses recent results.</summary>
     public Task<IReadOnlyList<RelayFinding>> CheckHealthAsync(CancellationToken cancellationToken = default) =>
-        Task.Run(service.CheckHealthAsync, cancellationToken).WaitAsync(cancellationToken);
+        Task.Run(CheckAsync, cancellationToken).WaitAsync(cancellationToken);
+
+    private async Task<IReadOnlyList<RelayFinding>> CheckAsync() =>
+        [.. await service.CheckHealthAsync().ConfigureAwait(false), .. await jobs.FindUnlistedAsync().ConfigureAwait(false)];
 }

@@ -189,6 +189,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     public async Task<bool> CancelDelayedAsync(string delayKey, string? tenantId, CancellationToken cancellationToken)
     {
         ArgumentException.ThrowIfNullOrEmpty(delayKey);
+        delayKey = Module.Qualify(delayKey);
         var tenant = MessageHeaders.RequireTenant(Module, context, tenantId);
         var wasStored = Connection is null && producer.Host.InMemoryOutbox!.CancelDelayed(Module, tenant, delayKey);
         if (Connection is not null)
@@ -448,7 +449,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     private Outgoing Map(List<PendingMessage> durable, IList<IUpdateEntry> saved)
     {
         var messages = durable.FindAll(each => each.Value is not AuditEntry);
-        var aggregates = messages.ConvertAll(EntityKeys.Of);
+        var aggregates = messages.ConvertAll(AggregateOf);
         using GeneratedValues generated = new();
         if (durable.Count > 0)
             generated.Show(saved);
@@ -460,6 +461,15 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
             ],
             [.. durable.Select(each => (each.Value as AuditEntry)?.ToRow(each.Headers!.TenantId)).OfType<AuditRow>()]
         );
+    }
+
+    private AggregateKey AggregateOf(PendingMessage message)
+    {
+        var aggregate = EntityKeys.Of(message);
+        if (message.Source is not { } source)
+            return aggregate;
+        TableNames.Note(producer.Host, Module, context, source.Entry.EntityType);
+        return Module.SharesSchema ? aggregate with { Type = Module.Qualify(aggregate.Type) } : aggregate;
     }
 
     private void RecordInMemory(Outgoing outgoing)

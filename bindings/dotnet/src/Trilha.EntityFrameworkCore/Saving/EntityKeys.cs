@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
@@ -47,11 +48,11 @@ internal static class EntityKeys
         );
         if (key.Length is 0 or > KeyLengthMax)
             key = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(key)));
-        return new(
-            type.GetRootType().GetTableName() ?? type.GetTableName() ?? type.GetViewName() ?? type.ShortName(),
-            key
-        );
+        return new(TypeOf(type), key);
     }
+
+    public static string TypeOf(IEntityType type) =>
+        type.GetRootType().GetTableName() ?? type.GetTableName() ?? type.GetViewName() ?? type.ShortName();
 
     // A new entity and the same one as it is read back must give the same text.
     private static string? Format(object? value) =>

@@ -31,7 +31,10 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
             return CheckInMemory(link, scope.GetRequiredService<TrilhaHost>(), isStandIn: standIn is not null);
         link.RequireDecorated<IMigrationsModelDiffer>();
         if (standIn is null)
+        {
             CheckMigrations(module, context);
+            TableNames.NoteCollected(link.Host, module, context);
+        }
         return ContextAddress.Of(context);
     }
 

@@ -1,7 +1,15 @@
 namespace Trilha;
 
 // The JSON arguments and results of the C library, as docs/guide/bindings.md lists them.
-internal sealed record Retention(long? MessagesMs, long? InboxMs, long? ReceiptsMs, long? RetryMs, long? RestoreMs);
+internal sealed record Retention(
+    long? MessagesMs,
+    long? InboxMs,
+    long? ReceiptsMs,
+    long? AggregatesMs,
+    long? InboxMarksMs,
+    long? RetryMs,
+    long? RestoreMs
+);
 
 internal sealed record WebhookArguments(
     string Destination,

@@ -88,7 +88,7 @@ internal sealed class ConsoleJob(TrilhaHost host, OutboxJobs jobs, RelayService?
 
     private ConsoleOutbox Describe(RelaySource source)
     {
-        var name = host.Modules.FirstOrDefault(module => module.Schema == source.Schema)?.Name ?? source.Schema;
+        var name = host.SharedOutboxes.NameOf(source.Schema);
         return new(
             name,
             Path.GetFileNameWithoutExtension(RelayPlan.DatabaseOf(source.ConnectionString)),

@@ -76,12 +76,14 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
     {
         if (host.Recorder is { KeepsRelay: false })
             return [];
+        var unlisted = FindUnlistedAsync();
         var others = (await SourcesAsync().ConfigureAwait(false)).Where(source => relay?.Reads(source) != true);
         var ofOthers = LazyInitializer
             .EnsureInitialized(ref samples, () => RelayHealth.SamplesOf<(string, string)>(CheckAsync))
             .ReadAsync(others.Select(source => (source.Schema, source.ConnectionString)));
         List<RelayFinding> findings = relay is null ? [] : [.. await relay.CheckHealthAsync().ConfigureAwait(false)];
         findings.AddRange(await ofOthers.ConfigureAwait(false));
+        findings.AddRange(await unlisted.ConfigureAwait(false));
         return
         [
             .. findings
@@ -89,6 +91,13 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
                 .Select(finding => $"{finding.Schema}: {finding.Text}"),
         ];
     }
+
+    public async Task<List<RelayFinding>> FindUnlistedAsync() =>
+        host.Recorder is { KeepsRelay: false }
+            ? []
+            : await UnlistedDatabases
+                .CheckAsync(host, await SourcesAsync().ConfigureAwait(false))
+                .ConfigureAwait(false);
 
     public Func<Receipt, CancellationToken, Task<bool>> CallbacksOf(string module, string destination)
     {

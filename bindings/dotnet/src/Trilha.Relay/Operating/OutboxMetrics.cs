@@ -34,25 +34,30 @@ internal sealed class OutboxMetrics(TrilhaHost host, OutboxJobs jobs, IRelay? re
             return;
         Publish(UpMetric(0));
         var sources = await jobs.SourcesAsync().ConfigureAwait(false);
-        await Task.WhenAll(
-                sources.Select(source =>
-                    WatchAsync(source, sources.Count(other => other.Schema == source.Schema) > 1, stoppingToken)
-                )
-            )
+        await Task.WhenAll(sources.Select(source => WatchAsync(source, DatabaseTag(source, sources), stoppingToken)))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private static MetricResult UpMetric(double value) =>
         new(Up, "gauge", "Whether the outbox could be read. Its other metrics are absent otherwise.", [new([], value)]);
 
-    private async Task WatchAsync(RelaySource source, bool namesDatabase, CancellationToken stopping)
+    // Measurements with equal tags would hide each other, so databases of one name on several servers are numbered.
+    private static string? DatabaseTag(RelaySource source, List<RelaySource> all)
     {
-        List<KeyValuePair<string, object?>> tags =
-        [
-            new("source", host.Modules.FirstOrDefault(module => module.Schema == source.Schema)?.Name ?? source.Schema),
-        ];
-        if (namesDatabase)
-            tags.Add(new("database", RelayPlan.DatabaseOf(source.ConnectionString)));
+        var namesakes = all.FindAll(other => other.Schema == source.Schema);
+        var name = RelayPlan.DatabaseOf(source.ConnectionString);
+        var number =
+            namesakes.FindAll(other => RelayPlan.DatabaseOf(other.ConnectionString) == name).IndexOf(source) + 1;
+        return namesakes.Count == 1 ? null
+            : number == 1 ? name
+            : $"{name}#{number}";
+    }
+
+    private async Task WatchAsync(RelaySource source, string? database, CancellationToken stopping)
+    {
+        List<KeyValuePair<string, object?>> tags = [new("source", host.SharedOutboxes.NameOf(source.Schema))];
+        if (database is not null)
+            tags.Add(new("database", database));
         while (true)
         {
             while (!instruments.Values.Any(instrument => instrument.Value.Enabled))

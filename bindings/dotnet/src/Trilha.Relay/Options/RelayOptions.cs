@@ -66,6 +66,7 @@ public sealed class RelayOptions : DeliveryOptions
         List<(string Name, string Schema)> known =
         [
             .. host.Modules.Select(module => (module.Name, module.Schema)),
+            .. host.Modules.Where(module => module.SharesSchema).Select(module => (module.Schema, module.Schema)),
             .. Sources.Select(source => (source.Schema, source.Schema)),
         ];
         return known.Find(each => each.Name.Equals(outbox, StringComparison.OrdinalIgnoreCase)).Schema

@@ -12,6 +12,12 @@ public sealed class RetentionOptions
     /// <summary>The receipts of purged messages. By default they stay.</summary>
     public TimeSpan? Receipts { get; set; }
 
+    /// <summary>The sequence counters of idle aggregates: at least <see cref="Messages"/>. By default they stay. Once one is deleted, new aggregates no longer start at sequence 1.</summary>
+    public TimeSpan? Aggregates { get; set; }
+
+    /// <summary>An ordered inbox's last sequence of an idle aggregate: at least <see cref="Inbox"/>, and every producer's <see cref="Aggregates"/> plus both windows. By default it stays.</summary>
+    public TimeSpan? InboxMarks { get; set; }
+
     /// <summary>How long after its enqueue a message may be sent again, even by an operator. The default is 30 days.</summary>
     public TimeSpan RetryWindow { get; set; } = TimeSpan.FromDays(30);
 
@@ -23,6 +29,8 @@ public sealed class RetentionOptions
             RelayOptions.Milliseconds(Messages, nameof(Messages)),
             RelayOptions.Milliseconds(Inbox, nameof(Inbox)),
             RelayOptions.Milliseconds(Receipts, nameof(Receipts)),
+            RelayOptions.Milliseconds(Aggregates, nameof(Aggregates)),
+            RelayOptions.Milliseconds(InboxMarks, nameof(InboxMarks)),
             RelayOptions.Milliseconds(RetryWindow, nameof(RetryWindow)),
             RelayOptions.Milliseconds(RestoreWindow, nameof(RestoreWindow))
         );

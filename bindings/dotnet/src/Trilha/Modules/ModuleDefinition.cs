@@ -62,6 +62,7 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
         get => field ??= Names.Schema(DefaultSchema(Name));
         set;
     }
+    public bool SharesSchema { get; set; }
     public JsonSerializerOptions Json { get; } = MessageJson.Defaults();
     public IsolationLevel IsolationLevel { get; set; } = IsolationLevel.Unspecified;
     public bool OrderedInbox { get; set; }
@@ -94,6 +95,9 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
         [.. Middleware, .. Handlers.Select(each => each.Handler), .. Transports.Values];
 
     public static string DefaultSchema(string module) => "outbox_" + module.Replace('-', '_');
+
+    /// <summary>An entity's aggregate type, or a delay key, as the outbox stores it.</summary>
+    public string Qualify(string name) => SharesSchema ? $"{Name}.{name}" : name;
 
     /// <summary>Whether the object is a message, or is mapped to messages.</summary>
     public bool IsDurable(object raised) =>

@@ -15,6 +15,7 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
         foreach (var guard in services.GetServices<GuardDefinition>())
             host.Inbox(guard.Destination, "AddTrilhaInboxGuard");
         ignored.Report(host);
+        host.SharedOutboxes.CheckRoutes(addresses);
         var relay = services.GetService<IRelay>();
         var delivers =
             host.Recorder is not null || relay is not null || addresses.Values.All(address => address.IsInMemory);

@@ -180,7 +180,15 @@ public sealed class TrilhaBuilder<TContext>
     /// <summary>Sets the outbox's schema, which is a table prefix on SQLite. The default is <c>outbox_</c> and the module's name.</summary>
     public TrilhaBuilder<TContext> UseSchema(string schema)
     {
-        module.Schema = Names.Schema(schema);
+        (module.Schema, module.SharesSchema) = (Names.Schema(schema), false);
+        return this;
+    }
+
+    /// <summary>Uses one outbox together with the other modules that name this schema, which costs the database less than one for each.</summary>
+    /// <remarks>The module's name then leads its entities' aggregate types and its delay keys, as in <c>purchasing.orders</c>, so that no other module has the same.</remarks>
+    public TrilhaBuilder<TContext> UseSharedSchema(string schema)
+    {
+        (module.Schema, module.SharesSchema) = (Names.Schema(schema), true);
         return this;
     }
 

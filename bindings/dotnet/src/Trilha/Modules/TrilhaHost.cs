@@ -47,6 +47,7 @@ internal sealed class TrilhaHost
         Metrics = meters is null ? null : new(meters.Create("Trilha", OutboxSchema.CurrentRelease));
         destinations = new(() => Destination.AllOf(Modules));
         PayloadNames = new(this);
+        SharedOutboxes = new(this);
         addresses = new(CheckModulesAsync);
     }
 
@@ -59,6 +60,8 @@ internal sealed class TrilhaHost
     public MessageRecorder? Recorder { get; }
     public DeliveryMetrics? Metrics { get; }
     public PayloadNames PayloadNames { get; }
+    public SharedOutboxes SharedOutboxes { get; }
+    public UsedDatabases UsedDatabases { get; } = new();
     public IRelay? Relay { get; set; }
 
     /// <summary>Takes the messages of contexts on the InMemory provider. Null refuses that provider.</summary>

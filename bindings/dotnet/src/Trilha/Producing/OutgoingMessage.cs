@@ -36,7 +36,7 @@ internal sealed record MessageHeaders(
             cause?.MessageId,
             activity?.Id,
             options?.DueAt,
-            options?.DelayKey
+            options?.DelayKey is { Length: > 0 } key ? module.Qualify(key) : options?.DelayKey
         );
     }
 

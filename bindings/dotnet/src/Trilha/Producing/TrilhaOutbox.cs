@@ -59,7 +59,7 @@ public sealed class TrilhaOutbox
                 session,
                 module.Schema,
                 MessageHeaders.RequireTenant(module, session.Connection, tenantId),
-                delayKey
+                module.Qualify(delayKey)
             )
             .ConfigureAwait(false);
     }

@@ -193,7 +193,10 @@ internal sealed class TransactionRecord
         }
         Status = TransactionStatus.Committed;
         foreach (var producer in enqueuers)
+        {
+            producer.Host.UsedDatabases.Note(producer.Module.Schema, connection);
             producer.Host.Relay?.Wake(producer.Module, connection);
+        }
         finalWrite?.Committed();
         return due;
     }

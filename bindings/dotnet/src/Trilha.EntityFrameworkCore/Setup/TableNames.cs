@@ -1,0 +1,36 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Metadata;
+
+namespace Trilha;
+
+/// <summary>Reports the tables behind a module's aggregates, so that the host finds two of one name in one outbox.</summary>
+internal static class TableNames
+{
+    /// <summary>At the start, only the entities that have events are known to be aggregates.</summary>
+    public static void NoteCollected(TrilhaHost host, ModuleDefinition module, DbContext context)
+    {
+        foreach (var type in context.Model.GetEntityTypes())
+        {
+            if (module.Collectors.Exists(collector => collector.Entity.IsAssignableFrom(type.ClrType)))
+                Note(host, module, context, type);
+        }
+    }
+
+    public static void Note(TrilhaHost host, ModuleDefinition module, DbContext context, IEntityType type)
+    {
+        // A SQLite file has one table of each name.
+        if (
+            !host.SharedOutboxes.MayCollide(module)
+            || context.Database.ProviderName is ContextLink.Sqlite or ContextLink.InMemory
+        )
+            return;
+        // Without a schema in the model, the connection's search path or login chooses it.
+        var location = type.GetRootType().GetSchema() ?? type.GetSchema() ?? context.Database.GetConnectionString();
+        host.SharedOutboxes.NoteTable(
+            module,
+            context.Database.GetDbConnection().Database,
+            EntityKeys.TypeOf(type),
+            location
+        );
+    }
+}
