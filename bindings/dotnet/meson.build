@@ -14,7 +14,7 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     test('dotnet-' + name, find_program('scripts/test'), args : [meson.project_build_root(), arguments], env : own_server,
       protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 600, priority : 2)
   endforeach
-  foreach name : ['package', 'update']
+  foreach name : ['package', 'shared', 'update']
     test('dotnet-' + name, python, args : [files('../../tests/dotnet/test_' + name + '.py'), meson.project_build_root()],
       protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 900, priority : 2)
   endforeach

@@ -39,13 +39,14 @@ def dotnet_modules(count: int) -> str:
         classes.append(f'sealed class {own}Db(DbContextOptions<{own}Db> options) : ModuleDb(options, "{name}") {{ '
                        "protected override Message? MessageOf(int step, Work work) => step switch { "
                        + "".join(f"{step} => new {own}Step{step}(work), " for step in steps) + "_ => null }; }")
-        calls.append(f'services.AddDbContext<{own}Db>(o => o.UseNpgsql(database)).AddTrilha<{own}Db>("{name}", t => t'
+        calls.append(f'services.AddDbContext<{own}Db>(o => o.UseNpgsql(settings["DATABASE_{name}"] ?? settings["DATABASE"]))'
+                     f'.AddTrilha<{own}Db>("{name}", t => (settings["SHARED_SCHEMA"] is {{ }} schema ? t.UseSharedSchema(schema) : t)'
                      + "".join(f'.Message<{own}Step{step}>("{name}.step{step}", to: "{following}")'
                                f".Handle<{before}Step{step}, Handler<{own}Db, {before}Step{step}>>()" for step in steps) + ");")
     contexts = ", ".join(f"typeof({name.upper()}Db)" for name, _, _ in ring(count))
     return "\n".join(["using Microsoft.EntityFrameworkCore;", "using Trilha;", *classes,
                       f"static class Modules {{ public static Type[] Contexts = [{contexts}];",
-                      "public static void Add(IServiceCollection services, string database) {", *calls, "} }\n"])
+                      "public static void Add(IServiceCollection services, IConfiguration settings) {", *calls, "} }\n"])
 
 
 def npgsql(url: str) -> str:

@@ -3,5 +3,7 @@ if get_option('tests') and get_option('b_sanitize') == 'none' and host_machine.s
   foreach language : ['dotnet', 'nestjs']
     test('grown-' + language, python, args : [files('test_grown.py'), meson.project_build_root(), language, bench_hosted[0], node_addon],
       depends : [exe_trilha, libs_trilha.get_shared_lib()], env : own_server, protocol : 'tap', suite : ['processes', 'plain'], timeout : 900, is_parallel : false)
+    test('grown-operations-' + language, python, args : [files('test_operations.py'), meson.project_build_root(), language, bench_hosted[0], node_addon],
+      depends : [exe_trilha, libs_trilha.get_shared_lib()], env : own_server, protocol : 'tap', suite : ['processes', 'plain'], timeout : 900, priority : 1)
   endforeach
 endif

@@ -39,9 +39,15 @@ class System(contextlib.ExitStack):
 
     def start(self) -> None:
         """Starts all replicas at once, as a first deployment does."""
+        self.install()
+        self.start_replicas()
+
+    def install(self) -> None:
         if arguments := self.application.install_arguments:
             job = Container(self.application.image, "install", self.logs / "install.log", self.variables, *arguments)
             assert job.process.wait() == 0, job.log()[-4000:]
+
+    def start_replicas(self) -> None:
         for pod in [self.add() for _ in range(self.replicas)]:
             pod.await_ready()
 

@@ -39,10 +39,12 @@ def connection_string(site):
 class Application:
     """A copy in `scratch`, built on `packages`. NuGet never unpacks a version twice, so `cache` must be the application's own."""
 
-    def __init__(self, release, packages, scratch, cache):
+    def __init__(self, release, packages, scratch, cache, source=None):
+        """`source` is a folder with other code for the same project file."""
         self.folder = pathlib.Path(scratch, "Depot")
-        for each in RECORDED[:RECORDED.index(release) + 1]:
-            shutil.copytree(HERE / each / "dotnet", self.folder, dirs_exist_ok=True)
+        for each in [source] if source else [HERE / each / "dotnet" for each in RECORDED[:RECORDED.index(release) + 1]]:
+            shutil.copytree(each, self.folder, dirs_exist_ok=True)
+        shutil.copy(HERE / RECORDED[0] / "dotnet/Depot.csproj", self.folder)
         version = next(packages.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
         self.variables = {"TRILHA_PACKAGES": str(packages), "TrilhaVersion": version, "NUGET_PACKAGES": str(cache)}
         for stale in cache.glob("trilha*"):

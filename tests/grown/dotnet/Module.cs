@@ -36,6 +36,8 @@ sealed class Handler<TDb, TMessage>(TDb db) : IMessageHandler<TMessage>
     public async Task HandleAsync(TMessage message, MessageContext context, CancellationToken cancellationToken)
     {
         var (step, work) = message;
+        if (work.WorkMs < 0)
+            throw new MessageRejectedException("The test asked for a dead letter.");
         await Task.Delay(work.WorkMs, cancellationToken);
         db.Add(new Effect(0, work.Account, step, work.Number, context.Attempt, Environment.MachineName));
         db.Send(step + 1, work);

@@ -1,12 +1,16 @@
 // The host of the modules that applications.py generates, with Trilha's default settings. With the argument "install", it installs the outboxes and ends.
+using OpenTelemetry.Metrics;
 using Trilha;
 
 var builder = WebApplication.CreateBuilder();
 builder.Logging.AddFilter("Microsoft", LogLevel.Warning).AddFilter("Microsoft.Hosting", LogLevel.Information);
 builder.Logging.AddSimpleConsole(o => o.SingleLine = true);
-Modules.Add(builder.Services, builder.Configuration["DATABASE"]!);
+Modules.Add(builder.Services, builder.Configuration);
 builder.Services.AddTrilhaRelay();
 builder.Services.AddHealthChecks().AddTrilha();
+var exportsMetrics = builder.Configuration["METRICS"] is not null;
+if (exportsMetrics)
+    builder.Services.AddOpenTelemetry().WithMetrics(o => o.AddMeter("Trilha").AddPrometheusExporter());
 var app = builder.Build();
 
 if (args is ["install"])
@@ -15,6 +19,8 @@ if (args is ["install"])
     return;
 }
 
+if (exportsMetrics)
+    app.MapPrometheusScrapingEndpoint();
 app.MapHealthChecks("/ready", new() { Predicate = check => check.Tags.Contains("ready") });
 app.MapHealthChecks("/delivery", new() { Predicate = check => check.Tags.Contains("delivery") });
 

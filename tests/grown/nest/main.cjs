@@ -1,6 +1,6 @@
 // The host of the modules that applications.py generates, with Trilha's default settings.
 const { Controller, Dependencies, Get, HttpCode, Module, Param, Post, Query } = require('@nestjs/common');
-const { ServiceUnavailableException } = require('@nestjs/common');
+const { Header, ServiceUnavailableException } = require('@nestjs/common');
 const { ModuleRef, NestFactory } = require('@nestjs/core');
 const { TypeOrmModule } = require('@nestjs/typeorm');
 const { EventBusModule, EventBusService } = require('trilha/nestjs');
@@ -21,6 +21,10 @@ class Api {
     return findings.length === 0 ? 'Healthy' : JSON.stringify(findings);
   }
 
+  metrics() {
+    return this.bus.prometheusMetrics();
+  }
+
   post({ account, number }, { workMs }) {
     const service = this.providers.get(modules[account % modules.length].Service, { strict: false });
     return service.post({ account: Number(account), number: Number(number), workMs: Number(workMs) });
@@ -28,6 +32,7 @@ class Api {
 }
 decorate(Api, 'ready', Get('ready'));
 decorate(Api, 'delivery', Get('delivery'));
+decorate(Api, 'metrics', Get('metrics'), Header('Content-Type', 'text/plain; version=0.0.4'));
 decorate(Api, 'post', Post('entries/:account/:number'), HttpCode(200));
 [Param(), Query()].forEach((parameter, index) => parameter(Api.prototype, 'post', index));
 Reflect.decorate([Controller(), Dependencies(ModuleRef, EventBusService)], Api);
@@ -37,7 +42,7 @@ const url = process.env.DATABASE;
 Module({
   imports: [
     TypeOrmModule.forRoot({ type: 'postgres', url }),
-    EventBusModule.forRoot({ store: url, eventLog: false }),
+    EventBusModule.forRoot(process.env.EVENT_LOG ? { store: url, migrate: true } : { store: url, eventLog: false }),
     ...modules.map(({ Feature }) => Feature),
   ],
   controllers: [Api],

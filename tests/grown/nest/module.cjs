@@ -36,6 +36,7 @@ function feature({ name, previous, next, steps }) {
 
     handle(message, delivery) {
       this.once ??= this.inbox.handler(async (tx, { payload: { step, work } }, { attempt }) => {
+        if (work.workMs < 0) throw new Error('the test asked for a dead letter');
         await sleep(work.workMs);
         const sql = `INSERT INTO ${name}.effects VALUES (DEFAULT, $1, $2, $3, $4, $5)`;
         await tx.query(sql, [work.account, step, work.number, attempt, hostname()]);
@@ -49,7 +50,8 @@ function feature({ name, previous, next, steps }) {
 
   class Feature {}
   const routes = Object.fromEntries(Array.from({ length: steps }, (_, i) => [`${name}.step${i + 1}`, next]));
-  const outbox = OutboxModule.register({ schema, origin: name, install: { routes } });
+  const relay = process.env.MAX_ATTEMPTS ? { maxAttempts: Number(process.env.MAX_ATTEMPTS) } : undefined;
+  const outbox = OutboxModule.register({ schema, origin: name, install: { routes }, relay });
   Module({ imports: [outbox], providers: [Service] })(Feature);
   return { Feature, Service };
 }
