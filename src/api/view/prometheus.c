@@ -132,19 +132,17 @@ static void write_partitions(const trilha_consumer_states *states, trilha_buffer
 }
 
 void trilha_metrics_write_consumers(const trilha_consumer_states *states, trilha_buffer *out) {
-    write_consumers(states, "trilha_consumer_cursor_sequence", "Sequence number of a consumer's cursor.",
-                    cursor, out);
-    write_consumers(states, "trilha_consumer_lag_events", "Consumer lag in events, counted up to 10000.",
-                    lag_events, out);
-    write_consumers(states, "trilha_consumer_lag_seconds",
-                    "Age of the oldest event that a consumer has not handled.", lag_seconds, out);
-    write_consumers(states, "trilha_consumer_cursor_valid",
-                    "Whether the cursor exists and is consistent with the log.", cursor_valid, out);
-    write_consumers(states, "trilha_consumer_handler_running_seconds",
-                    "How long the current handler call has been running.", running_seconds, out);
-    write_consumers(states, "trilha_consumer_retry_failures",
-                    "Failed calls for the event that is being retried in place.", retry_failures, out);
-    write_consumers(states, "trilha_consumer_retry_seconds", "How long that event has been retried.",
-                    retry_seconds, out);
-    write_partitions(states, out);
+  write_consumers(states, "trilha_consumer_cursor_sequence", "Sequence number of a consumer's cursor.", cursor, out);
+  write_consumers(states, "trilha_consumer_lag_events", "Consumer lag in events, counted up to 10000.", lag_events,
+                  out);
+  write_consumers(states, "trilha_consumer_lag_seconds", "Age of the oldest event that a consumer has not handled.",
+                  lag_seconds, out);
+  write_consumers(states, "trilha_consumer_cursor_valid", "Whether the cursor exists and is consistent with the log.",
+                  cursor_valid, out);
+  write_consumers(states, "trilha_consumer_handler_running_seconds",
+                  "How long the current handler call has been running.", running_seconds, out);
+  write_consumers(states, "trilha_consumer_retry_failures",
+                  "Failed calls for the event that is being retried in place.", retry_failures, out);
+  write_consumers(states, "trilha_consumer_retry_seconds", "How long that event has been retried.", retry_seconds, out);
+  write_partitions(states, out);
 }

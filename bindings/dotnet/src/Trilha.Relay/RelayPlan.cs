@@ -36,7 +36,10 @@ internal sealed class RelayPlan
             .Modules.Where(module => !options.Sources.Any(source => source.Schema == module.Schema))
             .ToList();
         if (
-            unsourced.Find(module => options.Of(host, module.Schema).SetsDelivery && !unsourced.Exists(other => other.Schema == module.Schema && other.Routes.Count > 0)) is
+            unsourced.Find(module =>
+                options.Of(host, module.Schema).SetsDelivery
+                && !unsourced.Exists(other => other.Schema == module.Schema && other.Routes.Count > 0)
+            ) is
             { } consumer
         )
         {

@@ -22,5 +22,8 @@ public sealed class TrilhaRelay
         Task.Run(CheckAsync, cancellationToken).WaitAsync(cancellationToken);
 
     private async Task<IReadOnlyList<RelayFinding>> CheckAsync() =>
-        [.. await service.CheckHealthAsync().ConfigureAwait(false), .. await jobs.FindUnlistedAsync().ConfigureAwait(false)];
+        [
+            .. await service.CheckHealthAsync().ConfigureAwait(false),
+            .. await jobs.FindUnlistedAsync().ConfigureAwait(false),
+        ];
 }

@@ -15,7 +15,10 @@ public static class TrilhaRelayServiceCollectionExtensions
     {
         services.AddTrilhaOperator(configure).TryAddSingleton<RelayService>();
         services.TryAddSingleton<IRelay>(provider => provider.GetRequiredService<RelayService>());
-        services.TryAddSingleton(provider => new TrilhaRelay(provider.GetRequiredService<RelayService>(), provider.GetRequiredService<OutboxJobs>()));
+        services.TryAddSingleton(provider => new TrilhaRelay(
+            provider.GetRequiredService<RelayService>(),
+            provider.GetRequiredService<OutboxJobs>()
+        ));
         return services
             .AddHostedService(provider => provider.GetRequiredService<RelayService>())
             .AddHostedService<UnhandledCheck>();

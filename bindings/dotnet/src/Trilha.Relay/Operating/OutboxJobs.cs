@@ -84,12 +84,7 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
         List<RelayFinding> findings = relay is null ? [] : [.. await relay.CheckHealthAsync().ConfigureAwait(false)];
         findings.AddRange(await ofOthers.ConfigureAwait(false));
         findings.AddRange(await unlisted.ConfigureAwait(false));
-        return
-        [
-            .. findings
-                .Where(RelayHealth.Degrades)
-                .Select(finding => $"{finding.Schema}: {finding.Text}"),
-        ];
+        return [.. findings.Where(RelayHealth.Degrades).Select(finding => $"{finding.Schema}: {finding.Text}")];
     }
 
     public async Task<List<RelayFinding>> FindUnlistedAsync() =>

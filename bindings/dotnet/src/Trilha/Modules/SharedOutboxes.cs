@@ -36,15 +36,19 @@ internal sealed class SharedOutboxes(TrilhaHost host)
             .SelectMany(modules => modules)
             .Where(module => !addresses[module].IsInMemory)
             .SelectMany(module => module.Routes, (module, route) => (Module: module, Route: route))
-            .GroupBy(
-                each => (DatabaseOf(addresses[each.Module]), each.Module.Schema, each.Route.Message)
-            );
+            .GroupBy(each => (DatabaseOf(addresses[each.Module]), each.Module.Schema, each.Route.Message));
         foreach (var routes in namesakes)
         {
             foreach (var module in routes.Select(each => each.Module).Distinct())
             {
                 if (routes.FirstOrDefault(each => !module.Routes.Contains(each.Route)) is ({ } other, { } route))
-                    host.Logger.MessageTakesOtherRoute(module.Name, route.Message, route.Destination, other.Name, module.Schema);
+                    host.Logger.MessageTakesOtherRoute(
+                        module.Name,
+                        route.Message,
+                        route.Destination,
+                        other.Name,
+                        module.Schema
+                    );
             }
         }
     }
