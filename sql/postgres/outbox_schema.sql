@@ -631,6 +631,9 @@ CREATE FUNCTION billing.outbox_purge_is_due(p_older_ms bigint, p_aggregates bool
 CREATE FUNCTION billing.outbox_purge_messages(p_older_ms bigint, p_aggregate bigint, p_sequence bigint, p_batch bigint, p_dry_run boolean, p_user text, p_reason text) RETURNS TABLE(purged bigint, oldest timestamp with time zone, newest timestamp with time zone, next_aggregate bigint, next_sequence bigint, ended boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_purge_periods(p_within_ms bigint) RETURNS text
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_purge_prefixes(p_aggregates bigint[], p_older timestamp with time zone, p_limit bigint) RETURNS TABLE(aggregate bigint, last bigint)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1065,6 +1068,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_purge_queue_all()', '', 'EXECUTE', ''),
     ('function', 'outbox_forgotten_before()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_never_purged(bigint)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_purge_periods(bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_to_us(timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_prefixes(bigint[], timestamptz, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_claim(bigint, text)', 'operator', 'EXECUTE', ''),
