@@ -1,5 +1,8 @@
 """Topics, events and positions that have the name of another one: test_identity.py TRILHA."""
+import contextlib
 import json
+import signal
+import threading
 import time
 import uuid
 
@@ -92,32 +95,119 @@ def test_a_topic_that_was_recreated_and_trimmed_to_the_position_is_a_warning_and
         assert s.ok(*ONCE).err == ""
 
 
+def read_by_gate(s):
+    return [json.loads(line)["payload"]["pedido"] for line in (s.path / "gated").read_text().split("\n")[:-1]]
+
+
+def spawn_gated(s, order):
+    """Returns a consumer whose handler has the order, and waits while the file `called` exists."""
+    gated = f"if tee -a gated | grep -q {order}; then touch called; while test -e called; do sleep 0.1; done; fi"
+    consumer = s.spawn("consume", "--colony", "stock", "--type", TYPE, "--from", "start", "--each", "--shell", gated)
+    until((s.path / "called").exists, s.log)
+    return consumer
+
+
 def recreate_during_a_call(topic, s):
-    """Returns the consumer, whose handler waits while the file `called` exists."""
     write_abc(topic, "old")
     topic.configure("cleanup.policy", "compact,delete")
     topic.delete_before(2)  # so that no earlier record becomes an anchor
-    gated = "if grep -q oldc; then touch called; while test -e called; do sleep 0.1; done; fi"
-    consumer = s.spawn("consume", "--colony", "stock", "--type", TYPE, "--from", "start", "--each", "--shell", gated)
-    until((s.path / "called").exists, s.log)
+    consumer = spawn_gated(s, "oldc")
     with suspended(consumer):  # so that its client does not see the topic missing
         recreate_without_offset_2(topic, s)
     return consumer
 
 
-def test_a_recreated_topic_is_a_warning_although_the_coordinator_answers_late():
+def test_a_recreated_topic_is_read_whole_although_the_coordinator_answers_late():
     topic, delays = Topic(1), []
     with Service(topic.settings(consume={})) as s, ProduceProxy(before=lambda key: key == OFFSET_FETCH and delays and time.sleep(delays.pop())) as proxy:
         s.configure(brokers=proxy.brokers)
         recreate_during_a_call(topic, s)
         delays.append(3)
         (s.path / "called").unlink()
-        until(lambda: UNVERIFIED in s.log() or "kafka.position_reset" in s.log(), s.log)
+        until(lambda: read_by_gate(s) == ["oldc", "newa", "newb", "last"], s.log)
         assert "kafka.coordinator_unavailable" in s.log(), s.log()
 
 
+@contextlib.contextmanager
+def silent_coordinator(s):
+    """Yields an event. While it is set, the coordinator answers no request for the group's offsets."""
+    silent = threading.Event()
+
+    def wait(key):
+        while key == OFFSET_FETCH and silent.is_set():
+            time.sleep(0.05)
+    with ProduceProxy(before=wait) as proxy:
+        s.configure(brokers=proxy.brokers)
+        try:
+            yield silent
+        finally:
+            silent.clear()
+
+
+def end_and_read_on(s, consumer, silent, end, position):
+    """Ends the consumer once it has acted on a check that the coordinator did not answer."""
+    until(lambda: "kafka.coordinator_unavailable" in s.log(), s.log)
+    until(lambda: stored(s) > position or s.sql("SELECT 1 FROM core.kafka_position WHERE anchor_hash = 1"), s.log)  # it read on, or noticed
+    consumer.send_signal(end)
+    consumer.wait(TIMEOUT_S)
+    silent.clear()
+    s.ok(*ONCE)
+
+
 @on_both_stores
-def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_is_a_warning(postgres):
+def test_a_recreated_compacted_topic_is_read_whole_although_the_coordinator_is_silent_until_the_consumer_ends(postgres):
+    topic = Topic(1)
+    with Service(topic.settings(consume={}, properties=["session.timeout.ms=6000"]), postgres) as s, silent_coordinator(s) as silent:
+        compact_eagerly(topic)
+        orders = handle_old_records(topic, s)
+        consumer = s.spawn(*consume("--verbose"))
+        until(lambda: "kafka.assigned" in s.log(), s.log)
+        with suspended(consumer):
+            orders += recreate_without_offset_2(topic, s)
+            silent.set()
+            time.sleep(0.5)  # the silence after which it checks
+        end_and_read_on(s, consumer, silent, signal.SIGTERM if postgres else signal.SIGKILL, position=3)
+        assert s.orders() == orders, (s.orders(), s.log())
+
+
+def test_a_topic_that_is_recreated_during_a_call_is_read_whole_although_the_coordinator_is_silent():
+    topic = Topic(1)
+    with Service(topic.settings(consume={}, properties=["session.timeout.ms=6000"])) as s, silent_coordinator(s) as silent:
+        compact_eagerly(topic)
+        orders = handle_old_records(topic, s)
+        write_keyed(topic, "d", "gated")
+        consumer = spawn_gated(s, "gated")
+        with suspended(consumer):
+            orders += recreate_without_offset_2(topic, s)[:2]
+            write_keyed(topic, "c", "newest")
+            await_compaction(topic, 3)
+        silent.set()
+        (s.path / "called").unlink()
+        end_and_read_on(s, consumer, silent, signal.SIGKILL, position=4)
+        assert s.orders() == [*orders, "newest"], (s.orders(), s.log())
+
+
+def test_a_compacted_anchor_and_a_silent_coordinator_neither_hold_up_nor_repeat_records():
+    topic = Topic(1)
+    with Service(topic.settings(consume={"deduplicate_s": 0})) as s, silent_coordinator(s) as silent:
+        compact_eagerly(topic)
+        orders = handle_old_records(topic, s)
+        consumer = s.spawn(*consume("--verbose"))
+        until(lambda: "kafka.assigned" in s.log(), s.log)
+        with suspended(consumer):
+            write_keyed(topic, "c", "last")
+            await_compaction(topic, 2)
+            silent.set()
+            time.sleep(0.5)
+        until(lambda: "last" in s.orders(), s.log)
+        silent.clear()
+        consumer.terminate()
+        consumer.wait(TIMEOUT_S)
+        assert s.ok(*ONCE).err.count("kafka.position_") == 0 and s.orders() == [*orders, "last"], s.orders()
+
+
+@on_both_stores
+def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_is_read_whole(postgres):
     for stops in (False, True):
         topic = Topic(1)
         with Service(topic.settings(consume={}), postgres) as s:
@@ -127,9 +217,10 @@ def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_is_a_warn
             (s.path / "called").unlink()
             if stops:
                 assert consumer.wait(TIMEOUT_S) == 0, s.log()
-                s.spawn(*consume())
-            until(lambda: stored(s) > 3, s.log)
-            until(lambda: UNVERIFIED in s.log(), s.log)  # the check comes with the next commit, after the position is stored
+                s.ok(*ONCE)
+                assert s.orders() == ["newa", "newb", "last"], (s.orders(), s.log())
+            else:
+                until(lambda: read_by_gate(s) == ["oldc", "newa", "newb", "last"], s.log)
 
 
 @on_both_stores

@@ -1,7 +1,8 @@
 /* consumer/kafka/anchors: checks that a position still counts in the partition that the broker has.
  *
  * A position has two anchors, each a record that it has passed. `last` follows every delivery. `checked` follows only
- * a successful check, so that records of a recreated topic that were read between two checks cannot hide the change. */
+ * a successful check, so that records of a recreated topic that were read between two checks cannot hide the change.
+ * If the record of `checked` is gone, a check succeeds only when the group's offset in Kafka is still there. */
 #include "base/error.h"
 #include "consumer/kafka/kafka_internal.h"
 
@@ -9,6 +10,10 @@
  * before the first delivery after a shorter silence, and now and then anyway. */
 enum { SILENCE_MS = 400, CHECK_TIMEOUT_MS = 2000 };
 enum { PAUSE_FACTOR = 9 }; /* unanswered checks take at most a tenth of the time from the other partitions */
+
+static bool is_compacted(const trilha_kafka_feed *f, const trilha_kafka_assigned *a) {
+  return (f->compacted >> a->topic & 1) != 0;
+}
 
 static void add_partition(trilha_fields *fields, const trilha_kafka_partition *partition) {
   trilha_fields_text(fields, "colonia", partition->colonia);
@@ -60,7 +65,7 @@ static trilha_status compare(trilha_kafka_feed *f, const trilha_kafka_assigned *
     *ret_evidence = found.hash == anchor.hash ? TRILHA_KAFKA_SAME : TRILHA_KAFKA_DIFFERENT;
     return TRILHA_OK;
   }
-  if (anchor.hash == TRILHA_KAFKA_NO_RECORD || (f->compacted >> a->topic & 1) != 0) return TRILHA_OK;
+  if (anchor.hash == TRILHA_KAFKA_NO_RECORD || is_compacted(f, a)) return TRILHA_OK;
   status = trilha_kafka_probe_offset(f, &a->at.partition, RD_KAFKA_OFFSET_BEGINNING, timeout_ms, &first, err);
   if (anchor.offset >= first) *ret_evidence = TRILHA_KAFKA_DIFFERENT;
   return status;
@@ -74,7 +79,8 @@ trilha_status trilha_kafka_compare_anchors(trilha_kafka_feed *f, const trilha_ka
   trilha_kafka_evidence last = checked;
   if (status == TRILHA_OK && anchors->last.offset != anchors->checked.offset)
     status = compare(f, a, anchors->last, timeout_ms, &last, err);
-  *ret_found = (trilha_kafka_comparison){.both = last > checked ? last : checked, .last = last};
+  *ret_found = (trilha_kafka_comparison){
+      .both = last > checked ? last : checked, .last = last, .older = anchors->checked.offset < 0 ? last : checked};
   return status;
 }
 
@@ -93,11 +99,22 @@ void trilha_kafka_note_checked(trilha_kafka_assigned *a) {
       a->at.anchors.checked.offset != a->at.anchors.last.offset || a->at.anchors.checked_end != a->at.end_offset;
   a->at.anchors.checked = a->at.anchors.last;
   a->at.anchors.checked_end = a->at.end_offset;
+  a->checked_us = a->last_us = trilha_clock_wall_us();
   a->logged_unavailable = false;
 }
 
 void trilha_kafka_note_delivery(trilha_kafka_assigned *a) {
   a->silent_at = trilha_deadline_in_ms(SILENCE_MS);
+}
+
+void trilha_kafka_begin_delivery(trilha_kafka_assigned *a) {
+  a->last_us = trilha_clock_wall_us();
+  trilha_kafka_note_delivery(a);
+}
+
+/* A long call counts as silence only for a compacted topic. Any other keeps its anchors until the periodic check. */
+void trilha_kafka_end_delivery(const trilha_kafka_feed *f, trilha_kafka_assigned *a) {
+  if (!is_compacted(f, a)) trilha_kafka_note_delivery(a);
 }
 
 static trilha_deadline pause_after(int64_t began_ns) {
@@ -154,6 +171,26 @@ static trilha_status compare_briefly(trilha_kafka_feed *f, const trilha_kafka_as
   return status;
 }
 
+/* For a position that neither its older anchor nor the group's offset confirms. A finding goes into the anchors, where
+ * the next claim finds it. The stored position cannot show it, because that may have moved since the recreation. */
+static trilha_status find_rewrite(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool *ret_rewritten,
+                                  trilha_error *err) {
+  trilha_kafka_anchors *anchors = &a->at.anchors;
+  int64_t first = 0;
+  if (anchors->checked.offset < 0) { /* so that a record of the new topic does not become the only anchor */
+    anchors->checked = anchors->last;
+    a->checked_us = a->last_us;
+    a->unstored = true;
+  }
+  if (!is_compacted(f, a)) return TRILHA_OK;
+  trilha_status status =
+      trilha_kafka_probe_offset(f, &a->at.partition, RD_KAFKA_OFFSET_BEGINNING, CHECK_TIMEOUT_MS, &first, err);
+  if (status == TRILHA_OK)
+    status = trilha_kafka_is_rewritten(f, a, first, anchors->checked.offset + 1, a->checked_us, ret_rewritten, err);
+  if (*ret_rewritten) anchors->checked = (trilha_kafka_anchor){first, TRILHA_KAFKA_REPLACED_RECORD};
+  return status;
+}
+
 /* Without an answer nothing is delivered: the partition is claimed again, which repeats the check or reports the error.
  * A periodic check only tries later, so that one unreachable leader does not hold up the other partitions. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery) {
@@ -163,15 +200,29 @@ void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool bef
                                       : trilha_deadline_passed(a->check_at) && trilha_deadline_passed(f->probe_at);
   if (!is_due) return;
   if (a->state == TRILHA_KAFKA_READING) a->check_at = trilha_deadline_in_ms(TRILHA_KAFKA_CHECK_EVERY_MS);
-  const trilha_status status = before_delivery
-                                   ? trilha_kafka_compare_anchors(f, a, TRILHA_KAFKA_REQUEST_MS, &found, &error)
-                                   : compare_briefly(f, a, &found, &error);
-  if (status == TRILHA_OK && found.both == TRILHA_KAFKA_UNKNOWN) trilha_kafka_check_offsets(f, a, 1);
+  trilha_status status = before_delivery ? trilha_kafka_compare_anchors(f, a, TRILHA_KAFKA_REQUEST_MS, &found, &error)
+                                         : compare_briefly(f, a, &found, &error);
+  bool differs = found.both == TRILHA_KAFKA_DIFFERENT, is_confirmed = true;
+  if (status == TRILHA_OK && !differs && found.older == TRILHA_KAFKA_UNKNOWN)
+    is_confirmed = !a->offset_vanished && trilha_kafka_check_offsets(f, a, 1) && !a->offset_vanished;
+  if (!is_confirmed) status = find_rewrite(f, a, &differs, &error);
   if (status != TRILHA_OK && !before_delivery)
     trilha_kafka_log_unavailable(f, a, &error);
-  else if (status != TRILHA_OK || a->state == TRILHA_KAFKA_UNAVAILABLE || found.both == TRILHA_KAFKA_DIFFERENT ||
-           a->offset_vanished)
+  else if (status != TRILHA_OK || a->state == TRILHA_KAFKA_UNAVAILABLE || differs || a->offset_vanished)
     f->must_retake = true;
-  else
+  else if (is_confirmed)
     trilha_kafka_note_checked(a);
+}
+
+/* It also runs when the consumer stops, and takes about as long as one check without an answer at most. */
+void trilha_kafka_check_before_release(trilha_kafka_feed *f) {
+  const trilha_deadline end = trilha_deadline_in_ms(CHECK_TIMEOUT_MS);
+  f->probe.stopping = NULL;
+  for (size_t i = 0; i < f->assigned_count && !trilha_deadline_passed(end); i++) {
+    trilha_kafka_assigned *a = &f->assigned[i];
+    if (a->state != TRILHA_KAFKA_READING || !is_compacted(f, a) || a->last_us == a->checked_us) continue;
+    a->check_at = trilha_deadline_in_ms(0);
+    trilha_kafka_check(f, a, false);
+  }
+  f->probe.stopping = &f->consumer->stopping;
 }

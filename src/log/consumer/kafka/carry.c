@@ -109,7 +109,7 @@ static trilha_status is_replaced(const progress *p, trilha_text grupo, const tri
   if (p->faults[o->partition] == 0) {
     status = trilha_kafka_compare_anchors(p->feed, &a, TRILHA_KAFKA_REQUEST_MS, &found, err);
     *ret_replaced = found.both == TRILHA_KAFKA_DIFFERENT;
-    if (status != TRILHA_OK || found.both != TRILHA_KAFKA_UNKNOWN) return status;
+    if (status != TRILHA_OK || *ret_replaced || found.older != TRILHA_KAFKA_UNKNOWN) return status;
     bool has_offset = false; /* it would have vanished with its topic */
     status = trilha_kafka_probe_group_offset(p->feed, &a.at.partition, &has_offset, err);
     if (status != TRILHA_OK || has_offset) return status;

@@ -66,6 +66,7 @@ typedef struct trilha_kafka_assigned {
   int64_t due_from[TRILHA_CONSUMER_TYPES_MAX]; /* for each of the consumer's types, the first offset to deliver */
   int64_t replay_until;                        /* an operator moved back from here: no earlier record is a repeat */
   trilha_deadline silent_at, check_at;         /* when its anchors are checked before a delivery, and without one */
+  int64_t checked_us, last_us;                 /* by when the record of each anchor, and all before it, existed */
   int64_t crashed_attempt;                     /* in which the previous holder died, on the first record; 0: none */
   size_t suspects;                             /* so many of the next events may have been in flight when it died */
   int64_t suspects_end;                        /* none from this offset on was */
@@ -292,6 +293,7 @@ typedef enum trilha_kafka_evidence {
 } trilha_kafka_evidence;
 typedef struct trilha_kafka_comparison {
   trilha_kafka_evidence both, last; /* by both anchors, and by the last one alone */
+  trilha_kafka_evidence older;      /* by `checked` if there is one; `last` may be a record of a recreated topic */
 } trilha_kafka_comparison;
 trilha_status trilha_kafka_compare_anchors(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int timeout_ms,
                                            trilha_kafka_comparison *ret_found, trilha_error *err);
@@ -302,6 +304,9 @@ trilha_status trilha_kafka_is_rewritten(trilha_kafka_feed *f, const trilha_kafka
 /* If it is time, compares the partition's anchors with the broker's records. Sets must_retake if they may differ, or if
  * an unavailable partition answers again. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery);
+/* Checks the compacted partitions that have moved since their last check. Only this member knows when it passed their
+ * anchors. */
+void trilha_kafka_check_before_release(trilha_kafka_feed *f);
 void trilha_kafka_log_unavailable(const trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_error *why);
 void trilha_kafka_log_unverified(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t offset,
                                  const char *text);
@@ -311,6 +316,9 @@ void trilha_kafka_log_doubts(const trilha_kafka_feed *f);
  * coordinator did not answer, now or recently. */
 bool trilha_kafka_check_offsets(trilha_kafka_feed *f, trilha_kafka_assigned *partitions, size_t count);
 void trilha_kafka_note_checked(trilha_kafka_assigned *a);
+/* Call them before and after a run that moves the position. */
+void trilha_kafka_begin_delivery(trilha_kafka_assigned *a);
+void trilha_kafka_end_delivery(const trilha_kafka_feed *f, trilha_kafka_assigned *a);
 void trilha_kafka_note_delivery(trilha_kafka_assigned *a);
 
 /* repeats.c */
