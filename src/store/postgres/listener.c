@@ -24,6 +24,7 @@ typedef struct session {
   int64_t pause_ms;           /* before the next attempt to connect */
   trilha_deadline unfollowed; /* until then nobody listens, as far as we know: nothing is announced */
   unsigned failed_polls;      /* in a row */
+  trilha_pg_polls polls;
 } session;
 
 typedef struct orders {
@@ -186,7 +187,7 @@ static bool ask_questions(void *user, trilha_question *questions, size_t count) 
   enum { FAILURES_TO_LOG = 20 };
   session *g = user;
   trilha_error error = {0};
-  const bool answered = trilha_pg_ask_questions(&g->connection, questions, count, &error) == TRILHA_OK;
+  const bool answered = trilha_pg_ask_questions(&g->connection, &g->polls, questions, count, &error) == TRILHA_OK;
   g->failed_polls = answered ? 0 : g->failed_polls + 1;
   if (g->failed_polls != FAILURES_TO_LOG) return answered;
   trilha_fields fields = {0};
@@ -276,6 +277,7 @@ static void *run(void *user) {
       sleep_until_needed(&g, TRILHA_NO_DEADLINE);
   }
   trilha_pg_disconnect(&g.connection);
+  trilha_pg_polls_done(&g.polls);
   return NULL;
 }
 

@@ -92,9 +92,15 @@ void trilha_pg_listener_stop(trilha_pg_pool *pool);
 /* Sends the notification that the thread has not sent yet, if a connection is idle. Call it without a lock. */
 void trilha_pg_listener_flush(trilha_pg_store *s);
 
-/* questions.c */
-trilha_status trilha_pg_ask_questions(trilha_pg_connection *c, trilha_question *questions, size_t count,
-                                      trilha_error *err) TRILHA_MUST_USE;
+/* questions.c. The texts of one connection's polls that recur. Zero it, and end it with trilha_pg_polls_done(). */
+typedef struct trilha_pg_polls {
+  trilha_buffer prepared; /* each text terminated; its position is its variant */
+  trilha_buffer last;
+  unsigned repeats; /* of `last` */
+} trilha_pg_polls;
+void trilha_pg_polls_done(trilha_pg_polls *polls);
+trilha_status trilha_pg_ask_questions(trilha_pg_connection *c, trilha_pg_polls *polls, trilha_question *questions,
+                                      size_t count, trilha_error *err) TRILHA_MUST_USE;
 
 /* signals.c. Call these with `members_lock` held. The log has reached `sequence`. */
 void trilha_pg_signal_log(trilha_pg_pool *pool, int64_t sequence);

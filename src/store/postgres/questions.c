@@ -1,4 +1,6 @@
 /* store/postgres/questions: asks the watcher's questions about the log and all outboxes in one round trip. */
+#include <string.h>
+
 #include "pool.h"
 #include "store/postgres/outbox/outbox.h"
 
@@ -40,8 +42,32 @@ static void write_query(trilha_buffer *sql, trilha_pg_parameters *p, const trilh
   trilha_pg_array_end(p);
 }
 
-trilha_status trilha_pg_ask_questions(trilha_pg_connection *c, trilha_question *questions, size_t count,
-                                      trilha_error *err) {
+void trilha_pg_polls_done(trilha_pg_polls *polls) {
+  trilha_buffer_done(&polls->prepared);
+  trilha_buffer_done(&polls->last);
+}
+
+/* An idle process repeats one text, whose planning is a large part of its cost. Returns the number under which that
+ * text is prepared, or TRILHA_PG_VARIANTS_MAX. A busy outbox is also polled alone, which is cheap and ends no series.
+ */
+static unsigned variant_of(trilha_pg_polls *polls, const trilha_buffer *sql) {
+  enum { REPEATS_TO_PREPARE = 10 };
+  unsigned variant = 0;
+  if (strstr(sql->data, " UNION ALL ") == NULL) return TRILHA_PG_VARIANTS_MAX;
+  for (size_t at = 0; at < polls->prepared.size; at += strlen(polls->prepared.data + at) + 1, variant++)
+    if (strcmp(polls->prepared.data + at, sql->data) == 0) return variant;
+  if (!trilha_text_equal(trilha_buffer_text(&polls->last), trilha_buffer_text(sql))) {
+    trilha_buffer_clear(&polls->last);
+    trilha_buffer_append(&polls->last, sql->data, sql->size);
+    polls->repeats = 0;
+  }
+  if (++polls->repeats < REPEATS_TO_PREPARE || variant == TRILHA_PG_VARIANTS_MAX) return TRILHA_PG_VARIANTS_MAX;
+  trilha_buffer_append(&polls->prepared, sql->data, sql->size + 1);
+  return polls->prepared.failed == TRILHA_OK ? variant : TRILHA_PG_VARIANTS_MAX;
+}
+
+trilha_status trilha_pg_ask_questions(trilha_pg_connection *c, trilha_pg_polls *polls, trilha_question *questions,
+                                      size_t count, trilha_error *err) {
   enum { ANSWERS = 2, STEPS = 4 };
   TRILHA_PG_PARAMETERS_SCOPED settings;
   TRILHA_PG_PARAMETERS_SCOPED p;
@@ -55,9 +81,14 @@ trilha_status trilha_pg_ask_questions(trilha_pg_connection *c, trilha_question *
   write_query(&sql, &p, questions, count);
   trilha_status status = trilha_buffer_check(&sql, err);
   if (status != TRILHA_OK) return status;
+  const unsigned variant = variant_of(polls, &sql);
   const trilha_pg_step steps[STEPS] = {{.sql = trilha_sql_postgres_transaction_begin_read},
                                        {.sql = trilha_sql_postgres_transaction_settings, .parameters = &settings},
-                                       {.sql = sql.data, .parameters = &p, .once = true},
+                                       {.sql = sql.data,
+                                        .parameters = &p,
+                                        .made_from = trilha_sql_postgres_outbox_watcher_answers,
+                                        .variant = variant,
+                                        .once = variant == TRILHA_PG_VARIANTS_MAX},
                                        {.sql = trilha_sql_postgres_transaction_commit}};
   PGresult *results[STEPS] = {NULL};
   trilha_pg_reach reach;

@@ -529,6 +529,27 @@ static void each_outbox_runs_its_own_prepared_statements_on_a_shared_session(voi
   absent->op->close(absent);
 }
 
+static void a_poll_that_recurs_is_prepared_and_still_answers_for_each_outbox(void **state) {
+  fixture *f = *state;
+  trilha_outbox_store *billing = install_outbox(f->url, "billing"), *stock = install_outbox(f->url, "stock");
+  trilha_pg_connection *c = take(f->store, TRILHA_PG_READ);
+  trilha_pg_polls polls = {0};
+  trilha_question questions[] = {{.outbox = "billing", .name = TRILHA_TEXT("erp"), .kind = TRILHA_QUESTION_LANES},
+                                 {.outbox = "stock", .name = TRILHA_TEXT("erp"), .kind = TRILHA_QUESTION_LANES}};
+  for (size_t i = 0; i < TWO_CROWDS; i++) {
+    assert_int_equal(trilha_pg_ask_questions(c, &polls, questions, 1 + i % 2, NULL), TRILHA_OK);
+    assert_false(questions[0].yes || questions[1].yes);
+  }
+  assert_int_equal(fixture_number(c->pg, "SELECT count(*) FROM pg_prepared_statements WHERE name ~ 'watcher'"), 1);
+  fixture_run(f->sql, "SELECT stock.outbox_enqueue('t', 'a', 'k', 'x.y', '1.0.0', '{}', 'o', gen_random_uuid())");
+  assert_int_equal(trilha_pg_ask_questions(c, &polls, questions, 2, NULL), TRILHA_OK);
+  assert_true(!questions[0].yes && questions[1].yes);
+  trilha_pg_polls_done(&polls);
+  trilha_pg_give_back(trilha_pg_of(f->store), c);
+  billing->op->close(billing);
+  stock->op->close(stock);
+}
+
 static void assert_apart(trilha_store *take_store, int64_t backend) {
   assert_int_not_equal(backend_of(take_store), backend);
   take_store->op->close(take_store);
@@ -672,6 +693,7 @@ int main(void) {
       ON_MIGRATED(the_slow_reads_of_one_store_leave_connections_for_the_others),
       ON_MIGRATED(no_setting_lock_or_transaction_reaches_the_next_store),
       ON_MIGRATED(each_outbox_runs_its_own_prepared_statements_on_a_shared_session),
+      ON_MIGRATED(a_poll_that_recurs_is_prepared_and_still_answers_for_each_outbox),
       ON_MIGRATED(another_url_role_environment_or_durability_never_shares),
       ON_MIGRATED(no_wake_up_is_lost_when_stores_come_and_go_or_the_listener_reconnects),
       ON_MIGRATED(the_listener_gives_up_the_only_connection_that_the_server_allows),
