@@ -3,7 +3,7 @@ import type { Health } from '../bus.js';
 import { completeAdvice } from '../session/native.js';
 import { now, within } from '../foundation/timers.js';
 import type { KnownOutbox, Session } from '../session/session.js';
-import { FEW, Samples } from './samples.js';
+import { FEW, HANGS_MS, Samples } from './samples.js';
 
 /** A check that found a problem or could not run. `trilha doctor` shows its cause and its remedy. */
 export interface HealthFinding {
@@ -20,6 +20,14 @@ export interface HealthFinding {
 export type HealthWarning = Omit<HealthFinding, 'state'>;
 
 type Finding = HealthFinding & { level: string; count?: number | null };
+
+interface Run {
+  findings: Promise<Finding[] | undefined>;
+  startedAt: number;
+  validUntil: number;
+  /** The newest result: its own, or until then that of the run before. */
+  newest: Finding[];
+}
 
 /** The checks of the server need a connection of their own, so their result is reused. */
 const DATABASE_VALID_MS = 30_000;
@@ -48,10 +56,12 @@ export class Checks {
   readonly #session: Session;
   readonly #outboxes = new Samples<KnownOutbox, Finding[]>(
     async (outbox) =>
-      (await this.#shared({ ...outbox, part: 'database' }, 0)) ?? [{ ...UNFINISHED, subject: subjectOf(outbox) }],
+      (await this.#shared({ ...outbox, part: 'database' }, 0).findings) ?? [
+        { ...UNFINISHED, subject: subjectOf(outbox) },
+      ],
     (findings) => findings.some(needsAction),
   );
-  readonly #runs = new Map<string, { findings: Promise<Finding[] | undefined>; validUntil: number }>();
+  readonly #runs = new Map<string, Run>();
 
   constructor(session: Session) {
     this.#session = session;
@@ -59,15 +69,19 @@ export class Checks {
 
   async results(timeoutMs: number): Promise<Pick<Health, 'findings' | 'warnings' | 'deadMessages'>> {
     const { store, outboxes, hasLog } = this.#session;
-    const run = async (subject: string, options: object, validMs = 0): Promise<Finding[]> =>
-      (await within(timeoutMs, this.#shared(options, validMs))) ?? [{ ...UNFINISHED, subject }];
+    const run = async (subject: string, options: object, validMs = 0): Promise<Finding[]> => {
+      const shared = this.#shared(options, validMs);
+      const findings = await within(timeoutMs, shared.findings);
+      const isOnlySlow = outboxes.length > FEW && shared.validUntil === Infinity && now() - shared.startedAt < HANGS_MS;
+      return findings ?? (isOnlySlow ? shared.newest : [{ ...UNFINISHED, subject }]);
+    };
     const runs = hasLog ? [run('log', {}), run('log', { server: true }, DATABASE_VALID_MS)] : [];
     const databases = new Set(hasLog ? [store] : []);
     const sampled = this.#outboxes.read(outboxes, timeoutMs);
     for (const [index, outbox] of outboxes.entries()) {
       const subject = subjectOf(outbox);
       runs.push(sampled.then((all) => (all[index] === 'late' ? [{ ...UNFINISHED, subject }] : (all[index] ?? []))));
-      runs.push(within(timeoutMs, this.#shared({ ...outbox, part: 'relay' }, 0)).then((found) => found ?? []));
+      runs.push(within(timeoutMs, this.#shared({ ...outbox, part: 'relay' }, 0).findings).then((found) => found ?? []));
       if (!databases.has(outbox.url)) runs.push(run(subject, { ...outbox, server: true }, DATABASE_VALID_MS));
       databases.add(outbox.url);
     }
@@ -100,19 +114,19 @@ export class Checks {
   }
 
   /** Calls that overlap share one run, so probes do not pile up on a store that hangs. */
-  #shared(options: object, validMs: number): Promise<Finding[] | undefined> {
+  #shared(options: object, validMs: number): Run {
     const key = JSON.stringify(options);
     const last = this.#runs.get(key);
-    if (last !== undefined && now() < last.validUntil) return last.findings;
+    if (last !== undefined && now() < last.validUntil) return last;
     const findings = this.#session
       .job('checkHealth', options)
       .then(
-        (picture) => (picture as { findings: Finding[] }).findings,
+        (picture): Finding[] => (run.newest = (picture as { findings: Finding[] }).findings),
         () => undefined,
       )
       .finally((): void => void (run.validUntil = now() + validMs));
-    const run = { findings, validUntil: Infinity };
+    const run: Run = { findings, startedAt: now(), validUntil: Infinity, newest: last?.newest ?? [] };
     this.#runs.set(key, run);
-    return findings;
+    return run;
   }
 }

@@ -10,10 +10,13 @@ const AT_ONCE = 2;
 const REUSE_MS = 15_000;
 /** A probe waits a part of its time for results that are missing, faulty or older than this. */
 const TOO_OLD_MS = 30_000;
+/** @internal Among many, some check is always running. It counts as unfinished only after this long. */
+export const HANGS_MS = 5000;
 
 class Sample<S, R> {
   readonly subject: S;
   result: R | undefined;
+  startedAt = 0;
   endedAt = -Infinity;
   faulty = false;
   running = false;
@@ -54,7 +57,7 @@ export class Samples<S, R> {
     return this.#sampleOf(subject).result;
   }
 
-  /** A subject's result is 'late' if its check has run for all of `timeoutMs`, and undefined if none has begun in time. */
+  /** A subject's result is 'late' if its check is overdue, and undefined if its first one has not ended yet. */
   async read(subjects: S[], timeoutMs: number): Promise<(R | 'late' | undefined)[]> {
     const all = subjects.map((subject) => this.#sampleOf(subject));
     const idle = all.filter((each) => !each.running).sort((a, b) => a.endedAt - b.endedAt || 0);
@@ -66,7 +69,8 @@ export class Samples<S, R> {
     const required = [...late].map((each) => each.next.then(() => late.delete(each)));
     const wanted = this.#due.filter((each) => each.isOlderThan(TOO_OLD_MS)).map((each) => each.next);
     await within(timeoutMs, Promise.all([...required, ...wanted]));
-    return all.map((each) => (late.has(each) ? 'late' : each.result));
+    const overdue = all.length <= FEW ? Infinity : now() - HANGS_MS;
+    return all.map((each) => (late.has(each) && each.startedAt < overdue ? 'late' : each.result));
   }
 
   #sampleOf(subject: S): Sample<S, R> {
@@ -78,6 +82,7 @@ export class Samples<S, R> {
 
   async #run(sample: Sample<S, R>): Promise<void> {
     sample.running = true;
+    sample.startedAt = now();
     this.#running++;
     const result = await this.#check(sample.subject);
     Object.assign(sample, { result, endedAt: now(), faulty: this.#isFaulty(result), running: false });

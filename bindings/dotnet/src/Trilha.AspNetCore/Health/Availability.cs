@@ -21,7 +21,9 @@ internal sealed class Availability(TrilhaHost host)
             .GroupBy(each => each.Value.ConnectionString!, each => each.Key)
             .Select(modules =>
                 samples
-                    .GetOrAdd(modules.Key, _ => new(CheckAsync, fault => !fault.OnlyDegrades, Reuse) { AwaitsProof = true })
+                    .GetOrAdd(modules.Key, _ =>
+                        new(CheckAsync, fault => !fault.OnlyDegrades, Reuse) { AwaitsProof = true }
+                    )
                     .ReadAsync(modules)
             );
         return [.. (await Task.WhenAll(reads).ConfigureAwait(false)).SelectMany(faults => faults)];
