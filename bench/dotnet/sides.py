@@ -73,9 +73,9 @@ class Server(contextlib.ExitStack):
 class Side(contextlib.ExitStack):
     """One library's application, with its own database and, on the hosted profile, its own proxy."""
 
-    def __init__(self, server: Server, library: str, mode: str = "default") -> None:
+    def __init__(self, server: Server, library: str, mode: str = "default", modules: int = 1) -> None:
         super().__init__()
-        self.server, self.library, self.mode = server, library, mode
+        self.server, self.library, self.mode, self.modules = server, library, mode, modules
         name, port = f"bench_{secrets.token_hex(4)}", server.url.port
         self.url = server.url._replace(path=name).geturl()
         postgres.query(server.url.geturl(), f"CREATE DATABASE {name}")
@@ -98,7 +98,8 @@ class Side(contextlib.ExitStack):
         project = PROJECTS[self.library]
         observer = f"{self.login};Port={self.server.url.port};Application Name=observer"
         self.process = self.spawn([self.server.dotnet, self.server.build / f"dotnet-bench/bin/{project}/release/{project}.dll"],
-                                  variables | {"BENCH_DATABASE": self.login, "BENCH_OBSERVER": observer, "BENCH_MODE": self.mode})
+                                  variables | {"BENCH_DATABASE": self.login, "BENCH_OBSERVER": observer, "BENCH_MODE": self.mode,
+                                               "BENCH_MODULES": str(self.modules)})
 
     def stop(self) -> None:
         self.process.communicate(timeout=TIMEOUT_S)
@@ -113,6 +114,19 @@ class Side(contextlib.ExitStack):
 
     def number(self, sql: str) -> float:
         return float(postgres.query(self.url, sql)[0][0] or 0)
+
+    def backends(self) -> list[str]:
+        """The process ids of the application's connections."""
+        sql = "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()"
+        return [pid for pid, in postgres.query(self.url, sql)]
+
+    def server_cpu_s(self) -> dict[str, float]:
+        """Of each of those processes."""
+        times = {}
+        for pid in self.backends():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                times[pid] = int(pathlib.Path(f"/proc/{pid}/schedstat").read_text().split()[0]) / 1e9
+        return times
 
     def resident_mib(self) -> float:
         return int(re.findall(r"VmRSS:\s+(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text())[0]) / 1024

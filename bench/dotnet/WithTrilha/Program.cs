@@ -15,6 +15,7 @@ internal sealed class TrilhaSide : Side
                 .Message<Step>("shop.step", to: "shop")
                 .Handle<Step, Handler>()
         );
+        ((IIdleModules)new IdleModules(builder.Services)).AddAll();
         if (Mode != "producer")
             builder.Services.AddTrilhaRelay();
     }
@@ -32,6 +33,28 @@ internal sealed class TrilhaSide : Side
             db.Enqueue(message, new AggregateKey("account", $"{message.Account}"));
         return base.CommitAsync(scope, db, messages, inTransaction);
     }
+
+    /// <summary>Each has its own outbox, and is the destination of one message.</summary>
+    private sealed class IdleModules(IServiceCollection services) : IIdleModules
+    {
+        public void Add<T>(string name) =>
+            services
+                .AddDbContext<IdleDb<T>>(
+                    options => options.UseNpgsql(Database),
+                    optionsLifetime: ServiceLifetime.Singleton
+                )
+                .AddTrilha<IdleDb<T>>(name, t =>
+                    t.Message<Unsent<T>>($"{name}.unsent", to: name).Handle<Unsent<T>, IdleHandler<T>>()
+                );
+    }
+}
+
+internal sealed record Unsent<T>(int Number);
+
+internal sealed class IdleHandler<T> : IMessageHandler<Unsent<T>>
+{
+    public Task HandleAsync(Unsent<T> message, MessageContext context, CancellationToken cancellationToken) =>
+        Task.CompletedTask;
 }
 
 internal sealed class Handler(Shop db) : IMessageHandler<Charge>, IMessageHandler<Step>

@@ -22,6 +22,7 @@ internal sealed class WolverineSide(TypeLoadMode code) : Side
                 context => context.UseNpgsql(Database),
                 "wolverine"
             );
+            ((IIdleModules)new IdleModules(options.Services)).AddAll();
             options.Policies.AutoApplyTransactions();
             options.Policies.UseDurableLocalQueues();
             if (!Installs)
@@ -63,6 +64,16 @@ internal sealed class WolverineSide(TypeLoadMode code) : Side
         foreach (var message in messages)
             await outbox.PublishAsync(message);
         await outbox.SaveChangesAndFlushMessagesAsync(); // also commits
+    }
+
+    /// <summary>All contexts share one message store.</summary>
+    private sealed class IdleModules(IServiceCollection services) : IIdleModules
+    {
+        public void Add<T>(string name) =>
+            services.AddDbContextWithWolverineIntegration<IdleDb<T>>(
+                context => context.UseNpgsql(Database),
+                "wolverine"
+            );
     }
 }
 
