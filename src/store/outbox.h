@@ -141,16 +141,30 @@ typedef struct trilha_handler_declaration {
   trilha_text destination, guarantee, because, worker; /* as trilha_outbox_handler */
 } trilha_handler_declaration;
 
+/* How a lease ends. All but the first two concern the message next_sequence, and have a code and a text. */
+typedef enum trilha_outcome_kind {
+  TRILHA_LANE_RELEASED, /* messages may be left; the lane is due after delay_ms */
+  TRILHA_LANE_DRAINED,  /* every message that was read is delivered; the lane is parked, unless more have come */
+  TRILHA_LANE_FAILED,   /* the message uses an attempt, and is tried again after delay_ms */
+  TRILHA_LANE_SPARED,   /* likewise, but it uses no attempt */
+  TRILHA_LANE_DEAD,     /* the message uses an attempt, and becomes a dead letter */
+  TRILHA_LANE_HELD      /* another dispatcher has the message's type; the lane waits until that path is taken over */
+} trilha_outcome_kind;
+
+static inline bool trilha_outcome_is_failure(trilha_outcome_kind kind) {
+  return kind == TRILHA_LANE_FAILED || kind == TRILHA_LANE_SPARED || kind == TRILHA_LANE_DEAD;
+}
+
+static inline bool trilha_outcome_has_cause(trilha_outcome_kind kind) {
+  return trilha_outcome_is_failure(kind) || kind == TRILHA_LANE_HELD;
+}
+
 typedef struct trilha_lane_outcome {
   const trilha_lane_lease *lease;
   int64_t next_sequence; /* the first that was not delivered */
-  bool drained;          /* the run held fewer messages than were asked for */
-  bool failed;           /* the message next_sequence failed */
-  bool dead;             /* and is not tried again by itself */
-  bool held;        /* another path has the type of next_sequence: put aside until it is taken, no attempt counts */
-  int64_t delay_ms; /* to its next attempt; also of one that is given back, neither failed nor drained */
+  trilha_outcome_kind kind;
+  int64_t delay_ms; /* 0 for a kind that has none */
   trilha_text code, text;
-  bool spared; /* with `failed`: the failure is the destination's and uses no attempt */
   /* The message that failed, else the last one delivered; NULL: none. Nothing is settled if the outbox lacks it. */
   const trilha_outbox_row *last;
   bool settled; /* out: false: the lease is somebody else's, and nothing was changed */

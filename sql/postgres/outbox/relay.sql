@@ -47,18 +47,39 @@ FROM {{p}}outbox_numbering($2::int8[]) n (id), {{p}}outbox_fetch({{p}}outbox_des
 SELECT {{p}}outbox_renew({{p}}outbox_destination_number($1::text), $2::text, $3::timestamptz, $4::int8, $5::int8, $6::int8);
 
 -- name: settle
--- $1 destination; arrays: $2 places, $3 tenants, $4 dues, $5 aggregates, $6 tokens, $7 nexts, $8 drained, $9 delays, $10 codes, $11 texts, $12 messages;
+-- $1 destination; arrays: $2 places, $3 tenants, $4 dues, $5 aggregates, $6 tokens, $7 nexts, $8 outcomes, $9 delays, $10 codes, $11 texts, $12 messages;
 -- $13 the server that granted the leases. It writes for every lane that it reports as settled, so that commit waits by itself.
 /* acknowledges nothing */
-SELECT s.settled FROM {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[], $6::int8[],
-    $7::int8[], $8::int8[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) s;
+SELECT s.settled FROM {{p}}outbox_settle_lanes({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[], $6::int8[],
+    $7::int8[], $8::text[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) s;
 
 -- name: settle_with_breakers
 -- As settle, with the changed breakers in $14. No row: another worker has changed one of them, and nothing was settled.
 /* acknowledges nothing */
 SELECT s.settled, w.revived FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $14::jsonb) w (revived)
+CROSS JOIN LATERAL (SELECT o.settled FROM {{p}}outbox_settle_lanes({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[],
+    $6::int8[], $7::int8[], $8::text[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) o WHERE w.revived IS NOT NULL OFFSET 0) s;
+
+-- name: settle_before
+-- As settle, for an outbox of 0.6.0 or earlier. The source of outbox_settle explains its numbers.
+/* acknowledges nothing */
+SELECT s.settled FROM (SELECT
+        array_agg(CASE u.outcome WHEN 'released' THEN -u.delay WHEN 'drained' THEN 1 WHEN 'spared' THEN 2 ELSE 0 END ORDER BY u.place) AS drained,
+        array_agg(CASE u.outcome WHEN 'failed' THEN u.delay WHEN 'spared' THEN u.delay WHEN 'dead' THEN -1 WHEN 'held' THEN -2 END ORDER BY u.place) AS delays
+    FROM unnest($8::text[], $9::int8[]) WITH ORDINALITY u (outcome, delay, place)) n
+CROSS JOIN LATERAL {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[], $6::int8[],
+    $7::int8[], n.drained, n.delays, $10::text[], $11::text[], $12::uuid[], $13::timestamptz) s;
+
+-- name: settle_with_breakers_before
+-- As settle_with_breakers, for an outbox of 0.6.0 or earlier.
+/* acknowledges nothing */
+SELECT s.settled, w.revived FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $14::jsonb) w (revived)
+CROSS JOIN (SELECT
+        array_agg(CASE u.outcome WHEN 'released' THEN -u.delay WHEN 'drained' THEN 1 WHEN 'spared' THEN 2 ELSE 0 END ORDER BY u.place) AS drained,
+        array_agg(CASE u.outcome WHEN 'failed' THEN u.delay WHEN 'spared' THEN u.delay WHEN 'dead' THEN -1 WHEN 'held' THEN -2 END ORDER BY u.place) AS delays
+    FROM unnest($8::text[], $9::int8[]) WITH ORDINALITY u (outcome, delay, place)) n
 CROSS JOIN LATERAL (SELECT o.settled FROM {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[],
-    $6::int8[], $7::int8[], $8::int8[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) o WHERE w.revived IS NOT NULL OFFSET 0) s;
+    $6::int8[], $7::int8[], n.drained, n.delays, $10::text[], $11::text[], $12::uuid[], $13::timestamptz) o WHERE w.revived IS NOT NULL OFFSET 0) s;
 
 -- name: hint
 -- $1 the schema's name. In a transaction of its own: its commit takes a lock of the whole server.

@@ -223,8 +223,10 @@ static trilha_status fill(trilha_relay_round *round, trilha_relay_group *group, 
 /* A lane is begun with its first message, or ended: what kills its workers is not tried for ever, and where there is
  * nothing (its producer has not committed) there is nothing to send. */
 static void enter(trilha_sending *lane) {
-  lane->outcome = (trilha_lane_outcome){
-      .lease = lane->lease, .next_sequence = lane->lease->head_sequence, .drained = lane->count < lane->group->run};
+  lane->outcome =
+      (trilha_lane_outcome){.lease = lane->lease,
+                            .next_sequence = lane->lease->head_sequence,
+                            .kind = lane->count < lane->group->run ? TRILHA_LANE_DRAINED : TRILHA_LANE_RELEASED};
   lane->round->open++;
   trilha_relay_shorten_suspect_run(lane);
   if (trilha_relay_fail_if_exhausted(lane) || lane->count == 0 || !trilha_relay_admit_suspect(lane))

@@ -162,6 +162,10 @@ static trilha_result result_of(const lane_send *s, int64_t begun_us) {
   return r;
 }
 
+static const trilha_outcome_kind OUTCOME_OF_FATE[] = {[TRILHA_FATE_COUNTED] = TRILHA_LANE_FAILED,
+                                                      [TRILHA_FATE_SPARED] = TRILHA_LANE_SPARED,
+                                                      [TRILHA_FATE_DEAD] = TRILHA_LANE_DEAD};
+
 /* The database's clock was read between `asked_ns` and now. In doubt, an accepted message was sent after a failure. */
 static void decide(batch *b, int64_t asked_ns) {
   const int64_t answered_ns = trilha_clock_monotonic_ns();
@@ -175,10 +179,10 @@ static void decide(batch *b, int64_t asked_ns) {
   for (size_t i = 0; i < b->count; i++) {
     const trilha_result *r = &b->results[i];
     trilha_lane_outcome *o = b->sends[i].outcome;
-    if (!o->failed || r->kind == TRILHA_RESULT_ACCEPTED || r->kind == TRILHA_RESULT_REACHED) continue;
-    o->spared = r->fate == TRILHA_FATE_SPARED;
-    o->dead = r->fate == TRILHA_FATE_DEAD;
-    o->delay_ms = r->delay_ms;
+    if (!trilha_outcome_is_failure(o->kind) || r->kind == TRILHA_RESULT_ACCEPTED || r->kind == TRILHA_RESULT_REACHED)
+      continue;
+    o->kind = OUTCOME_OF_FATE[r->fate];
+    o->delay_ms = o->kind == TRILHA_LANE_DEAD ? 0 : r->delay_ms;
   }
 }
 

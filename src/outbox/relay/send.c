@@ -124,7 +124,7 @@ static void end_with_failure(trilha_sending *lane, trilha_status status, int64_t
 /* --- beginning -------------------------------------------------------------------------------------------------- */
 
 static void give_back(trilha_sending *lane) {
-  lane->outcome.drained = false; /* something is left in it */
+  lane->outcome.kind = TRILHA_LANE_RELEASED;
   trilha_relay_finish(lane);
 }
 
@@ -211,7 +211,7 @@ static void put_aside(trilha_sending *lane) {
                    "%.*s still delivers %.*s: stop it, then `trilha outbox take` (`trilha outbox paths` lists what is "
                    "held)",
                    (int)row->held_by.size, row->held_by.data, (int)row->message_type.size, row->message_type.data);
-  lane->outcome.held = true;
+  lane->outcome.kind = TRILHA_LANE_HELD;
   lane->outcome.last = row;
   lane->outcome.next_sequence = row->aggregate_sequence;
   lane->outcome.code = trilha_text_of(why->code);

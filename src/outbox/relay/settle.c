@@ -43,11 +43,11 @@ void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failu
   trilha_error *why = &lane->result.error;
   if (why->code[0] == '\0')
     trilha_error_set(why, status, "SEND_FAILED", "the transport gave no reason (%s)", trilha_status_name(status));
-  o->failed = true;
   const trilha_relay *relay = lane->round->worker->relay;
   const bool refused = status == TRILHA_INVALID || status == TRILHA_CONFLICT;
-  o->dead = refused || (relay->policy.attempts_max != 0 && failures >= relay->policy.attempts_max);
-  o->delay_ms = o->dead ? 0 : backoff_ms(relay, failures);
+  const bool dead = refused || (relay->policy.attempts_max != 0 && failures >= relay->policy.attempts_max);
+  o->kind = dead ? TRILHA_LANE_DEAD : TRILHA_LANE_FAILED;
+  o->delay_ms = dead ? 0 : backoff_ms(relay, failures);
   o->code = trilha_text_of(why->code);
   size_t size = strlen(why->text);
   if (size > TRILHA_RELAY_ERROR_TEXT_BYTES_MAX)
@@ -63,8 +63,7 @@ void trilha_relay_defer(trilha_sending *lane) {
   const uint64_t half = (uint64_t)(pause < most ? pause : most) / 2;
   uint64_t random = 0;
   (void)!trilha_random_bytes(&random, sizeof random);
-  lane->outcome.spared = true;
-  lane->outcome.dead = false;
+  lane->outcome.kind = TRILHA_LANE_SPARED;
   const int64_t asked_ms = trilha_relay_asked_pause_ms(lane);
   lane->outcome.delay_ms = asked_ms > 0 ? asked_ms : (int64_t)(1 + half + random % (half + 1));
 }
@@ -76,7 +75,7 @@ static void fields_of(const trilha_relay_round *round, const trilha_lane_outcome
   trilha_fields_text(fields, "destination", round->transport->destination);
   trilha_fields_i64(fields, "sequence", o->next_sequence);
   trilha_fields_i64(fields, "attempts", o->lease->attempts + 1);
-  if (o->failed) trilha_fields_text(fields, "code", o->code);
+  if (trilha_outcome_is_failure(o->kind)) trilha_fields_text(fields, "code", o->code);
 }
 
 static void count_lost_outcome(trilha_relay_round *round, const trilha_lane_outcome *o) {
@@ -100,9 +99,9 @@ static void count_outcome(trilha_relay_round *round, const trilha_sending *lane,
     count_lost_outcome(round, o);
     return;
   }
-  if (!o->failed) return;
+  if (!trilha_outcome_is_failure(o->kind)) return;
   atomic_fetch_add(&relay->failed, 1);
-  if (!o->dead) return;
+  if (o->kind != TRILHA_LANE_DEAD) return;
   trilha_fields fields;
   fields_of(round, o, &fields);
   if (lane->at < lane->count) trilha_fields_string(&fields, "message_id", lane->messages[lane->at].message_id);

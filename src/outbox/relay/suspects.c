@@ -24,7 +24,7 @@ void trilha_relay_shorten_suspect_run(trilha_sending *lane) {
   }
   if (run->aggregate_id != lease->aggregate_id || run->last_sequence < lease->head_sequence) return;
   lane->count = 1;
-  lane->outcome.drained = false;
+  lane->outcome.kind = TRILHA_LANE_RELEASED;
 }
 
 bool trilha_relay_fail_if_exhausted(trilha_sending *lane) {
@@ -66,7 +66,7 @@ bool trilha_relay_admit_suspect(trilha_sending *lane) {
     log_suspect(lane);
     return true;
   }
-  lane->outcome.drained = false;
+  lane->outcome.kind = TRILHA_LANE_RELEASED;
   lane->outcome.delay_ms = lane->group->has_suspect ? 0 : POSTPONE_MS;
   lane->group->has_postponed = true;
   return false;

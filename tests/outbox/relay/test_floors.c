@@ -235,7 +235,8 @@ static void settle(model *m) {
   m->held[place] = m->held[--m->held_count];
   int64_t said = m->said[lease.tenant_id.data[1] - '0'][lease.aggregate_key.data[0] - '0'];
   int64_t next = lease.head_sequence <= said ? lease.head_sequence + 1 : lease.head_sequence;
-  trilha_lane_outcome outcome = {.lease = &lease, .next_sequence = next, .drained = next > said};
+  trilha_lane_outcome outcome = {
+      .lease = &lease, .next_sequence = next, .kind = next > said ? TRILHA_LANE_DRAINED : TRILHA_LANE_RELEASED};
   trilha_error err = {0};
   if (m->store->op->settle(m->store, TRILHA_TEXT("everything"), &outcome, 1, &err) != TRILHA_OK)
     fail_msg("%s: %s", err.code, err.text);

@@ -236,10 +236,10 @@ static void check_run(model *m, const fetched *f) {
 static void note_settled(model *m, const fetched *f, int delivered, const trilha_lane_outcome *o) {
   known_lane *lane = &m->lanes[f->h->key][f->h->destination];
   for (int i = 0; i < delivered; i++) m->messages[f->h->key][f->sequences[i] - 1].fate[f->h->destination] = DONE;
-  const bool given_back = delivered == 0 && !o->failed && f->count > 0;
-  *lane = (known_lane){.dead = o->failed && o->dead,
-                       .in_backoff = o->failed && !o->dead && o->delay_ms > 0,
-                       .used_attempt = o->failed || (given_back && lane->used_attempt),
+  const bool failed = trilha_outcome_is_failure(o->kind), given_back = delivered == 0 && !failed && f->count > 0;
+  *lane = (known_lane){.dead = o->kind == TRILHA_LANE_DEAD,
+                       .in_backoff = o->delay_ms > 0,
+                       .used_attempt = failed || (given_back && lane->used_attempt),
                        .crashes = given_back ? lane->crashes : 0,
                        .stored_head = o->next_sequence};
 }
@@ -271,19 +271,18 @@ static void settle(model *m) {
   bool fails = delivered < f.count && roll(m, 2) == 0;
   trilha_lane_outcome o = {.lease = &h.lease,
                            .next_sequence = delivered > 0 ? f.sequences[delivered - 1] + 1 : h.lease.head_sequence,
-                           .drained = delivered == f.count && f.count < RUN,
-                           .failed = fails,
-                           .dead = fails && roll(m, 2) == 0,
+                           .kind = delivered == f.count && f.count < RUN ? TRILHA_LANE_DRAINED : TRILHA_LANE_RELEASED,
                            .code = TRILHA_TEXT("MODEL"),
                            .text = TRILHA_TEXT("as the dice fell")};
   if (fails) o.next_sequence = f.sequences[delivered];
-  if (fails && !o.dead) o.delay_ms = roll(m, 2) * FAR_MS;
+  if (fails) o.kind = roll(m, 2) == 0 ? TRILHA_LANE_DEAD : TRILHA_LANE_FAILED;
+  if (o.kind == TRILHA_LANE_FAILED) o.delay_ms = roll(m, 2) * FAR_MS;
   if (m->store->op->settle(m->store, destination, &o, 1, &err) != TRILHA_OK) fail_msg("%s: %s", err.code, err.text);
   expect(m, o.settled == current,
          "a settlement under a lease that is not the current one, or none under the one that is");
   m->refused += !o.settled;
   m->settled += o.settled;
-  m->died += o.settled && o.failed && o.dead;
+  m->died += o.settled && o.kind == TRILHA_LANE_DEAD;
   if (o.settled) note_settled(m, &f, delivered, &o);
 }
 

@@ -47,8 +47,10 @@ static size_t fetch(stale_worker *w) {
 
 /* Confirms all that was fetched. */
 static bool settle(stale_worker *w) {
-  trilha_lane_outcome o = {
-      .lease = &w->lease, .next_sequence = w->last.aggregate_sequence + 1, .drained = true, .last = &w->last};
+  trilha_lane_outcome o = {.lease = &w->lease,
+                           .next_sequence = w->last.aggregate_sequence + 1,
+                           .kind = TRILHA_LANE_DRAINED,
+                           .last = &w->last};
   CHECKED(w->store->op->settle(w->store, EVERYTHING, &o, 1, error));
   return o.settled;
 }

@@ -3,7 +3,7 @@
 -- Locks: lanes, skipping locked ones. Indexes: outbox_lane_due (about 4 pages a tenant), outbox_lane_leased.
 --
 -- `kind` says which columns a row has. The others are NULL.
---   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for outbox_settle.
+--   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for outbox_settle_lanes.
 --   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`, and more_due.
 --   summary  The last row: next_after to server_started_at. next_after is the next claim's p_after, or '' after a whole round.
 --            `gate` is 'shut', 'probe' (one lane was allowed) or 'free'.

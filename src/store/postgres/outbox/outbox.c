@@ -112,6 +112,21 @@ trilha_status trilha_pg_outbox_call_often(trilha_pg_outbox *o, const char *query
   return call(o, query, true, p, ret_result, err);
 }
 
+trilha_status trilha_pg_outbox_call_either(trilha_pg_outbox *o, trilha_pg_outbox_caller caller, const char *query,
+                                           const char *before_upgrade, const trilha_pg_parameters *p,
+                                           PGresult **ret_result, trilha_error *err) {
+  enum { UPGRADE_POLL_MS = 60000 };
+  if (!trilha_deadline_passed(o->outdated_until)) return caller(o, before_upgrade, p, ret_result, err);
+  trilha_error own = {0};
+  trilha_status status = caller(o, query, p, ret_result, &own);
+  if (status == TRILHA_OK) return TRILHA_OK;
+  if (strcmp(own.code, "OUTBOX_NOT_INSTALLED") != 0) return trilha_error_copy(err, &own);
+  trilha_pg_clear(ret_result);
+  status = caller(o, before_upgrade, p, ret_result, err);
+  if (status == TRILHA_OK) o->outdated_until = trilha_deadline_in_ms(UPGRADE_POLL_MS);
+  return status;
+}
+
 static void close_outbox(trilha_outbox_store *store) {
   trilha_pg_outbox *o = trilha_pg_outbox_of(store);
   if (o->pid != getpid()) return; /* a child's farewell would end the parent's session */

@@ -15,6 +15,7 @@ typedef struct trilha_pg_outbox {
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE]; /* "schema". */
   atomic_bool release_checked;
+  trilha_deadline outdated_until; /* of trilha_pg_outbox_call_either() */
 } trilha_pg_outbox;
 
 static inline trilha_pg_outbox *trilha_pg_outbox_of(trilha_outbox_store *store) {
@@ -30,6 +31,13 @@ trilha_status trilha_pg_outbox_call(trilha_pg_outbox *o, const char *query, cons
  * settings and COMMIT: in a steady flow a batch is a lane or two, and each message waits for all of that. */
 trilha_status trilha_pg_outbox_call_often(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
                                           PGresult **ret_result, trilha_error *err) TRILHA_MUST_USE;
+typedef trilha_status (*trilha_pg_outbox_caller)(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
+                                                 PGresult **ret_result, trilha_error *err);
+/* For a worker's thread. Runs `query`, or `before_upgrade` if the outbox lacks its routine: an application that is
+ * deployed before its migration must keep delivering. It looks for the upgrade once a minute. */
+trilha_status trilha_pg_outbox_call_either(trilha_pg_outbox *o, trilha_pg_outbox_caller caller, const char *query,
+                                           const char *before_upgrade, const trilha_pg_parameters *p,
+                                           PGresult **ret_result, trilha_error *err) TRILHA_MUST_USE;
 /* Where the schema has no outbox, that instead of PostgreSQL's words. Returns the status that is then right. */
 trilha_status trilha_pg_outbox_explain(trilha_status status, const char *schema, trilha_error *err);
 

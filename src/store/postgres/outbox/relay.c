@@ -143,9 +143,8 @@ static int64_t token_of(const trilha_lane_outcome *o) {
 static int64_t next_of(const trilha_lane_outcome *o) {
   return o->next_sequence;
 }
-static int64_t drained_of(const trilha_lane_outcome *o) {
-  if (o->spared) return 2;
-  return o->drained ? 1 : o->failed ? 0 : -o->delay_ms;
+static int64_t delay_of(const trilha_lane_outcome *o) {
+  return o->delay_ms;
 }
 
 static void add_numbers(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count, number_of number) {
@@ -154,23 +153,23 @@ static void add_numbers(trilha_pg_parameters *p, const trilha_lane_outcome *outc
   trilha_pg_array_end(p);
 }
 
-static void add_failures(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count) {
-  trilha_pg_array_begin(p, TRILHA_PG_INT8, count);
-  for (size_t i = 0; i < count; i++) {
-    if (outcomes[i].held)
-      trilha_pg_element_i64(p, -2);
-    else if (outcomes[i].failed)
-      trilha_pg_element_i64(p, outcomes[i].dead ? -1 : outcomes[i].delay_ms);
-    else
-      trilha_pg_element_null(p);
-  }
+static void add_kinds(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count) {
+  static const char *const names[] = {
+      [TRILHA_LANE_RELEASED] = "released", [TRILHA_LANE_DRAINED] = "drained", [TRILHA_LANE_FAILED] = "failed",
+      [TRILHA_LANE_SPARED] = "spared",     [TRILHA_LANE_DEAD] = "dead",       [TRILHA_LANE_HELD] = "held"};
+  trilha_pg_array_begin(p, TRILHA_PG_TEXT, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_text(p, trilha_text_of(names[outcomes[i].kind]));
   trilha_pg_array_end(p);
-  for (int texts = 0; texts < 2; texts++) {
+}
+
+/* The codes, then the texts. */
+static void add_causes(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count) {
+  for (int part = 0; part < 2; part++) {
     trilha_pg_array_begin(p, TRILHA_PG_TEXT, count);
-    for (size_t i = 0; i < count; i++)
-      trilha_pg_element_text(p, !outcomes[i].failed && !outcomes[i].held ? (trilha_text){0}
-                                : texts == 0                             ? outcomes[i].code
-                                                                         : outcomes[i].text);
+    for (size_t i = 0; i < count; i++) {
+      const trilha_text parts[] = {outcomes[i].code, outcomes[i].text};
+      trilha_pg_element_text(p, trilha_outcome_has_cause(outcomes[i].kind) ? parts[part] : (trilha_text){0});
+    }
     trilha_pg_array_end(p);
   }
 }
@@ -198,7 +197,8 @@ static trilha_status call_with_breakers(trilha_pg_outbox *o, trilha_pg_parameter
   trilha_status status = trilha_buffer_check(&json, err);
   if (status != TRILHA_OK) return status;
   trilha_pg_add_jsonb(p, trilha_buffer_text(&json));
-  status = trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_settle_with_breakers, p, ret_result, err);
+  status = trilha_pg_outbox_call_either(o, trilha_pg_outbox_call, trilha_sql_postgres_outbox_settle_with_breakers,
+                                        trilha_sql_postgres_outbox_settle_with_breakers_before, p, ret_result, err);
   set->stored = status == TRILHA_OK && PQntuples(*ret_result) > 0;
   set->revived = set->stored ? trilha_pg_get_i64(*ret_result, 0, 1) : 0;
   return status;
@@ -228,12 +228,15 @@ trilha_status trilha_pg_outbox_settle_with_breakers(trilha_outbox_store *store, 
   add_numbers(&p, outcomes, count, aggregate_of);
   add_numbers(&p, outcomes, count, token_of);
   add_numbers(&p, outcomes, count, next_of);
-  add_numbers(&p, outcomes, count, drained_of);
-  add_failures(&p, outcomes, count);
+  add_kinds(&p, outcomes, count);
+  add_numbers(&p, outcomes, count, delay_of);
+  add_causes(&p, outcomes, count);
   add_last_messages(&p, outcomes, count);
-  trilha_status status = set != NULL ? call_with_breakers(trilha_pg_outbox_of(store), &p, set, &r, err)
-                                     : trilha_pg_outbox_call_often(trilha_pg_outbox_of(store),
-                                                                   trilha_sql_postgres_outbox_settle, &p, &r, err);
+  trilha_status status = set != NULL
+                             ? call_with_breakers(trilha_pg_outbox_of(store), &p, set, &r, err)
+                             : trilha_pg_outbox_call_either(trilha_pg_outbox_of(store), trilha_pg_outbox_call_often,
+                                                            trilha_sql_postgres_outbox_settle,
+                                                            trilha_sql_postgres_outbox_settle_before, &p, &r, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     outcomes[i].settled = (int)i < PQntuples(r) && trilha_pg_get_bool(r, (int)i, 0);
   return status;

@@ -224,7 +224,7 @@ static trilha_status is_held(trilha_sqlite_connection *c, const char *prefix, co
                              bool *ret_held, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *look = NULL;
   *ret_held = false;
-  if (!outcome->held) return TRILHA_OK;
+  if (outcome->kind != TRILHA_LANE_HELD) return TRILHA_OK;
   trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_held_by, &look, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(look, 1, outcome->lease->aggregate_id);
@@ -254,15 +254,16 @@ static trilha_status message_stands(trilha_sqlite_connection *c, const char *pre
 static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix, int64_t destination, int64_t now_us,
                                 trilha_lane_outcome *outcome, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *settle = NULL;
-  bool stands = false, parked = false, aside = false, told = outcome->failed || outcome->held;
+  const bool failed = trilha_outcome_is_failure(outcome->kind), has_cause = trilha_outcome_has_cause(outcome->kind);
+  bool stands = false, parked = false, aside = false;
   int changes = 0;
   outcome->settled = false;
   trilha_status status = message_stands(c, prefix, outcome, &stands, err);
   if (status != TRILHA_OK || !stands) return status;
   status = is_held(c, prefix, outcome, &aside, err);
-  if (status == TRILHA_OK && outcome->drained && !told)
+  if (status == TRILHA_OK && outcome->kind == TRILHA_LANE_DRAINED)
     status = try_park(c, prefix, destination, outcome, &parked, err);
-  if (status == TRILHA_OK && outcome->failed)
+  if (status == TRILHA_OK && failed)
     status = trilha_sqlite_note_attempt(c, prefix, destination, outcome->lease, outcome, now_us, err);
   if (status != TRILHA_OK || parked) return status;
   status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_settle, &settle, err);
@@ -270,13 +271,13 @@ static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix,
   sqlite3_bind_int64(settle, 1, destination);
   sqlite3_bind_int64(settle, 2, outcome->lease->aggregate_id);
   sqlite3_bind_int64(settle, 3, outcome->lease->token);
-  trilha_sqlite_bind(settle, 4, outcome->failed && outcome->dead ? TRILHA_TEXT("X") : TRILHA_TEXT("R"));
+  trilha_sqlite_bind(settle, 4, outcome->kind == TRILHA_LANE_DEAD ? TRILHA_TEXT("X") : TRILHA_TEXT("R"));
   sqlite3_bind_int64(settle, 5, outcome->next_sequence);
-  sqlite3_bind_int64(settle, 6, outcome->failed && !outcome->spared ? 1 : 0);
+  sqlite3_bind_int64(settle, 6, failed && outcome->kind != TRILHA_LANE_SPARED ? 1 : 0);
   sqlite3_bind_int64(settle, 7, due_after(outcome, aside, now_us));
-  trilha_sqlite_bind(settle, 8, told ? outcome->code : (trilha_text){0});
-  trilha_sqlite_bind(settle, 9, told ? outcome->text : (trilha_text){0});
-  if (outcome->failed)
+  trilha_sqlite_bind(settle, 8, has_cause ? outcome->code : (trilha_text){0});
+  trilha_sqlite_bind(settle, 9, has_cause ? outcome->text : (trilha_text){0});
+  if (failed)
     sqlite3_bind_int64(settle, 10, now_us);
   else
     sqlite3_bind_null(settle, 10);
