@@ -7,7 +7,7 @@
  * and at least a quarter. After a slow failure, or during the destination's outage, the worker is wary: a tenant that
  * has delivered nothing lately gets one lane, until that lane shows how the tenant fares.
  *
- * Lanes that the unthrottled tenants leave free are spare. A tenant that has recovered may borrow them. */
+ * Lanes that the unthrottled tenants leave free are idle. A tenant that has recovered may borrow them. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -119,7 +119,7 @@ static bool has_recovered(const trilha_account *a) {
 
 /* Its lanes then count against no limit but its share, and so leave the failing tenants room for their probes. */
 static bool borrows(const trilha_account *a, const trilha_lanes *lanes) {
-  return lanes->spare && has_recovered(a);
+  return lanes->idle && has_recovered(a);
 }
 
 static usage usage_of(trilha_budget *b, const trilha_lanes *lanes, int64_t now_ms) {
@@ -148,12 +148,12 @@ static int64_t room_for(pace p, const usage *u, const trilha_lanes *lanes) {
 trilha_throttled_room trilha_budget_room(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms) {
   const usage u = usage_of(budget, lanes, now_ms);
   const int64_t affordable = least(lanes->free, tokens(budget, now_ms) + u.credit);
-  if (lanes->spare) return (trilha_throttled_room){affordable, affordable};
+  if (lanes->idle) return (trilha_throttled_room){affordable, affordable};
   return (trilha_throttled_room){least(affordable, room_for(SLOW, &u, lanes)),
                                  least(affordable, room_for(QUICK, &u, lanes))};
 }
 
-bool trilha_budget_wants_spare(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms) {
+bool trilha_budget_wants_idle_lanes(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms) {
   const usage u = usage_of(budget, lanes, now_ms);
   return u.has_recovered[SLOW] || (u.has_recovered[QUICK] && room_for(QUICK, &u, lanes) == 0);
 }

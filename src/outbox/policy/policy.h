@@ -1,7 +1,8 @@
 /* policy: what the relay does about failed sends (docs/adr/0088-a-failure-holds-the-smallest-thing.md).
  *
  * The breakers decide what a failure costs its message, and which tenants are throttled. A worker's budget decides how
- * much a tenant may send. Neither does I/O or reads a clock, so tests/outbox/policy runs both on a virtual one. */
+ * much a tenant may send, and its schedule (schedule.h) when it claims. None of them does I/O or reads a clock, so
+ * tests/outbox/policy runs them on a virtual one. */
 #ifndef TRILHA_POLICY_POLICY_H
 #define TRILHA_POLICY_POLICY_H
 
@@ -111,7 +112,7 @@ typedef struct trilha_lanes {
   int64_t share;        /* most of one tenant */
   int64_t concurrency;  /* most that a slow receiver is sent at once */
   bool destination_out; /* the destination's breaker is open */
-  bool spare;           /* the tenants that are not throttled have taken what they want */
+  bool idle;            /* the free lanes are idle: the tenants that are not throttled have taken what they want */
 } trilha_lanes;
 
 /* Returns how many lanes a tenant that is not throttled may take now, and writes the exceptions. `shares` has room for
@@ -125,7 +126,7 @@ typedef struct trilha_throttled_room {
 } trilha_throttled_room;
 trilha_throttled_room trilha_budget_room(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms);
 /* Whether a tenant that has recovered is held back only by the lanes that are kept for the unthrottled. */
-bool trilha_budget_wants_spare(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms);
+bool trilha_budget_wants_idle_lanes(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms);
 /* Deals lanes to these tenants in turn. Moves those that got any to the front, and returns how many they are. */
 size_t trilha_budget_grant(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms,
                            trilha_throttled_tenant *tenants, size_t count);

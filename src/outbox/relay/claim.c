@@ -19,17 +19,17 @@ static void free_group(trilha_relay_group *group) {
 /* While a backlog lasts one group's memory is the next one's: pages that are given back to the system and taken again
  * for each claim were a fifth of a relay's time. */
 static void put_group_by(trilha_relay_round *round, trilha_relay_group *group) {
-  if (round->spare != NULL || round->window < group->room || round->window == TRILHA_RELAY_LANES_FIRST) {
+  if (round->cached != NULL || round->window < group->room || round->window == TRILHA_RELAY_LANES_FIRST) {
     free_group(group);
     return;
   }
   trilha_arena_reset(&group->arena);
-  round->spare = group;
+  round->cached = group;
 }
 
-void trilha_relay_forget_spare(trilha_relay_round *round) {
-  if (round->spare != NULL) free_group(round->spare);
-  round->spare = NULL;
+void trilha_relay_free_cached_group(trilha_relay_round *round) {
+  if (round->cached != NULL) free_group(round->cached);
+  round->cached = NULL;
 }
 
 void trilha_relay_close_lane(trilha_sending *lane) {
@@ -47,14 +47,14 @@ void trilha_relay_close_lane(trilha_sending *lane) {
 }
 
 static trilha_relay_group *make_group(trilha_relay_round *round, size_t lanes) {
-  trilha_relay_group *spare = round->spare;
-  if (spare != NULL && lanes <= spare->room) {
-    round->spare = NULL;
-    *spare = (trilha_relay_group){
-        .arena = spare->arena, .leases = spare->leases, .lanes = spare->lanes, .room = spare->room};
-    return spare;
+  trilha_relay_group *cached = round->cached;
+  if (cached != NULL && lanes <= cached->room) {
+    round->cached = NULL;
+    *cached = (trilha_relay_group){
+        .arena = cached->arena, .leases = cached->leases, .lanes = cached->lanes, .room = cached->room};
+    return cached;
   }
-  trilha_relay_forget_spare(round);
+  trilha_relay_free_cached_group(round);
   trilha_relay_group *group = calloc(1, sizeof *group);
   if (group == NULL) return NULL;
   group->room = lanes;
@@ -104,24 +104,16 @@ static trilha_status keep_message(void *user, const trilha_outbox_row *row, tril
 
 /* --- claiming ------------------------------------------------------------------------------------------------ */
 
-/* Where the next claim begins, and whether the last ones came round without a lane: a claim looks at only so many
- * tenants. */
-static void follow(trilha_relay_round *round, size_t lanes, trilha_text after) {
-  if (!round->barren) {
-    round->floored = round->wrapped = false;
-    round->barren_ns = trilha_clock_monotonic_ns();
-    memcpy(round->barren_from, round->after, sizeof round->barren_from);
-  }
-  round->barren = lanes == 0;
-  round->floored = round->floored || round->floors.floored;
-  round->wrapped = round->wrapped || trilha_text_compare(after, trilha_text_of(round->after)) <= 0;
-  if (after.data == round->after) return; /* a claim without room stays where it was */
-  snprintf(round->after, sizeof round->after, "%.*s", (int)after.size, after.data);
-}
-
-static bool came_round(const trilha_relay_round *round) {
-  bool all = round->after[0] == '\0' || (round->wrapped && strcmp(round->after, round->barren_from) >= 0);
-  return round->barren && all;
+/* While the worker waits, its watch finds the lanes that fall due. */
+static void plan_next(trilha_relay_round *round, bool found, trilha_text after) {
+  const trilha_usual_result result = {
+      .after = after, .found = found, .partial = round->floors.floored, .shut = round->gate.shut};
+  const trilha_usual_plan plan = trilha_claim_schedule_note_usual(&round->schedule, &result, trilha_clock_monotonic_ns());
+  if (plan.action == TRILHA_PLAN_RESCAN) round->floors.all_first = true;
+  if (plan.action != TRILHA_PLAN_WAIT) return;
+  trilha_watch_arm(&round->watch, 0, plan.pause_ms);
+  trilha_claim_schedule_postpone_usual(&round->schedule, trilha_watch_recheck(&round->watch).monotonic_ns);
+  if (plan.partial) trilha_claim_schedule_wake_usual(&round->schedule, trilha_relay_floors_next(&round->floors).monotonic_ns);
 }
 
 static void note_quota(trilha_relay *relay, unsigned quota) {
@@ -140,7 +132,7 @@ trilha_claim trilha_relay_claim_of(trilha_relay_round *round, int64_t lanes) {
   trilha_relay *relay = round->worker->relay;
   return (trilha_claim){.destination = round->transport->destination,
                         .owner = trilha_text_of(relay->owner),
-                        .after = trilha_text_of(round->after),
+                        .after = trilha_text_of(round->schedule.after),
                         .lanes = lanes,
                         .quota = relay->quota_grows ? 0 : relay->options.tenant_quota,
                         .lease_ms = relay->options.lease_ms,
@@ -163,7 +155,7 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   trilha_relay_route_found(round);
   if (round->gate.shut && !was_shut) trilha_relay_log_crash_pause(round);
   if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
-  if (asked->grant_count == 0) follow(round, group->count, after);
+  if (asked->grant_count == 0) plan_next(round, group->count > 0, after);
   for (size_t i = 0; i < group->count; i++)
     group->lanes[i] = (trilha_sending){.round = round,
                                        .group = group,
@@ -235,33 +227,6 @@ static void enter(trilha_sending *lane) {
     trilha_relay_await_turn(lane);
 }
 
-/* After a whole round without a lane: a relay that ends when nothing is due looks from the first lanes at once, others
- * when it is time. */
-static void plan_after_nothing(trilha_relay_round *round, int64_t now) {
-  const trilha_relay_options *o = &round->worker->relay->options;
-  round->dry = !round->floored;
-  round->floors.all_first = o->once && round->floored;
-  if (!round->floors.all_first) trilha_relay_await_lanes(round, now);
-  if (round->floored)
-    round->claim_by = trilha_deadline_earlier(round->claim_by, trilha_relay_floors_next(&round->floors));
-}
-
-static void plan_next(trilha_relay_round *round, size_t lanes) {
-  int64_t now = trilha_clock_monotonic_ns();
-  if (lanes > 0) {
-    round->gap_ns = now - round->busy_ns;
-    round->busy_ns = now;
-  }
-  round->dry = false;
-  round->claim_by = trilha_deadline_in_ms(0);
-  if (round->gate.shut)
-    round->floored = false; /* no tenant has anything to give */
-  else if (!came_round(round))
-    return;
-  round->barren = false;
-  plan_after_nothing(round, now);
-}
-
 static size_t room_in(trilha_relay_round *round) {
   const trilha_transport *transport = round->transport;
   size_t room = trilha_relay_window_room(round);
@@ -273,9 +238,11 @@ static size_t room_in(trilha_relay_round *round) {
   most = most > round->waiting.count ? most - round->waiting.count : 0;
   if (most == 0) { /* lanes stay where they are: nothing is attempted */
     int64_t scan = round->worker->relay->options.scan_ms;
-    round->dry = true;
     trilha_watch_arm(&round->watch, 0, scan);
-    round->claim_by = trilha_deadline_in_ms(again_ms < 1 ? 1 : again_ms < scan ? again_ms : scan);
+    trilha_claim_schedule_note_blocked(&round->schedule, trilha_deadline_in_ms(again_ms < 1      ? 1
+                                                                         : again_ms < scan ? again_ms
+                                                                                           : scan)
+                                                       .monotonic_ns);
   }
   return room < most ? room : most;
 }
@@ -304,7 +271,7 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
   if (status != TRILHA_OK) round->worker->outage.with_lanes = group->count > 0;
   if (status != TRILHA_OK || group->count == 0) {
     free_group(group); /* the leases of what could not be read run out */
-    trilha_relay_forget_spare(round);
+    trilha_relay_free_cached_group(round);
     return status;
   }
   size_t count = group->count;
@@ -317,7 +284,12 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
 }
 
 void trilha_relay_claim_soon(trilha_relay_round *round) {
-  round->claim_by = trilha_deadline_in_ms(0);
+  trilha_claim_schedule_wake_usual(&round->schedule, trilha_clock_monotonic_ns());
+}
+
+void trilha_relay_rescan(trilha_relay_round *round) {
+  round->floors.all_first = true;
+  trilha_claim_schedule_restart_round(&round->schedule, trilha_clock_monotonic_ns());
 }
 
 /* A batch's lanes finish together. Smaller claims keep several under way, so that one is settled and the next claimed
@@ -327,8 +299,7 @@ static int64_t lanes_to_claim(const trilha_relay_round *round, const trilha_lane
   return round->send_heads != NULL && lanes->free > BATCH ? BATCH : lanes->free;
 }
 
-trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
-  if (trilha_relay_window_room(round) == 0 || !trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
+static trilha_status claim_usual(trilha_relay_round *round, trilha_error *err) {
   trilha_watch_disarm(&round->watch);
   const trilha_lanes lanes = trilha_relay_lanes(round);
   if (lanes.free == 0) return TRILHA_OK;
@@ -339,7 +310,32 @@ trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
       trilha_budget_shares(&round->budget, &lanes, round->floors.begun_ns / 1000000, round->shares, &asked.share_count);
   note_quota(round->worker->relay, (unsigned)lanes.share);
   size_t count = 0;
-  const trilha_status status = trilha_relay_lease(round, &asked, &count, err);
-  if (status == TRILHA_OK) plan_next(round, count);
+  return trilha_relay_lease(round, &asked, &count, err);
+}
+
+static trilha_claim_schedule_view view_of(const trilha_relay_round *round) {
+  return (trilha_claim_schedule_view){.has_room = trilha_relay_window_room(round) > 0,
+                                .one_free_lane = (round->window <= 1 || round->max_in_flight == 1) && round->open == 0,
+                                .any_throttled = round->gate.any_throttled};
+}
+
+trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
+  trilha_turn_step step = TRILHA_TURN_BEGUN;
+  trilha_status status = TRILHA_OK;
+  while (status == TRILHA_OK) {
+    switch (trilha_claim_schedule_next(&round->schedule, &step, view_of(round), trilha_clock_monotonic_ns())) {
+      case TRILHA_CLAIM_THROTTLED:
+        status = trilha_relay_claim_throttled(round, err);
+        break;
+      case TRILHA_CLAIM_USUAL:
+        status = claim_usual(round, err);
+        break;
+      case TRILHA_CLAIM_IDLE:
+        status = trilha_relay_claim_idle(round, err);
+        break;
+      case TRILHA_CLAIM_NONE:
+        return TRILHA_OK;
+    }
+  }
   return status;
 }

@@ -204,7 +204,7 @@ static void note_stored(const batch *b) {
     if (b->was_out[i] != trilha_breaker_is_outage(each->state)) log_state(round, each);
     if (each->throttled_until_us == 0) continue;
     round->gate.any_throttled = true;
-    trilha_relay_claim_throttled_soon(round);
+    trilha_claim_schedule_wake_throttled(&round->schedule, round->breakers_changed_ns);
   }
   if (b->set.revived > 0) log_revived(round, b->set.revived);
   if (b->was_out[0] && d->state == TRILHA_BREAKER_PASSING) trilha_relay_claim_soon(round);

@@ -11,6 +11,7 @@
 #include "base/suspects.h"
 #include "os/os.h"
 #include "policy/policy.h"
+#include "policy/schedule.h"
 #include "relay/relay.h"
 #include "store/watcher.h"
 
@@ -202,7 +203,7 @@ trilha_deadline trilha_relay_floors_next(const trilha_relay_floors *floors);
 struct trilha_relay_round {
   trilha_relay_worker *worker;
   const trilha_transport *transport;
-  char after[1024]; /* where the round of tenants stands; a tenant has at most 255 characters; "": the beginning */
+  trilha_claim_schedule schedule;
   trilha_relay_queue waiting, finished;
   size_t open, sending;          /* lanes under lease; calls of the transport under way */
   size_t window;                 /* most lanes under lease at once, now: window.c */
@@ -212,26 +213,18 @@ struct trilha_relay_round {
   size_t load;                   /* the open lanes, each weighted by the window of its claim */
   int64_t fastest_claim_ns;      /* with the read of its messages */
   int64_t oldest_ms;             /* of the last group */
-  trilha_relay_group *spare;     /* whose memory the next claim takes, or NULL */
+  trilha_relay_group *cached;    /* whose memory the next claim takes, or NULL */
   trilha_lane_outcome *outcomes; /* room for as many as may be open, as the next two */
   trilha_service_grant *asked;
   trilha_service_answer *answers;
   trilha_relay_floors floors;
-  trilha_deadline settle_by, claim_by, renew_by;
+  trilha_deadline settle_by, renew_by;
   trilha_sending *calls; /* the lanes that the transport has */
   trilha_deadline renew_calls_by;
   int64_t route_pause_ms; /* between two claims while the destination has no route; 0: it has one */
   int64_t unhandled_ns,
       unhandled_us; /* when a message last had no handler, by our clock and the database's; 0: never */
   trilha_watch watch;
-  int64_t busy_ns;                    /* when something was last due */
-  int64_t gap_ns;                     /* from the time before that */
-  bool barren;                        /* the last claims gave nothing … */
-  bool floored;                       /* … and looked at one tenant at least from behind its floor */
-  bool wrapped;                       /* … and came by the end of the list */
-  char barren_from[1024];             /* … beginning behind this tenant */
-  int64_t barren_ns;                  /* … at this time */
-  bool dry;                           /* a whole round of tenants gave nothing, each looked at from its first lane */
   trilha_claim_gate gate;             /* as last known; while it is shut, only a probe is sent */
   bool wide;                          /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
   bool in_process;                    /* the transport is a hosted relay's handlers */
@@ -239,13 +232,9 @@ struct trilha_relay_round {
   unsigned max_in_flight;             /* of all workers; 0: no limit */
   trilha_relay_send_heads send_heads; /* may be NULL */
   trilha_budget budget;
-  trilha_tenant_share *shares;  /* of the claim under way */
-  trilha_deadline throttled_by; /* the next claim for throttled tenants */
-  trilha_deadline yield_until;  /* with a single lane, the other tenants go first until then */
-  bool throttled_dry;           /* the last one gave nothing */
-  bool wants_spare;             /* a recovered tenant could use the lanes that the usual claim leaves */
-  int64_t breakers_changed_ns;  /* when it last stored a breaker */
-  int64_t settled_ms;           /* when it last settled lanes */
+  trilha_tenant_share *shares; /* of the claim under way */
+  int64_t breakers_changed_ns; /* when it last stored a breaker */
+  int64_t settled_ms;          /* when it last settled lanes */
   struct trilha_relay_log_limit {
     trilha_deadline until;
     int lines;
@@ -420,9 +409,11 @@ unsigned trilha_relay_quota_to_tell(trilha_relay *relay);
 /* The last lane of a claim was settled or let go. */
 void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_group *group);
 
-/* claim.c. Leases what is due, as far as there is room, and puts it into `waiting`. */
+/* claim.c. Makes the claims that the schedule asks for in one turn, and puts their lanes into `waiting`. */
 trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_claim_soon(trilha_relay_round *round);
+/* Lanes that claims have passed by can be claimed now, and may lie before the low-water marks. */
+void trilha_relay_rescan(trilha_relay_round *round);
 /* The round's lanes, of which only those are free that the transport has room for. */
 trilha_lanes trilha_relay_lanes(trilha_relay_round *round);
 /* What every claim of the round asks for. */
@@ -431,7 +422,7 @@ trilha_claim trilha_relay_claim_of(trilha_relay_round *round, int64_t lanes);
 trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *claim, size_t *ret_count,
                                  trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_close_lane(trilha_sending *lane);
-void trilha_relay_forget_spare(trilha_relay_round *round);
+void trilha_relay_free_cached_group(trilha_relay_round *round);
 
 /* suspects.c. The first three take a lane that was just claimed. */
 void trilha_relay_shorten_suspect_run(trilha_sending *lane);
@@ -457,15 +448,10 @@ void trilha_relay_watches_begin(trilha_relay_worker *worker);
 void trilha_relay_watches_end(trilha_relay_worker *worker);
 /* Schedules the work of the watches that have fired. */
 void trilha_relay_watches_collect(trilha_relay_worker *worker);
-/* After a whole round of claims without a lane. */
-void trilha_relay_await_lanes(trilha_relay_round *round, int64_t now_ns);
 
-/* throttled.c */
+/* throttled.c. The schedule's throttled claim, and its claim of idle lanes. */
 trilha_status trilha_relay_claim_throttled(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
-/* After the usual claim. */
-trilha_status trilha_relay_claim_spare(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
-void trilha_relay_claim_throttled_soon(trilha_relay_round *round);
-void trilha_relay_yield_to_healthy(trilha_relay_round *round);
+trilha_status trilha_relay_claim_idle(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 
 /* failed_heads.c. Call it before each round of claims. */
 void trilha_relay_wake_failed_heads(trilha_relay_worker *worker);

@@ -112,9 +112,8 @@ static atomic_bool *unrouted_of(const trilha_relay_round *round) {
 
 void trilha_relay_route_missing(trilha_relay_round *round) {
   round->route_pause_ms = next_pause_ms(round->route_pause_ms, ROUTE_PAUSE_MS_MAX);
-  round->claim_by = trilha_deadline_in_ms(round->route_pause_ms);
+  trilha_claim_schedule_note_blocked(&round->schedule, trilha_deadline_in_ms(round->route_pause_ms).monotonic_ns);
   round->gate = (trilha_claim_gate){0};
-  round->dry = true;
   if (atomic_exchange(unrouted_of(round), true)) return;
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "destination", round->transport->destination);
@@ -132,8 +131,8 @@ void trilha_relay_check_routes_soon(trilha_relay_worker *worker) {
   for (size_t i = 0; i < worker->relay->options.transport_count; i++) {
     trilha_relay_round *round = &worker->rounds[i];
     if (round->route_pause_ms == 0) continue;
-    round->claim_by =
-        trilha_deadline_earlier(round->claim_by, trilha_deadline_in_ms(round->route_pause_ms / WOKEN_DIVISOR));
+    trilha_claim_schedule_wake_usual(&round->schedule,
+                               trilha_deadline_in_ms(round->route_pause_ms / WOKEN_DIVISOR).monotonic_ns);
   }
 }
 

@@ -129,19 +129,14 @@ static trilha_status write_down(trilha_relay_round *round, trilha_error *err) {
   }
 }
 
-/* There is room again, and a lane may have gone on. A claim walks past every throttled tenant, so their lanes cause
- * none, unless the two kinds of tenants compete for a limit or the run is about to end. */
 static void close_settled(trilha_relay_round *round) {
-  bool throttled = round->max_in_flight != 0 || round->worker->relay->options.once, others = throttled;
-  round->settled_ms = trilha_clock_monotonic_ns() / 1000000;
+  const int64_t now_ns = trilha_clock_monotonic_ns();
+  round->settled_ms = now_ns / 1000000;
   for (trilha_sending *lane = trilha_relay_take(&round->finished); lane != NULL;
        lane = trilha_relay_take(&round->finished)) {
-    *(lane->ticket.paid == TRILHA_PAID_NOTHING ? &others : &throttled) = true;
-    if (lane->slow) trilha_relay_yield_to_healthy(round);
+    trilha_claim_schedule_note_settled(&round->schedule, lane->ticket.paid != TRILHA_PAID_NOTHING, lane->slow, now_ns);
     trilha_relay_close_lane(lane);
   }
-  if (others) trilha_relay_claim_soon(round);
-  if (throttled) trilha_relay_claim_throttled_soon(round);
 }
 
 trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) {

@@ -78,10 +78,5 @@ void trilha_relay_release_suspect(const trilha_sending *lane) {
   if (lane->suspicion == TRILHA_UNSUSPECTED && lane->lease->expired_leases < TRILHA_CRASHES_BEFORE_ISOLATION) return;
   trilha_relay_worker *worker = lane->round->worker;
   trilha_suspect_release(lane->suspicion);
-  for (size_t i = 0; i < worker->relay->options.transport_count; i++) {
-    trilha_relay_round *round = &worker->rounds[i];
-    round->floors.all_first = true;
-    round->dry = round->barren = false;
-    trilha_relay_claim_soon(round);
-  }
+  for (size_t i = 0; i < worker->relay->options.transport_count; i++) trilha_relay_rescan(&worker->rounds[i]);
 }

@@ -47,9 +47,7 @@ static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
 }
 
 static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
-  trilha_status status = trilha_relay_claim_throttled(round, err);
-  if (status == TRILHA_OK) status = trilha_relay_claim(round, err);
-  if (status == TRILHA_OK) status = trilha_relay_claim_spare(round, err);
+  trilha_status status = trilha_relay_claim(round, err);
   if (status != TRILHA_OK && trilha_relay_awaits_route(round->worker->relay, err)) {
     trilha_relay_route_missing(round);
     trilha_error_clear(err);
@@ -113,8 +111,8 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
     next = trilha_deadline_earlier(next, trilha_relay_next_renewal(round));
     next = trilha_deadline_earlier(next, trilha_relay_prefetch_expiry(round));
     if (full || w->erasures.due || !trilha_relay_takes_more(w->relay)) continue;
-    next = trilha_deadline_earlier(next, round->claim_by);
-    if (round->gate.any_throttled) next = trilha_deadline_earlier(next, round->throttled_by);
+    next = trilha_deadline_earlier(
+        next, (trilha_deadline){trilha_claim_schedule_due_ns(&round->schedule, round->gate.any_throttled)});
   }
   return next;
 }
@@ -123,7 +121,7 @@ static void look_now(trilha_relay_worker *w) {
   trilha_relay_promote_soon(w);
   for (size_t i = 0; i < rounds_of(w); i++) {
     trilha_relay_claim_soon(&w->rounds[i]);
-    trilha_relay_claim_throttled_soon(&w->rounds[i]);
+    trilha_claim_schedule_wake_throttled(&w->rounds[i].schedule, trilha_clock_monotonic_ns());
   }
 }
 
@@ -149,7 +147,7 @@ static size_t sum_of(const trilha_relay_worker *w, bool sending_only) {
 
 static bool is_dry(const trilha_relay_worker *w) {
   for (size_t i = 0; i < rounds_of(w); i++)
-    if (!w->rounds[i].dry || (w->rounds[i].gate.any_throttled && !w->rounds[i].throttled_dry)) return false;
+    if (!trilha_claim_schedule_is_exhausted(&w->rounds[i].schedule, w->rounds[i].gate.any_throttled)) return false;
   return sum_of(w, false) == 0;
 }
 
@@ -322,7 +320,7 @@ static bool make_room(trilha_relay_round *round) {
 }
 
 static void free_room(trilha_relay_round *round) {
-  trilha_relay_forget_spare(round);
+  trilha_relay_free_cached_group(round);
   trilha_relay_floors_done(&round->floors);
   trilha_budget_done(&round->budget);
   free(round->shares);
@@ -342,8 +340,12 @@ static trilha_status make_rounds(trilha_relay_worker *w, trilha_error *err) {
                                   .max_in_flight = w->relay->max_in_flight[i],
                                   .send_heads = w->relay->send_heads[i],
                                   .budget.run_ms = w->relay->options.once ? 2 * (int64_t)w->relay->options.lease_ms : 0,
-                                  .batch_size = TRILHA_RELAY_BATCH_FIRST,
-                                  .busy_ns = trilha_clock_monotonic_ns()};
+                                  .batch_size = TRILHA_RELAY_BATCH_FIRST};
+    const trilha_claim_schedule_options timing = {.poll_ms = w->relay->poll_ms,
+                                            .scan_ms = w->relay->options.scan_ms,
+                                            .once = w->relay->options.once,
+                                            .limits_flight = round->max_in_flight != 0};
+    trilha_claim_schedule_init(&round->schedule, timing, trilha_clock_monotonic_ns());
     trilha_relay_senders_init(&round->senders);
     trilha_relay_window_init(round);
     if (!make_room(round)) status = trilha_error_no_memory(err);

@@ -197,7 +197,7 @@ static void a_wrong_secret_that_begins_among_concurrent_requests_kills_nothing(v
       break_all(w, REFUSED_400, sent < overtaken ? 100 : 0);
       w->latency = sent < overtaken ? 20 : 200;
       world_enqueue(w, 0, 1, OK);
-      w->workers[0].poll = 0;
+      world_wake(w, &w->workers[0]);
       world_run(w, 1);
     }
     w->latency = 20;

@@ -1,4 +1,5 @@
-/* tests/outbox/policy/world: the claims and settles below follow the stores' SQL, and the loop follows the relay's. */
+/* tests/outbox/policy/world: the claims and settles below follow the stores' SQL. The relay's schedule decides when to
+ * claim. */
 #include "world.h"
 
 #include <stdio.h>
@@ -6,7 +7,8 @@
 
 #include "base/assert.h"
 
-enum { POLL_MS = 250, LISTED = 32 };
+enum { POLL_MS = 250, SCAN_MS = 250, LISTED = 32 };
+static const int64_t NS_PER_MS = 1000000;
 
 static int64_t us_of(int64_t ms) {
   return (ms + DAY) * 1000;
@@ -40,6 +42,8 @@ world *world_new(uint64_t seed, int tenants, int workers, int64_t latency) {
                .tenant_count = tenants,
                .worker_count = workers};
   TRILHA_ASSERT(w->tenants != NULL);
+  for (int i = 0; i < workers; i++)
+    trilha_claim_schedule_init(&w->workers[i].schedule, (trilha_claim_schedule_options){.poll_ms = POLL_MS, .scan_ms = SCAN_MS}, 0);
   for (int i = 0; i < tenants; i++) {
     snprintf(w->tenants[i].name, sizeof w->tenants[i].name, "%hu", (unsigned short)i);
     w->tenants[i].breaker.tenant_id = trilha_text_of(w->tenants[i].name);
@@ -155,8 +159,12 @@ static void send_message(world *w, worker *k, size_t id, const trilha_throttled_
   w->requests++;
 }
 
+static bool is_shut(const world *w) {
+  return w->destination.probe_us > us_of(w->now);
+}
+
 static bool may_send(const world *w, const worker *k) {
-  return k->open < WINDOW && w->destination.probe_us <= us_of(w->now);
+  return k->open < WINDOW && !is_shut(w);
 }
 
 static trilha_lanes lanes_of(const world *w, const worker *k) {
@@ -167,7 +175,16 @@ static trilha_lanes lanes_of(const world *w, const worker *k) {
                         .destination_out = trilha_breaker_is_outage(w->destination.state)};
 }
 
-static void claim(world *w, worker *k) {
+static bool any_throttled(const world *w) {
+  for (const tenant *t = w->tenants; t < w->tenants + w->tenant_count; t++)
+    if (t->breaker.throttled_until_us > us_of(w->now)) return true;
+  return false;
+}
+
+/* One claim visits all tenants, unless it runs out of lanes. */
+static void claim_usual(world *w, worker *k) {
+  const int open = k->open;
+  trilha_usual_result result = {.after = TRILHA_TEXT(""), .shut = is_shut(w)};
   trilha_tenant_share shares[WINDOW + TRILHA_BUDGET_REMEMBERED];
   const trilha_lanes lanes = lanes_of(w, k);
   size_t count = 0;
@@ -181,6 +198,9 @@ static void claim(world *w, worker *k) {
       if (trilha_text_equal(shares[i].tenant_id, t->breaker.tenant_id)) share = shares[i].lanes;
     for (; share > 0 && may_send(w, k) && has_due(w, t); share--) send_message(w, k, take_first(w, t), NULL);
   }
+  result.found = k->open > open;
+  k->any_throttled = any_throttled(w);
+  (void)trilha_claim_schedule_note_usual(&k->schedule, &result, w->now * NS_PER_MS);
 }
 
 /* `version` carries the tenant's number. */
@@ -216,15 +236,33 @@ static void claim_granted(world *w, worker *k, const trilha_throttled_tenant *g)
     send_message(w, k, take_failed(w, &t->failed), g);
 }
 
-static void claim_throttled(world *w, worker *k, bool spare) {
+static void claim_throttled(world *w, worker *k, bool idle) {
   trilha_throttled_tenant list[LISTED + 1];
   trilha_lanes lanes = lanes_of(w, k);
-  if (spare && !trilha_budget_wants_spare(&k->budget, &lanes, w->now)) return;
-  lanes.spare = spare;
+  const int open = k->open;
+  lanes.idle = idle;
   const trilha_throttled_room room = trilha_budget_room(&k->budget, &lanes, w->now);
-  if (room.slow + room.quick == 0) return;
-  const size_t count = trilha_budget_grant(&k->budget, &lanes, w->now, list, list_throttled(w, room.slow > 0, list));
+  const size_t count = room.slow + room.quick == 0 ? 0
+                                                   : trilha_budget_grant(&k->budget, &lanes, w->now, list,
+                                                                         list_throttled(w, room.slow > 0, list));
   for (size_t i = 0; i < count && may_send(w, k); i++) claim_granted(w, k, &list[i]);
+  if (idle)
+    trilha_claim_schedule_note_idle(&k->schedule, k->open > open, w->now * NS_PER_MS);
+  else
+    trilha_claim_schedule_note_throttled(&k->schedule, k->open > open,
+                                   trilha_budget_wants_idle_lanes(&k->budget, &lanes, w->now), w->now * NS_PER_MS);
+}
+
+static void claim(world *w, worker *k) {
+  for (trilha_turn_step step = TRILHA_TURN_BEGUN;;) {
+    const trilha_claim_schedule_view view = {.has_room = k->open < WINDOW, .any_throttled = k->any_throttled};
+    const trilha_claim_kind kind = trilha_claim_schedule_next(&k->schedule, &step, view, w->now * NS_PER_MS);
+    if (kind == TRILHA_CLAIM_NONE) return;
+    if (kind == TRILHA_CLAIM_USUAL)
+      claim_usual(w, k);
+    else
+      claim_throttled(w, k, kind == TRILHA_CLAIM_IDLE);
+  }
 }
 
 /* --- settles ------------------------------------------------------------------------------------------------------ */
@@ -255,6 +293,17 @@ static trilha_breaker store(world *w, trilha_breaker b, int first, int end) {
   return b;
 }
 
+/* Before the destination's breaker and the tenant's are stored. */
+static void note_settled(const world *w, worker *k, const request *r, const trilha_breaker breakers[2]) {
+  const int64_t now_ns = w->now * NS_PER_MS;
+  trilha_claim_schedule_note_settled(&k->schedule, r->ticket.paid != TRILHA_PAID_NOTHING, r->result.slow, now_ns);
+  if (trilha_breaker_is_outage(w->destination.state) && breakers[0].state == TRILHA_BREAKER_PASSING)
+    trilha_claim_schedule_wake_usual(&k->schedule, now_ns);
+  if (!(breakers[0].changed || breakers[1].changed) || breakers[1].throttled_until_us == 0) return;
+  k->any_throttled = true;
+  trilha_claim_schedule_wake_throttled(&k->schedule, now_ns);
+}
+
 static void settle(world *w, worker *k, request r) {
   message *m = &w->messages[r.message];
   tenant *t = &w->tenants[m->tenant];
@@ -268,6 +317,7 @@ static void settle(world *w, worker *k, request r) {
   if (r.result.retry_after_ms > 0) t->asked_until = w->now + r.result.retry_after_ms;
   r.result.tenant = &breakers[1];
   trilha_policy_apply(&w->policy, &set, &r.result, 1);
+  note_settled(w, k, &r, breakers);
   w->destination = store(w, breakers[0], 0, w->tenant_count);
   t->breaker = store(w, breakers[1], m->tenant, m->tenant + 1);
   trilha_budget_return(&k->budget, &r.ticket, useful ? TRILHA_LANE_USEFUL : TRILHA_LANE_WASTED, w->now);
@@ -298,15 +348,16 @@ static int64_t take_turn(world *w, worker *k) {
       k->requests[kept++] = k->requests[i];
   }
   k->open = kept;
-  for (int before = -1; before != k->open && may_send(w, k);) {
-    before = k->open;
-    claim_throttled(w, k, false);
-    claim(w, k);
-    if (may_send(w, k)) claim_throttled(w, k, true);
-  }
-  int64_t next = w->now + POLL_MS;
+  claim(w, k);
+  int64_t next = k->open < WINDOW ? trilha_claim_schedule_due_ns(&k->schedule, k->any_throttled) / NS_PER_MS : INT64_MAX;
   for (int i = 0; i < k->open; i++) next = k->requests[i].ends < next ? k->requests[i].ends : next;
   return next;
+}
+
+void world_wake(const world *w, worker *k) {
+  trilha_claim_schedule_wake_usual(&k->schedule, w->now * NS_PER_MS);
+  trilha_claim_schedule_wake_throttled(&k->schedule, w->now * NS_PER_MS);
+  k->next_turn = w->now;
 }
 
 void world_run(world *w, int64_t ms) {
@@ -321,8 +372,8 @@ void world_run(world *w, int64_t ms) {
       if (t->next < next) next = t->next;
     }
     for (worker *k = w->workers; k < w->workers + w->worker_count; k++) {
-      if (k->poll <= w->now) k->poll = take_turn(w, k);
-      if (k->poll < next) next = k->poll;
+      while (k->next_turn <= w->now) k->next_turn = take_turn(w, k);
+      if (k->next_turn < next) next = k->next_turn;
     }
     w->now = next;
   }

@@ -3,6 +3,7 @@
 #define TRILHA_TESTS_POLICY_WORLD_H
 
 #include "policy/policy.h"
+#include "policy/schedule.h"
 
 #define SECOND INT64_C(1000)
 #define MINUTE (60 * SECOND)
@@ -47,9 +48,11 @@ typedef struct request {
 
 typedef struct worker {
   trilha_budget budget;
+  trilha_claim_schedule schedule;
   request requests[WINDOW];
   int open, after;
-  int64_t poll;
+  bool any_throttled; /* as its last claim or settlement reported */
+  int64_t next_turn;
 } worker;
 
 typedef struct world {
@@ -73,6 +76,8 @@ void world_free(world *w);
 int world_draw(world *w, int below);
 void world_enqueue(world *w, int tenant, int count, answer fault);
 void world_break(world *w, int tenant, answer fault, int percent);
+/* As after a producer's notification. */
+void world_wake(const world *w, worker *k);
 void world_run(world *w, int64_t ms);
 /* The longest wait of a tenant's good messages that were enqueued from then on, those still waiting included. */
 int64_t world_longest_wait(const world *w, int tenant, int64_t from);
