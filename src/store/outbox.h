@@ -54,10 +54,11 @@ typedef void (*trilha_tenant_looked)(void *user, const trilha_tenant_look *look)
 
 /* What the outbox's state and the destination's breaker allowed a claim. */
 typedef struct trilha_claim_gate {
-  bool shut;               /* nothing */
-  bool probe;              /* one lane */
-  bool failing;            /* a send has failed since the destination last accepted a message */
-  bool any_throttled;      /* a throttled tenant has lanes */
+  bool shut;          /* nothing */
+  bool probe;         /* one lane */
+  bool failing;       /* a send has failed since the destination last accepted a message */
+  bool any_throttled; /* a throttled tenant has lanes */
+  bool any_expired;   /* it met an expired lease, which it cannot take until the statement count_crashes has ended it */
   int64_t outage_since_us; /* the first failure of the destination's outage; 0: there is none */
 } trilha_claim_gate;
 

@@ -2,8 +2,8 @@
  * below is walked by spin; README.md says what is proved and what each mutant takes away.
  *
  * One statement of SQL is one atomic step, as row locks and READ COMMITTED make it; a transaction is several steps, and what it
- * wrote is visible at its commit. Sources: sql/postgres/outbox (outbox_enqueue, outbox_claim, outbox_fetch, outbox_settle,
- * outbox_operate), src/relay. Time appears as "the lease ran out", which may happen whenever it can matter. */
+ * wrote is visible at its commit. Sources: sql/postgres/outbox (outbox_enqueue, outbox_claim_lanes, outbox_fetch,
+ * outbox_settle_lanes, outbox_count_crashes, outbox_operate), src/relay. Time appears as "the lease ran out", which may happen whenever it can matter. */
 
 #ifndef PRODUCERS
 #define PRODUCERS 2
@@ -184,11 +184,17 @@ again:
     :: claimable                           /* the scan is the truth */
 #endif
     fi;
-    /* outbox_claim */
     if
-    :: lane == leased -> attempts++
+    :: lane == leased ->                   /* outbox_count_crashes */
+       attempts++; lane = ready; expired = false; orphan = false;
+       current[0] = false; current[1] = false;
+       if
+       :: goto again                       /* a transaction of its own: anybody may claim or discard next */
+       :: skip                             /* within the claim, for a worker of an earlier release */
+       fi
     :: else -> assert(!current[0] && !current[1]) /* never a second holder beside one whose lease has not run out */
     fi;
+    /* outbox_claim_lanes */
     lane = leased; expired = false; orphan = false;
     current[0] = false; current[1] = false; current[me] = true;
     next = head
@@ -213,7 +219,7 @@ again:
      may_crash()
   :: else -> break
   od;
-  atomic {                                 /* outbox_settle: the lane's row, if it is still ours */
+  atomic {                                 /* outbox_settle_lanes: the lane's row, if it is still ours */
     lane_lock == NOBODY;
     if
 #ifdef MUTANT_NO_TOKEN

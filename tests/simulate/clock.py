@@ -29,6 +29,9 @@ def end_backoffs(world):
                "UPDATE {outbox}outbox_breaker SET probe_at = now(), version = version + 1 WHERE probe_at > now()", OUTBOXES)
     if world.has("0.4.0"):
         change_outboxes(world, failure_times.end_tenant_pauses(world.store.kind == "sqlite"))
+    if world.has("0.6.0"):
+        change(world, "UPDATE {outbox}outbox_destination SET crash_pause_until_us = NULL WHERE crash_pause_until_us IS NOT NULL",
+               "UPDATE {outbox}outbox_breaker SET crash_pause_until = NULL WHERE crash_pause_until IS NOT NULL", OUTBOXES)
 
 
 def age_failures(world, hours):

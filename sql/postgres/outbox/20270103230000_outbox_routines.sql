@@ -28,6 +28,452 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_backlog_types(p_all_delayed boolean)
     UNION ALL SELECT s.destination, s.type_pattern, NULL, s.installed, 0, 0 FROM {{p}}outbox_route_states() s
 $$;
 
+-- source: outbox/outbox_claim.sql eace8db4fb9570f8ebd6cfd8276fc89c60c6392bc005ef5b643d7430bf3d031c
+
+-- outbox_claim_lanes for the workers of 0.4.0, which expect the kinds of row to share columns.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
+    p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint,
+    p_share bigint, p_share_tenants text[], p_shares bigint[])
+    RETURNS TABLE (aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint,
+        lease_token bigint, due_at timestamptz, since timestamptz, leased_since timestamptz, taken bigint, more boolean, place tid,
+        failing_since timestamptz, expired_leases bigint, has_breaker boolean, outage_since timestamptz, any_throttled boolean, error_code text)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    RETURN QUERY SELECT c.aggregate_id, coalesce(c.tenant_id, c.next_after), c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token,
+        coalesce(c.lease_until, c.server_started_at), coalesce(c.failed_at, c.due_from), c.leased_from,
+        CASE c.gate WHEN 'shut' THEN 0 WHEN 'probe' THEN 1 ELSE c.taken END, coalesce(c.more_due, c.destination_failing), c.place,
+        c.failing_since, c.expired_leases, c.has_breaker, c.outage_since, c.any_throttled, c.error_code
+    FROM {{p}}outbox_claim_lanes(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since, p_failed_before,
+        p_started, p_max_in_flight, p_share, p_share_tenants, p_shares, true) c;
+END
+$$;
+
+-- This overload serves the workers of 0.3.0 and earlier.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
+    p_tenants text[] DEFAULT NULL, p_since timestamptz[] DEFAULT NULL, p_leased_since timestamptz[] DEFAULT NULL, p_failed_before timestamptz DEFAULT NULL)
+    RETURNS TABLE (aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint,
+        lease_token bigint, due_at timestamptz, since timestamptz, leased_since timestamptz, taken bigint, more boolean, place tid)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY SELECT c.aggregate_id, c.tenant_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.due_at, c.since,
+        c.leased_since, c.taken, c.more, c.place
+    FROM {{p}}outbox_claim(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since, p_failed_before,
+        NULL, NULL, NULL, NULL, NULL) c;
+END
+$$;
+
+-- source: outbox/outbox_claim_granted.sql 3ff3b48e544ba5727b2d2f7394d5ff56e806d6116d594255ae8a0599bc923e8e
+
+-- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects with the members read below.
+-- A tenant first gives lanes that were never tried, then up to `retries` others in the order of their due times. A probe reserves one lane for those, and
+-- takes a lane out of its backoff if the breaker is open and nothing is due. It leaves a lane that rests after crashes.
+-- The other parameters and the result are those of outbox_claim_lanes, without the tenants' rows.
+-- Locks: the tenants' breakers in order, then lanes, skipping locked ones. Index: outbox_lane_due, at most 1,024 entries from each end of a tenant's due lanes.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint,
+    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_probe_ms bigint, p_ends_expired boolean)
+    RETURNS TABLE (kind text, tenant_id text,
+        aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
+        place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
+        next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_sort = off SET enable_hashjoin = off SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    allowed constant bigint := {{p}}outbox_claim_gate(p_destination, p_started);
+    left_over bigint := allowed; -- NULL: no limit
+    g record;
+    breaker text;
+    begun timestamptz;
+    lease_end timestamptz;
+    share bigint;
+    untried bigint;
+    rows_at tid[];
+    expired_at tid[];
+BEGIN
+    IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
+        left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
+    END IF;
+    -- One lookup each: a plan for the whole list, made while the table was empty, would read every breaker.
+    PERFORM FROM (SELECT (e ->> 'tenant') COLLATE "C" AS tenant FROM jsonb_array_elements(p_grants) e WHERE left_over IS DISTINCT FROM 0 ORDER BY 1) x
+    CROSS JOIN LATERAL (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = x.tenant FOR UPDATE) locked;
+    FOR g IN SELECT * FROM jsonb_to_recordset(p_grants) x (tenant text, version bigint, lanes bigint, retries bigint, newest_first boolean, probe boolean) LOOP
+        EXIT WHEN left_over = 0;
+        begun := clock_timestamp();
+        -- Before the tenant's probe is used up.
+        expired_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at <= begun FOR UPDATE SKIP LOCKED);
+        IF expired_at <> '{}' AND p_ends_expired THEN
+            PERFORM {{p}}outbox_count_crashes(expired_at, NULL, NULL, NULL);
+        ELSIF expired_at <> '{}' THEN
+            kind := 'expired';
+            RETURN NEXT;
+            EXIT;
+        END IF;
+        UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun, probe_at = begun + p_probe_ms * interval '1 ms', changed_at = greatest(begun, b.changed_at + interval '1 us')
+        WHERE g.probe AND b.destination = p_destination AND b.tenant_id = g.tenant AND {{p}}outbox_to_us(b.changed_at) = g.version RETURNING b.state INTO breaker;
+        g.probe := FOUND; -- unless another worker came first
+        IF NOT g.probe THEN
+            UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun WHERE b.destination = p_destination AND b.tenant_id = g.tenant AND b.state <> 'held';
+        END IF;
+        CONTINUE WHEN NOT FOUND OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination AND p.tenant_id = g.tenant);
+        share := least(g.lanes, left_over, p_quota - (SELECT count(*) FROM {{p}}outbox_lane l
+            WHERE p_quota IS NOT NULL AND l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at > begun));
+        CONTINUE WHEN share <= 0;
+        untried := share - (g.probe AND share > 1)::int;
+        rows_at := '{}';
+        IF NOT g.newest_first THEN
+            rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM {{p}}outbox_lane l
+                    WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at LIMIT 1024) o
+                WHERE o.failed_at IS NULL LIMIT untried);
+        END IF;
+        rows_at := rows_at || ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM {{p}}outbox_lane l
+                WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at DESC LIMIT 1024) o
+            WHERE o.failed_at IS NULL AND o.row_at <> ALL (rows_at) LIMIT untried - cardinality(rows_at));
+        rows_at := rows_at || ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun AND l.ctid <> ALL (rows_at)
+                AND (l.failed_at >= p_failed_before) IS NOT TRUE ORDER BY l.due_at LIMIT least(share - cardinality(rows_at), g.retries));
+        -- A place can have been reused since it was read, so each row is checked again under its lock.
+        rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.destination, l.tenant_id, l.state, l.due_at FROM {{p}}outbox_lane l
+                WHERE l.ctid = ANY (rows_at) FOR UPDATE SKIP LOCKED OFFSET 0) o
+            WHERE o.destination = p_destination AND o.tenant_id = g.tenant AND o.state = 'R' AND o.due_at <= begun);
+        IF rows_at = '{}' AND breaker IN ('open', 'held') THEN
+            rows_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
+                WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'R' AND l.due_at < '9999-12-31 00:00:00+00'
+                    AND l.failed_at < coalesce(p_failed_before, 'infinity') AND (l.attempts > 0 AND l.expired_leases >= 3) IS NOT TRUE
+                ORDER BY l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED);
+        END IF;
+        rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
+        CONTINUE WHEN rows_at = '{}';
+        lease_end := begun + p_lease_ms * interval '1 ms';
+        RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
+            expired_leases = CASE WHEN l.attempts > 0 THEN l.expired_leases END,
+            lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
+        WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+            l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, true,
+            NULL::timestamptz, NULL::timestamptz, NULL::bigint, NULL::boolean,
+            NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean, NULL::timestamptz;
+        left_over := left_over - cardinality(rows_at);
+    END LOOP;
+    IF allowed = 1 AND lease_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, lease_end); END IF;
+    SELECT b.failing_since IS NOT NULL, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END INTO destination_failing, outage_since
+    FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
+    kind := 'summary';
+    next_after := '';
+    gate := CASE allowed WHEN 0 THEN 'shut' WHEN 1 THEN 'probe' ELSE 'free' END;
+    server_started_at := pg_postmaster_start_time();
+    any_throttled := true;
+    RETURN NEXT;
+END
+$$;
+
+-- This overload serves the workers of 0.6.0 and earlier.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint,
+    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_probe_ms bigint)
+    RETURNS TABLE (kind text, tenant_id text,
+        aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
+        place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
+        next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    RETURN QUERY SELECT * FROM {{p}}outbox_claim_granted(p_destination, p_owner, p_grants, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight,
+        p_probe_ms, true);
+END
+$$;
+
+-- source: outbox/outbox_claim_lanes.sql a5ba1b056db6babb33260bff0025db66f85b974ca6aa9fe808f375dcd1c3481a
+
+-- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after p_after: each gives up to its
+-- share, until there are p_limit. The claim obeys dispatch_held and the breaker.
+-- It stops at an expired lease, which the worker must end with outbox_end_expired_leases. That may pause the destination, and needs locks that a claim
+-- cannot wait for. Workers of earlier releases do not know this, so with p_ends_expired the claim counts the crash itself, without a rest or a pause.
+-- Locks: lanes, skipping locked ones. Indexes: outbox_lane_due (about 4 pages a tenant), outbox_lane_leased.
+--
+-- `kind` says which columns a row has. The others are NULL.
+--   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for outbox_settle_lanes.
+--   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`, and more_due.
+--   expired  At most one, just before the summary: the claim has met an expired lease. It has no columns.
+--   summary  The last row: next_after to server_started_at. next_after is the next claim's p_after, or '' after a whole round.
+--            `gate` is 'shut', 'probe' (one lane was allowed) or 'free'.
+--
+-- Low-water marks (docs/adr/0023-floors.md): while a snapshot is held open, the index entries of settled lanes stay, and a scan from a tenant's first lane
+-- walks them all. So the worker passes the marks back in p_since and p_leased_since, for p_tenants in the order of this round. NULL scans from the first
+-- lane, as do tenants that are not named. A transaction that commits late can leave a lane before a mark, so the worker needs such a scan now and then.
+-- Losing the marks costs buffers, never a message.
+--
+-- A tenant's share is p_share, or its entry of p_shares if p_share_tenants names it. p_quota limits a tenant's lanes in flight, and p_max_in_flight the
+-- destination's; both count all workers, and NULL is no limit. Paused tenants give nothing, and throttled ones are left to outbox_claim_granted.
+-- p_failed_before: skips lanes whose head failed then or later, for a relay that is to end. p_started: see outbox_claim_gate.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
+    p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint,
+    p_share bigint, p_share_tenants text[], p_shares bigint[], p_ends_expired boolean)
+    RETURNS TABLE (kind text, tenant_id text,
+        aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
+        place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
+        next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_sort = off SET enable_hashjoin = off SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    slack constant interval := interval '250 ms'; -- between an enqueue and its commit, mostly
+    t text COLLATE "C" := p_after;
+    known integer := 1; -- the place in p_tenants of the next one
+    known_count integer := coalesce(cardinality(p_tenants), 0);
+    next_known text COLLATE "C";
+    found_tenant text COLLATE "C";
+    wrapped boolean := p_after = '';
+    left_over bigint := p_limit;
+    visits bigint := 0;
+    lowest timestamptz;       -- from where on this tenant is looked at
+    lowest_leased timestamptz;
+    begun timestamptz;
+    lease_end timestamptz;
+    in_flight bigint;
+    oldest_lease timestamptz;
+    share bigint;
+    rows_at tid[];            -- where the lanes lie that it gives
+    expired_at tid[];         -- and those whose leases have expired
+    any_expired boolean := false;
+    last_due timestamptz;
+    cut_short boolean;        -- suspects or expired leases kept it from giving all that it selected
+    allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
+    failing boolean;
+    held boolean;
+    crash_paused boolean;
+    next_probe timestamptz;
+    open_since timestamptz;
+    probe_end timestamptz;
+    any_state boolean;        -- some tenant has a breaker or is paused; NULL: not read yet
+    watched boolean := false; -- this one has a breaker
+    passed_by boolean := false;
+BEGIN
+    SELECT b.dispatch_held, b.crash_pause_until > clock_timestamp(), b.failing_since IS NOT NULL, b.probe_at,
+        CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
+    INTO held, crash_paused, failing, next_probe, open_since FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
+    IF crash_paused AND NOT held AND NOT p_ends_expired THEN -- counted only after the pause, they would begin another
+        begun := clock_timestamp();
+        PERFORM FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at <= begun LIMIT 1 FOR UPDATE SKIP LOCKED;
+        any_expired := FOUND;
+    END IF;
+    IF held OR crash_paused OR next_probe IS NOT NULL THEN
+        allowed := {{p}}outbox_claim_gate(p_destination, p_started);
+        left_over := least(left_over, allowed);
+        IF allowed = 0 AND p_started IS NULL THEN -- a worker of version 0.1.0 expects a row for each tenant that it named
+            left_over := 1;
+            p_quota := 0;
+        END IF;
+    END IF;
+    IF p_started IS NOT NULL AND (p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL) THEN
+        left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
+    END IF;
+    kind := 'tenant';
+    WHILE left_over > 0 AND NOT any_expired AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
+        -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
+        next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
+        found_tenant := NULL;
+        IF next_known IS NOT NULL THEN
+            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id < next_known ORDER BY l.tenant_id, l.due_at LIMIT 1;
+        ELSIF wrapped AND p_after <> '' THEN
+            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id <= p_after ORDER BY l.tenant_id, l.due_at LIMIT 1;
+        ELSE
+            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t ORDER BY l.tenant_id, l.due_at LIMIT 1;
+        END IF;
+        lowest := '-infinity';
+        lowest_leased := '-infinity';
+        IF found_tenant IS NOT NULL THEN
+            t := found_tenant;
+        ELSIF next_known IS NOT NULL THEN
+            t := next_known;
+            lowest := coalesce(p_since[known], lowest);
+            lowest_leased := coalesce(p_leased_since[known], lowest_leased);
+            known := known + 1;
+        ELSE
+            t := '';
+            EXIT WHEN wrapped;
+            wrapped := true;
+            CONTINUE;
+        END IF;
+        visits := visits + 1;
+        begun := clock_timestamp();
+        lease_end := begun + p_lease_ms * interval '1 ms';
+        IF any_state IS NULL THEN
+            any_state := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination)
+                OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
+        END IF;
+        IF any_state THEN -- older workers leave a throttled tenant alone while a newer worker attends to it
+            SELECT b.tenant_id IS NOT NULL, p.tenant_id IS NOT NULL
+                OR (b.throttled_until > begun AND (p_started IS NOT NULL OR b.retry_at > begun OR b.served_at > begun - interval '15 s'))
+            INTO watched, passed_by FROM (SELECT) one LEFT JOIN {{p}}outbox_tenant_breaker b ON b.destination = p_destination AND b.tenant_id = t
+            LEFT JOIN {{p}}outbox_tenant_pause p ON p.destination = p_destination AND p.tenant_id = t;
+            IF passed_by THEN
+                tenant_id := t;
+                taken := 0;
+                more_due := false;
+                due_from := NULL;
+                leased_from := NULL;
+                RETURN NEXT;
+                CONTINUE;
+            END IF;
+        END IF;
+        share := least(left_over, coalesce(p_shares[array_position(p_share_tenants, t)], p_share));
+        IF p_quota IS NOT NULL THEN
+            SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
+            share := least(share, greatest(p_quota - in_flight, 0));
+        END IF;
+        -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
+        SELECT array_agg(p.row_at) FILTER (WHERE NOT p.is_expired), array_agg(p.row_at) FILTER (WHERE p.is_expired), max(p.was_due),
+            bool_or(p.is_expired OR p.crashes >= 2)
+        INTO rows_at, expired_at, last_due, cut_short
+        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.state = 'L' AS is_expired, l.expired_leases AS crashes FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
+                AND (l.failed_at >= p_failed_before) IS NOT TRUE
+                AND CASE WHEN l.state = 'R' AND l.attempts > 0 AND l.expired_leases > 0
+                    THEN l.expired_leases <= (SELECT {{p}}outbox_crashes_allowed(p_owner)) ELSE true END
+            ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
+        IF cut_short THEN
+            IF expired_at IS NOT NULL AND p_ends_expired THEN
+                rows_at := {{p}}outbox_count_crashes(expired_at, NULL, NULL, NULL) || rows_at;
+            ELSIF expired_at IS NOT NULL THEN
+                any_expired := true;
+                rows_at := '{}';
+            END IF;
+            rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
+        END IF;
+        taken := coalesce(cardinality(rows_at), 0);
+        IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
+            RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
+                expired_leases = CASE WHEN l.attempts > 0 THEN l.expired_leases END,
+                lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
+            WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+                l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, watched,
+                NULL::timestamptz, NULL::timestamptz, NULL::bigint, NULL::boolean,
+                NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean, NULL::timestamptz;
+            probe_end := lease_end;
+        END IF;
+        left_over := left_over - taken;
+        -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
+        tenant_id := t;
+        more_due := taken = share OR cut_short IS TRUE;
+        due_from := nullif(CASE WHEN share = 0 OR cut_short THEN lowest WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
+            ELSE greatest(lowest, begun - slack) END, '-infinity');
+        leased_from := greatest(lowest_leased, least(oldest_lease, lease_end));
+        RETURN NEXT;
+    END LOOP;
+    IF allowed = 1 AND probe_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, probe_end); END IF;
+    tenant_id := NULL;
+    due_from := NULL;
+    leased_from := NULL;
+    taken := NULL;
+    more_due := NULL;
+    IF any_expired THEN
+        kind := 'expired';
+        RETURN NEXT;
+    END IF;
+    IF any_state OR (visits = 0 AND left_over = 0) THEN
+        begun := clock_timestamp();
+        any_throttled := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun
+            AND EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
+    END IF;
+    kind := 'summary';
+    next_after := t;
+    gate := CASE allowed WHEN 0 THEN 'shut' WHEN 1 THEN 'probe' ELSE 'free' END;
+    server_started_at := pg_postmaster_start_time();
+    destination_failing := failing;
+    outage_since := open_since;
+    RETURN NEXT;
+END
+$$;
+
+-- This overload serves the workers of 0.6.0 and earlier.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
+    p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint,
+    p_share bigint, p_share_tenants text[], p_shares bigint[])
+    RETURNS TABLE (kind text, tenant_id text,
+        aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
+        place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
+        next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    RETURN QUERY SELECT * FROM {{p}}outbox_claim_lanes(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since,
+        p_failed_before, p_started, p_max_in_flight, p_share, p_share_tenants, p_shares, true);
+END
+$$;
+
+-- source: outbox/outbox_count_crashes.sql 18822312d320c8980ae8b15a2fea4758e0e9ea07163801a3d7e1771d66f2f950
+
+-- Counts a crash against each of these leased lanes, ends their leases, and returns the new addresses of their rows.
+-- Every crash is counted here, whether a lease expired or its owner is known to be dead.
+--
+-- A lane is due at once after its first two crashes. From the third it rests for 15 minutes, or three maximum backoffs if
+-- that is less, and at least until its lease ends. The rest must outlast a restart's delay, which reaches 5 minutes in
+-- Kubernetes, and the 10 minutes after which that delay is forgotten. At p_crashes_max a lane is due at once again,
+-- because the next claim only makes it a dead letter.
+--
+-- The claims of 0.6.0 and earlier know no limits, and pass NULL: no lane rests, and no destination is paused.
+-- The caller has locked the lanes and set the search path. Further locks: as outbox_space_crashes.
+CREATE OR REPLACE FUNCTION {{p}}outbox_count_crashes(p_rows tid[], p_backoff_ms bigint, p_backoff_max_ms bigint,
+    p_crashes_max bigint) RETURNS tid[] LANGUAGE plpgsql AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    rest constant interval := least(interval '15 min', 3 * p_backoff_max_ms * interval '1 ms');
+    rows_at tid[];
+    crashed_again smallint[];
+BEGIN
+    WITH counted AS (
+        UPDATE {{p}}outbox_lane l SET
+            state = 'R',
+            lease_owner = NULL,
+            spared = NULL,
+            expired_leases = coalesce(l.expired_leases, 0) + 1,
+            attempts = {{p}}outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, least(l.due_at, begun),
+                l.lease_owner, l.attempts),
+            due_at = CASE WHEN l.expired_leases + 1 BETWEEN 3 AND p_crashes_max - 1
+                THEN greatest(l.due_at, begun + rest)
+                ELSE least(l.due_at, begun) END
+        WHERE l.ctid = ANY (p_rows)
+        RETURNING l.ctid AS row_at, l.destination, l.expired_leases)
+    SELECT array_agg(c.row_at), array_agg(DISTINCT c.destination) FILTER (WHERE c.expired_leases > 1)
+    INTO rows_at, crashed_again
+    FROM counted c;
+    PERFORM {{p}}outbox_space_crashes(d, p_backoff_ms, p_backoff_max_ms)
+    FROM unnest(crashed_again) d
+    WHERE p_backoff_ms IS NOT NULL;
+    RETURN coalesce(rows_at, '{}');
+END
+$$;
+
+-- source: outbox/outbox_end_expired_leases.sql 254a98d32cfb1f4bd45bd2458f30aefe3cc6564cf5d5adacfa1de6f045dea87f
+
+-- Ends a destination's expired leases, and returns how many they were. Their owners may be alive, so those keep their
+-- other leases and their heartbeats.
+-- Locks: the breaker's row, then lanes, skipping locked ones. A late owner that settles locks in the same order.
+-- Index: outbox_lane_leased.
+CREATE OR REPLACE FUNCTION {{p}}outbox_end_expired_leases(p_destination text, p_backoff_ms bigint,
+    p_backoff_max_ms bigint, p_crashes_max bigint) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    d constant smallint := {{p}}outbox_destination_number(p_destination);
+    begun constant timestamptz := clock_timestamp();
+    rows_at tid[];
+BEGIN
+    INSERT INTO {{p}}outbox_breaker (destination, version) VALUES (d, 0) ON CONFLICT DO NOTHING;
+    PERFORM FROM {{p}}outbox_breaker b WHERE b.destination = d FOR UPDATE;
+    rows_at := ARRAY(
+        SELECT l.ctid
+        FROM {{p}}outbox_lane l
+        WHERE l.destination = d AND l.state = 'L' AND l.due_at <= begun
+        FOR UPDATE SKIP LOCKED);
+    RETURN cardinality({{p}}outbox_count_crashes(rows_at, p_backoff_ms, p_backoff_max_ms, p_crashes_max));
+END
+$$;
+
 -- source: outbox/outbox_handler_places.sql 17221c23e70173e269d379c0bb5602c3a710159b0efd1a056273f0f0192f9c07
 
 -- Lists where the handlers of .NET modules ran last.
@@ -319,6 +765,31 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_suspects_apart.sql 2b79bdbec818faeed6f8f886a429f6872cbbb541774a769d6722c0715aebad70
+
+-- Of the lanes that a claim has locked, those that the worker may lease together, by the rule of outbox_crashes_allowed. Earlier ones win.
+-- The caller has set the search path. No further locks. Reads the lanes by their addresses.
+CREATE OR REPLACE FUNCTION {{p}}outbox_suspects_apart(p_rows tid[], p_worker text) RETURNS tid[] LANGUAGE plpgsql AS $$
+DECLARE
+    kept tid[] := '{}';
+    row_at tid;
+    crashes integer;
+    allowed integer;
+BEGIN
+    FOREACH row_at IN ARRAY p_rows LOOP
+        SELECT CASE WHEN l.attempts > 0 THEN l.expired_leases END INTO crashes
+        FROM {{p}}outbox_lane l WHERE l.ctid = row_at;
+        IF crashes > 0 THEN
+            allowed := coalesce(allowed, {{p}}outbox_crashes_allowed(p_worker));
+            CONTINUE WHEN crashes > allowed;
+            allowed := CASE crashes WHEN 1 THEN 1 ELSE 0 END;
+        END IF;
+        kept := kept || row_at;
+    END LOOP;
+    RETURN kept;
+END
+$$;
+
 -- source: outbox/outbox_waiting_only_at.sql f3bf5761b33df8ca8f56a4ff8dca4673942aeef9eafa78ac31bc24b08c862c65
 
 -- Lists the first 100 messages of a type that wait at one destination and not at another, with their total.
@@ -333,4 +804,23 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_waiting_only_at(p_type text, p_destinatio
     WHERE d.name = p_destination AND m.message_type = p_type AND (o.name IS NOT NULL) = p_routed AND NOT EXISTS (
         SELECT FROM {{p}}outbox_lane x WHERE x.destination = o.destination AND x.aggregate_id = m.aggregate_id AND x.head_sequence <= m.aggregate_sequence)
     ORDER BY m.message_id LIMIT 100
+$$;
+
+-- source: outbox/outbox_worker_died.sql 579bf280746f2fbcef7b438bb267444d2cb0766c5f0d31387483ac61ddcf3232
+
+-- Ends the leases and the heartbeat of a worker that is known to be dead, and returns how many lanes it held.
+-- Locks: lanes, skipping locked ones, whose leases then run out; then as outbox_count_crashes. Index: outbox_lane_leased.
+CREATE OR REPLACE FUNCTION {{p}}outbox_worker_died(p_worker text, p_backoff_ms bigint, p_backoff_max_ms bigint, p_crashes_max bigint) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    rows_at constant tid[] := ARRAY(
+        SELECT l.ctid
+        FROM {{p}}outbox_lane l
+        WHERE l.state = 'L' AND l.lease_owner = p_worker
+        FOR UPDATE SKIP LOCKED);
+BEGIN
+    PERFORM {{p}}outbox_count_crashes(rows_at, p_backoff_ms, p_backoff_max_ms, p_crashes_max);
+    DELETE FROM {{p}}outbox_worker w WHERE w.worker = p_worker;
+    RETURN cardinality(rows_at);
+END
 $$;

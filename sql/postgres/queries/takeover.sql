@@ -1,11 +1,19 @@
 -- The leases of dead processes, and the messages and events that may have ended them. Each routine's file names its locks and indexes.
 
--- name: worker_died
+-- name: count_crashes
 -- statement: writes
--- params: worker text, backoff_ms int, backoff_max_ms int, crashes_max int
+-- params: dead_worker text, destination text, backoff_ms int, backoff_max_ms int, crashes_max int
 -- row: lanes int
--- Locks the worker's lanes. Index: outbox_lane_leased.
-SELECT {{p}}outbox_worker_died($1::text, $2::int8, $3::int8, $4::int8);
+-- Ends the leases of the dead worker, or without one the destination's expired leases. Locks those lanes. Index: outbox_lane_leased.
+SELECT CASE WHEN $1::text IS NOT NULL THEN {{p}}outbox_worker_died($1::text, $3::int8, $4::int8, $5::int8)
+    ELSE {{p}}outbox_end_expired_leases($2::text, $3::int8, $4::int8, $5::int8) END;
+
+-- name: count_crashes_before
+-- statement: writes, postgres only
+-- params: as count_crashes
+-- row: lanes int
+-- As count_crashes with a dead worker, for an outbox of 0.6.0.
+SELECT {{p}}outbox_worker_died($1::text, $3::int8, $4::int8, $5::int8) FROM (SELECT $2::text) one;
 
 -- name: suspect_messages
 -- statement: reads

@@ -13,20 +13,20 @@ SELECT count(*) FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE d
 
 -- name: due
 -- ?1 destination, ?2 tenant, ?3 now_us, ?4 limit, ?5 failed before, or 0, ?6 owner. Index: outbox_lane_due: what is blocked is not in the range.
--- It skips the suspects that cannot run beside the owner's: see outbox_crashes_allowed on PostgreSQL.
-SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
-    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, l.expired_leases), l.error_code
+-- It skips the suspects that cannot run beside the owner's: see outbox_crashes_allowed on PostgreSQL. The last column marks an expired lease.
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts, l.failed_us, l.failing_since_us,
+    l.expired_leases, l.error_code, l.state = 'L'
 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.due_us <= ?3 AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)
-    AND (l.state = 'R' AND (l.attempts = 0 OR l.expired_leases = 0) OR coalesce(l.expired_leases, 0) + (l.state = 'L') <= (
+    AND (l.state = 'L' OR l.attempts = 0 OR coalesce(l.expired_leases, 0) = 0 OR l.expired_leases <= (
         SELECT CASE coalesce(max(o.expired_leases), 0) WHEN 0 THEN 2147483647 WHEN 1 THEN 1 ELSE 0 END
         FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_leased WHERE o.state = 'L' AND o.lease_owner = ?6 AND o.due_us > ?3))
 ORDER BY l.due_us LIMIT ?4 + 0;
 
 -- name: oldest_untried
 -- As due, for the lanes that were never tried among the first 1,024 that are due.
-SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
-    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, l.expired_leases), l.error_code
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts, l.failed_us, l.failing_since_us,
+    l.expired_leases, l.error_code, l.state = 'L'
 FROM (SELECT o.* FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_due
     WHERE o.destination = ?1 AND o.tenant_id = ?2 AND o.state <> 'X' AND o.due_us <= ?3 ORDER BY o.due_us LIMIT 1024) l
 CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
@@ -34,21 +34,25 @@ WHERE l.failed_us IS NULL AND ?5 IS NOT NULL LIMIT ?4 + 0;
 
 -- name: newest_untried
 -- As due, for the lanes that were never tried among the last 1,024 that are due.
-SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
-    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, l.expired_leases), l.error_code
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts, l.failed_us, l.failing_since_us,
+    l.expired_leases, l.error_code, l.state = 'L'
 FROM (SELECT o.* FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_due
     WHERE o.destination = ?1 AND o.tenant_id = ?2 AND o.state <> 'X' AND o.due_us <= ?3 ORDER BY o.due_us DESC LIMIT 1024) l
 CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE l.failed_us IS NULL AND ?5 IS NOT NULL LIMIT ?4 + 0;
 
 -- name: next_in_backoff
--- As due, for the failed lanes that are not due yet.
-SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
-    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, l.expired_leases), l.error_code
+-- As due, for the failed lanes that are not due yet, and do not rest after crashes.
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts, l.failed_us, l.failing_since_us,
+    l.expired_leases, l.error_code, l.state = 'L'
 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.state <> 'L' AND l.due_us > ?3 AND l.due_us < 253402214400000000
-    AND l.failed_us IS NOT NULL AND (?5 = 0 OR l.failed_us < ?5)
+    AND l.failed_us IS NOT NULL AND (?5 = 0 OR l.failed_us < ?5) AND (l.attempts = 0 OR coalesce(l.expired_leases, 0) < 3)
 ORDER BY l.due_us LIMIT ?4 + 0;
+
+-- name: any_expired
+-- ?1 destination, ?3 now_us. Index: outbox_lane_leased.
+SELECT 1 FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE destination = ?1 AND state = 'L' AND due_us <= ?3 LIMIT 1;
 
 -- name: room_in_flight
 -- ?1 destination, ?2 its limit, ?3 now_us, ?4 for throttled tenants, which get half of it. Index: outbox_lane_leased.
@@ -96,8 +100,8 @@ UPDATE {{p}}outbox_tenant_breaker SET served_us = ?3 WHERE destination = ?1 AND 
 UPDATE {{p}}outbox_fencing SET token = max(token + 1, ?1) WHERE id = 1 RETURNING token;
 
 -- name: lease
--- ?1 destination, ?2 aggregate, ?3 owner, ?4 token, ?5 end of the lease, ?6 attempts, ?7 expired leases.
-UPDATE {{p}}outbox_lane SET state = 'L', attempts = ?6, expired_leases = ?7, lease_owner = ?3, lease_token = ?4, due_us = ?5
+-- ?1 destination, ?2 aggregate, ?3 owner, ?4 token, ?5 end of the lease, ?6 crashes, which an operator's retry leaves in the row.
+UPDATE {{p}}outbox_lane SET state = 'L', expired_leases = ?6, lease_owner = ?3, lease_token = ?4, due_us = ?5
 WHERE destination = ?1 AND aggregate_id = ?2;
 
 -- name: fetch
@@ -159,14 +163,13 @@ UPDATE {{p}}outbox_lane SET state = ?4, attempts = CASE WHEN head_sequence = ?5 
 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
 
 -- name: attempt_add
--- ?1 destination, ?2 aggregate, ?3 head, ?4 token, ?5 now_us, ?6 code, ?7 text. Run before the lane changes. Without ?4 to ?7 it records an expired lease, if
--- the lane has one. Indexes: the primary keys.
+-- ?1 destination, ?2 aggregate, ?3 head, ?4 token, ?5 now_us, ?6 code, ?7 text. Run before the lane changes. Indexes: the primary keys.
 INSERT INTO {{p}}outbox_attempt (aggregate_id, aggregate_sequence, destination, attempt, at_us, worker, error_code, error_text)
 SELECT ?2, m.aggregate_sequence, ?1, (SELECT coalesce(max(a.attempt), 0) + 1 FROM {{p}}outbox_attempt a
         WHERE a.aggregate_id = ?2 AND a.aggregate_sequence = m.aggregate_sequence AND a.destination = ?1),
-    coalesce(?5, l.due_us), l.lease_owner, CASE WHEN ?4 IS NULL THEN 'LEASE_EXPIRED' ELSE ?6 END, ?7
+    ?5, l.lease_owner, ?6, ?7
 FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m
-WHERE l.destination = ?1 AND l.aggregate_id = ?2 AND l.state = 'L' AND (?4 IS NULL OR l.lease_token = ?4)
+WHERE l.destination = ?1 AND l.aggregate_id = ?2 AND l.state = 'L' AND l.lease_token = ?4
     AND m.aggregate_id = ?2 AND m.aggregate_sequence >= ?3 AND (m.destinations >> ?1) & 1 = 1
 ORDER BY m.aggregate_sequence LIMIT 1;
 

@@ -1,36 +1,42 @@
 -- The leases of dead processes, and the messages and events that may have ended them. PostgreSQL's routines describe the rules.
 -- ?20 is the wall clock in microseconds, and ?22 the time since boot.
 
--- name: worker_died
--- As outbox_worker_died and outbox_space_crashes. Needs the write transaction. Index: outbox_lane_leased; after a repeated crash, it reads the destination's lanes.
+-- name: count_crashes
+-- As outbox_count_crashes and outbox_space_crashes. The lanes stay leased until the last update, so that each statement finds the same ones.
+-- Needs the write transaction. Index: outbox_lane_leased; after a repeated crash, it reads the destination's lanes.
 INSERT INTO {{p}}outbox_attempt (aggregate_id, aggregate_sequence, destination, attempt, at_us, worker, error_code)
 SELECT h.aggregate_id, h.head, h.destination, (SELECT coalesce(max(a.attempt), 0) + 1 FROM {{p}}outbox_attempt a
-        WHERE a.aggregate_id = h.aggregate_id AND a.aggregate_sequence = h.head AND a.destination = h.destination), min(h.due_us, ?20), ?1, 'LEASE_EXPIRED'
-FROM (SELECT l.aggregate_id, l.destination, l.due_us, (SELECT min(m.aggregate_sequence) FROM {{p}}outbox_message m
+        WHERE a.aggregate_id = h.aggregate_id AND a.aggregate_sequence = h.head AND a.destination = h.destination), min(h.due_us, ?20), h.lease_owner, 'LEASE_EXPIRED'
+FROM (SELECT l.aggregate_id, l.destination, l.due_us, l.lease_owner, (SELECT min(m.aggregate_sequence) FROM {{p}}outbox_message m
         WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1) AS head
-    FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_leased WHERE l.state = 'L' AND l.lease_owner = ?1) h
+    FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_leased
+    WHERE l.state = 'L' AND iif(?1 IS NULL, l.destination = (SELECT n.destination FROM {{p}}outbox_destination n WHERE n.name = ?2) AND l.due_us <= ?20, l.lease_owner = ?1)) h
 WHERE h.head IS NOT NULL;
-WITH suspect AS MATERIALIZED (SELECT l.destination, l.aggregate_id, l.expired_leases + (l.state = 'L' AND l.lease_owner = ?1) >= 3 AS is_blamed,
+UPDATE {{p}}outbox_lane AS l INDEXED BY {{p}}outbox_lane_leased SET expired_leases = coalesce(expired_leases, 0) + 1, attempts = attempts + 1
+WHERE l.state = 'L' AND iif(?1 IS NULL, l.destination = (SELECT n.destination FROM {{p}}outbox_destination n WHERE n.name = ?2) AND l.due_us <= ?20, l.lease_owner = ?1);
+WITH suspect AS MATERIALIZED (SELECT l.destination, l.aggregate_id, l.expired_leases >= 3 AS is_blamed,
         (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence
             AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) AS message_type
-    FROM (SELECT DISTINCT destination FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE state = 'L' AND lease_owner = ?1 AND expired_leases > 0) d
+    FROM (SELECT DISTINCT o.destination FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_leased
+        WHERE o.expired_leases > 1 AND o.state = 'L' AND iif(?1 IS NULL, o.destination = (SELECT n.destination FROM {{p}}outbox_destination n WHERE n.name = ?2) AND o.due_us <= ?20, o.lease_owner = ?1)) d
     CROSS JOIN {{p}}outbox_lane l ON l.destination = d.destination
     WHERE l.expired_leases > 0 AND l.attempts > 0 AND (l.state <> 'X' OR l.failed_us > ?20 - 3600000000))
 UPDATE {{p}}outbox_lane SET due_us = ?20 + expired_leases
 WHERE state = 'R' AND due_us < ?20 AND (destination, aggregate_id) IN (SELECT s.destination, s.aggregate_id FROM suspect s
     WHERE (s.destination, s.message_type) IN (SELECT b.destination, b.message_type FROM suspect b WHERE b.is_blamed));
 WITH blamed AS (SELECT l.destination, count(*) AS heads
-    FROM (SELECT DISTINCT destination FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE state = 'L' AND lease_owner = ?1 AND expired_leases > 0) d
+    FROM (SELECT DISTINCT o.destination FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_leased
+        WHERE o.expired_leases > 1 AND o.state = 'L' AND iif(?1 IS NULL, o.destination = (SELECT n.destination FROM {{p}}outbox_destination n WHERE n.name = ?2) AND o.due_us <= ?20, o.lease_owner = ?1)) d
     CROSS JOIN {{p}}outbox_lane l ON l.destination = d.destination
-    WHERE l.expired_leases + (l.state = 'L' AND l.lease_owner = ?1) >= 3 AND l.attempts > 0 AND (l.state <> 'X' OR l.failed_us > ?20 - 3600000000)
+    WHERE l.expired_leases >= 3 AND l.attempts > 0 AND (l.state <> 'X' OR l.failed_us > ?20 - 3600000000)
     GROUP BY l.destination)
-UPDATE {{p}}outbox_destination AS d SET crash_pause_until_us = ?20 + min((5 * ?2) << min(b.heads - 2, 20), ?3) * 1000
+UPDATE {{p}}outbox_destination AS d SET crash_pause_until_us = ?20 + min((5 * ?3) << min(b.heads - 2, 20), ?4) * 1000
 FROM blamed b WHERE b.destination = d.destination AND b.heads >= 2;
 DELETE FROM {{p}}outbox_worker WHERE worker = ?1;
-UPDATE {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased
-SET state = 'R', lease_owner = NULL, spared = NULL, expired_leases = coalesce(expired_leases, 0) + 1, attempts = attempts + 1,
-    due_us = iif(expired_leases + 1 BETWEEN 3 AND ?4 - 1, max(due_us, ?20 + min(?2 << min(expired_leases, 30), ?3) * 1000), ?20)
-WHERE state = 'L' AND lease_owner = ?1;
+UPDATE {{p}}outbox_lane AS l INDEXED BY {{p}}outbox_lane_leased SET state = 'R', lease_owner = NULL, spared = NULL,
+    due_us = CASE WHEN expired_leases BETWEEN 3 AND ?5 - 1 THEN max(due_us, ?20 + min(900000, 3 * ?4) * 1000)
+        WHEN expired_leases > 1 THEN ?20 + expired_leases ELSE min(due_us, ?20) END
+WHERE l.state = 'L' AND iif(?1 IS NULL, l.destination = (SELECT n.destination FROM {{p}}outbox_destination n WHERE n.name = ?2) AND l.due_us <= ?20, l.lease_owner = ?1);
 SELECT changes();
 
 -- name: suspect_messages

@@ -19,6 +19,16 @@ static void report_pause(trilha_doctor *d, const trilha_suspect *first) {
                        TEXT_ARGUMENTS(first->receiver), TEXT_ARGUMENTS(first->paused_until));
 }
 
+static void advise_on_blamed(trilha_doctor *d, const trilha_suspect *suspect) {
+  trilha_doctor_evidence(d, "Read the last output of that process, then fix the handler or discard the message",
+                         "Leia a última saída desse processo e corrija o handler ou descarte a mensagem");
+  if (suspect->next_at.data == NULL) return;
+  trilha_doctor_evidence(
+      d, "It waits until %.*s. After the fix, `trilha retry %.*s` or `trilha outbox probe` ends the wait",
+      "Ela aguarda até %.*s. Após a correção, `trilha retry %.*s` ou `trilha outbox probe` encerra a espera",
+      TEXT_ARGUMENTS(suspect->next_at), TEXT_ARGUMENTS(suspect->id));
+}
+
 static trilha_status report_message(void *user, const trilha_suspect *suspect) {
   trilha_doctor *d = user;
   const bool is_blamed = suspect->crashes >= TRILHA_CRASHES_BEFORE_BLAME;
@@ -35,8 +45,7 @@ static trilha_status report_message(void *user, const trilha_suspect *suspect) {
     trilha_doctor_evidence(d, "Fix its handler before you retry this dead letter",
                            "Corrija o handler antes de tentar de novo essa dead letter");
   else if (is_blamed)
-    trilha_doctor_evidence(d, "Read the last output of that process, then fix the handler or discard the message",
-                           "Leia a última saída desse processo e corrija o handler ou descarte a mensagem");
+    advise_on_blamed(d, suspect);
   else
     trilha_doctor_evidence(d, "It may not be the cause. Wait for the retry",
                            "Ela pode não ser a causa. Aguarde a nova tentativa");

@@ -336,6 +336,7 @@ trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
       case TRILHA_CLAIM_NONE:
         return TRILHA_OK;
     }
+    if (status == TRILHA_OK && round->gate.any_expired) return trilha_relay_end_expired_leases(round, err);
   }
   return status;
 }

@@ -439,6 +439,13 @@ void trilha_relay_take_over(trilha_relay_worker *worker);
 trilha_deadline trilha_relay_next_takeover(const trilha_relay_worker *worker);
 /* After the workers' threads, before their stores are closed. */
 void trilha_relay_end_takeover(trilha_relay *relay);
+
+/* crashes.c */
+trilha_status trilha_relay_end_leases_of(const trilha_relay_worker *worker, const char *dead_owner, int64_t *ret_lanes,
+                                         trilha_error *err) TRILHA_MUST_USE;
+/* Call it after a claim that has met an expired lease. The next claim is then due at once. */
+trilha_status trilha_relay_end_expired_leases(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+void trilha_relay_log_resting(const trilha_relay_worker *worker);
 /* Call it when the gate has just shut. It logs only if crashes are the reason. */
 void trilha_relay_log_crash_pause(trilha_relay_round *round);
 

@@ -73,11 +73,11 @@ static trilha_status read_cell(sqlite3_stmt *s, int column, trilha_sql_type kind
 }
 
 static trilha_status run_prepared(trilha_sqlite_connection *c, sqlite3_stmt *s, const trilha_statement_call *call,
-                                  trilha_error *err) {
+                                  int64_t now_us, trilha_error *err) {
   char times[NOW_US][TRILHA_SQLITE_TIMESTAMP_SIZE];
   trilha_sqlite_moment moment;
   bind_values(s, call, times);
-  if (sqlite3_bind_parameter_count(s) >= NOW_US) sqlite3_bind_int64(s, NOW_US, trilha_clock_wall_us());
+  if (sqlite3_bind_parameter_count(s) >= NOW_US) sqlite3_bind_int64(s, NOW_US, now_us);
   if (sqlite3_bind_parameter_count(s) >= BOOT_US) {
     trilha_sqlite_moment_now(&moment);
     trilha_sqlite_bind(s, BOOT_ID, trilha_text_of(moment.boot_id));
@@ -98,12 +98,13 @@ static trilha_status run_prepared(trilha_sqlite_connection *c, sqlite3_stmt *s, 
 
 static trilha_status run_script(trilha_sqlite_connection *c, const char *sql, const trilha_statement_call *call,
                                 trilha_error *err) {
+  const int64_t now_us = trilha_clock_wall_us(); /* the same for all of its statements */
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && *sql != '\0') {
     sqlite3_stmt *s = NULL;
     const int rc = sqlite3_prepare_v2(c->db, sql, -1, &s, &sql);
     if (rc != SQLITE_OK) return trilha_sqlite_fail(c, rc, err, "preparing a statement");
-    if (s != NULL) status = run_prepared(c, s, call, err);
+    if (s != NULL) status = run_prepared(c, s, call, now_us, err);
     sqlite3_finalize(s);
   }
   return status;
@@ -113,7 +114,7 @@ static trilha_status run_kept(trilha_sqlite_connection *c, const char *sql, cons
                               trilha_error *err) {
   TRILHA_SQLITE_SCOPED *s = NULL;
   const trilha_status status = trilha_sqlite_outbox_kept(c, "", sql, &s, err);
-  return status == TRILHA_OK ? run_prepared(c, s, call, err) : status;
+  return status == TRILHA_OK ? run_prepared(c, s, call, trilha_clock_wall_us(), err) : status;
 }
 
 static trilha_status run_on_subjects(trilha_sqlite_connection *c, const trilha_statement_call *call,

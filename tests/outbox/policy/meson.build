@@ -3,6 +3,8 @@ test('policy', executable('test_policy', 'test_policy.c', 'world.c', dependencie
 foreach store : stores_of_tests
   test('policy-workers-' + store, python, args : [files('test_workers.py'), store, exe_trilha], protocol : 'tap', suite : ['policy'], timeout : 900,
     priority : 1)
+  test('policy-crash-loops-' + store, python, args : [files('test_crash_loops.py'), store, exe_trilha], protocol : 'tap', suite : ['policy'], timeout : 900,
+    priority : 1)
 endforeach
 test('policy-schedule', executable('test_schedule', 'test_schedule.c', dependencies : [dep_policy, dep_cmocka]),
   protocol : 'tap', suite : ['policy', 'plain'], env : ['CMOCKA_MESSAGE_OUTPUT=TAP'])

@@ -249,6 +249,7 @@ static void lose_leases(model *m) {
       &m->p,
       "UPDATE {p}outbox_lane SET expired_leases = 0, due_at = clock_timestamp() - interval '30 s' * random() "
       "WHERE state = 'L' AND random() < 0.5");
+  trilha_producer_run(&m->p, "SELECT {p}outbox_end_expired_leases('everything', 1000, 300000, 10)");
 }
 
 static void step(model *m) {

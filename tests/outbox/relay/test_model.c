@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "base/uuid.h"
 #include "outbox/producer.h"
+#include "store/operator.h"
 #include "store/outbox.h"
 #include "store/postgres/postgres.h"
 #include "store/sqlite/sqlite.h"
@@ -143,13 +144,13 @@ static void enqueue(model *m) {
 static void note_claimed(model *m, const trilha_lane_lease *lease, int destination, bool lasts) {
   int key = lease->aggregate_key.data[0] - '0';
   known_lane *lane = &m->lanes[key][destination];
-  expect(m, may_be_claimed(m, key, destination), "a lane is claimed that is leased, dead or in backoff");
+  expect(m, lane->token == 0 && may_be_claimed(m, key, destination),
+         "a lane is claimed that is leased, dead or in backoff");
   int64_t head = head_of(m, key, destination);
   /* A head that points before the first waiting message is right too: what is between went elsewhere or was given up.
    */
   expect(m, head == 0 || lease->head_sequence <= head, "a claim skips an unfinished message");
-  lane->used_attempt |= lane->token != 0;
-  lane->crashes += lane->token != 0;
+  expect(m, lease->expired_leases == lane->crashes, "a lane has another number of crashes");
   lane->stored_head = lease->head_sequence;
   lane->token = lease->token;
   lane->expired = !lasts;
@@ -172,6 +173,21 @@ static bool must_be_found(const model *m, int key, int destination, bool isolati
   return head_of(m, key, destination) != 0 && may_be_claimed(m, key, destination) && !(isolating && is_suspect);
 }
 
+/* With a limit of three crashes, no lane rests. Without a backoff, a pause ends at once. */
+static void end_expired_leases(model *m, int destination) {
+  const trilha_sql_count_crashes_params params = {.destination = trilha_text_of(names[destination]), .crashes_max = 3};
+  int64_t ended = 0, expired = 0;
+  assert_int_equal(trilha_statement_on_outbox(m->store, trilha_sql_count_crashes_into(&params, &ended), NULL),
+                   TRILHA_OK);
+  for (int key = 0; key < KEYS; key++) {
+    known_lane *lane = &m->lanes[key][destination];
+    if (lane->token == 0 || !lane->expired) continue;
+    *lane = (known_lane){.used_attempt = true, .crashes = lane->crashes + 1, .stored_head = lane->stored_head};
+    expired++;
+  }
+  expect(m, expired > 0 && ended == expired, "other leases are ended than the expired ones");
+}
+
 static void claim(model *m, bool all) {
   int destination = roll(m, DESTINATIONS);
   bool lasts = roll(m, 3) > 0;
@@ -182,7 +198,9 @@ static void claim(model *m, bool all) {
   char owner[32]; /* a new one, which holds no suspect yet */
   snprintf(owner, sizeof owner, "model %d", m->claimed);
   const bool isolating = has_isolated_lane(m, destination);
-  const trilha_claim asked = {.destination = trilha_text_of(names[destination]),
+  trilha_claim_gate gate = {0};
+  const trilha_claim asked = {.ret_gate = &gate,
+                              .destination = trilha_text_of(names[destination]),
                               .owner = trilha_text_of(owner),
                               .after = TRILHA_TEXT(""),
                               .lanes = all ? LANES : 1 + roll(m, 2),
@@ -192,6 +210,11 @@ static void claim(model *m, bool all) {
   for (int key = 0; all && key < KEYS; key++) wanted += must_be_found(m, key, destination, isolating);
   if (m->store->op->claim(m->store, &asked, &m->arena, leases, &count, &after, &err) != TRILHA_OK)
     fail_msg("%s: %s", err.code, err.text);
+  if (gate.any_expired) {
+    expect(m, count == 0, "a claim goes on beside an expired lease of its tenant");
+    end_expired_leases(m, destination);
+    assert_int_equal(m->store->op->claim(m->store, &asked, &m->arena, leases, &count, &after, &err), TRILHA_OK);
+  }
   size_t with_messages = 0;
   for (size_t i = 0; i < count; i++) {
     with_messages += must_be_found(m, leases[i].aggregate_key.data[0] - '0', destination, isolating);

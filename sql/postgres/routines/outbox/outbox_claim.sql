@@ -12,7 +12,7 @@ BEGIN
         CASE c.gate WHEN 'shut' THEN 0 WHEN 'probe' THEN 1 ELSE c.taken END, coalesce(c.more_due, c.destination_failing), c.place,
         c.failing_since, c.expired_leases, c.has_breaker, c.outage_since, c.any_throttled, c.error_code
     FROM {{p}}outbox_claim_lanes(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since, p_failed_before,
-        p_started, p_max_in_flight, p_share, p_share_tenants, p_shares) c;
+        p_started, p_max_in_flight, p_share, p_share_tenants, p_shares, true) c;
 END
 $$;
 

@@ -1,9 +1,10 @@
 -- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects with the members read below.
 -- A tenant first gives lanes that were never tried, then up to `retries` others in the order of their due times. A probe reserves one lane for those, and
--- takes a lane out of its backoff if the breaker is open and nothing is due. The other parameters and the result are those of outbox_claim_lanes, without the tenants' rows.
+-- takes a lane out of its backoff if the breaker is open and nothing is due. It leaves a lane that rests after crashes.
+-- The other parameters and the result are those of outbox_claim_lanes, without the tenants' rows.
 -- Locks: the tenants' breakers in order, then lanes, skipping locked ones. Index: outbox_lane_due, at most 1,024 entries from each end of a tenant's due lanes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint,
-    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_probe_ms bigint)
+    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_probe_ms bigint, p_ends_expired boolean)
     RETURNS TABLE (kind text, tenant_id text,
         aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
         place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -22,6 +23,7 @@ DECLARE
     share bigint;
     untried bigint;
     rows_at tid[];
+    expired_at tid[];
 BEGIN
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
@@ -32,6 +34,16 @@ BEGIN
     FOR g IN SELECT * FROM jsonb_to_recordset(p_grants) x (tenant text, version bigint, lanes bigint, retries bigint, newest_first boolean, probe boolean) LOOP
         EXIT WHEN left_over = 0;
         begun := clock_timestamp();
+        -- Before the tenant's probe is used up.
+        expired_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at <= begun FOR UPDATE SKIP LOCKED);
+        IF expired_at <> '{}' AND p_ends_expired THEN
+            PERFORM {{p}}outbox_count_crashes(expired_at, NULL, NULL, NULL);
+        ELSIF expired_at <> '{}' THEN
+            kind := 'expired';
+            RETURN NEXT;
+            EXIT;
+        END IF;
         UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun, probe_at = begun + p_probe_ms * interval '1 ms', changed_at = greatest(begun, b.changed_at + interval '1 us')
         WHERE g.probe AND b.destination = p_destination AND b.tenant_id = g.tenant AND {{p}}outbox_to_us(b.changed_at) = g.version RETURNING b.state INTO breaker;
         g.probe := FOUND; -- unless another worker came first
@@ -58,19 +70,18 @@ BEGIN
         -- A place can have been reused since it was read, so each row is checked again under its lock.
         rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.destination, l.tenant_id, l.state, l.due_at FROM {{p}}outbox_lane l
                 WHERE l.ctid = ANY (rows_at) FOR UPDATE SKIP LOCKED OFFSET 0) o
-            WHERE o.destination = p_destination AND o.tenant_id = g.tenant AND o.state <> 'X' AND o.due_at <= begun);
+            WHERE o.destination = p_destination AND o.tenant_id = g.tenant AND o.state = 'R' AND o.due_at <= begun);
         IF rows_at = '{}' AND breaker IN ('open', 'held') THEN
             rows_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
                 WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'R' AND l.due_at < '9999-12-31 00:00:00+00'
-                    AND l.failed_at < coalesce(p_failed_before, 'infinity') ORDER BY l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED);
+                    AND l.failed_at < coalesce(p_failed_before, 'infinity') AND (l.attempts > 0 AND l.expired_leases >= 3) IS NOT TRUE
+                ORDER BY l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED);
         END IF;
         rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
         CONTINUE WHEN rows_at = '{}';
         lease_end := begun + p_lease_ms * interval '1 ms';
         RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
-            attempts = CASE WHEN l.state = 'L' THEN {{p}}outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
-                ELSE l.attempts END,
-            expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 WHEN l.attempts > 0 THEN l.expired_leases END,
+            expired_leases = CASE WHEN l.attempts > 0 THEN l.expired_leases END,
             lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
         WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
             l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, true,
@@ -87,5 +98,20 @@ BEGIN
     server_started_at := pg_postmaster_start_time();
     any_throttled := true;
     RETURN NEXT;
+END
+$$;
+
+-- This overload serves the workers of 0.6.0 and earlier.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint,
+    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_probe_ms bigint)
+    RETURNS TABLE (kind text, tenant_id text,
+        aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
+        place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
+        next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    RETURN QUERY SELECT * FROM {{p}}outbox_claim_granted(p_destination, p_owner, p_grants, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight,
+        p_probe_ms, true);
 END
 $$;

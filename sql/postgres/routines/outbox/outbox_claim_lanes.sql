@@ -1,10 +1,13 @@
 -- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after p_after: each gives up to its
--- share, until there are p_limit. A lease that has expired is recorded and counts as a failed attempt. The claim obeys dispatch_held and the breaker.
+-- share, until there are p_limit. The claim obeys dispatch_held and the breaker.
+-- It stops at an expired lease, which the worker must end with outbox_end_expired_leases. That may pause the destination, and needs locks that a claim
+-- cannot wait for. Workers of earlier releases do not know this, so with p_ends_expired the claim counts the crash itself, without a rest or a pause.
 -- Locks: lanes, skipping locked ones. Indexes: outbox_lane_due (about 4 pages a tenant), outbox_lane_leased.
 --
 -- `kind` says which columns a row has. The others are NULL.
 --   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for outbox_settle_lanes.
 --   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`, and more_due.
+--   expired  At most one, just before the summary: the claim has met an expired lease. It has no columns.
 --   summary  The last row: next_after to server_started_at. next_after is the next claim's p_after, or '' after a whole round.
 --            `gate` is 'shut', 'probe' (one lane was allowed) or 'free'.
 --
@@ -18,7 +21,7 @@
 -- p_failed_before: skips lanes whose head failed then or later, for a relay that is to end. p_started: see outbox_claim_gate.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
     p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint,
-    p_share bigint, p_share_tenants text[], p_shares bigint[])
+    p_share bigint, p_share_tenants text[], p_shares bigint[], p_ends_expired boolean)
     RETURNS TABLE (kind text, tenant_id text,
         aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
         place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -45,11 +48,14 @@ DECLARE
     oldest_lease timestamptz;
     share bigint;
     rows_at tid[];            -- where the lanes lie that it gives
+    expired_at tid[];         -- and those whose leases have expired
+    any_expired boolean := false;
     last_due timestamptz;
-    any_isolated boolean;     -- one of them has two crashes or more
+    cut_short boolean;        -- suspects or expired leases kept it from giving all that it selected
     allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
     failing boolean;
     held boolean;
+    crash_paused boolean;
     next_probe timestamptz;
     open_since timestamptz;
     probe_end timestamptz;
@@ -57,10 +63,15 @@ DECLARE
     watched boolean := false; -- this one has a breaker
     passed_by boolean := false;
 BEGIN
-    SELECT b.dispatch_held OR b.crash_pause_until > clock_timestamp(), b.failing_since IS NOT NULL, b.probe_at,
+    SELECT b.dispatch_held, b.crash_pause_until > clock_timestamp(), b.failing_since IS NOT NULL, b.probe_at,
         CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
-    INTO held, failing, next_probe, open_since FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
-    IF held OR next_probe IS NOT NULL THEN
+    INTO held, crash_paused, failing, next_probe, open_since FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
+    IF crash_paused AND NOT held AND NOT p_ends_expired THEN -- counted only after the pause, they would begin another
+        begun := clock_timestamp();
+        PERFORM FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at <= begun LIMIT 1 FOR UPDATE SKIP LOCKED;
+        any_expired := FOUND;
+    END IF;
+    IF held OR crash_paused OR next_probe IS NOT NULL THEN
         allowed := {{p}}outbox_claim_gate(p_destination, p_started);
         left_over := least(left_over, allowed);
         IF allowed = 0 AND p_started IS NULL THEN -- a worker of version 0.1.0 expects a row for each tenant that it named
@@ -72,7 +83,7 @@ BEGIN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
     END IF;
     kind := 'tenant';
-    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
+    WHILE left_over > 0 AND NOT any_expired AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
         -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
         next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
         found_tenant := NULL;
@@ -130,20 +141,28 @@ BEGIN
             share := least(share, greatest(p_quota - in_flight, 0));
         END IF;
         -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
-        SELECT array_agg(p.row_at), max(p.was_due), bool_or(p.crashes >= 2) INTO rows_at, last_due, any_isolated
-        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.expired_leases + (l.state = 'L')::int AS crashes FROM {{p}}outbox_lane l
+        SELECT array_agg(p.row_at) FILTER (WHERE NOT p.is_expired), array_agg(p.row_at) FILTER (WHERE p.is_expired), max(p.was_due),
+            bool_or(p.is_expired OR p.crashes >= 2)
+        INTO rows_at, expired_at, last_due, cut_short
+        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.state = 'L' AS is_expired, l.expired_leases AS crashes FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
                 AND (l.failed_at >= p_failed_before) IS NOT TRUE
-                AND CASE WHEN l.state = 'L' OR l.attempts > 0 AND l.expired_leases > 0
-                    THEN coalesce(l.expired_leases, 0) + (l.state = 'L')::int <= (SELECT {{p}}outbox_crashes_allowed(p_owner)) ELSE true END
+                AND CASE WHEN l.state = 'R' AND l.attempts > 0 AND l.expired_leases > 0
+                    THEN l.expired_leases <= (SELECT {{p}}outbox_crashes_allowed(p_owner)) ELSE true END
             ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
-        IF any_isolated THEN rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner); END IF;
+        IF cut_short THEN
+            IF expired_at IS NOT NULL AND p_ends_expired THEN
+                rows_at := {{p}}outbox_count_crashes(expired_at, NULL, NULL, NULL) || rows_at;
+            ELSIF expired_at IS NOT NULL THEN
+                any_expired := true;
+                rows_at := '{}';
+            END IF;
+            rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
+        END IF;
         taken := coalesce(cardinality(rows_at), 0);
         IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
             RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
-                attempts = CASE WHEN l.state = 'L' THEN {{p}}outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
-                    ELSE l.attempts END,
-                expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 WHEN l.attempts > 0 THEN l.expired_leases END,
+                expired_leases = CASE WHEN l.attempts > 0 THEN l.expired_leases END,
                 lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
             WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
                 l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, watched,
@@ -154,29 +173,49 @@ BEGIN
         left_over := left_over - taken;
         -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
         tenant_id := t;
-        more_due := taken = share OR any_isolated IS TRUE;
-        due_from := nullif(CASE WHEN share = 0 OR any_isolated THEN lowest WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
+        more_due := taken = share OR cut_short IS TRUE;
+        due_from := nullif(CASE WHEN share = 0 OR cut_short THEN lowest WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
             ELSE greatest(lowest, begun - slack) END, '-infinity');
         leased_from := greatest(lowest_leased, least(oldest_lease, lease_end));
         RETURN NEXT;
     END LOOP;
     IF allowed = 1 AND probe_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, probe_end); END IF;
+    tenant_id := NULL;
+    due_from := NULL;
+    leased_from := NULL;
+    taken := NULL;
+    more_due := NULL;
+    IF any_expired THEN
+        kind := 'expired';
+        RETURN NEXT;
+    END IF;
     IF any_state OR (visits = 0 AND left_over = 0) THEN
         begun := clock_timestamp();
         any_throttled := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun
             AND EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
     END IF;
     kind := 'summary';
-    tenant_id := NULL;
-    due_from := NULL;
-    leased_from := NULL;
-    taken := NULL;
-    more_due := NULL;
     next_after := t;
     gate := CASE allowed WHEN 0 THEN 'shut' WHEN 1 THEN 'probe' ELSE 'free' END;
     server_started_at := pg_postmaster_start_time();
     destination_failing := failing;
     outage_since := open_since;
     RETURN NEXT;
+END
+$$;
+
+-- This overload serves the workers of 0.6.0 and earlier.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
+    p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint,
+    p_share bigint, p_share_tenants text[], p_shares bigint[])
+    RETURNS TABLE (kind text, tenant_id text,
+        aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
+        place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
+        next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    RETURN QUERY SELECT * FROM {{p}}outbox_claim_lanes(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since,
+        p_failed_before, p_started, p_max_in_flight, p_share, p_share_tenants, p_shares, true);
 END
 $$;

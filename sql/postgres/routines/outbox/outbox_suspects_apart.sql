@@ -8,7 +8,7 @@ DECLARE
     allowed integer;
 BEGIN
     FOREACH row_at IN ARRAY p_rows LOOP
-        SELECT CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 WHEN l.attempts > 0 THEN l.expired_leases END INTO crashes
+        SELECT CASE WHEN l.attempts > 0 THEN l.expired_leases END INTO crashes
         FROM {{p}}outbox_lane l WHERE l.ctid = row_at;
         IF crashes > 0 THEN
             allowed := coalesce(allowed, {{p}}outbox_crashes_allowed(p_worker));

@@ -93,6 +93,7 @@ static trilha_claim_gate read_gate(const PGresult *r, int row) {
                              .probe = column_is(r, row, GATE, "probe"),
                              .failing = trilha_pg_get_bool(r, row, DESTINATION_FAILING),
                              .any_throttled = trilha_pg_get_bool(r, row, ANY_THROTTLED),
+                             .any_expired = row > 0 && column_is(r, row - 1, KIND, "expired"),
                              .outage_since_us = trilha_pg_time_or_zero(r, row, OUTAGE_SINCE)};
 }
 
@@ -129,7 +130,8 @@ static trilha_status call_claim(trilha_pg_outbox *o, const trilha_claim *claim, 
   add_limit(&p, claim->max_in_flight);
   if (claim->grant_count == 0) {
     add_round(&p, claim);
-    return trilha_pg_outbox_call_often(o, trilha_sql_postgres_outbox_claim, &p, ret_result, err);
+    return trilha_pg_outbox_call_either(o, trilha_pg_outbox_call_often, trilha_sql_postgres_outbox_claim,
+                                        trilha_sql_postgres_outbox_claim_before, &p, ret_result, err);
   }
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
@@ -138,7 +140,8 @@ static trilha_status call_claim(trilha_pg_outbox *o, const trilha_claim *claim, 
   if (status != TRILHA_OK) return status;
   trilha_pg_add_jsonb(&p, trilha_buffer_text(&json));
   trilha_pg_add_i64(&p, claim->probe_ms);
-  return trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_claim_throttled, &p, ret_result, err);
+  return trilha_pg_outbox_call_either(o, trilha_pg_outbox_call, trilha_sql_postgres_outbox_claim_throttled,
+                                      trilha_sql_postgres_outbox_claim_throttled_before, &p, ret_result, err);
 }
 
 trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,

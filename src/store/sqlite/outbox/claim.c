@@ -8,6 +8,7 @@ typedef struct claiming {
   const trilha_claim *claim;
   int64_t destination, now_us, lanes;
   trilha_claim_gate gate;
+  bool crash_paused;
   bool any_state;             /* some tenant has a breaker or is paused */
   bool has_breaker;           /* the tenant whose turn it is */
   trilha_suspicion suspicion; /* of the suspects among `leases` */
@@ -95,8 +96,6 @@ static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err)
   if (status != TRILHA_OK) return status;
   l->token = sqlite3_column_int64(fence, 0);
   status = trilha_sqlite_execute(k->c, fence, err); /* to its end: an UPDATE with RETURNING is done then */
-  if (status == TRILHA_OK && l->attempts > 0)
-    status = trilha_sqlite_note_attempt(k->c, k->prefix, k->destination, l, NULL, k->now_us, err);
   if (status == TRILHA_OK)
     status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_lease, &put, err);
   if (status != TRILHA_OK) return status;
@@ -105,8 +104,7 @@ static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err)
   trilha_sqlite_bind(put, 3, k->claim->owner);
   sqlite3_bind_int64(put, 4, l->token);
   sqlite3_bind_int64(put, 5, l->until_us);
-  sqlite3_bind_int64(put, 6, l->attempts);
-  sqlite3_bind_int64(put, 7, l->expired_leases);
+  sqlite3_bind_int64(put, 6, l->expired_leases);
   return trilha_sqlite_outbox_run(k->c, put, NULL, err);
 }
 
@@ -119,8 +117,9 @@ static bool admit(claiming *k, const trilha_lane_lease *lane) {
   return true;
 }
 
-/* Leases up to `share` of the lanes that `query` selects. */
+/* Leases up to `share` of the lanes that `query` selects, or none if one of them has an expired lease. */
 static trilha_status take(claiming *k, const char *query, trilha_text tenant, int64_t share, trilha_error *err) {
+  enum { IS_EXPIRED = 10 };
   size_t first = k->count;
   if (share <= 0) return TRILHA_OK;
   TRILHA_SQLITE_SCOPED *due = NULL;
@@ -132,6 +131,11 @@ static trilha_status take(claiming *k, const char *query, trilha_text tenant, in
   if (sqlite3_bind_parameter_count(due) >= 6) trilha_sqlite_bind(due, 6, k->claim->owner);
   status = trilha_sqlite_step(k->c, due, &row, err);
   while (status == TRILHA_OK && row) {
+    if (sqlite3_column_int(due, IS_EXPIRED) != 0) {
+      k->gate.any_expired = true;
+      k->count = first;
+      return TRILHA_OK;
+    }
     status = read_due(k, due, &k->leases[k->count], err);
     if (status == TRILHA_OK && admit(k, &k->leases[k->count])) k->count++;
     if (status == TRILHA_OK) status = trilha_sqlite_step(k->c, due, &row, err);
@@ -191,7 +195,8 @@ static trilha_status claim_round(claiming *k, trilha_text *ret_after, trilha_err
   bool wrapped = k->claim->after.size == 0;
   trilha_text tenant = k->claim->after;
   trilha_status status = TRILHA_OK;
-  for (int64_t visits = 0; status == TRILHA_OK && (int64_t)k->count < k->lanes && visits < visits_max;) {
+  for (int64_t visits = 0;
+       status == TRILHA_OK && (int64_t)k->count < k->lanes && visits < visits_max && !k->gate.any_expired;) {
     status = next_tenant(k, tenant, &tenant, err);
     if (status != TRILHA_OK) break;
     bool round =
@@ -226,8 +231,9 @@ static trilha_status read_gate(claiming *k, trilha_error *err) {
   const bool just_started = sqlite3_column_int64(gate, PROBED) < k->claim->started_us;
   const int64_t probe_us = sqlite3_column_int64(gate, just_started ? RETRY : PROBE);
   const int64_t since_us = sqlite3_column_int64(gate, FAILING_SINCE);
-  const bool crashing = sqlite3_column_int64(gate, CRASH_PAUSE) > k->now_us;
-  k->gate.shut = sqlite3_column_int64(gate, STOPPED) != 0 || crashing || (held && probe_us > k->now_us);
+  const bool stopped = sqlite3_column_int64(gate, STOPPED) != 0;
+  k->crash_paused = !stopped && sqlite3_column_int64(gate, CRASH_PAUSE) > k->now_us;
+  k->gate.shut = stopped || k->crash_paused || (held && probe_us > k->now_us);
   k->gate.probe = held && !k->gate.shut;
   k->gate.failing = since_us != 0;
   k->gate.outage_since_us = sqlite3_column_int64(gate, OPENED) != 0 ? since_us : 0;
@@ -241,12 +247,21 @@ static trilha_status look_for_throttled(claiming *k, trilha_error *err) {
   return status == TRILHA_OK ? trilha_sqlite_step(k->c, look, &k->gate.any_throttled, err) : status;
 }
 
+static trilha_status look_for_expired(claiming *k, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *look = NULL;
+  const trilha_status status = prepare(k, trilha_sql_sqlite_outbox_any_expired, (trilha_text){0}, &look, err);
+  return status == TRILHA_OK ? trilha_sqlite_step(k->c, look, &k->gate.any_expired, err) : status;
+}
+
 static trilha_status look_in(claiming *k, bool *ret_due, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *look = NULL;
   int64_t one = 0;
   trilha_status status = read_gate(k, err);
   if (status == TRILHA_OK && k->any_state) status = look_for_throttled(k, err);
-  if (status != TRILHA_OK || k->gate.shut) return status;
+  /* Found later, an expired lease would begin another pause, or use up a tenant's probe. */
+  if (status == TRILHA_OK && (k->crash_paused || (k->claim->grant_count > 0 && !k->gate.shut)))
+    status = look_for_expired(k, err);
+  if (status != TRILHA_OK || k->gate.shut || k->gate.any_expired) return status;
   *ret_due = k->claim->grant_count > 0; /* a probe need not be due */
   if (*ret_due) return TRILHA_OK;
   status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_anything_due, &look, err);

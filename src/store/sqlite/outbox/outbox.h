@@ -94,9 +94,6 @@ trilha_status trilha_sqlite_breakers_write(trilha_sqlite_connection *c, const ch
                                            trilha_breaker_set *set, trilha_error *err);
 
 /* claim.c, relay.c */
-trilha_status trilha_sqlite_note_attempt(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
-                                         const trilha_lane_lease *lane, const trilha_lane_outcome *outcome,
-                                         int64_t now_us, trilha_error *err);
 trilha_status trilha_sqlite_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                                          trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,
                                          trilha_error *err);

@@ -6,26 +6,6 @@
 
 static const int64_t LANE_ASIDE_US = INT64_C(253402214400000000); /* 9999-12-31: until a path is taken over */
 
-/* Records the failure in `outcome`, or without one the expired lease that the lane may have. */
-trilha_status trilha_sqlite_note_attempt(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
-                                         const trilha_lane_lease *lane, const trilha_lane_outcome *outcome,
-                                         int64_t now_us, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *add = NULL;
-  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_attempt_add, &add, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_clear_bindings(add);
-  sqlite3_bind_int64(add, 1, destination);
-  sqlite3_bind_int64(add, 2, lane->aggregate_id);
-  sqlite3_bind_int64(add, 3, outcome == NULL ? lane->head_sequence : outcome->next_sequence);
-  if (outcome != NULL) {
-    sqlite3_bind_int64(add, 4, lane->token);
-    sqlite3_bind_int64(add, 5, now_us);
-    trilha_sqlite_bind(add, 6, outcome->code);
-    trilha_sqlite_bind(add, 7, outcome->text);
-  }
-  return trilha_sqlite_outbox_run(c, add, NULL, err);
-}
-
 /* --- fetch ------------------------------------------------------------------------------------------------------- */
 
 static void copy_id(sqlite3_stmt *row, int column, char out[TRILHA_UUID_TEXT_SIZE]) {
@@ -251,6 +231,21 @@ static trilha_status message_stands(trilha_sqlite_connection *c, const char *pre
   return trilha_sqlite_step(c, look, ret_stands, err);
 }
 
+static trilha_status note_attempt(trilha_sqlite_connection *c, const char *prefix, int64_t destination, int64_t now_us,
+                                  const trilha_lane_outcome *outcome, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *add = NULL;
+  const trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_attempt_add, &add, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(add, 1, destination);
+  sqlite3_bind_int64(add, 2, outcome->lease->aggregate_id);
+  sqlite3_bind_int64(add, 3, outcome->next_sequence);
+  sqlite3_bind_int64(add, 4, outcome->lease->token);
+  sqlite3_bind_int64(add, 5, now_us);
+  trilha_sqlite_bind(add, 6, outcome->code);
+  trilha_sqlite_bind(add, 7, outcome->text);
+  return trilha_sqlite_outbox_run(c, add, NULL, err);
+}
+
 static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix, int64_t destination, int64_t now_us,
                                 trilha_lane_outcome *outcome, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *settle = NULL;
@@ -263,8 +258,7 @@ static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix,
   status = is_held(c, prefix, outcome, &aside, err);
   if (status == TRILHA_OK && outcome->kind == TRILHA_LANE_DRAINED)
     status = try_park(c, prefix, destination, outcome, &parked, err);
-  if (status == TRILHA_OK && failed)
-    status = trilha_sqlite_note_attempt(c, prefix, destination, outcome->lease, outcome, now_us, err);
+  if (status == TRILHA_OK && failed) status = note_attempt(c, prefix, destination, now_us, outcome, err);
   if (status != TRILHA_OK || parked) return status;
   status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_settle, &settle, err);
   if (status != TRILHA_OK) return status;
