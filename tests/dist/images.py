@@ -1,6 +1,6 @@
 """Follows a Dockerfile of two stages without a Docker engine. The first runs on this machine, and the second fills a root file system.
 
-That root has the runtime, and what the runtime needs of Debian 13. It has no shell, and no package that the Dockerfile installs."""
+That root has the runtime, and what the runtime needs of Debian 13. It has no shell, and of the packages that the Dockerfile installs only tini."""
 import json
 import os
 import pathlib
@@ -60,8 +60,9 @@ class Image:
                 copy(self.stage / source[1:], self.inside(destination))
             case "RUN", "install", "-d", *_, path:
                 self.add_writable(path)
-            case "RUN", "apt-get", *_:
-                pass
+            case "RUN", "apt-get", *words:
+                if "tini" in words:
+                    debian.extract("trixie", "amd64", ["tini"], self.root)
             case "ENV", *pairs:
                 self.variables.update(pair.split("=", 1) for pair in pairs)
             case "USER", _:

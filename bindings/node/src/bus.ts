@@ -740,7 +740,8 @@ export class EventBus {
    * Stops consumers and relays, finishes queued publishes and deliveries, and closes the store.
    *
    * After `timeoutMs` (default: `shutdownTimeoutMs`) queued publishes reject, unfinished deliveries to subscribers
-   * become dead letters, and those to consumers and relays are left to the next process.
+   * become dead letters, and those to consumers and relays are left to the next process. A handler that still runs
+   * then is logged as `async.call_abandoned`. End the process afterwards, or that handler can finish out of order.
    */
   async close(timeoutMs?: number): Promise<void> {
     await this.#session.close(timeoutMs);

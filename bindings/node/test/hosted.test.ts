@@ -10,7 +10,7 @@ import { EventBusModule, EventBusService } from 'trilha/nestjs';
 import { OutboxModule } from 'trilha/outbox/nestjs';
 import { waitForOutbox } from 'trilha/testing';
 import { enqueue } from './enqueue.js';
-import { PATIENCE_MS, freshBus, freshStore, gate, onPostgres, range, sql, until } from './fixture.js';
+import { PATIENCE_MS, freshBus, freshStore, gate, onPostgres, publish, range, sql, until } from './fixture.js';
 
 const schema = 'shop';
 const routes = { a: 'mail' };
@@ -241,4 +241,18 @@ test('an operator measures, pauses, corrects and discards', async (t) => {
     [{ destination: 'mail' }, /reason is required/],
   ] as const)
     await assert.rejects(operator.pause(options as never), { code: 'ARGUMENT_INVALID', message });
+});
+
+test('close() names the message and the event whose running calls it gives up, and no other', async (t) => {
+  const { bus, store, logged } = await openShop(t);
+  const running: string[] = [];
+  const hang = (id: string): Promise<never> => new Promise(() => running.push(id));
+  bus.startRelay({ schema, handlers: { mail: ({ message_id, payload }) => payload.n === 0 || hang(message_id) } });
+  await bus.consume({ colonia: 'mail', tipos: ['a'], handler: ({ event_id }) => hang(event_id) });
+  for (const n of range(3)) await enqueue(store, 'k', 'a', n);
+  await publish(bus, 'a', 1);
+  await until(() => running.length === 2);
+  await bus.close(10);
+  const warnings = logged.filter(({ name, level }) => name === 'async.call_abandoned' && level === 'warn');
+  assert.deepEqual(warnings.map(({ fields }) => fields.message_id ?? fields.event_id).sort(), running.sort());
 });

@@ -1,5 +1,6 @@
 /* async/supervise: the thread that enforces time limits and the shutdown's deadline. It never waits for the store. */
 #include "async/async_internal.h"
+#include "base/diagnostics.h"
 
 /* Locked. When the delivery times out or, if it has not started, is withdrawn. INT64_MAX: never. */
 static int64_t limit_of(const trilha_async *async, const trilha_async_delivery *d) {
@@ -35,6 +36,26 @@ static void cancel_all(trilha_async *async, trilha_async_ended *ended) {
   while (async->heads != NULL) trilha_async_abandon(async, async->heads, TRILHA_ASYNC_CANCELLED, ended);
 }
 
+/* The next process repeats such a call and goes on, so the order holds only if the abandoned one ends with its process.
+ * A subscriber's call becomes a dead letter instead. */
+static void warn_if_abandoned(trilha_async *async, const trilha_async_delivery *d) {
+  if (d->ending != TRILHA_ASYNC_CANCELLED || !d->taken || d->started_ns == 0 || d->queue != NULL) return;
+  const trilha_envelope *message = d->content->envelope;
+  trilha_fields fields = {0};
+  if (message != NULL) {
+    trilha_fields_text(&fields, "destination", message->destination);
+    trilha_fields_text(&fields, "message_id", message->message_id);
+    trilha_fields_text(&fields, "type", message->message_type);
+  } else {
+    trilha_fields_text(&fields, "colonia", d->colonia);
+    if (d->content->count > 0) trilha_fields_string(&fields, "event_id", d->content->events->event_id);
+  }
+  trilha_emit(&async->sink, TRILHA_WARNING, "async.call_abandoned",
+              "the shutdown's time ended while a handler was running, so another process repeats its call. Unless the "
+              "handler stops or this process exits now, its effects can come out of order; allow the shutdown more time",
+              &fields);
+}
+
 /* Locked. Completions that wait to be taken do not keep a shutdown open: they come before its item. */
 static bool is_drained(const trilha_async *async) {
   return async->closing && async->publishes.uncompleted == 0 && async->deliveries == 0 && async->tasks == NULL;
@@ -57,6 +78,7 @@ void *trilha_async_supervise(void *user) {
       wake_ns = async->deadline_ns;
     if (ended.first != NULL) {
       pthread_mutex_unlock(&async->mutex);
+      for (const trilha_async_delivery *d = ended.first; d != NULL; d = d->next) warn_if_abandoned(async, d);
       trilha_async_finish(async, &ended);
       pthread_mutex_lock(&async->mutex);
     } else if (!trilha_async_reap(async) && !is_drained(async)) {
