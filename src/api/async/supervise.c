@@ -50,10 +50,11 @@ static void warn_if_abandoned(trilha_async *async, const trilha_async_delivery *
     trilha_fields_text(&fields, "colonia", d->colonia);
     if (d->content->count > 0) trilha_fields_string(&fields, "event_id", d->content->events->event_id);
   }
-  trilha_emit(&async->sink, TRILHA_WARNING, "async.call_abandoned",
-              "the shutdown's time ended while a handler was running, so another process repeats its call. Unless the "
-              "handler stops or this process exits now, its effects can come out of order; allow the shutdown more time",
-              &fields);
+  trilha_emit(
+      &async->sink, TRILHA_WARNING, "async.call_abandoned",
+      "the shutdown's time ended while a handler was running, so another process repeats its call. Unless the "
+      "handler stops or this process exits now, its effects can come out of order; allow the shutdown more time",
+      &fields);
 }
 
 /* Locked. Completions that wait to be taken do not keep a shutdown open: they come before its item. */

@@ -18,7 +18,8 @@ static int64_t least(int64_t a, int64_t b) {
   return a < b ? a : b;
 }
 
-void trilha_claim_schedule_init(trilha_claim_schedule *schedule, trilha_claim_schedule_options options, int64_t now_ns) {
+void trilha_claim_schedule_init(trilha_claim_schedule *schedule, trilha_claim_schedule_options options,
+                                int64_t now_ns) {
   *schedule = (trilha_claim_schedule){.options = options, .found_ns = now_ns};
 }
 
@@ -35,8 +36,8 @@ static bool offers_lane_to_healthy(trilha_claim_schedule *s, int64_t now_ns) {
   return false;
 }
 
-trilha_claim_kind trilha_claim_schedule_next(trilha_claim_schedule *s, trilha_turn_step *step, trilha_claim_schedule_view view,
-                                       int64_t now_ns) {
+trilha_claim_kind trilha_claim_schedule_next(trilha_claim_schedule *s, trilha_turn_step *step,
+                                             trilha_claim_schedule_view view, int64_t now_ns) {
   const bool throttled_due = view.any_throttled && view.has_room && now_ns >= s->throttled_ns;
   if (*step == TRILHA_TURN_BEGUN && throttled_due && view.one_free_lane && offers_lane_to_healthy(s, now_ns)) {
     *step = TRILHA_TURN_HEALTHY_FIRST;
@@ -95,7 +96,8 @@ static int64_t pause_ms_after_round(const trilha_claim_schedule *s, bool shut, i
   return rest_ms > pause_ms && !s->options.once ? rest_ms : pause_ms;
 }
 
-trilha_usual_plan trilha_claim_schedule_note_usual(trilha_claim_schedule *s, const trilha_usual_result *result, int64_t now_ns) {
+trilha_usual_plan trilha_claim_schedule_note_usual(trilha_claim_schedule *s, const trilha_usual_result *result,
+                                                   int64_t now_ns) {
   advance(s, result, now_ns);
   if (result->found) {
     s->gap_ns = now_ns - s->found_ns;

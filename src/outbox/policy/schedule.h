@@ -74,8 +74,8 @@ typedef struct trilha_claim_schedule_view {
 
 /* Returns the turn's next claim, or NONE at its end. Begin each turn with TRILHA_TURN_BEGUN in *step, and report each
  * claim's result before asking again. */
-trilha_claim_kind trilha_claim_schedule_next(trilha_claim_schedule *schedule, trilha_turn_step *step, trilha_claim_schedule_view view,
-                                       int64_t now_ns);
+trilha_claim_kind trilha_claim_schedule_next(trilha_claim_schedule *schedule, trilha_turn_step *step,
+                                             trilha_claim_schedule_view view, int64_t now_ns);
 /* When a worker with room has to take its next turn. */
 int64_t trilha_claim_schedule_due_ns(const trilha_claim_schedule *schedule, bool any_throttled);
 /* Whether the last claims have shown that nothing can be claimed now. */
@@ -100,9 +100,10 @@ typedef struct trilha_usual_plan {
   bool partial; /* a lane may lie before a low-water mark, so the wait must end when a full scan is due */
 } trilha_usual_plan;
 trilha_usual_plan trilha_claim_schedule_note_usual(trilha_claim_schedule *schedule, const trilha_usual_result *result,
-                                             int64_t now_ns);
+                                                   int64_t now_ns);
 /* `wants_idle_lanes`: see trilha_budget_wants_idle_lanes(). */
-void trilha_claim_schedule_note_throttled(trilha_claim_schedule *schedule, bool found, bool wants_idle_lanes, int64_t now_ns);
+void trilha_claim_schedule_note_throttled(trilha_claim_schedule *schedule, bool found, bool wants_idle_lanes,
+                                          int64_t now_ns);
 void trilha_claim_schedule_note_idle(trilha_claim_schedule *schedule, bool found, int64_t now_ns);
 /* The worker cannot claim before then, because its transport is full or its destination has no route. */
 void trilha_claim_schedule_note_blocked(trilha_claim_schedule *schedule, int64_t until_ns);

@@ -108,12 +108,14 @@ static trilha_status keep_message(void *user, const trilha_outbox_row *row, tril
 static void plan_next(trilha_relay_round *round, bool found, trilha_text after) {
   const trilha_usual_result result = {
       .after = after, .found = found, .partial = round->floors.floored, .shut = round->gate.shut};
-  const trilha_usual_plan plan = trilha_claim_schedule_note_usual(&round->schedule, &result, trilha_clock_monotonic_ns());
+  const trilha_usual_plan plan =
+      trilha_claim_schedule_note_usual(&round->schedule, &result, trilha_clock_monotonic_ns());
   if (plan.action == TRILHA_PLAN_RESCAN) round->floors.all_first = true;
   if (plan.action != TRILHA_PLAN_WAIT) return;
   trilha_watch_arm(&round->watch, 0, plan.pause_ms);
   trilha_claim_schedule_postpone_usual(&round->schedule, trilha_watch_recheck(&round->watch).monotonic_ns);
-  if (plan.partial) trilha_claim_schedule_wake_usual(&round->schedule, trilha_relay_floors_next(&round->floors).monotonic_ns);
+  if (plan.partial)
+    trilha_claim_schedule_wake_usual(&round->schedule, trilha_relay_floors_next(&round->floors).monotonic_ns);
 }
 
 static void note_quota(trilha_relay *relay, unsigned quota) {
@@ -240,9 +242,9 @@ static size_t room_in(trilha_relay_round *round) {
     int64_t scan = round->worker->relay->options.scan_ms;
     trilha_watch_arm(&round->watch, 0, scan);
     trilha_claim_schedule_note_blocked(&round->schedule, trilha_deadline_in_ms(again_ms < 1      ? 1
-                                                                         : again_ms < scan ? again_ms
-                                                                                           : scan)
-                                                       .monotonic_ns);
+                                                                               : again_ms < scan ? again_ms
+                                                                                                 : scan)
+                                                             .monotonic_ns);
   }
   return room < most ? room : most;
 }
@@ -314,9 +316,10 @@ static trilha_status claim_usual(trilha_relay_round *round, trilha_error *err) {
 }
 
 static trilha_claim_schedule_view view_of(const trilha_relay_round *round) {
-  return (trilha_claim_schedule_view){.has_room = trilha_relay_window_room(round) > 0,
-                                .one_free_lane = (round->window <= 1 || round->max_in_flight == 1) && round->open == 0,
-                                .any_throttled = round->gate.any_throttled};
+  return (trilha_claim_schedule_view){
+      .has_room = trilha_relay_window_room(round) > 0,
+      .one_free_lane = (round->window <= 1 || round->max_in_flight == 1) && round->open == 0,
+      .any_throttled = round->gate.any_throttled};
 }
 
 trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {

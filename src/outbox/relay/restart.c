@@ -132,7 +132,7 @@ void trilha_relay_check_routes_soon(trilha_relay_worker *worker) {
     trilha_relay_round *round = &worker->rounds[i];
     if (round->route_pause_ms == 0) continue;
     trilha_claim_schedule_wake_usual(&round->schedule,
-                               trilha_deadline_in_ms(round->route_pause_ms / WOKEN_DIVISOR).monotonic_ns);
+                                     trilha_deadline_in_ms(round->route_pause_ms / WOKEN_DIVISOR).monotonic_ns);
   }
 }
 

@@ -342,9 +342,9 @@ static trilha_status make_rounds(trilha_relay_worker *w, trilha_error *err) {
                                   .budget.run_ms = w->relay->options.once ? 2 * (int64_t)w->relay->options.lease_ms : 0,
                                   .batch_size = TRILHA_RELAY_BATCH_FIRST};
     const trilha_claim_schedule_options timing = {.poll_ms = w->relay->poll_ms,
-                                            .scan_ms = w->relay->options.scan_ms,
-                                            .once = w->relay->options.once,
-                                            .limits_flight = round->max_in_flight != 0};
+                                                  .scan_ms = w->relay->options.scan_ms,
+                                                  .once = w->relay->options.once,
+                                                  .limits_flight = round->max_in_flight != 0};
     trilha_claim_schedule_init(&round->schedule, timing, trilha_clock_monotonic_ns());
     trilha_relay_senders_init(&round->senders);
     trilha_relay_window_init(round);

@@ -38,7 +38,8 @@ static void idle_lanes_are_lent_only_after_the_usual_claim_has_found_nothing(voi
     trilha_claim_schedule_note_throttled(&s, true, true, START);
     assert_int_equal(trilha_claim_schedule_next(&s, &step, THROTTLED, START), TRILHA_CLAIM_USUAL);
     (void)trilha_claim_schedule_note_usual(&s, &(trilha_usual_result){.after = TRILHA_TEXT(""), .found = found}, START);
-    assert_int_equal(trilha_claim_schedule_next(&s, &step, THROTTLED, START), found ? TRILHA_CLAIM_NONE : TRILHA_CLAIM_IDLE);
+    assert_int_equal(trilha_claim_schedule_next(&s, &step, THROTTLED, START),
+                     found ? TRILHA_CLAIM_NONE : TRILHA_CLAIM_IDLE);
     assert_int_equal(trilha_claim_schedule_next(&s, &step, THROTTLED, START), TRILHA_CLAIM_NONE);
   }
 }

@@ -43,7 +43,8 @@ world *world_new(uint64_t seed, int tenants, int workers, int64_t latency) {
                .worker_count = workers};
   TRILHA_ASSERT(w->tenants != NULL);
   for (int i = 0; i < workers; i++)
-    trilha_claim_schedule_init(&w->workers[i].schedule, (trilha_claim_schedule_options){.poll_ms = POLL_MS, .scan_ms = SCAN_MS}, 0);
+    trilha_claim_schedule_init(&w->workers[i].schedule,
+                               (trilha_claim_schedule_options){.poll_ms = POLL_MS, .scan_ms = SCAN_MS}, 0);
   for (int i = 0; i < tenants; i++) {
     snprintf(w->tenants[i].name, sizeof w->tenants[i].name, "%hu", (unsigned short)i);
     w->tenants[i].breaker.tenant_id = trilha_text_of(w->tenants[i].name);
@@ -249,8 +250,8 @@ static void claim_throttled(world *w, worker *k, bool idle) {
   if (idle)
     trilha_claim_schedule_note_idle(&k->schedule, k->open > open, w->now * NS_PER_MS);
   else
-    trilha_claim_schedule_note_throttled(&k->schedule, k->open > open,
-                                   trilha_budget_wants_idle_lanes(&k->budget, &lanes, w->now), w->now * NS_PER_MS);
+    trilha_claim_schedule_note_throttled(
+        &k->schedule, k->open > open, trilha_budget_wants_idle_lanes(&k->budget, &lanes, w->now), w->now * NS_PER_MS);
 }
 
 static void claim(world *w, worker *k) {
@@ -349,7 +350,8 @@ static int64_t take_turn(world *w, worker *k) {
   }
   k->open = kept;
   claim(w, k);
-  int64_t next = k->open < WINDOW ? trilha_claim_schedule_due_ns(&k->schedule, k->any_throttled) / NS_PER_MS : INT64_MAX;
+  int64_t next =
+      k->open < WINDOW ? trilha_claim_schedule_due_ns(&k->schedule, k->any_throttled) / NS_PER_MS : INT64_MAX;
   for (int i = 0; i < k->open; i++) next = k->requests[i].ends < next ? k->requests[i].ends : next;
   return next;
 }
