@@ -17,7 +17,8 @@ from support.failure_times import NOW_US
 STORE, PROGRAM = sys.argv[1:3]
 LEASE_S, REST_S = 50, 900  # the lease is that of Node and .NET
 START_S = 2  # from a restart until the application serves
-HANDLER = """read -r m; case $m in *order.bad*) [ -e fixed ] || { kill -9 $PPID; exit 1; };; esac; echo "$m" >> handled"""
+# $0 is the worker's pid. A handler that has outlived its worker does nothing.
+HANDLER = """read -r m && kill -0 $0 || exit 1; case $m in *order.bad*) [ -e fixed ] || { kill -9 $0; exit 1; };; esac; printf '%s\\n' "$m" >> handled"""
 
 
 @dataclasses.dataclass
@@ -28,20 +29,16 @@ class Loop:
 
 
 class Site(Deployment):
-    def __init__(self, release=None):
+    def __init__(self, installer=None):
         super().__init__(STORE, PROGRAM)
-        self.release, self.keys = release, itertools.count()
+        self.installer, self.keys = installer, itertools.count()
 
     def __enter__(self):
         super().__enter__()
-        if self.release:
-            self.load_fixture(self.release)
-            self.execute("DELETE FROM {p}outbox_lane")
-        else:
-            self.run("outbox", "install", *OUTBOX)
-            if self.postgres:
-                self.run("outbox", "grant", self.role("relay"), "--duty", "relay", *OUTBOX)
-        self.run("outbox", "route", "order.*", "app", *OUTBOX)
+        self.run("outbox", "install", *OUTBOX, program=self.installer)
+        self.run("outbox", "route", "order.*", "app", *OUTBOX, program=self.installer)
+        if self.postgres:
+            self.run("outbox", "grant", self.role("relay"), "--duty", "relay", *OUTBOX, program=self.installer)
         return self
 
     def enqueue(self, kind, count=1):
@@ -51,8 +48,8 @@ class Site(Deployment):
 
     def work(self, *options, program=None):
         """A worker that ends when nothing is due. Returns whether it was killed, and its log."""
-        done = self.run("worker", "run", *OUTBOX, "--destination", "app", "--once", "--lease", str(LEASE_S), *options, "--exec", "sh", "-c", HANDLER,
-                        role="relay", status=None, program=program)
+        done = self.run("-c", 'exec "$@" $$', "sh", program or self.program, "worker", "run", *OUTBOX, "--destination", "app", "--once",
+                        "--lease", str(LEASE_S), *options, "--exec", "sh", "-c", HANDLER, role="relay", status=None, program="/bin/sh")
         assert done.returncode in (0, -signal.SIGKILL) or "dead" in done.stderr, done
         return done.returncode == -signal.SIGKILL, done.stderr
 
@@ -108,7 +105,7 @@ class Site(Deployment):
         return loop
 
     def findings(self):
-        return self.run("status", *OUTBOX, status=None).stdout
+        return self.run("status", status=None).stdout
 
     def bad_id(self):
         return self.query("SELECT message_id FROM {p}outbox_message WHERE message_type = 'order.bad'")[0]["message_id"]
@@ -222,7 +219,7 @@ def test_a_worker_of_0_6_0_recovers_expired_leases_at_once_and_obeys_a_rest():
 
 
 def test_a_worker_delivers_fails_and_recovers_on_an_outbox_of_0_6_0():
-    with Site("0.6.0") as site:
+    with Site(installer=old_program()) as site:
         site.enqueue("bad")
         site.crash(1)
         site.run("worker", "run", *OUTBOX, "--destination", "app", "--once", "--exec", "false", role="relay", status=None)
