@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 
-enum { POLL_MS = 250, SCAN_MS = 250, LISTED = 32 };
+enum { POLL_MS = 100, SCAN_MS = 1000, LISTED = 32 }; /* the relay's defaults on PostgreSQL */
 static const int64_t NS_PER_MS = 1000000;
 
 static int64_t us_of(int64_t ms) {

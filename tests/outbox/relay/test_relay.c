@@ -320,7 +320,8 @@ static void a_single_crash_does_not_take_the_last_attempt_of_a_message_that_fail
 static trilha_status require_sole_lease(void *producer, const trilha_envelope *envelope, trilha_error *error) {
   const int64_t leases = trilha_producer_count(producer, "SELECT count(lease_owner) FROM {p}outbox_lane");
   /* A lane that was leased and given back would be charged for a crash in between. */
-  const int64_t ever_leased = trilha_producer_count(producer, "SELECT count(*) FROM {p}outbox_lane WHERE attempts = 2");
+  const int64_t ever_leased =
+      trilha_producer_count(producer, "SELECT count(*) FROM {p}outbox_lane WHERE lease_token <> 0");
   return leases == 1 && ever_leased == 1 && envelope->attempt == 3 ? TRILHA_OK : TRILHA_INVALID;
 }
 
