@@ -156,6 +156,73 @@ def test_the_bundle_of_webpack_works() -> None:
     place_an_order("dist/webpack.cjs")
 
 
+QUERY_FUNCTION = """
+const { Pool } = require('pg'), { Outbox } = require('trilha/outbox');
+process.on('warning', (warning) => console.log(warning.message));
+const pool = new Pool({ connectionString: process.argv[2], query_timeout: 1500 });
+const message = { tenant_id: 't', aggregate_type: 'order', aggregate_key: '1', message_type: 'order.placed', payload: {} };
+async function transaction(work) {
+  const client = await pool.connect();
+  try {
+    await client.query('BEGIN');
+    await new Outbox({ schema: 'shop', origin: 'shop' }).enqueue((sql, values) => client.query(sql, values), message);
+    await work(client);
+    await client.query('COMMIT');
+  } catch {
+    await client.query('ROLLBACK').catch(() => undefined);
+  } finally {
+    client.release();
+  }
+}
+(async () => {
+  await transaction((client) => client.query('SELECT pg_sleep(4)'));
+  await transaction(() => undefined);
+  await pool.end();
+})();
+"""
+
+
+def stored_after_a_timeout(build: str) -> tuple[int, str]:
+    """Runs a transaction that times out and one that commits, in the bundle that `build` writes. Returns the messages' number, and the output."""
+    app = application(STEPS)
+    if not (app / "node_modules/pg").exists():
+        (app / "node_modules/pg").symlink_to(MODULES / "pg")
+    (app / "timeout.cjs").write_text(QUERY_FUNCTION)
+    shell(build, app)
+    with database() as url:
+        shell(f"npx trilha outbox install --schema shop --store '{url}' && npx trilha outbox route '*' erp --schema shop --store '{url}'", app)
+        said = shell(f"node dist/timeout.cjs '{url}'", app)
+        return int(postgres.query(url, "SELECT count(*) FROM shop.outbox_message")[0][0]), said
+
+
+def webpack_command(settings: str) -> str:
+    (application(STEPS) / "build-timeout.cjs").write_text(f"""
+        require('{MODULES}/webpack')({{ entry: './timeout.cjs', mode: 'none', output: {{ filename: 'timeout.cjs' }}, {settings} }},
+          (error, stats) => {{ if (error || stats.hasErrors()) throw error ?? stats.toString(); }});""")
+    return "node build-timeout.cjs"
+
+
+def test_with_the_printed_settings_a_bundle_commits_no_transaction_that_timed_out() -> None:
+    for build in (webpack_command(printed("target:", DEPLOY)), f"{MODULES}/.bin/esbuild timeout.cjs {printed('--bundle', DEPLOY)} --outfile=dist/timeout.cjs"):
+        outcome = stored_after_a_timeout(build)
+        assert outcome == (1, ""), outcome
+
+
+def test_a_bundle_with_pg_inside_is_a_warning() -> None:
+    for build in (webpack_command(printed("target:", DEPLOY).replace("|pg", "")),
+                  f"{MODULES}/.bin/esbuild timeout.cjs --bundle --minify --platform=node --external:trilha --outfile=dist/timeout.cjs"):
+        stored, said = stored_after_a_timeout(build)
+        assert stored == 2 and "a bundler has inlined pg" in said, (stored, said)
+
+
+def test_webpack_needs_no_optional_package_to_reach_the_advice_about_bundling() -> None:
+    app = application(STEPS)
+    assert not (app / "node_modules/jose").exists()
+    (app / "timeout.cjs").write_text("require('trilha/nestjs').EventBusService.open({}).catch((error) => console.log(error.message));")
+    said = shell(webpack_command(printed("target:", DEPLOY).replace("trilha|", "")) + " && node dist/timeout.cjs", app)
+    assert "was bundled" in said, said
+
+
 def test_a_bundle_with_the_package_inside_advises_the_printed_settings() -> None:
     (application(STEPS) / "open.cjs").write_text("require('trilha').openBus().catch((error) => console.log(error.message));")
     said = shell(f"{MODULES}/.bin/esbuild open.cjs --bundle --platform=node --outfile=whole.cjs && node whole.cjs", application(STEPS))

@@ -65,8 +65,8 @@ export function prebuilt(name: string): string {
     );
   if (typeof __filename !== 'string' || !__filename.endsWith(normalize('/dist/src/platform.js'))) {
     throw unusable(
-      'the package trilha was bundled, so its addon cannot be found: keep it external together with NestJS, and install them beside the bundle ' +
-        "(esbuild: --packages=external; webpack: externalsType: 'commonjs', externals: [/^(trilha|@nestjs|typeorm)(\\/|$)/])",
+      'the package trilha was bundled, so its addon cannot be found: keep it external together with NestJS and pg, and install them beside the bundle ' +
+        "(esbuild: --packages=external; webpack: externalsType: 'commonjs', externals: [/^(trilha|@nestjs|typeorm|pg)(\\/|$)/])",
     );
   }
   const folder = join(__dirname, '../../prebuilds');

@@ -69,7 +69,8 @@ async function verifierOf({
   if (jwksUrl !== undefined && !(jwksUrl.startsWith('https://') && issuer))
     throw invalidArgument('jwt.jwksUrl must be an https URL, and needs jwt.issuer');
   if (!audience) throw invalidArgument('jwt.audience must not be empty');
-  const jose = await import('jose').catch((cause: unknown) => {
+  // jose is optional, so a bundler must not fail to resolve it before the error about bundling can appear.
+  const jose = await import(/* webpackIgnore: true */ 'jose').catch((cause: unknown) => {
     const message = "the operator routes verify tokens with the package jose: run 'npm install jose'";
     throw new TrilhaError({ code: 'LIBRARY_MISSING', kind: 'unsupported', message }, { cause });
   });

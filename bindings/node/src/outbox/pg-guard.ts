@@ -6,6 +6,7 @@
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
 import { reportToAll } from '../health/host-faults.js';
+import { reportInlinedPg } from './inlined-pg.js';
 import { poolOf } from './pool-share.js';
 
 type Statement = string | { text?: string; query_timeout?: number };
@@ -117,7 +118,9 @@ export function guardDrivers(): void {
   if (hasGuardedDrivers) return;
   hasGuardedDrivers = true;
   // The cache is the process's, and a bundle may lack __filename.
-  for (const [file, module] of Object.entries(createRequire(process.execPath).cache ?? {})) {
+  const loaded = createRequire(process.execPath).cache ?? {};
+  void reportInlinedPg(Object.keys(loaded));
+  for (const [file, module] of Object.entries(loaded)) {
     const prototype = PG_CLIENT_FILE.test(file) ? (module?.exports?.prototype as PgClient | undefined) : undefined;
     if (typeof prototype?.query !== 'function') continue;
     const { query } = prototype;
