@@ -153,6 +153,8 @@ def test_a_duplicate_waits_where_logical_messages_are_refused():
 def test_reading_needs_no_standby_and_doctor_names_the_cause():
     primary, store = scene()
     assert store.run(*publish(uuid.uuid4())).status == 0
+    primary.sql(ENQUEUE.format(kind="pedido.criado", key="overdue"))
+    primary.sql("UPDATE billing.outbox_lane SET due_at = now() - interval '1 hour'")  # the health checks then try a write
     with primary.standby_away(), subprocess.Popen(["psql", "-Xq", primary.url], stdin=subprocess.PIPE, text=True, bufsize=1) as writer:
         writer.stdin.write("BEGIN; INSERT INTO effect VALUES ('not flushed');\n")
         wait_until(lambda: primary.sql("SELECT FROM pg_stat_activity WHERE state = 'idle in transaction' AND backend_xid IS NOT NULL"), "the write")
@@ -160,7 +162,7 @@ def test_reading_needs_no_standby_and_doctor_names_the_cause():
                       ("outbox", "lanes", "-S", "billing"), ("outbox", "routes", "-S", "billing"), ("worker", "list", "-S", "billing"),
                       ("init", "--dry-run"), ("restore", "detach"), ("outbox", "resend", "-d", "bus", "--lost", "-S", "billing"), ("doctor",)):
             outcome, waits = run_cancelled(*words)
-            assert waits == 0 and (outcome.status == 0 or words[0] in ("status", "doctor")), (words, outcome)
+            assert waits == 0 and (outcome.status == 0 or words[0] in ("status", "doctor")), (words, waits, primary.last_waiters, outcome)
     assert "no synchronous standby is connected" in outcome.out, outcome
 
 

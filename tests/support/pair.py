@@ -82,6 +82,7 @@ class Primary:
     """A server with PgBouncer, whose database hides warnings and asks for local commits."""
 
     def __init__(self):
+        self.last_waiters = []  # for a failure's message
         folder = tempfile.mkdtemp(prefix="trilha-standby-")
         os.chmod(folder, 0o755)
         tool = program.ROOT / "tools/private-postgres"
@@ -118,7 +119,9 @@ class Primary:
         wait_until(lambda: self.sql("SHOW synchronous_standby_names") == [(name,)], "the reload")
 
     def end_waits(self, how="pg_cancel_backend"):
-        return len(self.sql(f"SELECT {how}(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"))
+        rows = self.sql(f"SELECT {how}(pid), backend_type, application_name, query FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+        self.last_waiters = [row[1:] for row in rows] or self.last_waiters
+        return len(rows)
 
     def end_waits_until(self, condition, how="pg_cancel_backend"):
         """Returns how many waits for the standby it ended."""

@@ -36,9 +36,9 @@ SELECT FROM core.request_progress($1::text, $2::text, $3::int8, $4::int8, $5::in
 
 -- name: try_report
 -- statement: writes
--- Locks only the row that it rolls back.
+-- Locks only the row that it rolls back. That write gives the transaction an id, so its commit would wait for a synchronous standby.
 /* acknowledges nothing */
-SELECT FROM core.instance_try_report();
+SELECT FROM core.instance_try_report(), pg_catalog.set_config('synchronous_commit', 'local', true);
 
 -- name: worker_set_hung
 -- statement: writes_unsynced
