@@ -21,6 +21,7 @@ internal sealed class RelayService(
         (string Schema, string Database, string DataSource),
         long[]
     > relaysOfProducers = new();
+    private readonly MoveCheck moves = new(host);
     private RelayPlan? plan;
     private Started? started;
 
@@ -58,6 +59,7 @@ internal sealed class RelayService(
         if (plan is null or { IsInMemory: true })
             return;
         await HandlerMove.WarnOfBacklogsAsync(host, cancellationToken).ConfigureAwait(false);
+        await moves.StartAsync(cancellationToken, stopping.Token).ConfigureAwait(false);
         PasswordRefresh passwords = new(host, options.Value, plan.Databases);
         var handle = RelayHandle.Open();
         try
@@ -120,6 +122,9 @@ internal sealed class RelayService(
 
     public bool HasWebhook(string destination) => options.Value.Webhooks.ContainsKey(destination);
 
+    private IEnumerable<RelayFinding> MoveFindings =>
+        moves.Faults.Select(fault => new RelayFinding(fault.Schema, "problem", "handler_moved", null, fault.Text));
+
     public RelayHandle? Handle => started?.Handle;
 
     public bool Reads(RelaySource source) =>
@@ -134,7 +139,7 @@ internal sealed class RelayService(
         {
             if (started is not null)
             {
-                return await started.Health.FindAsync().ConfigureAwait(false);
+                return [.. await started.Health.FindAsync().ConfigureAwait(false), .. MoveFindings];
             }
         }
         catch (ObjectDisposedException)

@@ -67,4 +67,10 @@ internal static partial class Log
         "Could not check whether {Handler} has a backlog from before its route: {Cause}"
     )]
     public static partial void BacklogNotChecked(this ILogger logger, string handler, string cause);
+
+    [LoggerMessage(355, LogLevel.Error, "{Finding} The first messages are: {MessageIds}")]
+    public static partial void HandlerMovedWrongly(this ILogger logger, string finding, List<string> messageIds);
+
+    [LoggerMessage(356, LogLevel.Debug, "Could not check {Schema} for handlers that have moved: {Cause}")]
+    public static partial void MovesNotChecked(this ILogger logger, string schema, string cause);
 }

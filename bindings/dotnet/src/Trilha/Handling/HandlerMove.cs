@@ -3,7 +3,7 @@ using System.Globalization;
 namespace Trilha;
 
 /// <summary>A handler that may have run at another destination of its module before it got its route.</summary>
-/// <remarks>No table says which handlers a destination had, so a moved handler looks like a new one. These checks therefore only warn.</remarks>
+/// <remarks>These checks need no record of where it ran, so they cannot tell it from a new handler, and only warn. <see cref="MoveCheck"/> can.</remarks>
 internal sealed record HandlerMove(ModuleDefinition Producer, string Message, HandlerDefinition Handler, string From)
 {
     private const int ListedMessagesMax = 100;

@@ -58,6 +58,8 @@ public class DestinationTests
             await old.UntilAsync(() => old.Reservations.Count >= expected.Count);
             Assert.Equal(expected.Order(), old.Reservations.Order());
             Assert.Empty(old.Failures.Concat(updated.Failures));
+            Assert.Empty(await MoveFindingsAsync(old));
+            Assert.False(updated.Logged("with a step left out"));
         }
 
         async Task SendAsync(string prefix)
@@ -125,6 +127,91 @@ public class DestinationTests
         Assert.False(restarted.Logged("Warning: Forecast") || restarted.Logged("Could not check"));
     }
 
+    [Theory, EveryCase]
+    public async Task A_handler_that_leaves_its_backlog_is_a_finding_in_every_replica(Store store, Step before)
+    {
+        await using App producer = new(store),
+            old = new(producer.Database),
+            updated = new(old.Database),
+            sibling = new(old.Database);
+        await producer.SendAsync(new Approved("backlog"));
+        old.Handle = _ => throw new TimeoutException();
+        await RunAsync(old, before == Step.Apart ? Step.Together : before);
+        await old.Host.StopAsync();
+        if (before == Step.Apart)
+            old.Database.Query("DELETE FROM outbox_purchasing.outbox_handler_place"); // as if the handler were new
+
+        await RunAsync(updated, Step.Apart);
+        await updated.DeliveredAsync();
+        await RunAsync(sibling, Step.Apart);
+        Assert.Equal(["backlog"], updated.Reservations);
+        foreach (var app in new[] { updated, sibling })
+        {
+            var findings = await MoveFindingsAsync(app);
+            if (before == Step.Apart)
+                Assert.Empty(findings);
+            else
+                Assert.Contains("misses 1 of order.approved", Assert.Single(findings));
+        }
+        Assert.Equal(
+            before != Step.Apart,
+            updated.Log.Any(line =>
+                line.StartsWith("Error: Forecast moved") && line.Contains(old.Stored("message_id")[0])
+            )
+        );
+    }
+
+    [Theory, EveryCase]
+    public async Task A_handler_that_gets_its_route_beside_an_unprepared_replica_is_a_finding(
+        Store store,
+        bool moving,
+        bool rollsBack
+    )
+    {
+        await using App first = new(store),
+            second = new(first.Database);
+        var routed = moving ? Step.Routed : Step.Apart;
+        await RunAsync(first, rollsBack ? routed : Step.Together);
+        await RunAsync(second, rollsBack ? Step.Together : routed);
+        await second.FindingAsync(finding => finding.Kind == "handler_moved" && finding.Text.Contains("can run twice"));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_route_that_came_before_the_old_replica_stopped_is_a_finding_for_a_day(Store store, bool moving)
+    {
+        await using App old = new(store),
+            updated = new(old.Database),
+            later = new(old.Database);
+        await RunAsync(old, Step.Together);
+        await DeployAsync(updated, moving ? Step.Routed : Step.Apart);
+        await updated.SendAsync(new Approved("a"));
+        await old.UntilAsync(() => old.Statuses.Contains("Dispatched"));
+        await old.Host.StopAsync();
+        await updated.Host.StartAsync();
+        await updated.DeliveredAsync();
+        Assert.Equal(["a", "forecast a", "forecast a"], updated.Reservations.Order());
+        Assert.Contains("runs again for 1 of order.approved", Assert.Single(await MoveFindingsAsync(updated)));
+
+        var earlier =
+            store == Store.Sqlite ? "fault_us = fault_us - 90000000000" : "fault_at = fault_at - interval '25 h'";
+        old.Database.Query($"UPDATE outbox_purchasing.outbox_handler_place SET {earlier}");
+        await RunAsync(later, Step.Apart);
+        Assert.Empty(await MoveFindingsAsync(later));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_move_in_one_step_without_a_backlog_or_an_old_replica_is_no_finding(Store store)
+    {
+        await using App old = new(store),
+            updated = new(old.Database);
+        await RunAsync(old, Step.Together);
+        await old.SendAsync(new Approved("a"));
+        await old.DeliveredAsync();
+        await old.Host.StopAsync();
+        await RunAsync(updated, Step.Apart);
+        Assert.Empty(await MoveFindingsAsync(updated));
+    }
+
     [Theory]
     [InlineData(Step.Apart, "first deploy its HandleAt with movingFrom")]
     [InlineData(Step.Routed, "only when every replica runs with movingFrom")]
@@ -175,6 +262,23 @@ public class DestinationTests
         app.Register += services => services.AddSingleton<Bug>().AddTrilhaRelay();
         return step >= Step.Routed ? app.Get<TrilhaOutbox>().InstallAsync() : Task.CompletedTask;
     }
+
+    /// <summary>Returns once the outbox knows the replica and its handler's place.</summary>
+    private static async Task RunAsync(App app, Step step)
+    {
+        await DeployAsync(app, step);
+        await app.Host.StartAsync();
+        var sql =
+            "SELECT destination FROM outbox_purchasing.outbox_handler_place WHERE handler = 'Forecast' AND EXISTS (SELECT 1 FROM outbox_purchasing.outbox_worker)";
+        await app.UntilAsync(() => app.Database.Query(sql).Contains(step == Step.Together ? "budget" : "forecast"));
+    }
+
+    private static async Task<List<string>> MoveFindingsAsync(App app) =>
+        [
+            .. (await app.Get<TrilhaRelay>().CheckHealthAsync())
+                .Where(finding => finding.Kind == "handler_moved")
+                .Select(finding => finding.Text),
+        ];
 
     private sealed class Bug
     {
