@@ -10,6 +10,7 @@ import secrets
 import subprocess
 import tempfile
 import urllib.parse
+from collections.abc import Iterator
 
 from grown.applications import STEPS
 from support import postgres
@@ -43,6 +44,7 @@ class Database(contextlib.ExitStack):
     def __init__(self, server: str, proxy: pathlib.Path, modules: list[str], connection_limit: int) -> None:
         super().__init__()
         name, password, parts = f"grown_{secrets.token_hex(4)}", secrets.token_hex(8), urllib.parse.urlsplit(server)
+        self.connection_limit = connection_limit
         self.name, self.modules, self.direct_url = name, modules, parts._replace(path=name).geturl()
         postgres.query(server, f"CREATE ROLE {name} LOGIN PASSWORD '{password}'")
         self.callback(postgres.query, server, f"DROP ROLE {name}")
@@ -59,6 +61,22 @@ class Database(contextlib.ExitStack):
 
     def query(self, sql: str) -> list[tuple[str, ...]]:
         return postgres.query(self.direct_url, sql)
+
+    @contextlib.contextmanager
+    def limited_to(self, connections: int) -> Iterator[None]:
+        self.query(f"ALTER DATABASE {self.name} CONNECTION LIMIT {connections + 1}")
+        try:
+            yield
+        finally:
+            self.query(f"ALTER DATABASE {self.name} CONNECTION LIMIT {self.connection_limit + 1}")
+
+    @contextlib.contextmanager
+    def delayed_by(self, microseconds: int) -> Iterator[None]:
+        self.gauge.delay_us = microseconds
+        try:
+            yield
+        finally:
+            self.gauge.delay_us = 0
 
     def rows_of(self, table: str, columns: str) -> list[tuple[int, ...]]:
         """From every module, each row led by its module's index, and sorted."""

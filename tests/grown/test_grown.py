@@ -16,11 +16,14 @@ from grown.pod import next_delay_s
 from grown.system import Cost, System
 from release.dotnet_application import pack, use_sdk
 from support import tap, wait_until
+from support.traffic import request
 
 BUILD, LANGUAGE, PROXY = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2], pathlib.Path(sys.argv[3]).resolve()
 MODULES = int(os.environ.get("TRILHA_TEST_MODULES", "20"))
 CONNECTION_LIMIT = 90
 REQUESTS_A_SECOND = 2  # each causes STEPS messages
+IDLE_CONNECTIONS = 4  # of one replica's relays
+MIGRATION_LOCK = 7526741208934106114  # of outboxes
 SCRATCH = tempfile.TemporaryDirectory(prefix="trilha-grown-")
 KEPT = contextlib.ExitStack()
 
@@ -74,6 +77,27 @@ def test_each_replica_is_process_1_with_its_own_host_name_and_tmp() -> None:
         assert (process / "ns/uts").readlink() != pathlib.Path("/proc/self/ns/uts").readlink()
 
 
+def await_idle_pools(system: System) -> None:
+    wait_until(lambda: system.database.connections().of_relays <= IDLE_CONNECTIONS * len(system.serving),
+               lambda: f"the relays have closed their further connections: {system.database.connections()}", 120, pause_s=1)
+
+
+def test_idle_relays_leave_a_small_connection_limit_to_light_traffic() -> None:
+    system = running()
+    await_idle_pools(system)
+    wait_until(lambda: system.database.connections().of_application <= 2 * len(system.serving) + 3, "the application's pools are small", pause_s=1)
+    accounts = new_accounts(system)[:MODULES]
+    with system.database.limited_to(22):
+        for account in accounts:  # one at a time, so that the traffic is light on a slow machine too
+            request(system.serving[account % len(system.serving)].port, "POST", f"/entries/{account}/1?workMs=20")
+            wait_until(lambda: system.database.undelivered() == 0, "its messages are delivered", pause_s=0.2)
+    assert not system.database.faults([(account, 1) for account in accounts])
+    await_idle_pools(system)
+    held = system.database.connections()
+    print(f"# after light traffic the relays held {held.of_relays} connections with {held.relays_memory_mb:.0f} MB", flush=True)
+    assert held.relays_memory_mb <= 250 * len(system.serving)
+
+
 def test_light_traffic_has_each_effect_once_and_in_order_and_logs_nothing() -> None:
     system = running()
     accounts = new_accounts(system)
@@ -84,6 +108,56 @@ def test_light_traffic_has_each_effect_once_and_in_order_and_logs_nothing() -> N
     assert not traffic.failures and not busy.log_lines + idle.log_lines, (traffic.failures[:5], busy.log_lines[:10], idle.log_lines[:10])
     assert attempts(system, accounts) == {1}
     assert busy.round_trips > STEPS * len(traffic.acknowledged) and busy.connections.of_relays >= len(system.serving) and busy.connections.relays_memory_mb > 0
+
+
+def test_a_health_check_of_a_distant_database_is_healthy_and_asks_only_a_few_outboxes() -> None:
+    system = running()
+    port, answers = system.serving[0].port, []
+
+    def round_trips_of(path: str) -> float:
+        cost = system.cost_of(lambda: answers.append(request(port, "GET", path)))
+        return cost.round_trips - idle_rate * cost.seconds
+
+    idle = system.cost_of(lambda: time.sleep(5))
+    idle_rate = idle.round_trips / idle.seconds
+    with system.database.delayed_by(20_000):
+        for path in ("/delivery", "/ready"):
+            # The first probes also start the checks of the other outboxes, 18 round trips each.
+            wait_until(lambda path=path: max(round_trips_of(path) for _ in range(3)) < 80, f"{path} reuses recent results")
+    assert set(answers) <= {"Healthy", ""}, set(answers)
+
+
+def test_a_locked_outbox_is_reported_and_stops_no_other_module() -> None:
+    system = running()
+    port, locked = system.serving[0].port, f"outbox_{application().modules[-1]}"
+    first = (new_accounts(system).start // MODULES + 1) * MODULES
+    accounts = range(first, first + MODULES - STEPS)  # their messages stay out of the last module's outbox
+    system.database.query(f"BEGIN; LOCK TABLE {locked}.outbox_lane")
+    try:
+        with system.traffic(accounts, REQUESTS_A_SECOND) as traffic:
+            traffic.go_on(len(accounts))
+            system.check_effects(traffic)
+        wait_until(lambda: request(port, "GET", "/delivery") != "Healthy", "health reports the lock", 120, pause_s=1)
+    finally:
+        system.database.query("ROLLBACK")
+    assert not traffic.failures, traffic.failures[:5]
+    wait_until(lambda: request(port, "GET", "/delivery") == "Healthy", "health recovers", pause_s=1)
+
+
+def test_a_start_with_nothing_to_install_takes_no_migration_lock_and_few_round_trips() -> None:
+    if application().install_arguments:
+        tap.skip("these replicas do not install at their start")
+    system = running()
+    idle = system.cost_of(lambda: time.sleep(5))
+    system.database.query(f"SELECT pg_advisory_lock({MIGRATION_LOCK})")
+    try:
+        start = system.cost_of(lambda: system.add().await_ready())
+    finally:
+        system.database.query(f"SELECT pg_advisory_unlock({MIGRATION_LOCK})")
+    assert system.serving.pop().stop()
+    own = start.round_trips - start.seconds * idle.round_trips / idle.seconds
+    print(f"# one further replica, up to its first probe that succeeds: about {own:.0f} round trips", flush=True)
+    assert own <= 45 * MODULES
 
 
 def test_a_burst_on_few_accounts_keeps_their_order() -> None:

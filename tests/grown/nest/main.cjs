@@ -17,7 +17,7 @@ class Api {
   }
 
   async delivery() {
-    const { findings } = await this.bus.health();
+    const { findings = [] } = await this.bus.health();
     return findings.length === 0 ? 'Healthy' : JSON.stringify(findings);
   }
 
