@@ -4,6 +4,7 @@ import dataclasses
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import urllib.parse
@@ -29,6 +30,10 @@ def ring(count: int) -> list[tuple[str, str, str]]:
     """Each module's name, with those of the previous and the next one."""
     names = [f"m{index:02}" for index in range(count)]
     return [(name, names[index - 1], names[(index + 1) % count]) for index, name in enumerate(names)]
+
+
+def entry_point_of(dockerfile: str) -> list[str]:
+    return json.loads(re.findall(r"(?m)^ENTRYPOINT (.*)", (ROOT / "packaging" / dockerfile).read_text())[0])
 
 
 def dotnet_modules(count: int) -> str:
@@ -80,5 +85,5 @@ def nestjs(count: int, folder: pathlib.Path, addon: pathlib.Path) -> Application
     (app / "node_modules/package").rename(app / "node_modules/trilha")
     runtime = pathlib.Path(node).resolve().parents[1]
     folders = {"app": app, "node_modules": libraries, "runtime": runtime}
-    image = Image(folders, ("/mnt/runtime/bin/node", "main.cjs"), {"NODE_ENV": "production", "NO_COLOR": "1"})
+    image = Image(folders, (*entry_point_of("Dockerfile.nestjs"), "/mnt/runtime/bin/node", "main.cjs"), {"NODE_ENV": "production", "NO_COLOR": "1"})
     return Application(image, [each["name"] for each in features], str)

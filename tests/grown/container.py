@@ -53,6 +53,14 @@ class Container:
         wait_until(lambda: children() or self.process.poll() is not None, "the container starts")
         return next(map(int, children()), None) if self.process.returncode is None else None
 
+    def memory_mb(self) -> float:
+        """Resident in process 1 and its children."""
+        with contextlib.suppress(OSError):
+            pid = self.pid()
+            pids = [pid, *pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+            return sum(int(pathlib.Path(f"/proc/{each}/statm").read_text().split()[1]) for each in pids) * os.sysconf("SC_PAGESIZE") / 1e6
+        return 0
+
     def signal(self, number: signal.Signals) -> None:
         if pid := self.pid():
             with contextlib.suppress(ProcessLookupError):

@@ -51,7 +51,7 @@ class Database(contextlib.ExitStack):
         postgres.query_patiently(server, f"CREATE DATABASE {name} OWNER {name} CONNECTION LIMIT {connection_limit + 1}")
         self.callback(postgres.query_patiently, server, f"DROP DATABASE {name} WITH (FORCE)")
         self.callback(postgres.disconnect, self.direct_url)
-        self.query(f"SET ROLE {name}; {''.join(map(TABLES.format, modules))} RESET ROLE")
+        self.query(f"SET ROLE {name}; {''.join(map(TABLES.format, modules))} CREATE TABLE public.bugs (name text); RESET ROLE")
 
         file = self.enter_context(tempfile.NamedTemporaryFile())
         file.truncate(ctypes.sizeof(Gauge))

@@ -5,14 +5,16 @@ import os
 import pathlib
 import re
 import signal
+import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 
 from grown import applications, container
 from grown.applications import STEPS, Application
 from grown.database import Database
-from grown.pod import next_delay_s
+from grown.pod import Pod, next_delay_s
 from grown.system import Cost, System
 from release.dotnet_application import pack, use_sdk
 from support import tap, wait_until
@@ -197,6 +199,81 @@ def test_kills_and_restarts_in_new_containers_harm_no_effect() -> None:
             pod.await_ready()
         traffic.go_on(len(accounts))
         system.check_effects(traffic)
+
+
+@contextlib.contextmanager
+def bug(system: System, name: str) -> Iterator[None]:
+    """The handlers of marked entries have it: see nest/bugs.cjs."""
+    system.database.query(f"INSERT INTO public.bugs VALUES ('{name}')")
+    try:
+        yield
+    finally:
+        system.database.query("DELETE FROM public.bugs")
+
+
+def post_marked(system: System, account: int, number: int) -> str:
+    """Returns the id of its message."""
+    request(system.serving[0].port, "POST", f"/entries/{account}/{number}?workMs=999999")
+    return system.database.query(f"SELECT message_id FROM outbox_{application().modules[account % MODULES]}.producer_outbox "
+                                 f"WHERE aggregate_key = '{account}' AND aggregate_sequence = {number}")[0][0]
+
+
+def await_bug(system: System, name: str, account: int) -> Pod:
+    """Returns the pod whose running container has met it."""
+    def met() -> list[Pod]:
+        return [pod for pod in system.serving if pod.containers[-1].process.poll() is None and f"bug: {name} in {account}\n" in pod.containers[-1].log()]
+
+    wait_until(met, f"a handler is {name}")
+    return met()[0]
+
+
+def test_a_message_that_runs_out_of_memory_rests_after_three_kills_until_it_is_retried() -> None:
+    system = running()
+    bad, *accounts = new_accounts(system)[:5]
+    schema = f"outbox_{application().modules[bad % MODULES]}"
+    for pod in system.serving:
+        pod.await_ready()
+    limit_mb = max(pod.ready.memory_mb() for pod in system.serving) + 200
+    with system.traffic(accounts, REQUESTS_A_SECOND) as traffic:
+        with bug(system, "leak"):
+            message = post_marked(system, bad, 1)
+            for _ in range(3):
+                pod = await_bug(system, "leak", bad)
+                leaking = pod.containers[-1]
+                wait_until(lambda leaking=leaking: leaking.memory_mb() > limit_mb, "the container reaches its memory limit")
+                pod.kill()
+                for module in application().modules:  # as if 50 s had passed
+                    system.database.query(f"UPDATE outbox_{module}.outbox_lane SET due_at = now() WHERE state = 'L' AND lease_owner LIKE '{leaking.host}:%'")
+            wait_until(lambda: any("relay.crashing" in line and message in line for line in system.problems()), "the log names the message")
+            for pod in system.serving:
+                pod.await_ready()
+            traffic.go_on(len(accounts))
+            resting = f"SELECT expired_leases, due_at > now() + interval '10 min' FROM {schema}.outbox_lane WHERE aggregate_key = '{bad}'"
+            assert system.database.query(resting) == [("3", "t")]
+        subprocess.run([BUILD / "trilha", "retry", message, "--store", system.database.direct_url, "--schema", schema, "--reason", "fixed"],
+                       check=True, stdout=subprocess.DEVNULL)
+        system.check_effects(traffic)
+
+
+def test_a_deployment_during_a_long_call_keeps_the_order_uses_no_attempt_and_names_the_message() -> None:
+    system = running()
+    slow, *accounts = new_accounts(system)[:5]
+    with system.traffic(accounts, REQUESTS_A_SECOND) as traffic:
+        system.add().await_ready()
+        with bug(system, "slow"):
+            message = post_marked(system, slow, 1)
+            old = await_bug(system, "slow", slow)
+        post_marked(system, slow, 2)
+        traffic.drain(old, system.serving)
+        signalled = time.monotonic()
+        assert old.stop(), old.containers[-1].log()[-4000:]
+        print(f"# the replica ended {time.monotonic() - signalled:.1f} s after SIGTERM")
+        traffic.go_on(len(accounts))
+        system.check_effects(traffic)
+    mails = re.findall(rf"mailed: {slow} (\d) at (\d+)", "\n".join(line for lines in system.log_lines().values() for line in lines))
+    assert [number for number, _ in sorted(mails, key=lambda mail: int(mail[1]))] == ["1", "2"], mails
+    assert any("async.call_abandoned" in line and message in line for line in old.log_lines()), old.containers[-1].log()[-4000:]
+    assert attempts(system, range(slow, slow + 1)) == {1}
 
 
 def test_the_oracle_finds_a_lost_a_repeated_a_reordered_and_a_misplaced_effect() -> None:

@@ -38,7 +38,10 @@ sealed class Handler<TDb, TMessage>(TDb db) : IMessageHandler<TMessage>
         var (step, work) = message;
         if (work.WorkMs < 0)
             throw new MessageRejectedException("The test asked for a dead letter.");
-        await Task.Delay(work.WorkMs, cancellationToken);
+        if (work.WorkMs != Bugs.Marked)
+            await Task.Delay(work.WorkMs, cancellationToken);
+        else if (step == 1)
+            await Bugs.MailAsync(db, work);
         db.Add(new Effect(0, work.Account, step, work.Number, context.Attempt, Environment.MachineName));
         db.Send(step + 1, work);
     }
