@@ -53,12 +53,18 @@ class Container:
         wait_until(lambda: children() or self.process.poll() is not None, "the container starts")
         return next(map(int, children()), None) if self.process.returncode is None else None
 
+    def application_pid(self) -> int | None:
+        """That of process 1, or of its child if it is an init process."""
+        pid = self.pid()
+        with contextlib.suppress(OSError, IndexError):
+            if pathlib.Path(f"/proc/{pid}/comm").read_text() == "tini\n":
+                return int(pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[0])
+        return pid
+
     def memory_mb(self) -> float:
-        """Resident in process 1 and its children."""
+        """The application's resident memory."""
         with contextlib.suppress(OSError):
-            pid = self.pid()
-            pids = [pid, *pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
-            return sum(int(pathlib.Path(f"/proc/{each}/statm").read_text().split()[1]) for each in pids) * os.sysconf("SC_PAGESIZE") / 1e6
+            return int(pathlib.Path(f"/proc/{self.application_pid()}/statm").read_text().split()[1]) * os.sysconf("SC_PAGESIZE") / 1e6
         return 0
 
     def signal(self, number: signal.Signals) -> None:

@@ -109,7 +109,7 @@ def measure(layout: Layout) -> list[float]:
 
         # Behind a pooler, the application and the relay use the same connections.
         own = "" if layout.has_pooler else "AND application_name LIKE 'trilha%'"
-        replicas = [pod.ready.pid() for pod in system.serving]
+        replicas = [pod.ready.application_pid() for pod in system.serving]
 
         def backends() -> list[str]:
             return [pid for pid, in database.query(f"SELECT pid FROM pg_stat_activity WHERE usename = '{database.name}' {own}")]
