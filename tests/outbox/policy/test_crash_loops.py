@@ -44,7 +44,8 @@ class Site(Deployment):
     def enqueue(self, kind, count=1):
         columns = "tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id"
         rows = [f"'acme', 'order', 'n{next(self.keys)}', 'order.{kind}', '1.0.0', '{{}}', 'shop', '{CORRELATION}'" for _ in range(count)]
-        self.execute(";".join(f"SELECT {{p}}outbox_enqueue({row})" if self.postgres else f"INSERT INTO {{p}}outbox_enqueue ({columns}) VALUES ({row})" for row in rows))
+        self.execute(";".join(f"SELECT {{p}}outbox_enqueue({row})" if self.postgres else
+                              f"INSERT INTO {{p}}outbox_enqueue ({columns}) VALUES ({row})" for row in rows))
 
     def work(self, *options, program=None):
         """A worker that ends when nothing is due. Returns whether it was killed, and its log."""
@@ -145,7 +146,8 @@ def test_a_lease_that_expires_during_a_pause_is_counted_then():
     with Site() as site:
         site.enqueue("bad", 9)
         site.execute("UPDATE {p}outbox_lane SET state = 'L', attempts = 2, expired_leases = 2;"
-                     "UPDATE {p}outbox_lane SET " + ("due_at = now() + interval '50 s'" if site.postgres else f"due_us = {NOW_US} + 50000000") + " WHERE aggregate_id = 9")
+                     "UPDATE {p}outbox_lane SET " + ("due_at = now() + interval '50 s'" if site.postgres else f"due_us = {NOW_US} + 50000000")
+                     + " WHERE aggregate_id = 9")
         site.work()
         assert [lane["state"] for lane in site.lanes()] == ["R"] * 8 + ["L"] and "app is paused until" in " ".join(site.findings().split())
         site.pass_time(LEASE_S + 1)
