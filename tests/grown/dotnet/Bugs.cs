@@ -8,7 +8,8 @@ static class Bugs
 
     public static async Task MailAsync(DbContext db, Work work)
     {
-        var name = (await db.Database.SqlQueryRaw<string>("SELECT name FROM public.bugs").ToListAsync()).FirstOrDefault();
+        var names = await db.Database.SqlQueryRaw<string>("SELECT name FROM public.bugs").ToListAsync();
+        var name = names.FirstOrDefault();
         Console.WriteLine($"bug: {name} in {work.Account}");
         if (name == "slow")
             await Task.Delay(20_000);
