@@ -68,9 +68,10 @@ class Outside:
         require(item.is_in(tenant, payload) or item in self.model.being_erased, 5, "a delivery has another tenant or payload", (item, tenant, payload))
         readable = canaries_in(json.dumps(payload))
         require(not (readable and item.erased), 4, f"an erased value was delivered to {sink}", item)
+        has_text = item.type == SEALED or (item.mentions and sink == WEBHOOK)
         if sink in self.model.colonies and sink != GRANTED:
             require(not readable, 4, "a colony without a grant got a sealed value", item)
-        elif (item.type == SEALED or (item.mentions and sink == WEBHOOK)) and item not in self.model.being_erased and not item.erased and not (item.abandoned and sink == GRANTED):
+        elif has_text and item not in self.model.being_erased and not item.erased and not (item.abandoned and sink == GRANTED):
             require(readable == {item.number}, 4, f"a value that was not erased did not reach {sink}", (item, payload))
         return item
 
