@@ -53,7 +53,7 @@ void trilha_pg_polls_done(trilha_pg_polls *polls) {
 static unsigned variant_of(trilha_pg_polls *polls, const trilha_buffer *sql) {
   enum { REPEATS_TO_PREPARE = 10 };
   unsigned variant = 0;
-  if (strstr(sql->data, " UNION ALL ") == NULL) return TRILHA_PG_VARIANTS_MAX;
+  if (sql->data == NULL || strstr(sql->data, " UNION ALL ") == NULL) return TRILHA_PG_VARIANTS_MAX;
   for (size_t at = 0; at < polls->prepared.size; at += strlen(polls->prepared.data + at) + 1, variant++)
     if (strcmp(polls->prepared.data + at, sql->data) == 0) return variant;
   if (!trilha_text_equal(trilha_buffer_text(&polls->last), trilha_buffer_text(sql))) {
