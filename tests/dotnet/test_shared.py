@@ -16,13 +16,13 @@ from support import tap
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SCRATCH = tempfile.TemporaryDirectory()
 OLD, NEW = pathlib.Path(SCRATCH.name, "old"), pathlib.Path(SCRATCH.name, "new")
-CONTEXTS = ("SalesDb", "PurchasingDb")
+MODULES = ("Sales", "Purchasing")
 WARNING = "each have a table orders, and share the outbox outbox"
 
 
 def migrate_and_build(application: Application, name: str, output: pathlib.Path) -> None:
-    for context in CONTEXTS:
-        application.command(application.ef, "migrations", "add", name, "--no-build", "--context", context, "--output-dir", f"Migrations/{context}",
+    for module in MODULES:
+        application.command(application.ef, "migrations", "add", name, "--no-build", "--context", f"{module}Db", "--output-dir", f"Migrations/{module}",
                             Database=f"Host={application.folder}")
     application.command("dotnet", "build", "--no-restore")
     shutil.copytree(application.folder / "bin/Debug/net10.0", output)
@@ -62,8 +62,8 @@ def assert_current(site: Deployment) -> None:
 
 
 def test_each_module_installs_the_outbox_and_only_its_own_route() -> None:
-    for context in CONTEXTS:
-        migration = next(updated().folder.glob(f"Migrations/{context}/*_First.cs")).read_text()
+    for module in MODULES:
+        migration = next(updated().folder.glob(f"Migrations/{module}/*_First.cs")).read_text()
         assert re.findall(r'\.(\w+Trilha\w*)\(schema: "outbox"', migration) == ["InstallTrilha", "AddTrilhaRoute", "RemoveTrilhaRoute"], migration
 
 

@@ -113,7 +113,7 @@ def test_a_module_moves_to_another_server_with_its_backlog_and_inbox() -> None:
         dump = subprocess.check_output(["pg_dump", "--no-owner", "--schema=m01", "--schema=outbox_m01", old.url])
         subprocess.run(["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "--single-transaction", new.url], input=dump, stdout=subprocess.DEVNULL, check=True)
         trilha(new.url, "restore", "acknowledge", "--reason", "moved m01")
-        old.query("DROP SCHEMA m01, outbox_m01 CASCADE")
+        old.query("SET client_min_messages = warning; DROP SCHEMA m01, outbox_m01 CASCADE")
         system.variables["DATABASE_m01"] = application().setting_of(new.url)
         system.add().await_ready()
 

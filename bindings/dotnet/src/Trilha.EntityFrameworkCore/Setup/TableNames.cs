@@ -9,10 +9,19 @@ internal static class TableNames
     /// <summary>At the start, only the entities that have events are known to be aggregates.</summary>
     public static void NoteCollected(TrilhaHost host, ModuleDefinition module, DbContext context)
     {
-        foreach (var type in context.Model.GetEntityTypes())
+        if (!host.SharedOutboxes.MayCollide(module) || module.Collectors.Count == 0)
+            return;
+        try
         {
-            if (module.Collectors.Exists(collector => collector.Entity.IsAssignableFrom(type.ClrType)))
-                Note(host, module, context, type);
+            foreach (var type in context.Model.GetEntityTypes())
+            {
+                if (module.Collectors.Exists(collector => collector.Entity.IsAssignableFrom(type.ClrType)))
+                    Note(host, module, context, type);
+            }
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // The connection may need a tenant to be created. The first save reports the table then.
         }
     }
 

@@ -55,7 +55,14 @@ internal sealed class SharedOutboxes(TrilhaHost host)
 
     private static object? DatabaseOf(DatabaseAddress address)
     {
-        DbConnectionStringBuilder settings = new() { ConnectionString = address.ConnectionString };
-        return settings.TryGetValue("Database", out var name) ? name : address.ConnectionString;
+        try
+        {
+            DbConnectionStringBuilder settings = new() { ConnectionString = address.ConnectionString };
+            return settings.TryGetValue("Database", out var name) ? name : address.ConnectionString;
+        }
+        catch (ArgumentException)
+        {
+            return address.ConnectionString; // a placeholder, which the application replaces for each tenant
+        }
     }
 }

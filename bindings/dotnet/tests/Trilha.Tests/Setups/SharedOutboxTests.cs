@@ -1,3 +1,5 @@
+using System.Data.Common;
+using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 
@@ -128,6 +130,21 @@ public class SharedOutboxTests
         app.Register = services =>
             services.AddTrilha("reports", _ => database.Connect(), t => t.UseSharedSchema("outbox_all"));
         await app.StartRelayAsync(options => options.Outboxes["outbox_all"] = new() { MaxLanes = 4 });
+    }
+
+    [Fact]
+    public async Task A_connection_that_needs_a_tenant_does_not_stop_the_start()
+    {
+        using var database = TestDatabase.Missing(Store.Postgres);
+        await using var app = Shared(database, qualified: false);
+        app.Options = options => options.AddInterceptors(new NeedsTenant());
+        await app.Host.StartAsync();
+    }
+
+    private sealed class NeedsTenant : DbConnectionInterceptor
+    {
+        public override DbConnection ConnectionCreated(ConnectionCreatedEventData eventData, DbConnection result) =>
+            throw new InvalidOperationException("no tenant");
     }
 
     private static TrilhaBuilder<T> Share<T>(TrilhaBuilder<T> module, bool qualified)
