@@ -2,7 +2,8 @@
 
     tools/private-postgres run /tmp/sizing -- tools/test-python tests/grown/sizing.py build-test dotnet
 
-It measures counts and CPU time, which other work on the machine changes little."""
+It measures counts and CPU time, which other work on the machine changes little.
+A .NET replica's own CPU time includes its JIT compiler, which is still at work in an application of many modules."""
 import contextlib
 import dataclasses
 import functools
@@ -82,7 +83,8 @@ def add_pooler(system: System) -> None:
     """In transaction mode, with a pool of five. Round trips are counted behind it."""
     url, port, file = urllib.parse.urlsplit(system.database.url), free_port(), system.enter_context(tempfile.NamedTemporaryFile("w"))
     print(f"[databases]\n{url.path[1:]} = host={url.hostname} port={url.port} user={url.username} password={url.password}\n[pgbouncer]\n"
-          f"listen_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 5", file=file, flush=True)
+          f"listen_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 5",
+          file=file, flush=True)
     os.chmod(file.name, 0o644)
     system.callback(system.enter_context(subprocess.Popen(["/usr/sbin/pgbouncer", "-q", file.name], user=None if os.getuid() else "nobody")).kill)
     pooled = system.database.url.replace(f":{url.port}/", f":{port}/")

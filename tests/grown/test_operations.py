@@ -69,7 +69,8 @@ def test_replicas_raise_one_alert_for_each_fault_and_fill_the_dashboard() -> Non
         filled = rows["Outboxes"] + (rows["Handlers (.NET)"] if LANGUAGE == "dotnet" else
                                      [query for query in rows["Event log"] if "dead_letter" not in query and "consumer" not in query])
         with system.traffic(range(4), 2) as traffic:
-            wait_until(lambda: all(map(prometheus.series, filled)), lambda: str([query for query in filled if not prometheus.series(query)]), TIMEOUT_S, pause_s=1)
+            wait_until(lambda: all(map(prometheus.series, filled)), lambda: str([query for query in filled if not prometheus.series(query)]),
+                       TIMEOUT_S, pause_s=1)
             system.check_effects(traffic)
         for query in (query for queries in rows.values() for query in queries):
             assert not any({"instance", "pod"} & set(labels) for labels, _ in prometheus.series(query)), query

@@ -35,7 +35,8 @@ class Prometheus(contextlib.ExitStack):
         (self.folder / "rules.yaml").write_text(re.sub(r"(?m)^ +for: .*\n", "", rules.read_text(encoding="utf-8")), encoding="utf-8")
         scrape = {"job_name": job, "static_configs": [{"targets": [f"127.0.0.1:{port}"], "labels": labels} for port, labels in targets.items()]}
         (self.folder / "prometheus.yaml").write_text(json.dumps({
-            "global": {"scrape_interval": "2s", "scrape_timeout": "2s", "evaluation_interval": "1s"}, "rule_files": ["rules.yaml"], "scrape_configs": [scrape]}))
+            "global": {"scrape_interval": "2s", "scrape_timeout": "2s", "evaluation_interval": "1s"},
+            "rule_files": ["rules.yaml"], "scrape_configs": [scrape]}))
         with open(self.folder / "log", "wb") as log:
             self.process = self.enter_context(subprocess.Popen(
                 ["prometheus", "--config.file=prometheus.yaml", "--storage.tsdb.path=data", f"--web.listen-address=127.0.0.1:{self.port}", "--log.level=warn"],
