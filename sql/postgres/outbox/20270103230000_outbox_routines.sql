@@ -182,7 +182,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim_lanes.sql a5ba1b056db6babb33260bff0025db66f85b974ca6aa9fe808f375dcd1c3481a
+-- source: outbox/outbox_claim_lanes.sql 2b405c3a7eaa0a06407b5548f30b308f8d14923e8528dc4c14fcadc097e6d2a4
 
 -- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after p_after: each gives up to its
 -- share, until there are p_limit. The claim obeys dispatch_held and the breaker.
@@ -252,7 +252,7 @@ BEGIN
     SELECT b.dispatch_held, b.crash_pause_until > clock_timestamp(), b.failing_since IS NOT NULL, b.probe_at,
         CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
     INTO held, crash_paused, failing, next_probe, open_since FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
-    IF crash_paused AND NOT held AND NOT p_ends_expired THEN -- counted only after the pause, they would begin another
+    IF (held OR crash_paused) AND NOT p_ends_expired THEN -- counted only after the pause, an expired lease would begin another
         begun := clock_timestamp();
         PERFORM FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at <= begun LIMIT 1 FOR UPDATE SKIP LOCKED;
         any_expired := FOUND;

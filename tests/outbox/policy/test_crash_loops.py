@@ -156,6 +156,20 @@ def test_a_lease_that_expires_during_a_pause_is_counted_then():
         assert [(lane["state"], lane["crashes"]) for lane in site.lanes()] == [("R", 3)] * 9
 
 
+def test_a_lease_that_expires_during_an_operators_pause_begins_no_wait_after_it():
+    with Site() as site:
+        site.enqueue("bad", 2)
+        site.execute("UPDATE {p}outbox_lane SET state = 'L', attempts = 2, expired_leases = 2")
+        site.run("outbox", "pause", "--destination", "app", *OUTBOX, "--reason", "crashes")
+        site.write("fixed", "")
+        site.work()
+        assert site.handled() == 0
+        site.pass_time(REST_S + 1)
+        site.run("outbox", "resume", "--destination", "app", *OUTBOX, "--reason", "fixed")
+        site.work()
+        assert site.handled() == 2, (site.lanes(), site.pause_s())
+
+
 def test_a_message_rests_from_its_third_crash_and_is_dead_after_ten():
     with Site() as site:
         site.enqueue("bad")

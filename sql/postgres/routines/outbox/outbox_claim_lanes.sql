@@ -66,7 +66,7 @@ BEGIN
     SELECT b.dispatch_held, b.crash_pause_until > clock_timestamp(), b.failing_since IS NOT NULL, b.probe_at,
         CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
     INTO held, crash_paused, failing, next_probe, open_since FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
-    IF crash_paused AND NOT held AND NOT p_ends_expired THEN -- counted only after the pause, they would begin another
+    IF (held OR crash_paused) AND NOT p_ends_expired THEN -- counted only after the pause, an expired lease would begin another
         begun := clock_timestamp();
         PERFORM FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at <= begun LIMIT 1 FOR UPDATE SKIP LOCKED;
         any_expired := FOUND;

@@ -8,7 +8,7 @@ typedef struct claiming {
   const trilha_claim *claim;
   int64_t destination, now_us, lanes;
   trilha_claim_gate gate;
-  bool crash_paused;
+  bool paused;                /* by an operator, a restore or crashes */
   bool any_state;             /* some tenant has a breaker or is paused */
   bool has_breaker;           /* the tenant whose turn it is */
   trilha_suspicion suspicion; /* of the suspects among `leases` */
@@ -231,9 +231,8 @@ static trilha_status read_gate(claiming *k, trilha_error *err) {
   const bool just_started = sqlite3_column_int64(gate, PROBED) < k->claim->started_us;
   const int64_t probe_us = sqlite3_column_int64(gate, just_started ? RETRY : PROBE);
   const int64_t since_us = sqlite3_column_int64(gate, FAILING_SINCE);
-  const bool stopped = sqlite3_column_int64(gate, STOPPED) != 0;
-  k->crash_paused = !stopped && sqlite3_column_int64(gate, CRASH_PAUSE) > k->now_us;
-  k->gate.shut = stopped || k->crash_paused || (held && probe_us > k->now_us);
+  k->paused = sqlite3_column_int64(gate, STOPPED) != 0 || sqlite3_column_int64(gate, CRASH_PAUSE) > k->now_us;
+  k->gate.shut = k->paused || (held && probe_us > k->now_us);
   k->gate.probe = held && !k->gate.shut;
   k->gate.failing = since_us != 0;
   k->gate.outage_since_us = sqlite3_column_int64(gate, OPENED) != 0 ? since_us : 0;
@@ -259,7 +258,7 @@ static trilha_status look_in(claiming *k, bool *ret_due, trilha_error *err) {
   trilha_status status = read_gate(k, err);
   if (status == TRILHA_OK && k->any_state) status = look_for_throttled(k, err);
   /* Found later, an expired lease would begin another pause, or use up a tenant's probe. */
-  if (status == TRILHA_OK && (k->crash_paused || (k->claim->grant_count > 0 && !k->gate.shut)))
+  if (status == TRILHA_OK && (k->paused || (k->claim->grant_count > 0 && !k->gate.shut)))
     status = look_for_expired(k, err);
   if (status != TRILHA_OK || k->gate.shut || k->gate.any_expired) return status;
   *ret_due = k->claim->grant_count > 0; /* a probe need not be due */
