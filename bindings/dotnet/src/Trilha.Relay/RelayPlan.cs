@@ -60,6 +60,7 @@ internal sealed class RelayPlan
                 .DistinctBy(relay => (relay.Url, relay.Schema))
                 .Where(relay => relay.Destinations.Count + relay.Webhooks.Count > 0 || relay.Retention is not null),
         ];
+        CheckInboxMarks();
         IsInMemory = Relays.Count == 0 && inMemory.Count > 0;
         var served = Relays
             .SelectMany(relay => relay.Destinations.Concat(relay.Webhooks.Select(webhook => webhook.Destination)))
@@ -172,6 +173,30 @@ internal sealed class RelayPlan
         host.Destinations.ContainsKey(destination) || options.Webhooks.ContainsKey(destination);
 
     private RetentionOptions? RetentionOf(string schema) => options.Of(host, schema).Retention ?? options.Retention;
+
+    // The C library sees one outbox at a time, and cannot know whether its inbox has a producer that keeps its aggregates.
+    private void CheckInboxMarks()
+    {
+        foreach (var consumer in host.Modules.Where(module => module.OrderedInbox))
+        {
+            if (RetentionOf(consumer.Schema) is not { InboxMarks: { } marks })
+                continue;
+            var producer = host.Modules.FirstOrDefault(module =>
+                module.Routes.Any(route => consumer.Inboxes.Contains(route.Destination))
+                && !(
+                    RetentionOf(module.Schema) is { } own
+                    && own.Aggregates + own.RetryWindow + own.RestoreWindow <= marks
+                )
+            );
+            if (producer is not null)
+            {
+                throw new InvalidOperationException(
+                    $"The ordered inbox of {consumer.Name} would forget an idle aggregate before its producer {producer.Name} does, and then never accept its next message. "
+                        + $"Set Retention.Aggregates for {producer.Name}, and make Retention.InboxMarks at least that plus RetryWindow and RestoreWindow."
+                );
+            }
+        }
+    }
 
     private RelaySource SourceOf(ModuleDefinition module) =>
         addresses[module].ConnectionString is { Length: > 0 } connectionString

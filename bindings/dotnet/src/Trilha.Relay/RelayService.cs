@@ -60,6 +60,8 @@ internal sealed class RelayService(
             return;
         await HandlerMove.WarnOfBacklogsAsync(host, cancellationToken).ConfigureAwait(false);
         await moves.StartAsync(cancellationToken, stopping.Token).ConfigureAwait(false);
+        LayoutCheck layout = new(host, options.Value.Sources.Select(source => source.Schema));
+        _ = Task.Run(() => layout.RunAsync(stopping.Token), stopping.Token);
         PasswordRefresh passwords = new(host, options.Value, plan.Databases);
         var handle = RelayHandle.Open();
         try

@@ -34,4 +34,50 @@ internal static partial class Log
         string otherModule,
         string schema
     );
+
+    [LoggerMessage(
+        382,
+        LogLevel.Warning,
+        "This migration moves the module {Module} from the outbox {Former} to {Schema}, and leaves its messages and inbox rows behind. "
+            + "Deploy it only when no message from or to that module is undelivered or delayed, and stop every replica first."
+    )]
+    public static partial void MigrationChangesOutbox(this ILogger logger, string module, string former, string schema);
+
+    [LoggerMessage(
+        383,
+        LogLevel.Warning,
+        "Module {Module} now uses the outbox {Schema}, but undelivered or delayed messages remain in its former outbox {Former}, which this process does not read. "
+            + "To deliver them, add that schema with its Destinations to RelayOptions.Sources, and restore its routes with `trilha outbox route`. They then arrive out of order with newer messages."
+    )]
+    public static partial void FormerOutboxHasMessages(
+        this ILogger logger,
+        string module,
+        string former,
+        string schema
+    );
+
+    [LoggerMessage(
+        384,
+        LogLevel.Warning,
+        "Messages of the module {Module} wait in {Schema} under the aggregate type {Former}, while its entities now write {Current}, so newer messages can overtake them. "
+            + "If you have just called UseSharedSchema or renamed the module, undo that until they are delivered. If an AggregateKey means that entity, give it the new type."
+    )]
+    public static partial void AggregatesRenamed(
+        this ILogger logger,
+        string module,
+        string schema,
+        string former,
+        string current
+    );
+
+    [LoggerMessage(
+        385,
+        LogLevel.Warning,
+        "Delayed messages of the module {Module} wait in {Schema} under keys from before UseSharedSchema, or from another name of the module, so it can neither cancel nor replace them. "
+            + "Undo that change until they are due, or cancel them with `trilha outbox cancel` and enqueue them again."
+    )]
+    public static partial void DelayKeysRenamed(this ILogger logger, string module, string schema);
+
+    [LoggerMessage(386, LogLevel.Debug, "The search for messages of an earlier layout in {Schema} ended: {Result}")]
+    public static partial void LayoutChecked(this ILogger logger, string schema, string result);
 }

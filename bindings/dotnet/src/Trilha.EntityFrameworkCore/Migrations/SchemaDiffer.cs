@@ -20,7 +20,12 @@ internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink lin
             && SchemaState.Of(source?.Model) is { } before
             && SchemaState.Of(target?.Model) is { } after
         )
+        {
             HandlerMove.WarnOfNewRoutes(link.Host, after.Schema, before.Routes, after.Routes);
+            // EF Core also asks for the migration that goes down.
+            if (before.Schema != after.Schema && after.Schema == link.Module.Schema)
+                link.Host.Logger.MigrationChangesOutbox(link.Module.Name, before.Schema, after.Schema);
+        }
         return [.. Compare(source, target), .. inner.GetDifferences(source, target)];
     }
 

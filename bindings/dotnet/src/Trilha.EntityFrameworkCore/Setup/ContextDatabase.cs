@@ -33,7 +33,7 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         if (standIn is null)
         {
             CheckMigrations(module, context);
-            TableNames.NoteCollected(link.Host, module, context);
+            TableNames.NoteAtStart(link.Host, module, context);
         }
         return ContextAddress.Of(context);
     }

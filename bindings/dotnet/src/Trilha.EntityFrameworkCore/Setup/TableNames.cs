@@ -7,12 +7,13 @@ namespace Trilha;
 internal static class TableNames
 {
     /// <summary>At the start, only the entities that have events are known to be aggregates.</summary>
-    public static void NoteCollected(TrilhaHost host, ModuleDefinition module, DbContext context)
+    public static void NoteAtStart(TrilhaHost host, ModuleDefinition module, DbContext context)
     {
-        if (!host.SharedOutboxes.MayCollide(module) || module.Collectors.Count == 0)
+        if (!module.SharesSchema && (!host.SharedOutboxes.MayCollide(module) || module.Collectors.Count == 0))
             return;
         try
         {
+            host.SharedOutboxes.NoteModel(module, context.Model.GetEntityTypes().Select(EntityKeys.TypeOf));
             foreach (var type in context.Model.GetEntityTypes())
             {
                 if (module.Collectors.Exists(collector => collector.Entity.IsAssignableFrom(type.ClrType)))

@@ -91,7 +91,7 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
         host.Recorder is { KeepsRelay: false }
             ? []
             : await UnlistedDatabases
-                .CheckAsync(host, await SourcesAsync().ConfigureAwait(false))
+                .CheckAsync(host, await SourcesAsync().ConfigureAwait(false), source => relay?.Reads(source) == true)
                 .ConfigureAwait(false);
 
     public Func<Receipt, CancellationToken, Task<bool>> CallbacksOf(string module, string destination)

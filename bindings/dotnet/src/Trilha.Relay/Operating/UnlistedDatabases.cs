@@ -7,34 +7,56 @@ namespace Trilha;
 internal static class UnlistedDatabases
 {
     private const int ConcurrentChecks = 4;
-    private const string NoSuchDatabase = "3D000";
+    private const string NoSuchDatabase = "3D000",
+        Denied = "42501";
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
-    public static async Task<List<RelayFinding>> CheckAsync(TrilhaHost host, List<RelaySource> listed)
+    public static async Task<List<RelayFinding>> CheckAsync(
+        TrilhaHost host,
+        List<RelaySource> listed,
+        Predicate<RelaySource> isRelayed
+    )
     {
         using CancellationTokenSource limit = new(Timeout);
-        List<RelayFinding> findings = [];
+        var unaccounted = host.UsedDatabases.Unaccounted;
         await Parallel
             .ForEachAsync(
-                host.UsedDatabases.Unaccounted,
+                unaccounted,
                 new ParallelOptions { MaxDegreeOfParallelism = ConcurrentChecks },
                 async (used, _) =>
                 {
-                    var finding = IsListed(used, listed)
-                        ? null
-                        : await CheckAsync(used, limit.Token).ConfigureAwait(false);
-                    lock (findings)
+                    try
                     {
-                        if (finding is null)
-                            used.IsAccountedFor = true;
-                        else
-                            findings.Add(finding);
+                        used.IsAccountedFor =
+                            IsListed(used, listed) || await IsReadOrGoneAsync(used, limit.Token).ConfigureAwait(false);
+                        used.Fault = used.IsAccountedFor ? null : "no worker reads it";
+                    }
+                    catch (TrilhaException error) when (error.InnerException is DbException { SqlState: Denied })
+                    {
+                        // A login that only produces cannot ask, so only the names of the relay's databases can tell.
+                        var relayed = listed.FindAll(source => source.Schema == used.Schema && isRelayed(source));
+                        used.IsAccountedFor = relayed.Count == 0 || relayed.Exists(source => MayBe(used, source));
+                        used.Fault = used.IsAccountedFor
+                            ? null
+                            : "its login lacks the duty reader to look for another worker";
+                    }
+                    catch (Exception error) when (error is not OutOfMemoryException)
+                    {
+                        // A slow or unreachable database says nothing about its workers, so the last result stays.
                     }
                 }
             )
             .ConfigureAwait(false);
-        return [.. findings.OrderBy(finding => finding.Text, StringComparer.Ordinal)];
+        return
+        [
+            .. unaccounted.Select(FindingOf).OfType<RelayFinding>().OrderBy(each => each.Text, StringComparer.Ordinal),
+        ];
     }
+
+    // A URL has no name to compare.
+    private static bool MayBe(UsedDatabase used, RelaySource source) =>
+        RelayPlan.DatabaseOf(source.ConnectionString) is var name
+        && (name.Length == 0 || name == RelayPlan.DatabaseOf(used.ConnectionString));
 
     private static bool IsListed(UsedDatabase used, List<RelaySource> listed) =>
         RelayPlan.IsSqliteInMemory(new(used.Schema, used.ConnectionString))
@@ -43,10 +65,9 @@ internal static class UnlistedDatabases
             && RelayPlan.LocationOf(source.ConnectionString) == RelayPlan.LocationOf(used.ConnectionString)
         );
 
-    private static async Task<RelayFinding?> CheckAsync(UsedDatabase used, CancellationToken limit)
+    private static async Task<bool> IsReadOrGoneAsync(UsedDatabase used, CancellationToken limit)
     {
         var database = RelayPlan.DatabaseOf(used.ConnectionString);
-        var state = "no worker reads it";
         try
         {
             var connection = used.CreateConnection();
@@ -54,28 +75,27 @@ internal static class UnlistedDatabases
             var dialect = Dialect.Of(connection);
             // A tenant may have been deleted, and opening its file would create it again.
             if (dialect == Dialect.Sqlite && Path.IsPathRooted(database) && !File.Exists(database))
-                return null;
+                return true;
             await connection.OpenAsync(limit).ConfigureAwait(false);
-            if (await HasWorkerAsync(new(dialect, connection, null, true, limit), used.Schema).ConfigureAwait(false))
-                return null;
+            return await HasWorkerAsync(new(dialect, connection, null, true, limit), used.Schema).ConfigureAwait(false);
         }
-        catch (DbException error) when (error.SqlState == NoSuchDatabase)
+        catch (Exception error) when (error is DbException { SqlState: NoSuchDatabase } or ObjectDisposedException)
         {
-            return null;
+            return true; // the application has dropped the database, or disposed of its data source
         }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            state = "its workers cannot be read";
-        }
-        return new(
-            used.Schema,
-            "problem",
-            "database_unlisted",
-            null,
-            $"messages were saved in the database {Path.GetFileName(database)}, which this process did not know at its start, and {state}. "
-                + "Add it to RelayOptions.Sources, and restart the processes that have a relay"
-        );
     }
+
+    private static RelayFinding? FindingOf(UsedDatabase used) =>
+        used.Fault is { } fault
+            ? new(
+                used.Schema,
+                "problem",
+                "database_unlisted",
+                null,
+                $"messages were saved in the database {Path.GetFileName(RelayPlan.DatabaseOf(used.ConnectionString))}, which this process did not know at its start, and {fault}. "
+                    + "Add it to RelayOptions.Sources, and restart the processes that have a relay"
+            )
+            : null;
 
     private static async Task<bool> HasWorkerAsync(Session session, string schema)
     {

@@ -12,6 +12,13 @@ internal sealed class SharedOutboxes(TrilhaHost host)
         (ModuleDefinition Module, string? Location)
     > tables = new();
 
+    private readonly ConcurrentDictionary<ModuleDefinition, HashSet<string>> models = new();
+
+    public void NoteModel(ModuleDefinition module, IEnumerable<string> tableNames) => models[module] = [.. tableNames];
+
+    public bool HasTable(ModuleDefinition module, string table) =>
+        models.GetValueOrDefault(module)?.Contains(table) == true;
+
     public bool MayCollide(ModuleDefinition module) => !module.SharesSchema && bySchema[module.Schema].Count() > 1;
 
     /// <summary>What metrics and the console call an outbox: its module, or its schema if it belongs to none.</summary>

@@ -18,6 +18,9 @@ internal sealed record UsedDatabase(
     /// <summary>Set once health has nothing more to say about it.</summary>
     public bool IsAccountedFor { get; set; }
 
+    /// <summary>Why its messages wait, by the last check that had a result.</summary>
+    public string? Fault { get; set; }
+
     public DbConnection CreateConnection()
     {
         if (Template is not null)

@@ -44,6 +44,49 @@ public class GrowthTests
     }
 
     [Theory, EveryCase]
+    public async Task A_login_that_only_produces_reports_only_a_database_that_its_relay_lacks(bool hasRelay)
+    {
+        using TestDatabase known = TestDatabase.Installed(Store.Postgres),
+            tenant = TestDatabase.Installed(Store.Postgres);
+        var role = $"producer_{Guid.NewGuid():N}";
+        known.Query($"CREATE ROLE {role} LOGIN PASSWORD 'p'");
+        using PostgresProxy pooler = new(TestDatabase.Server);
+        await using App app = new(known)
+        {
+            Register = services => services.AddTrilhaOperator().AddHealthChecks().AddTrilha(),
+        };
+        await (hasRelay ? app.StartRelayAsync() : app.Host.StartAsync());
+
+        await SaveAsProducerAsync(known);
+        Assert.DoesNotContain(Restart, await DescribeAsync(app));
+        await SaveAsProducerAsync(tenant);
+        if (hasRelay)
+            await UntilAsync(app, text => text.Contains("lacks the duty reader to look"));
+        Assert.Equal(hasRelay ? 2 : 1, (await DescribeAsync(app)).Split(Restart).Length);
+
+        Task SaveAsProducerAsync(TestDatabase database)
+        {
+            database.Query($"SELECT outbox_purchasing.outbox_grant('{role}', 'producer')::text");
+            var db = app.Db();
+            db.Database.SetConnectionString($"{database.ConnectionString}{pooler.Settings};Username={role};Password=p");
+            db.Enqueue(new Exported("a"), new AggregateKey("order", "1"));
+            return db.SaveChangesAsync();
+        }
+    }
+
+    [Theory, EveryCase]
+    public async Task An_ordered_inbox_may_not_forget_before_a_producer_of_its_process(bool producerForgets)
+    {
+        await using App app = new(Store.Sqlite) { Budget = t => t.UseOrderedInbox() };
+        await app.StartRelayAsync(options =>
+            {
+                options.Outboxes["budget"] = new() { Retention = new() { InboxMarks = TimeSpan.FromDays(90) } };
+                options.Retention = new() { Aggregates = producerForgets ? TimeSpan.FromDays(60) : null };
+            })
+            .IsRefused("before its producer purchasing");
+    }
+
+    [Theory, EveryCase]
     public async Task Idle_aggregates_and_inbox_marks_go_only_with_their_periods(Store store, bool isSet)
     {
         await using App first = new(store) { Budget = t => t.UseOrderedInbox() };
@@ -62,12 +105,15 @@ public class GrowthTests
             Aggregates = isSet ? moment : null,
             InboxMarks = isSet ? 3 * moment : null,
         };
-        await using App app = new(first.Database);
+        await using App app = new(first.Database) { Budget = t => t.UseOrderedInbox() };
         await app.StartRelayAsync(options => options.Retention = retention);
         await app.UntilAsync(() =>
             Count("purchasing.outbox_message") + Count("budget.inbox_message") == 0
             && (Count("purchasing.outbox_aggregate"), Count("budget.inbox_order")) == (isSet ? (0, 0) : (1, 1))
         );
+
+        await app.SendAsync(new Approved("again"));
+        await app.UntilAsync(() => app.Reservations.SequenceEqual(["a", "again"]));
 
         int Count(string table) => app.Database.Query($"SELECT 1 FROM outbox_{table}").Count;
     }
@@ -132,9 +178,8 @@ public class GrowthTests
     }
 
     private static Task UntilAsync(App app, Func<string, bool> describes) =>
-        app.UntilAsync(async () =>
-            describes(
-                (await app.Get<HealthCheckService>().CheckHealthAsync()).Entries["trilha-delivery"].Description ?? ""
-            )
-        );
+        app.UntilAsync(async () => describes(await DescribeAsync(app)));
+
+    private static async Task<string> DescribeAsync(App app) =>
+        (await app.Get<HealthCheckService>().CheckHealthAsync()).Entries["trilha-delivery"].Description ?? "";
 }

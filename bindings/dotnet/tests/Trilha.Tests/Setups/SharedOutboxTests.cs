@@ -1,6 +1,8 @@
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.EntityFrameworkCore.Migrations;
 using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha.Tests;
@@ -139,6 +141,64 @@ public class SharedOutboxTests
         await using var app = Shared(database, qualified: false);
         app.Options = options => options.AddInterceptors(new NeedsTenant());
         await app.Host.StartAsync();
+    }
+
+    [Theory, EveryCase]
+    public async Task Messages_that_wait_under_their_plain_names_are_reported(Store store, bool wasQualified)
+    {
+        using var database = TestDatabase.Missing(store);
+        await using (var old = Shared(database, wasQualified))
+        {
+            old.Handle = _ => throw new MessageRejectedException("no");
+            await StartAsync(old);
+            var db = old.Db();
+            EnqueueOptions later = new() { DueAt = DateTimeOffset.UtcNow.AddDays(1), DelayKey = "timeout-7" };
+            db.Enqueue(new Exported("a"), new AggregateKey("order", "7"), later);
+            await db.Save(Order.Approved("a"));
+            await old.UntilAsync(() =>
+                database.Query("SELECT 1 FROM outbox_all.outbox_lane WHERE state = 'X'").Count > 0
+            );
+        }
+        await using var app = Shared(database, qualified: true);
+        await app.StartRelayAsync();
+        await app.UntilAsync(() => app.Logged("outbox_all ended: done"));
+        Assert.Equal(!wasQualified, app.Logged("type orders, while its entities now write purchasing.orders"));
+        Assert.Equal(!wasQualified, app.Logged("Delayed messages of the module purchasing wait"));
+        Assert.Equal(wasQualified ? 0 : 2, app.Log.Count(line => line.Contains("wait in outbox_all under")));
+    }
+
+    [Theory, EveryCase]
+    public async Task Messages_that_stay_in_the_former_outbox_are_reported(Store store, bool hasBacklog)
+    {
+        await using App old = new(store);
+        if (hasBacklog)
+            await old.SendAsync(new Approved("a"));
+        await using var app = Shared(old.Database, qualified: true);
+        app.Register = services => services.AddTrilhaRelay();
+        var differ = app.Db().GetService<IMigrationsModelDiffer>();
+        differ.GetDifferences(ModelOf(app), ModelOf(old));
+        Assert.False(app.Logged("This migration moves"));
+        differ.GetDifferences(ModelOf(old), ModelOf(app));
+        Assert.True(
+            app.Logged("This migration moves the module purchasing from the outbox outbox_purchasing to outbox_all")
+        );
+
+        await app.Get<TrilhaOutbox>().InstallAsync();
+        await app.Host.StartAsync();
+        await app.UntilAsync(() => app.Logged("outbox_all ended: done"));
+        Assert.Equal(hasBacklog, app.Logged("remain in its former outbox outbox_purchasing"));
+        Assert.False(app.Logged("former outbox outbox_budget"));
+
+        await using var draining = Shared(old.Database, qualified: true);
+        await draining.StartRelayAsync(options =>
+            options.Sources.Add(new("outbox_purchasing", old.Database.ConnectionString) { Destinations = ["budget"] })
+        );
+        await draining.UntilAsync(() =>
+            draining.Logged("outbox_all ended: done") && old.Reservations.Count == (hasBacklog ? 1 : 0)
+        );
+        Assert.False(draining.Logged("former outbox"));
+
+        static IRelationalModel ModelOf(App app) => app.Db().GetService<IDesignTimeModel>().Model.GetRelationalModel();
     }
 
     private sealed class NeedsTenant : DbConnectionInterceptor

@@ -1,0 +1,103 @@
+using System.Globalization;
+
+namespace Trilha;
+
+/// <summary>Warns of messages that a module wrote before it called <c>UseSharedSchema</c>, or under another name, and that still wait.</summary>
+/// <remarks>It needs a login that may read the outbox's tables, and sees only a database that is known outside a request.</remarks>
+internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
+{
+    private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(30);
+
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        var addresses = await host.AddressesAsync().ConfigureAwait(false);
+        var outboxes = host
+            .Modules.Where(module =>
+                module is { SharesSchema: true, Routes.Count: > 0 } && addresses[module].Dialect is not null
+            )
+            .GroupBy(module => (module.Schema, addresses[module].ConnectionString));
+        foreach (var modules in outboxes)
+        {
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+            limit.CancelAfter(QueryTimeout);
+            try
+            {
+                await host.ConnectAsync(modules.First(), session => CheckAsync(session, [.. modules]), limit.Token)
+                    .ConfigureAwait(false);
+                host.Logger.LayoutChecked(modules.Key.Schema, "done");
+            }
+            catch (Exception error) when (error is not OutOfMemoryException)
+            {
+                // The relay and the health checks report a database that is down or not migrated.
+                host.Logger.LayoutChecked(modules.Key.Schema, error.Message);
+            }
+        }
+    }
+
+    private async Task<bool> CheckAsync(Session session, List<ModuleDefinition> modules)
+    {
+        var (schema, prefix) = (modules[0].Schema, session.Dialect.Prefix(modules[0].Schema));
+        var neighbours = host.Modules.Where(module => module.Schema == schema).ToList();
+        var prefixes = neighbours.Where(module => module.SharesSchema).Select(module => module.Qualify("")).ToList();
+        var isOldKey = string.Join(
+            " AND ",
+            prefixes.Select((each, index) => $"substr(delay_key, 1, {each.Length}) <> @p{index}")
+        );
+        var waiting = await session
+            .QueryAsync(
+                $"""
+                SELECT m.message_type, a.aggregate_type
+                FROM {prefix}outbox_lane l
+                JOIN {prefix}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
+                JOIN {prefix}outbox_message m ON m.aggregate_id = l.aggregate_id AND m.aggregate_sequence = l.head_sequence
+                UNION SELECT message_type, CASE WHEN {isOldKey} THEN '' ELSE aggregate_type END FROM {prefix}outbox_delayed
+                """,
+                [.. prefixes]
+            )
+            .ConfigureAwait(false);
+        foreach (var module in modules)
+        {
+            // A neighbour with UseSchema rightly writes plain names.
+            var own = NamesOf([module]).Except(NamesOf(neighbours.Where(each => !each.SharesSchema))).ToHashSet();
+            var types = waiting.Where(row => own.Contains((string)row[0])).Select(row => (string)row[1]).Distinct();
+            foreach (
+                var type in types.Where(type =>
+                    !prefixes.Exists(each => type.StartsWith(each, StringComparison.Ordinal))
+                )
+            )
+            {
+                var table = type[(type.IndexOf('.', StringComparison.Ordinal) + 1)..];
+                if (type.Length == 0)
+                    host.Logger.DelayKeysRenamed(module.Name, schema);
+                else if (host.SharedOutboxes.HasTable(module, table))
+                    host.Logger.AggregatesRenamed(module.Name, schema, type, module.Qualify(table));
+            }
+            await CheckFormerOutboxAsync(session, module).ConfigureAwait(false);
+        }
+        return true;
+    }
+
+    private static IEnumerable<string> NamesOf(IEnumerable<ModuleDefinition> modules) =>
+        modules.SelectMany(module => module.Routes, (_, route) => route.Message);
+
+    private async Task CheckFormerOutboxAsync(Session session, ModuleDefinition module)
+    {
+        var former = ModuleDefinition.DefaultSchema(module.Name);
+        if (sources.Concat(host.Modules.Select(each => each.Schema)).Contains(former))
+            return;
+        var prefix = session.Dialect.Prefix(former);
+        var exists =
+            session.Dialect == Dialect.Sqlite
+                ? "SELECT 1 FROM sqlite_master WHERE name = @p0"
+                : "SELECT 1 WHERE to_regclass(@p0) IS NOT NULL";
+        if (await session.QueryAsync(exists, $"{prefix}outbox_delayed").ConfigureAwait(false) is [])
+            return;
+        var rows = await session
+            .QueryAsync(
+                $"SELECT (SELECT count(*) FROM {prefix}outbox_lane) + (SELECT count(*) FROM {prefix}outbox_delayed)"
+            )
+            .ConfigureAwait(false);
+        if (Convert.ToInt64(rows[0][0], CultureInfo.InvariantCulture) > 0)
+            host.Logger.FormerOutboxHasMessages(module.Name, former, module.Schema);
+    }
+}
