@@ -133,7 +133,7 @@ internal sealed class RelayService(
         started?.Relays.Values.Any(relay => relay.Schema == source.Schema && relay.Url == RelayPlan.UrlOf(source))
         == true;
 
-    public async Task<IReadOnlyList<RelayFinding>> CheckHealthAsync()
+    public async Task<IReadOnlyList<RelayFinding>> CheckHealthAsync(TimeSpan patience)
     {
         if (host.Recorder is { KeepsRelay: false } || plan is { IsInMemory: true })
             return [];
@@ -141,7 +141,7 @@ internal sealed class RelayService(
         {
             if (started is not null)
             {
-                return [.. await started.Health.FindAsync().ConfigureAwait(false), .. MoveFindings];
+                return [.. await started.Health.FindAsync(patience).ConfigureAwait(false), .. MoveFindings];
             }
         }
         catch (ObjectDisposedException)

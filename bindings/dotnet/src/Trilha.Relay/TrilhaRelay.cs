@@ -17,13 +17,13 @@ public sealed class TrilhaRelay
     internal TrilhaRelay(RelayService service, OutboxJobs jobs) => (this.service, this.jobs) = (service, jobs);
 
     /// <summary>Runs the checks of <c>trilha status</c> on the relay's outboxes. A database that cannot be reached is a finding, and no exception.
-    /// With more than four outboxes, it reuses recent results.</summary>
+    /// With more than four outboxes, it reuses results without a fault for up to 30 seconds.</summary>
     public Task<IReadOnlyList<RelayFinding>> CheckHealthAsync(CancellationToken cancellationToken = default) =>
         Task.Run(CheckAsync, cancellationToken).WaitAsync(cancellationToken);
 
     private async Task<IReadOnlyList<RelayFinding>> CheckAsync() =>
         [
-            .. await service.CheckHealthAsync().ConfigureAwait(false),
+            .. await service.CheckHealthAsync(Timeout.InfiniteTimeSpan).ConfigureAwait(false),
             .. await jobs.FindUnlistedAsync().ConfigureAwait(false),
         ];
 }

@@ -7,6 +7,8 @@ public class SharedSlotTests
 
     public record Spread(string Note) : INote;
 
+    public record Direct(string Note) : INote;
+
     [Theory]
     [InlineData(null, 16)]
     [InlineData("a", 12)]
@@ -52,6 +54,27 @@ public class SharedSlotTests
         await app.DeliveredAsync();
     }
 
+    [Fact]
+    public async Task A_tenant_that_is_slow_at_every_destination_leaves_room_for_another()
+    {
+        await using var app = await StartAsync(furtherDestinations: 10, poolSize: 100);
+        // It borrows at two destinations first, and then wants its equal part at all the others.
+        for (var key = 0; key < 12; key++)
+        {
+            await app.SendAsync(new Approved("slow"), $"approved{key}", tenant: "a");
+            await app.SendAsync(new Direct("slow"), $"direct{key}", tenant: "a");
+        }
+        await app.UntilAsync(() => app.Calls.Count == 24);
+        for (var key = 0; key < 3; key++)
+            await app.SendAsync(new Spread("slow"), $"{key}", tenant: "a");
+        await app.UntilAsync(() => AllClaimed(app) && app.Calls.DistinctBy(DestinationOf).Count() == 11);
+        await app.SendAsync(new Approved("quick"), tenant: "b");
+        await app.UntilAsync(() => app.Reservations is ["quick"]);
+        Assert.InRange(app.Calls.Count(call => call.Note == "slow"), 24 + 9, 50 * 3 / 4 + 9);
+        released.SetResult();
+        await app.DeliveredAsync();
+    }
+
     private static string DestinationOf(Call call) => call.Context.Destination;
 
     private static bool AllClaimed(App app) => app.Statuses.TrueForAll(status => status == "Dispatching");
@@ -66,10 +89,12 @@ public class SharedSlotTests
             {
                 for (var i = 0; i < furtherDestinations; i++)
                     t.Message<Spread>("order.spread", to: $"d{i}").HandleAt<Spread, Scripted>($"d{i}");
+                t.Message<Direct>("order.direct", to: "d0").HandleAt<Direct, Scripted>("d0");
             },
         };
         for (var i = 0; i < furtherDestinations; i++)
             app.Database.Query($"SELECT outbox_purchasing.outbox_route_add('order.spread', 'd{i}')::text");
+        app.Database.Query("SELECT outbox_purchasing.outbox_route_add('order.direct', 'd0')::text");
         await app.StartRelayAsync();
         return app;
     }

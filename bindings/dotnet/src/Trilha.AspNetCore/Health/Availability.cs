@@ -8,7 +8,8 @@ internal sealed class Availability(TrilhaHost host)
     private const string ApplyAdvice =
         "Apply the pending migrations. If there are none, as after a squash or with EnsureCreated, call TrilhaOutbox.InstallAsync().";
 
-    private static readonly TimeSpan Reuse = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Reuse = TimeSpan.FromSeconds(5),
+        Patience = TimeSpan.FromSeconds(1);
 
     // By connection string, so that every probe reaches every database.
     private readonly ConcurrentDictionary<string, HealthSamples<ModuleDefinition, Fault>> samples = new();
@@ -24,7 +25,7 @@ internal sealed class Availability(TrilhaHost host)
                     .GetOrAdd(modules.Key, _ =>
                         new(CheckAsync, fault => !fault.OnlyDegrades, Reuse) { AwaitsProof = true }
                     )
-                    .ReadAsync(modules)
+                    .ReadAsync(modules, Patience)
             );
         return [.. (await Task.WhenAll(reads).ConfigureAwait(false)).SelectMany(faults => faults)];
     }

@@ -80,8 +80,10 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
         var others = (await SourcesAsync().ConfigureAwait(false)).Where(source => relay?.Reads(source) != true);
         var ofOthers = LazyInitializer
             .EnsureInitialized(ref samples, () => RelayHealth.SamplesOf<(string, string)>(CheckAsync))
-            .ReadAsync(others.Select(source => (source.Schema, source.ConnectionString)));
-        List<RelayFinding> findings = relay is null ? [] : [.. await relay.CheckHealthAsync().ConfigureAwait(false)];
+            .ReadAsync(others.Select(source => (source.Schema, source.ConnectionString)), RelayHealth.ProbePatience);
+        List<RelayFinding> findings = relay is null
+            ? []
+            : [.. await relay.CheckHealthAsync(RelayHealth.ProbePatience).ConfigureAwait(false)];
         findings.AddRange(await ofOthers.ConfigureAwait(false));
         findings.AddRange(await unlisted.ConfigureAwait(false));
         return [.. findings.Where(RelayHealth.Degrades).Select(finding => $"{finding.Schema}: {finding.Text}")];

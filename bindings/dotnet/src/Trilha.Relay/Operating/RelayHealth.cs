@@ -3,6 +3,9 @@ namespace Trilha;
 /// <summary>The findings about this process's relays, which are always current, and about their outboxes, which are sampled.</summary>
 internal sealed class RelayHealth(RelayHandle handle, IReadOnlyCollection<RelayArguments> relays)
 {
+    /// <summary>How long a probe waits for outdated results. It ends before the health check's limit of 5 s.</summary>
+    public static readonly TimeSpan ProbePatience = TimeSpan.FromSeconds(4);
+
     private readonly HealthSamples<(string Url, string Schema), RelayFinding> outboxes = SamplesOf<(
         string Url,
         string Schema
@@ -27,9 +30,11 @@ internal sealed class RelayHealth(RelayHandle handle, IReadOnlyCollection<RelayA
         ];
 
     /// <exception cref="ObjectDisposedException">The relay has stopped.</exception>
-    public async Task<IReadOnlyList<RelayFinding>> FindAsync() =>
+    public async Task<IReadOnlyList<RelayFinding>> FindAsync(TimeSpan patience) =>
         [
-            .. await outboxes.ReadAsync(relays.Select(relay => (relay.Url, relay.Schema))).ConfigureAwait(false),
+            .. await outboxes
+                .ReadAsync(relays.Select(relay => (relay.Url, relay.Schema)), patience)
+                .ConfigureAwait(false),
             .. relays.SelectMany(relay => Check(handle, relay.Url, relay.Schema, "relay")),
         ];
 

@@ -31,8 +31,12 @@ internal sealed class PoolShare(int size, int destinations)
             if (own == 0 && here.Count == 1)
                 return true;
             return (running.Count < EqualPart || running.Count < free)
-                && (own < HandlerSlots.LimitOf(tenant, EqualPart) || everywhere[tenant] < free || IsUnnamed(tenant));
+                && (own == 0 || IsUnnamed(tenant) || everywhere[tenant] < free || IsWithinPart(tenant, own));
         };
+
+        // What a tenant has borrowed elsewhere counts, or its equal parts would take the slots that it has left.
+        bool IsWithinPart(string tenant, int own) =>
+            own < HandlerSlots.LimitOf(tenant, EqualPart) && everywhere[tenant] < HandlerSlots.LimitOf(tenant, size);
     }
 
     private static bool IsUnnamed(string tenant) => tenant == MessageHeaders.DefaultTenant;

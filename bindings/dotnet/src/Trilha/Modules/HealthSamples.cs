@@ -15,9 +15,7 @@ internal sealed class HealthSamples<TSubject, TFinding>(
     private const int Few = 4,
         AtOnce = 2;
 
-    // A probe waits for that long for results that are missing, faulty or too old.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1),
-        TooOld = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan TooOld = TimeSpan.FromSeconds(30);
 
     private readonly Dictionary<TSubject, Sample> samples = [];
     private readonly Lock guard = new();
@@ -28,7 +26,9 @@ internal sealed class HealthSamples<TSubject, TFinding>(
     public bool AwaitsProof { get; init; }
 
     /// <summary>Returns the findings in the subjects' order. It throws what a subject's last check threw.</summary>
-    public async Task<List<TFinding>> ReadAsync(IEnumerable<TSubject> subjects)
+    /// <param name="subjects">What to report on.</param>
+    /// <param name="patience">How long it waits for results that are missing, faulty or too old.</param>
+    public async Task<List<TFinding>> ReadAsync(IEnumerable<TSubject> subjects, TimeSpan patience)
     {
         List<Sample> all;
         List<Task> required,
@@ -44,7 +44,7 @@ internal sealed class HealthSamples<TSubject, TFinding>(
             required = NextOf(all.Where(each => each.IsRunning || (AwaitsProof && !each.IsProven)));
             wanted = NextOf(due.Where(each => !each.IsProven || each.Age >= TooOld));
         }
-        var patient = Task.WhenAll(wanted).WaitAsync(Patience);
+        var patient = Task.WhenAll(wanted).WaitAsync(patience);
         await Task.WhenAll(required).ConfigureAwait(false);
         await patient.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (guard)

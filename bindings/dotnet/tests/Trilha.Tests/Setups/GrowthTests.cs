@@ -119,6 +119,34 @@ public class GrowthTests
     }
 
     [Fact]
+    public async Task A_single_health_check_of_many_distant_outboxes_finds_every_dead_letter()
+    {
+        using PostgresProxy proxy = new(TestDatabase.Server);
+        var tenants = Enumerable.Range(0, 5).Select(_ => TestDatabase.Installed(Store.Postgres)).ToList();
+        await using (App app = new(Store.Postgres) { Handle = _ => throw new MessageRejectedException("no") })
+        {
+            await app.StartRelayAsync(options =>
+                tenants.ForEach(tenant =>
+                    options.Sources.Add(new("outbox_purchasing", tenant.ConnectionString + proxy.Settings))
+                )
+            );
+            foreach (var tenant in tenants)
+                await SaveInAsync(app, tenant with { ConnectionString = tenant.ConnectionString + proxy.Settings });
+            await app.UntilAsync(() =>
+                tenants.TrueForAll(tenant =>
+                    tenant.Query("SELECT 1 FROM outbox_purchasing.producer_outbox WHERE status = 'DeadLettered'").Count
+                    == 1
+                )
+            );
+            proxy.Delay = TimeSpan.FromMilliseconds(50);
+            var findings = await app.Get<TrilhaRelay>().CheckHealthAsync();
+            proxy.Delay = TimeSpan.Zero;
+            Assert.Equal(tenants.Count, findings.Count(finding => finding.Kind == "lanes_dead"));
+        }
+        tenants.ForEach(tenant => tenant.Dispose());
+    }
+
+    [Fact]
     public async Task Marks_that_would_end_before_their_aggregates_are_refused()
     {
         await using App app = new(Store.Sqlite);

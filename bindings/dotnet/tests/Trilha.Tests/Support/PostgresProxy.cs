@@ -34,6 +34,9 @@ public sealed class PostgresProxy : IDisposable
     /// <summary>Append it to a connection string.</summary>
     public string Settings => $";Port={((IPEndPoint)listener.LocalEndpoint).Port}";
 
+    /// <summary>How long it holds back each answer.</summary>
+    public TimeSpan Delay { get; set; }
+
     public bool HasCut { get; private set; }
 
     /// <summary>Cuts the next COMMIT, and runs <paramref name="meanwhile"/> before the client notices.</summary>
@@ -55,11 +58,19 @@ public sealed class PostgresProxy : IDisposable
 
     public void Dispose() => listener.Dispose();
 
-    private static async Task CopyAsync(TcpClient from, TcpClient to, Func<ReadOnlyMemory<byte>, bool> passes)
+    private static async Task CopyAsync(
+        TcpClient from,
+        TcpClient to,
+        Func<ReadOnlyMemory<byte>, bool> passes,
+        Func<TimeSpan>? delay = null
+    )
     {
         var buffer = new byte[1 << 16];
         while (await from.GetStream().ReadAsync(buffer) is > 0 and var size && passes(buffer.AsMemory(0, size)))
+        {
+            await Task.Delay(delay?.Invoke() ?? TimeSpan.Zero);
             await to.GetStream().WriteAsync(buffer.AsMemory(0, size));
+        }
     }
 
     private async Task ServeAsync(TcpClient accepted)
@@ -72,7 +83,7 @@ public sealed class PostgresProxy : IDisposable
         Plan? taken = null;
         await Task.WhenAny(
             CopyAsync(client, server, Request),
-            CopyAsync(server, client, answer => taken is null || answer.Span.IndexOf("COMMIT\0"u8) < 0)
+            CopyAsync(server, client, answer => taken is null || answer.Span.IndexOf("COMMIT\0"u8) < 0, () => Delay)
         );
         HasCut |= taken is not null;
         taken?.Meanwhile?.Invoke();
