@@ -256,3 +256,43 @@ test('close() names the message and the event whose running calls it gives up, a
   const warnings = logged.filter(({ name, level }) => name === 'async.call_abandoned' && level === 'warn');
   assert.deepEqual(warnings.map(({ fields }) => fields.message_id ?? fields.event_id).sort(), running.sort());
 });
+
+test('one call of health() sees the last of many outboxes, or says that it has not checked them all', async (t) => {
+  const { bus, store } = await freshBus(t);
+  for (const n of range(7)) await bus.installOutbox({ schema: `module${n}`, routes });
+  await bus.installOutbox({ schema, routes });
+  const handlers = { mail: () => Promise.reject(Object.assign(new Error('no'), { permanent: true })) };
+  bus.startRelay({ schema, handlers });
+  await enqueue(store, 'k', 'a', 1);
+  await until(async () => (await bus.listDeadMessages({ schema })).length === 1);
+  const probeOnce = async (timeoutMs: number): Promise<[number | undefined, boolean]> => {
+    const replica = await replicaOf(t, store);
+    for (const n of range(7)) await replica.installOutbox({ schema: `module${n}`, routes });
+    await replica.installOutbox({ schema, routes });
+    // On a busy machine, a short call can end before the store has answered.
+    for (;;) {
+      const { status, deadMessages, warnings } = await replica.health(timeoutMs);
+      if (status === 'up') return [deadMessages, warnings?.some(({ kind }) => kind === 'unchecked') === true];
+    }
+  };
+  assert.deepEqual(await probeOnce(PATIENCE_MS), [1, false]);
+  const [dead, warned] = await probeOnce(onPostgres ? 100 : PATIENCE_MS);
+  assert.ok(dead === 1 || warned);
+});
+
+test('the next call of health() reports an outbox database beside the log that refuses connections', async (t) => {
+  if (!onPostgres) return t.skip('needs a server');
+  const { bus, store } = await freshBus(t);
+  const url = await freshStore();
+  for (const n of range(6)) await bus.installOutbox({ schema: `module${n}`, routes });
+  await bus.installOutbox({ url, schema, routes });
+  const isReported = async (): Promise<boolean> =>
+    (await bus.health(PATIENCE_MS)).findings?.some(({ subject }) => subject === `outbox ${schema}`) === true;
+  assert.equal(await isReported(), false);
+  const name = new URL(url).pathname.slice(1);
+  await sql(store, `ALTER DATABASE ${name} ALLOW_CONNECTIONS false`);
+  await sql(store, `SELECT pg_terminate_backend(pid, ${PATIENCE_MS}) FROM pg_stat_activity WHERE datname = '${name}'`);
+  assert.equal(await isReported(), true);
+  await sql(store, `ALTER DATABASE ${name} ALLOW_CONNECTIONS true`);
+  await until(async () => !(await isReported()));
+});

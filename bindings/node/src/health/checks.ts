@@ -77,7 +77,12 @@ export class Checks {
     };
     const runs = hasLog ? [run('log', {}), run('log', { server: true }, DATABASE_VALID_MS)] : [];
     const databases = new Set(hasLog ? [store] : []);
-    const sampled = this.#outboxes.read(outboxes, timeoutMs);
+    // With a log, the probe itself asks only the log's database.
+    const elsewhere = outboxes.filter(
+      ({ url }, index) => hasLog && url !== store && outboxes.findIndex((other) => other.url === url) === index,
+    );
+    const sampled = this.#outboxes.read(outboxes, elsewhere, timeoutMs);
+    runs.push(sampled.then((all) => this.#warnOfUnchecked(outboxes.filter((_, index) => all[index] !== 'late'))));
     for (const [index, outbox] of outboxes.entries()) {
       const subject = subjectOf(outbox);
       runs.push(sampled.then((all) => (all[index] === 'late' ? [{ ...UNFINISHED, subject }] : (all[index] ?? []))));
@@ -105,6 +110,15 @@ export class Checks {
       if (all.length <= FEW) return all;
       return all.filter((outbox, index) => index === 0 || this.#isUnreadable(outbox)).slice(0, FEW);
     });
+  }
+
+  /** A first or rare probe can end before all outboxes have had their turn. Its lack of findings then proves nothing. */
+  #warnOfUnchecked(outboxes: KnownOutbox[]): Finding[] {
+    const count = outboxes.filter((outbox) => this.#outboxes.isUnchecked(outbox)).length;
+    const text = `${count} of the outboxes have no recent check: call again, or pass a longer time limit`;
+    return count === 0
+      ? []
+      : [{ level: 'warning', state: 'broken', check: 'connection', kind: 'unchecked', code: null, text }];
   }
 
   /** A dead letter, for one, is no reason to doubt that. */

@@ -57,13 +57,22 @@ export class Samples<S, R> {
     return this.#sampleOf(subject).result;
   }
 
-  /** A subject's result is 'late' if its check is overdue, and undefined if its first one has not ended yet. */
-  async read(subjects: S[], timeoutMs: number): Promise<(R | 'late' | undefined)[]> {
+  /** Whether it has no result, or one that is too old to rely on. */
+  isUnchecked(subject: S): boolean {
+    return now() - this.#sampleOf(subject).endedAt >= TOO_OLD_MS;
+  }
+
+  /**
+   * A subject's result is 'late' if its check is overdue, and undefined if its first one has not ended yet.
+   * Those of `always` are checked at every probe.
+   */
+  async read(subjects: S[], always: S[], timeoutMs: number): Promise<(R | 'late' | undefined)[]> {
     const all = subjects.map((subject) => this.#sampleOf(subject));
     const idle = all.filter((each) => !each.running).sort((a, b) => a.endedAt - b.endedAt || 0);
     const fresh = all.length <= FEW ? FEW : Math.max(0, Math.min(AT_ONCE, AT_ONCE + 1 - this.#running));
     const faultyFirst = [...idle].sort((a, b) => Number(b.faulty) - Number(a.faulty));
     for (const sample of faultyFirst.slice(0, fresh)) void this.#run(sample);
+    for (const sample of always.map((subject) => this.#sampleOf(subject))) if (!sample.running) void this.#run(sample);
     this.#due = idle.filter((each) => !each.running && each.isOlderThan(REUSE_MS));
     const late = new Set(all.filter((each) => each.running));
     const required = [...late].map((each) => each.next.then(() => late.delete(each)));
