@@ -215,6 +215,11 @@ def test_a_bundle_with_pg_inside_is_a_warning() -> None:
         assert stored == 2 and "a bundler has inlined pg" in said, (stored, said)
 
 
+def test_a_large_program_that_only_names_an_error_of_pg_gets_no_warning() -> None:
+    outcome = stored_after_a_timeout("""mkdir -p dist && { cat timeout.cjs; printf "exports.retried = ['Query read timeout'];%50000s" ''; } > dist/timeout.cjs""")
+    assert outcome == (1, ""), outcome
+
+
 def test_webpack_needs_no_optional_package_to_reach_the_advice_about_bundling() -> None:
     app = application(STEPS)
     assert not (app / "node_modules/jose").exists()

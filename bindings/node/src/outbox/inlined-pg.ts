@@ -2,14 +2,16 @@
 import { readFile, stat } from 'node:fs/promises';
 import { reportToAll } from '../health/host-faults.js';
 
-/** Minifying keeps pg's error text. The brackets keep this file from matching. */
-const PG_TEXT = /Query read timeou[t]/;
+/** Minifying keeps pg's error texts. Applications and ORMs test for the first one too. The brackets keep this file from matching. */
+const PG_TEXTS = [/Query read timeou[t]/, /Client was passed a null or undefined quer[y]/];
 /** Less than pg has when it is minified. */
 const BUNDLE_BYTES_MIN = 40_000;
 
 async function hasPg(file: string): Promise<boolean> {
   try {
-    return (await stat(file)).size >= BUNDLE_BYTES_MIN && PG_TEXT.test(await readFile(file, 'latin1'));
+    if ((await stat(file)).size < BUNDLE_BYTES_MIN) return false;
+    const source = await readFile(file, 'latin1');
+    return PG_TEXTS.every((text) => text.test(source));
   } catch {
     return false; // not a file, or no longer there
   }
