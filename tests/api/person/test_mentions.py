@@ -149,6 +149,46 @@ def test_a_ledger_without_the_mentions_is_incomplete_and_a_rebuild_copies_them()
         assert emptied(copy) == {"1"}
 
 
+def test_a_backup_is_searched_after_the_root_key_was_rotated():
+    with Scene() as scene:
+        log = installed(scene)
+        note(log, "1")
+        log.erase("carl", *ACME, "--force")
+        copy = scene.backup()
+        log.erase(WHO, *ACME, "--mentions")
+        log.run("keyring", "add", "keys", "--kid", "two")
+        log.run("subject", "rotate")
+        note(log, "2", {"contact": "dora"})
+        enqueue(copy, {"contact": "dora"}, key="2", tipo="unregistered")
+        log.erase("dora", *ACME, "--mentions")
+        assert emptied(log.db) == {"1", "2"} and log.keys()["ledger_state"] == "ok"
+        log.db = copy
+        log.run("subject", "reapply")
+        assert emptied(copy) == {"1", "2"}
+
+
+@tap.only_if(KIND == "sqlite")
+def test_the_mentions_that_a_detached_copy_erases_stay_in_its_original():
+    with Scene() as scene:
+        log = installed(scene)
+        original, own = log.db, {"TRILHA_ERASURE_LEDGER": str(log.folder.path / "staging.erasures")}
+        note(log, "1")
+        note(log, "2", {"contact": "dora"})
+        log.erase(WHO, *ACME, "--mentions")
+        log.db = scene.backup()
+        log.run("restore", "detach", "--confirm", str((log.folder.path / log.db.url.removeprefix("sqlite:")).resolve()), *WHY)
+        log.run("subject", "reapply")
+        time.sleep(SKEW_S)
+        note(log, "later")
+        note(log, "3", {"contact": "dora"})
+        log.erase("dora", *ACME, "--mentions", **own)
+        log.run("subject", "reapply", **own)
+        assert emptied(log.db) == {"3"} and log.keys(**own)["ledger_state"] == "ok"
+        log.db = original
+        log.run("subject", "reapply")
+        assert emptied(original) == {"1"} and log.keys()["ledger_state"] == "ok"
+
+
 def test_a_line_with_half_a_mention_is_damaged():
     with Scene() as scene:
         log = after_a_lost_erasure(scene)
