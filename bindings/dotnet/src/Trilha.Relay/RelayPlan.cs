@@ -94,6 +94,14 @@ internal sealed class RelayPlan
             .. SharedLog is { } log ? [log] : Array.Empty<RelaySource>(),
         ];
 
+    /// <summary>Leaves out a SQLite file that does not exist yet, because a connection would create it.</summary>
+    public List<ModuleDefinition> ModulesWithDatabases =>
+        [
+            .. host.Modules.Where(module =>
+                addresses[module].Dialect is not null && !IsMissingFile(addresses[module].ConnectionString ?? "")
+            ),
+        ];
+
     /// <summary>By destination.</summary>
     public Dictionary<string, HandlerSlots> Slots { get; } = [];
 
@@ -142,6 +150,9 @@ internal sealed class RelayPlan
                 : file
         );
     }
+
+    private static bool IsMissingFile(string connectionString) =>
+        FileOf(connectionString) is { } file && Path.IsPathRooted(file) && !File.Exists(file);
 
     public static bool IsSqliteInMemory(RelaySource source) =>
         FileOf(source.ConnectionString) is { } file

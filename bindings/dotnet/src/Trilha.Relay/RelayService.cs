@@ -58,8 +58,9 @@ internal sealed class RelayService(
     {
         if (plan is null or { IsInMemory: true })
             return;
-        await HandlerMove.WarnOfBacklogsAsync(host, cancellationToken).ConfigureAwait(false);
-        await moves.StartAsync(cancellationToken, stopping.Token).ConfigureAwait(false);
+        var producers = plan.ModulesWithDatabases;
+        await HandlerMove.WarnOfBacklogsAsync(host, producers, cancellationToken).ConfigureAwait(false);
+        await moves.StartAsync(producers, cancellationToken, stopping.Token).ConfigureAwait(false);
         LayoutCheck layout = new(host, options.Value.Sources.Select(source => source.Schema));
         _ = Task.Run(() => layout.RunAsync(stopping.Token), stopping.Token);
         PasswordRefresh passwords = new(host, options.Value, plan.Databases);

@@ -31,12 +31,15 @@ internal sealed record HandlerMove(ModuleDefinition Producer, string Message, Ha
     }
 
     /// <summary>Lists the waiting messages that lack a handler's route. Call it before the relay starts: once delivered, they look like those that the handler got.</summary>
-    public static async Task WarnOfBacklogsAsync(TrilhaHost host, CancellationToken cancellationToken)
+    public static async Task WarnOfBacklogsAsync(
+        TrilhaHost host,
+        List<ModuleDefinition> producers,
+        CancellationToken cancellationToken
+    )
     {
-        var addresses = await host.AddressesAsync().ConfigureAwait(false);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         limit.CancelAfter(QueryTimeout);
-        foreach (var move in AllOf(host).Where(move => addresses[move.Producer].Dialect is not null))
+        foreach (var move in AllOf(host).Where(move => producers.Contains(move.Producer)))
         {
             try
             {

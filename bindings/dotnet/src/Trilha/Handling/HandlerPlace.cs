@@ -4,6 +4,7 @@ using System.Text.Json;
 namespace Trilha;
 
 /// <summary>Where a module's handler class takes a message. The producer's outbox keeps that of the last start. <c>MovingFrom</c> is empty unless it is moving.</summary>
+/// <remarks><c>Handler</c> is the full name, because many applications call every handler's class <c>Handler</c>.</remarks>
 internal sealed record HandlerPlace(
     string Module,
     string Message,
@@ -27,7 +28,7 @@ internal sealed record HandlerPlace(
             select new HandlerPlace(
                 consumer.Name,
                 message.Name,
-                handler.Handler.Name,
+                handler.Handler.ToString(),
                 handler.Destination,
                 handler.MovingFrom ?? ""
             );
@@ -91,6 +92,18 @@ internal sealed class HandlerPlaceStore(Session session, string schema)
             }
         );
         return session.QueryAsync(sql, JsonSerializer.Serialize(rows));
+    }
+
+    public Task RemoveAsync(IEnumerable<HandlerPlace> places)
+    {
+        var sql = IsPostgres
+            ? $"SELECT 1 FROM {Prefix}outbox_handler_places_put(@p0::jsonb)"
+            : $"""
+                DELETE FROM {Prefix}outbox_handler_place WHERE (module, message_type, handler) IN (
+                    SELECT json_extract(value, '$[0]'), json_extract(value, '$[1]'), json_extract(value, '$[2]') FROM json_each(@p0))
+                """;
+        var keys = places.Select(each => new[] { each.Module, each.Message, each.Handler });
+        return session.QueryAsync(sql, JsonSerializer.Serialize(keys));
     }
 
     /// <summary>Those that wait at a destination, and that another one has finished or, without <paramref name="routed"/>, never gets.</summary>

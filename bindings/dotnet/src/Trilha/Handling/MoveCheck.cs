@@ -15,10 +15,12 @@ internal sealed class MoveCheck(TrilhaHost host)
         faults.Where(each => each.Until > DateTime.UtcNow).Select(each => (each.Schema, each.Text)).Distinct();
 
     /// <summary>Call it before the relay starts, which would deliver the evidence. Only an application with <c>HandleAt</c> waits for it.</summary>
-    public async Task StartAsync(CancellationToken starting, CancellationToken stopping)
+    public async Task StartAsync(
+        List<ModuleDefinition> producers,
+        CancellationToken starting,
+        CancellationToken stopping
+    )
     {
-        var addresses = await host.AddressesAsync().ConfigureAwait(false);
-        var producers = host.Modules.Where(module => addresses[module].Dialect is not null).ToList();
         if (!host.Modules.Any(module => module.Inboxes.Any(name => name != module.Name)))
         {
             _ = Task.Run(() => CheckAllAsync(producers, stopping), stopping);
@@ -75,7 +77,24 @@ internal sealed class MoveCheck(TrilhaHost host)
             if (fault is not null && places.Exists(own => own.Key == place.Key))
                 faults.Enqueue((producer.Schema, fault, DateTime.UtcNow + ReportedFor - age));
         }
+        if (Removed(producer.Schema, before.Values) is { Count: > 0 } removed)
+            await store.RemoveAsync(removed).ConfigureAwait(false);
         return true;
+    }
+
+    /// <summary>The handlers that this application's modules no longer have. If one returns at another destination, it is new there.</summary>
+    private List<HandlerPlace> Removed(string schema, IEnumerable<HandlerPlace> stored)
+    {
+        var present = host
+            .Modules.Where(module => module.Schema == schema)
+            .SelectMany(module => HandlerPlace.AllOf(host, module))
+            .Select(place => place.Key);
+        return
+        [
+            .. stored
+                .ExceptBy(present, place => place.Key)
+                .Where(place => host.Modules.Any(module => module.Name == place.Module)),
+        ];
     }
 
     /// <summary>Returns the damage of a move, or null if it does none.</summary>
@@ -86,6 +105,13 @@ internal sealed class MoveCheck(TrilhaHost host)
         HandlerPlaceStore store
     )
     {
+        // A declared destination that this application does not know is another application's, which runs the same class.
+        if (
+            old.Destination != old.Module
+            && producer.Routes.Contains(new(old.Message, old.Destination))
+            && !host.Destinations.ContainsKey(old.Destination)
+        )
+            return null;
         List<string> damage = [];
         List<string> ids = [];
         foreach (var left in old.RunsAt.Except(now.RunsAt))

@@ -1,3 +1,4 @@
+using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Migrations;
@@ -156,7 +157,7 @@ public class DestinationTests
         Assert.Equal(
             before != Step.Apart,
             updated.Log.Any(line =>
-                line.StartsWith("Error: Forecast moved") && line.Contains(old.Stored("message_id")[0])
+                line.StartsWith($"Error: {typeof(Forecast)} moved") && line.Contains(old.Stored("message_id")[0])
             )
         );
     }
@@ -210,6 +211,71 @@ public class DestinationTests
         await old.Host.StopAsync();
         await RunAsync(updated, Step.Apart);
         Assert.Empty(await MoveFindingsAsync(updated));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_handler_that_was_removed_and_returns_at_another_destination_is_no_finding(Store store)
+    {
+        await using App first = new(store),
+            without = new(first.Database),
+            again = new(first.Database);
+        await RunAsync(first, Step.Together);
+        await first.Host.StopAsync();
+        await without.StartRelayAsync();
+        await without.UntilAsync(() => PlacesOf(without) is []);
+        await without.SendAsync(new Approved("a"));
+        await without.DeliveredAsync();
+        await RunAsync(again, Step.Apart);
+        Assert.Empty(await MoveFindingsAsync(again));
+    }
+
+    [Theory, EveryCase]
+    public async Task Two_applications_that_run_one_class_at_different_destinations_are_no_finding(Store store)
+    {
+        await using App east = new(store),
+            west = new(east.Database);
+        foreach (var (app, destination) in new[] { (east, "east"), (west, "west") })
+        {
+            app.Purchasing = t =>
+                t.Message<Approved>("order.approved", to: "east").Message<Approved>("order.approved", to: "west");
+            app.Budget = t => t.HandleAt<Approved, Forecast>(destination);
+            app.Register += services => services.AddSingleton<Bug>().AddTrilhaRelay();
+            await app.Get<TrilhaOutbox>().InstallAsync();
+            await app.Host.StartAsync();
+            await app.SendAsync(new Approved(destination));
+            await app.UntilAsync(() => app.Reservations.Contains($"forecast {destination}"));
+            Assert.Empty(await MoveFindingsAsync(app));
+        }
+    }
+
+    [Theory, EveryCase]
+    public async Task A_class_with_the_short_name_of_a_removed_handler_is_no_finding(Store store)
+    {
+        await using App old = new(store),
+            updated = new(old.Database);
+        await RunAsync(old, Step.Together);
+        await old.SendAsync(new Approved("a"));
+        await old.DeliveredAsync();
+        updated.Purchasing = t => t.Message<Approved>("order.approved", to: "forecast");
+        updated.Budget = t => t.HandleAt<Approved, Another.Forecast>("forecast");
+        updated.Register += services => services.AddTrilhaRelay();
+        await updated.Get<TrilhaOutbox>().InstallAsync();
+        await updated.Host.StartAsync();
+        Assert.Empty(await MoveFindingsAsync(updated));
+        Assert.Equal(["forecast"], PlacesOf(updated));
+    }
+
+    [Fact]
+    public async Task Looking_for_moves_creates_no_SQLite_file()
+    {
+        await using App app = new(Store.Sqlite);
+        var file = new SqliteConnectionStringBuilder(app.Database.ConnectionString).DataSource;
+        app.Register += services => services.AddTrilhaRelay();
+        app.Budget = t => t.HandleAt<Approved, Another.Forecast>("forecast", movingFrom: "budget");
+        SqliteConnection.ClearPool(new(app.Database.ConnectionString));
+        File.Delete(file);
+        await app.Host.StartAsync();
+        Assert.False(File.Exists(file));
     }
 
     [Theory]
@@ -269,9 +335,14 @@ public class DestinationTests
         await DeployAsync(app, step);
         await app.Host.StartAsync();
         var sql =
-            "SELECT destination FROM outbox_purchasing.outbox_handler_place WHERE handler = 'Forecast' AND EXISTS (SELECT 1 FROM outbox_purchasing.outbox_worker)";
+            "SELECT destination FROM outbox_purchasing.outbox_handler_place WHERE handler LIKE '%+Forecast' AND EXISTS (SELECT 1 FROM outbox_purchasing.outbox_worker)";
         await app.UntilAsync(() => app.Database.Query(sql).Contains(step == Step.Together ? "budget" : "forecast"));
     }
+
+    private static List<string> PlacesOf(App app) =>
+        app.Database.Query(
+            "SELECT destination FROM outbox_purchasing.outbox_handler_place WHERE handler LIKE '%Forecast'"
+        );
 
     private static async Task<List<string>> MoveFindingsAsync(App app) =>
         [
@@ -279,6 +350,15 @@ public class DestinationTests
                 .Where(finding => finding.Kind == "handler_moved")
                 .Select(finding => finding.Text),
         ];
+
+    private static class Another
+    {
+        public sealed class Forecast : IMessageHandler<Approved>
+        {
+            public Task HandleAsync(Approved message, MessageContext context, CancellationToken cancellationToken) =>
+                Task.CompletedTask;
+        }
+    }
 
     private sealed class Bug
     {
