@@ -216,7 +216,8 @@ def test_a_bundle_with_pg_inside_is_a_warning() -> None:
 
 
 def test_a_large_program_that_only_names_an_error_of_pg_gets_no_warning() -> None:
-    outcome = stored_after_a_timeout("""mkdir -p dist && { cat timeout.cjs; printf "exports.retried = ['Query read timeout'];%50000s" ''; } > dist/timeout.cjs""")
+    build = """mkdir -p dist && { cat timeout.cjs; printf "exports.retried = ['Query read timeout'];%50000s" ''; } > dist/timeout.cjs"""
+    outcome = stored_after_a_timeout(build)
     assert outcome == (1, ""), outcome
 
 
