@@ -44,7 +44,7 @@ class Database(contextlib.ExitStack):
     def __init__(self, server: str, proxy: pathlib.Path, modules: list[str], connection_limit: int) -> None:
         super().__init__()
         name, password, parts = f"grown_{secrets.token_hex(4)}", secrets.token_hex(8), urllib.parse.urlsplit(server)
-        self.connection_limit = connection_limit
+        self.server, self.connection_limit = server, connection_limit
         self.name, self.modules, self.direct_url = name, modules, parts._replace(path=name).geturl()
         postgres.query(server, f"CREATE ROLE {name} LOGIN PASSWORD '{password}'")
         self.callback(postgres.query, server, f"DROP ROLE {name}")
@@ -69,6 +69,16 @@ class Database(contextlib.ExitStack):
             yield
         finally:
             self.query(f"ALTER DATABASE {self.name} CONNECTION LIMIT {self.connection_limit + 1}")
+
+    @contextlib.contextmanager
+    def refusing(self) -> Iterator[None]:
+        """Ends the application's connections, and accepts no new one."""
+        postgres.query(self.server, f"ALTER DATABASE {self.name} ALLOW_CONNECTIONS false")
+        try:
+            postgres.query(self.server, f"SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '{self.name}'")
+            yield
+        finally:
+            postgres.query(self.server, f"ALTER DATABASE {self.name} ALLOW_CONNECTIONS true")
 
     @contextlib.contextmanager
     def delayed_by(self, microseconds: int) -> Iterator[None]:

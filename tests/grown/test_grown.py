@@ -146,6 +146,26 @@ def test_a_locked_outbox_is_reported_and_stops_no_other_module() -> None:
     wait_until(lambda: request(port, "GET", "/delivery") == "Healthy", "health recovers", pause_s=1)
 
 
+def test_an_outage_of_the_database_shows_at_the_next_probe_and_ends_without_a_restart() -> None:
+    system = running()
+
+    def passes(path: str) -> bool:
+        with contextlib.suppress(OSError):
+            return request(system.serving[0].port, "GET", path) in ("Healthy", "")
+        return False
+
+    wait_until(lambda: passes("/ready") and passes("/delivery"), "it is healthy", pause_s=1)
+    with system.database.refusing():
+        assert not (passed := [path for path in ("/ready", "/delivery") * 3 if passes(path)]), passed
+    ended = time.monotonic()
+    for path in ("/ready", "/delivery"):
+        wait_until(functools.partial(passes, path), f"{path} recovers", pause_s=0.5)
+        print(f"# {path} passed {time.monotonic() - ended:.1f} s after the outage", flush=True)
+    with system.traffic(new_accounts(system), REQUESTS_A_SECOND) as traffic:
+        traffic.go_on(MODULES)
+        system.check_effects(traffic)
+
+
 def test_a_start_with_nothing_to_install_takes_no_migration_lock_and_few_round_trips() -> None:
     if application().install_arguments:
         tap.skip("these replicas do not install at their start")

@@ -17,8 +17,8 @@ class Api {
   }
 
   async delivery() {
-    const { findings = [] } = await this.bus.health();
-    return findings.length === 0 ? 'Healthy' : JSON.stringify(findings);
+    const { status, findings = [] } = await this.bus.health();
+    return status === 'up' && findings.length === 0 ? 'Healthy' : JSON.stringify({ status, findings });
   }
 
   metrics() {
