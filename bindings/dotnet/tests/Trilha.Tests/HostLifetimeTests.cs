@@ -43,6 +43,36 @@ public class HostLifetimeTests
     }
 
     [Theory]
+    [InlineData("handler")]
+    [InlineData("transport")]
+    [InlineData("nothing")]
+    public async Task A_shutdown_names_only_the_running_call_that_it_gives_up(string running)
+    {
+        await using App app = new(Store.Sqlite)
+        {
+            Handle = call => Task.Delay(call.Note == "done" ? 0 : Timeout.Infinite, call.Token),
+        };
+        await app.StartRelayAsync(options => (options.MaxConcurrency, options.ShutdownTimeout) = (1, TimeSpan.Zero));
+        await app.SendAsync(new Approved("done"), "0");
+        await app.DeliveredAsync();
+        if (running == "handler")
+            await app.SendAsync(new Approved("runs"), "1");
+        if (running == "transport")
+        {
+            await app.SendAsync(new Exported("runs"), "1");
+            await app.SendAsync(new Exported("waits"), "2");
+        }
+        await app.UntilAsync(() => running == "nothing" || app.Calls.Count == 2);
+        await app.Host.StopAsync();
+
+        var warnings = app.Log.Where(line => line.StartsWith("Warning: async.call_abandoned")).ToList();
+        if (running == "nothing")
+            Assert.Empty(warnings);
+        else
+            Assert.Contains($"{app.Calls.Last().Context.MessageId}", Assert.Single(warnings));
+    }
+
+    [Theory]
     [InlineData("LeaseDuration")]
     [InlineData("RestoreWindow")]
     [InlineData("maxLanes")]
