@@ -62,7 +62,7 @@ internal sealed class RelayService(
         await HandlerMove.WarnOfBacklogsAsync(host, producers, cancellationToken).ConfigureAwait(false);
         await moves.StartAsync(producers, cancellationToken, stopping.Token).ConfigureAwait(false);
         LayoutCheck layout = new(host, options.Value.Sources.Select(source => source.Schema));
-        _ = Task.Run(() => layout.RunAsync(stopping.Token), stopping.Token);
+        _ = Task.Run(() => layout.RunAsync(producers, stopping.Token), stopping.Token);
         PasswordRefresh passwords = new(host, options.Value, plan.Databases);
         var handle = RelayHandle.Open();
         try

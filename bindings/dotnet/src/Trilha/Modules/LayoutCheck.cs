@@ -8,13 +8,11 @@ internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
 {
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(30);
 
-    public async Task RunAsync(CancellationToken stopping)
+    public async Task RunAsync(List<ModuleDefinition> producers, CancellationToken stopping)
     {
         var addresses = await host.AddressesAsync().ConfigureAwait(false);
-        var outboxes = host
-            .Modules.Where(module =>
-                module is { SharesSchema: true, Routes.Count: > 0 } && addresses[module].Dialect is not null
-            )
+        var outboxes = producers
+            .Where(module => module is { SharesSchema: true, Routes.Count: > 0 })
             .GroupBy(module => (module.Schema, addresses[module].ConnectionString));
         foreach (var modules in outboxes)
         {
