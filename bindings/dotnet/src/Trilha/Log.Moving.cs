@@ -73,4 +73,7 @@ internal static partial class Log
 
     [LoggerMessage(356, LogLevel.Debug, "Could not check {Schema} for handlers that have moved: {Cause}")]
     public static partial void MovesNotChecked(this ILogger logger, string schema, string cause);
+
+    [LoggerMessage(357, LogLevel.Debug, "The search for handlers that have moved has ended.")]
+    public static partial void MovesChecked(this ILogger logger);
 }

@@ -53,6 +53,7 @@ internal sealed class MoveCheck(TrilhaHost host)
                 host.Logger.MovesNotChecked(producer.Schema, error.Message);
             }
         }
+        host.Logger.MovesChecked();
     }
 
     private async Task<bool> CheckAsync(ModuleDefinition producer, List<HandlerPlace> places, HandlerPlaceStore store)
