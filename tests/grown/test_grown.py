@@ -166,9 +166,8 @@ def test_an_outage_of_the_database_shows_at_the_next_probe_and_ends_without_a_re
         system.check_effects(traffic)
 
 
+@tap.only_if(LANGUAGE == "nestjs")  # the others do not install at their start
 def test_a_start_with_nothing_to_install_takes_no_migration_lock_and_few_round_trips() -> None:
-    if application().install_arguments:
-        tap.skip("these replicas do not install at their start")
     system = running()
     idle = system.cost_of(lambda: time.sleep(5))
     system.database.query(f"SELECT pg_advisory_lock({MIGRATION_LOCK})")

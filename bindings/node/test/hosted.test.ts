@@ -280,19 +280,23 @@ test('one call of health() sees the last of many outboxes, or says that it has n
   assert.ok(dead === 1 || warned);
 });
 
-test('the next call of health() reports an outbox database beside the log that refuses connections', async (t) => {
-  if (!onPostgres) return t.skip('needs a server');
-  const { bus, store } = await freshBus(t);
-  const url = await freshStore();
-  for (const n of range(6)) await bus.installOutbox({ schema: `module${n}`, routes });
-  await bus.installOutbox({ url, schema, routes });
-  const isReported = async (): Promise<boolean> =>
-    (await bus.health(PATIENCE_MS)).findings?.some(({ subject }) => subject === `outbox ${schema}`) === true;
-  assert.equal(await isReported(), false);
-  const name = new URL(url).pathname.slice(1);
-  await sql(store, `ALTER DATABASE ${name} ALLOW_CONNECTIONS false`);
-  await sql(store, `SELECT pg_terminate_backend(pid, ${PATIENCE_MS}) FROM pg_stat_activity WHERE datname = '${name}'`);
-  assert.equal(await isReported(), true);
-  await sql(store, `ALTER DATABASE ${name} ALLOW_CONNECTIONS true`);
-  await until(async () => !(await isReported()));
-});
+if (onPostgres) {
+  test('the next call of health() reports an outbox database beside the log that refuses connections', async (t) => {
+    const { bus, store } = await freshBus(t);
+    const url = await freshStore();
+    for (const n of range(6)) await bus.installOutbox({ schema: `module${n}`, routes });
+    await bus.installOutbox({ url, schema, routes });
+    const isReported = async (): Promise<boolean> =>
+      (await bus.health(PATIENCE_MS)).findings?.some(({ subject }) => subject === `outbox ${schema}`) === true;
+    assert.equal(await isReported(), false);
+    const name = new URL(url).pathname.slice(1);
+    await sql(store, `ALTER DATABASE ${name} ALLOW_CONNECTIONS false`);
+    await sql(
+      store,
+      `SELECT pg_terminate_backend(pid, ${PATIENCE_MS}) FROM pg_stat_activity WHERE datname = '${name}'`,
+    );
+    assert.equal(await isReported(), true);
+    await sql(store, `ALTER DATABASE ${name} ALLOW_CONNECTIONS true`);
+    await until(async () => !(await isReported()));
+  });
+}
