@@ -7,6 +7,7 @@ console_files = files(
   'src/actions/service.js',
   'src/console.css',
   'src/core/api.js',
+  'src/core/cause.js',
   'src/core/dialog.js',
   'src/core/json.js',
   'src/core/login.js',

@@ -2,6 +2,7 @@
 export interface Page<Row> {
   linhas: Row[];
   proximo?: string | null;
+  causes?: (Cause & { id: string })[];
   dismissals?: Dismissal[];
 }
 export interface Change {
@@ -74,7 +75,13 @@ export interface Event {
   criado_em: string;
   payload_estado: 'completo' | 'redigido';
 }
-export interface DeadLetter {
+export interface Cause {
+  cause?: string;
+  error_class?: string;
+  error_location?: string;
+}
+
+export interface DeadLetter extends Cause {
   id: string;
   event_id: string;
   sequence_number: string;
@@ -90,7 +97,7 @@ export interface DeadLetter {
   criado_em: string;
   resolvido_em: string | null;
 }
-export interface DeadLetterGroup {
+export interface DeadLetterGroup extends Cause {
   colonia: string;
   error: string;
   count: number;
@@ -100,6 +107,7 @@ export interface DeadLetterGroup {
   newest_id: string;
 }
 export interface DeadLettersRetried {
+  next?: string;
   selected: number;
   more: boolean;
   succeeded: number;
@@ -139,7 +147,7 @@ export interface OutboxGauges {
   times: string[];
   series: GaugeSeries[];
 }
-export interface BlockedGroup {
+export interface BlockedGroup extends Cause {
   next_at: string | null;
   destination: string;
   state: 'dead' | 'failing' | 'held';
@@ -148,7 +156,7 @@ export interface BlockedGroup {
   since: string | null;
   error_text: string | null;
 }
-export interface OutboxLane {
+export interface OutboxLane extends Cause {
   destination: string;
   tenant_id: string;
   aggregate_type: string;
@@ -209,6 +217,7 @@ export interface OutboxAttemptsRevealed {
   answers: OutboxAnswer[];
 }
 export interface OutboxMany {
+  next?: string;
   old?: number;
   unreconciled?: number;
   linhas: OutboxLane[];
@@ -291,7 +300,7 @@ export interface OutboxDelivery {
   attempts: number;
   dispatched_revision: number;
 }
-export interface OutboxAttempt {
+export interface OutboxAttempt extends Cause {
   destination: string;
   attempt: number;
   at: string;

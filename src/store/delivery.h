@@ -9,6 +9,7 @@
 #ifndef TRILHA_STORE_DELIVERY_H
 #define TRILHA_STORE_DELIVERY_H
 
+#include "base/cause.h"
 #include "base/error.h"
 #include "store/store.h"
 
@@ -76,6 +77,7 @@ typedef struct trilha_failure {
   int64_t sequence_number;
   trilha_text colonia, handler_nome, mensagem_erro, pilha_erro;
   const trilha_lease *lease; /* under which it was delivered; NULL: under none */
+  const trilha_cause *cause; /* NULL: unknown */
 } trilha_failure;
 
 typedef struct trilha_cursor { /* <colony>.consumer_offset */

@@ -7,6 +7,7 @@
 #ifndef TRILHA_STORE_OUTBOX_H
 #define TRILHA_STORE_OUTBOX_H
 
+#include "base/cause.h"
 #include "base/sql.h"
 #include "store/breaker.h"
 #include "store/store.h"
@@ -168,8 +169,14 @@ typedef struct trilha_lane_outcome {
   trilha_text code, text;
   /* The message that failed, else the last one delivered; NULL: none. Nothing is settled if the outbox lacks it. */
   const trilha_outbox_row *last;
-  bool settled; /* out: false: the lease is somebody else's, and nothing was changed */
+  bool settled;              /* out: false: the lease is somebody else's, and nothing was changed */
+  const trilha_cause *cause; /* NULL: unknown */
 } trilha_lane_outcome;
+
+/* Whether a statement about causes failed because the outbox lacks their routines or columns until its upgrade. */
+static inline bool trilha_outbox_lacks_causes(const trilha_error *why) {
+  return strcmp(why->code, "OUTBOX_NOT_INSTALLED") == 0 || strcmp(why->code, "STORE_SCHEMA_DIFFERS") == 0;
+}
 
 typedef struct trilha_worker_beat {
   trilha_text worker, destinations; /* as trilha_outbox_worker */

@@ -1,6 +1,6 @@
 -- name: duties
 -- $1 the schema. What the session's role may call; whether it is superuser; who besides the owner may write tables. The catalog alone.
-/* acknowledges nothing */
+/* only reads */
 SELECT coalesce(bool_or(p.proname = 'outbox_enqueue' AND pg_catalog.has_function_privilege(p.oid, 'EXECUTE')), false),
     coalesce(bool_or(p.proname = 'outbox_claim' AND pg_catalog.has_function_privilege(p.oid, 'EXECUTE')), false),
     coalesce(bool_or(p.proname = 'inbox_accept' AND pg_catalog.has_function_privilege(p.oid, 'EXECUTE')), false),
@@ -15,7 +15,7 @@ FROM pg_catalog.pg_proc p WHERE p.pronamespace = pg_catalog.to_regnamespace(pg_c
 
 -- name: gauges
 -- And the oldest transaction that this role may see; of other roles' only with pg_read_all_stats.
-/* acknowledges nothing */
+/* only reads */
 SELECT g.name, g.label, g.value FROM {{p}}outbox_gauges() g
 UNION ALL
 SELECT 'transaction_us', NULL, coalesce(max(extract(epoch FROM pg_catalog.clock_timestamp() - a.xact_start) * 1000000), 0)::bigint

@@ -21,12 +21,12 @@ SELECT {{p}}inbox_finish($1::text, $2::text, $3::uuid, $4::text);
 
 -- name: inbox_list
 -- $1 tenant, $2 consumer, $3 message, NULL: any; $4 limit; behind $5 time, $6 tenant, $7 consumer, $8 message; $5 NULL: from the beginning.
-/* acknowledges nothing */
+/* only reads */
 SELECT i.tenant_id, i.consumer, i.message_id, i.payload_sha256, i.accepted_at, i.result_bytes, i.duplicates, i.conflicts
 FROM {{p}}inbox_list($1::text, $2::text, $3::uuid, $4::int8, coalesce($5::timestamptz, 'infinity'), $6::text, $7::text, $8::uuid) i;
 
 -- name: inbox_conflicts
 -- $1 tenant, $2 consumer, $3 message, NULL: any; $4 limit; $5 those below.
-/* acknowledges nothing */
+/* only reads */
 SELECT c.tenant_id, c.consumer, c.message_id, c.accepted_sha256, c.accepted_at, c.received_sha256, c.received_at, c.place
 FROM {{p}}inbox_conflicts($1::text, $2::text, $3::uuid, $4::int8, $5::int8) c;

@@ -7,7 +7,7 @@ SELECT {{p}}outbox_path_hold($1::text, $2::text, $3::text, $4::text);
 SELECT {{p}}outbox_path_take($1::text, $2::bool, $3::text, $4::text);
 
 -- name: paths
-/* acknowledges nothing */
+/* only reads */
 SELECT h.type_pattern, h.holder, h.held_at, h.user_name, h.reason FROM {{p}}outbox_paths() h;
 
 -- name: import_begin

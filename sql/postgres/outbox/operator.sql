@@ -1,18 +1,18 @@
 -- name: status
-/* acknowledges nothing */
+/* only reads */
 SELECT s.destination, s.ready, s.waiting, s.leased, s.dead, s.head_at, s.held, s.held_because FROM {{p}}outbox_status() s;
 
 -- name: lanes
 -- $1 tenant, $2 destination, $3 status, $4 error code, NULL: any; $5 failed before, NULL: whenever; $6 limit; $7 by place, behind this; NULL: by
 -- urgency.
-/* acknowledges nothing */
+/* only reads */
 SELECT l.destination, l.tenant_id, l.aggregate_type, l.aggregate_key, l.status, l.head_sequence, l.message_id, l.message_type, l.attempts, l.due_at,
     l.owner, l.error_code, l.error_text, l.behind, l.head_at, l.failed_at, l.place, l.held
 FROM {{p}}outbox_lanes($1::text, $2::text, $3::text, $4::text, $5::timestamptz, $6::int8, $7::int8) l;
 
 -- name: message
 -- $1 its id.
-/* acknowledges nothing */
+/* only reads */
 SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.version, m.origin, m.correlation_id,
     m.causation_id, m.traceparent, m.occurred_at, m.created_at, m.payload_bytes, m.payload_sha256, m.revision, m.destination, m.status, m.attempts,
     m.next_attempt_at, m.lease_until, m.dispatched_at, m.dispatched_revision, m.received_at, m.applied_at, m.said, m.said_at, m.held
@@ -20,12 +20,12 @@ FROM {{p}}outbox_message_get($1::uuid) m;
 
 -- name: revisions
 -- $1 message.
-/* acknowledges nothing */
+/* only reads */
 SELECT r.revision, r.at, r.user_name, r.reason, r.payload_bytes, r.payload_sha256, r.diff, r.accepted FROM {{p}}outbox_revisions($1::uuid) r;
 
 -- name: receipts
 -- $1 message.
-/* acknowledges nothing */
+/* only reads */
 SELECT r.destination, r.fact, r.revision, r.operation_id, r.stated_at, r.recorded_at, r.source, r.user_name, r.note
 FROM {{p}}outbox_receipts($1::uuid) r;
 

@@ -37,14 +37,14 @@ FROM {{p}}outbox_claim_granted({{p}}outbox_destination_number($1::text), $2::tex
 
 -- name: throttled_tenants
 -- $1 destination, $2 limit, $3 with slow ones, $4 the worker's start, $5 failed before.
-/* acknowledges nothing */
+/* only reads */
 SELECT t.tenant_id, t.version, t.state, t.failing_since, t.slow, t.probe_due
 FROM {{p}}outbox_throttled_tenants({{p}}outbox_destination_number($1::text), $2::int8, $3::bool, $4::timestamptz, $5::timestamptz) t;
 
 -- name: fetch
 -- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run; arrays: $6 tenants, $7 types, $8 keys, $9 dues; $10 the server that granted the leases.
 -- The last column is the outbox's id, negated if a message is renumbered: fetch_renumbered then replaces this result.
-/* acknowledges nothing */
+/* only reads */
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
     f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, (SELECT {{p}}outbox_numbering($2::int8[]))
 FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
@@ -52,7 +52,7 @@ FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3:
 
 -- name: fetch_renumbered
 -- As fetch, with two more columns: the numbers that are sent in place of the message's and of the previous one.
-/* acknowledges nothing */
+/* only reads */
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
     f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, n.id,
     CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.aggregate_sequence) END,
@@ -66,17 +66,17 @@ SELECT {{p}}outbox_renew({{p}}outbox_destination_number($1::text), $2::text, $3:
 
 -- name: settle
 -- $1 destination; arrays: $2 places, $3 tenants, $4 dues, $5 aggregates, $6 tokens, $7 nexts, $8 outcomes, $9 delays, $10 codes, $11 texts, $12 messages;
--- $13 the server that granted the leases. It writes for every lane that it reports as settled, so that commit waits by itself.
+-- $13 the server that granted the leases, $14 causes. It writes for every lane that it reports as settled, so that commit waits by itself.
 /* acknowledges nothing */
 SELECT s.settled FROM {{p}}outbox_settle_lanes({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[], $6::int8[],
-    $7::int8[], $8::text[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) s;
+    $7::int8[], $8::text[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz, $14::text[]) s;
 
 -- name: settle_with_breakers
--- As settle, with the changed breakers in $14. No row: another worker has changed one of them, and nothing was settled.
+-- As settle, with the changed breakers in $15. No row: another worker has changed one of them, and nothing was settled.
 /* acknowledges nothing */
-SELECT s.settled, w.revived FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $14::jsonb) w (revived)
+SELECT s.settled, w.revived FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $15::jsonb) w (revived)
 CROSS JOIN LATERAL (SELECT o.settled FROM {{p}}outbox_settle_lanes({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[],
-    $6::int8[], $7::int8[], $8::text[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) o WHERE w.revived IS NOT NULL OFFSET 0) s;
+    $6::int8[], $7::int8[], $8::text[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz, $14::text[]) o WHERE w.revived IS NOT NULL OFFSET 0) s;
 
 -- name: settle_before
 -- As settle, for an outbox of 0.6.0 or earlier. The source of outbox_settle explains its numbers.
@@ -91,7 +91,7 @@ CROSS JOIN LATERAL {{p}}outbox_settle({{p}}outbox_destination_number($1::text), 
 -- name: settle_with_breakers_before
 -- As settle_with_breakers, for an outbox of 0.6.0 or earlier.
 /* acknowledges nothing */
-SELECT s.settled, w.revived FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $14::jsonb) w (revived)
+SELECT s.settled, w.revived FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $15::jsonb) w (revived)
 CROSS JOIN (SELECT
         array_agg(CASE u.outcome WHEN 'released' THEN -u.delay WHEN 'drained' THEN 1 WHEN 'spared' THEN 2 ELSE 0 END ORDER BY u.place) AS drained,
         array_agg(CASE u.outcome WHEN 'failed' THEN u.delay WHEN 'spared' THEN u.delay WHEN 'dead' THEN -1 WHEN 'held' THEN -2 END ORDER BY u.place) AS delays
@@ -109,14 +109,14 @@ SELECT pg_catalog.pg_notify('trilha_outbox', $1::text);
 LISTEN trilha_outbox;
 
 -- name: breakers
-/* acknowledges nothing */
+/* only reads */
 SELECT b.destination, b.version, b.failing_since, b.failures, b.lanes, b.opened_at, b.probes, b.probe_at, b.retry_at, b.requested, b.error_code,
     b.error_text, b.read_at
 FROM {{p}}outbox_breakers() b;
 
 -- name: breakers_read
 -- $1 destination, $2 tenants.
-/* acknowledges nothing */
+/* only reads */
 SELECT b.item, b.version, b.state, b.failing_since, b.failures, b.lanes, b.opened_at, b.probes, b.probe_at, b.retry_at, b.throttled_until, b.slow_until, b.read_at
 FROM {{p}}outbox_breakers_read({{p}}outbox_destination_number($1::text), $2::text[]) b;
 

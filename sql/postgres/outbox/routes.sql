@@ -7,5 +7,5 @@ SELECT {{p}}outbox_route_add($1::text, $2::text);
 SELECT {{p}}outbox_route_remove($1::text, $2::text);
 
 -- name: routes
-/* acknowledges nothing */
+/* only reads */
 SELECT r.type_pattern, r.destination FROM {{p}}outbox_routes() r;

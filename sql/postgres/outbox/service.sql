@@ -1,6 +1,6 @@
 -- name: service_may
 -- $1 credential (NULL: the login), $2 destination; arrays: $3 tenants, $4 companies or NULL, $5 operations.
-/* acknowledges nothing */
+/* only reads */
 SELECT m.credential, m.proven, m.granted
 FROM {{p}}outbox_service_may($1::text, {{p}}outbox_destination_number($2::text), $3::text[], $4::text[], $5::text[]) m;
 
@@ -9,7 +9,7 @@ FROM {{p}}outbox_service_may($1::text, {{p}}outbox_destination_number($2::text),
 SELECT {{p}}outbox_service_set($1::bool, $2::text, $3::text, $4::text, $5::text, $6::text, $7::text, $8::text);
 
 -- name: service_grants
-/* acknowledges nothing */
+/* only reads */
 SELECT g.credential, g.destination, g.tenant_id, g.company_id, g.operation, g.granted, g.at, g.user_name, g.reason FROM {{p}}outbox_service_grants() g;
 
 -- name: handler_declare
@@ -17,5 +17,5 @@ SELECT g.credential, g.destination, g.tenant_id, g.company_id, g.operation, g.gr
 SELECT {{p}}outbox_handler_declare($1::text, $2::text, $3::text, $4::text);
 
 -- name: handlers
-/* acknowledges nothing */
+/* only reads */
 SELECT h.destination, h.guarantee, h.because, h.worker, h.declared_at FROM {{p}}outbox_handlers() h;

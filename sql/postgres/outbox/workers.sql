@@ -9,7 +9,7 @@ FROM {{p}}outbox_worker_beat($1::text, $2::text, $3::int8, $4::int8, $5::int8, $
 SELECT {{p}}outbox_worker_beat($1::text, $2::text, $3::int8, $4::int8, $5::int8, $6::int8, $7::int8, $8::int8, $9::text);
 
 -- name: quotas
-/* acknowledges nothing */
+/* only reads */
 SELECT q.destination, q.quota, q.tenants, q.tenant_id, q.leases FROM {{p}}outbox_quotas() q;
 
 -- name: worker_end
@@ -17,7 +17,7 @@ SELECT q.destination, q.quota, q.tenants, q.tenant_id, q.leases FROM {{p}}outbox
 SELECT {{p}}outbox_worker_end($1::text, $2::int8, $3::int8, $4::int8, $5::int8);
 
 -- name: workers
-/* acknowledges nothing */
+/* only reads */
 SELECT w.worker, w.status, w.destinations, w.threads, w.leases, w.started_at, w.seen_at, w.expected_by, w.drain_at, w.drain_user, w.drain_reason
 FROM {{p}}outbox_workers() w;
 

@@ -2,16 +2,20 @@
 
 -- name: dead_letter_fail
 -- Share-locks the lease's row when delivered under one, locks the letter's row. Index: dead_letter_queue_event_id_colonia_key.
-SELECT core.dead_letter_fail($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text, $7::int8, $8::text, $9::int8);
+SELECT f.attempts, core.dead_letter_set_cause($1::uuid, $3::text, CASE WHEN f.attempts IS NOT NULL THEN $10::text END, $11::text, $12::text)
+FROM core.dead_letter_fail($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text, $7::int8, $8::text, $9::int8) f (attempts);
 
 -- name: dead_letters_fail
 -- Locks the dead letters' rows. Index: dead_letter_queue_event_id_colonia_key.
-SELECT count(core.dead_letter_fail(f.event_id, f.sequence_number, f.colonia, f.handler, f.message, f.stack, $7::int8, NULL, NULL))
-FROM unnest($1::uuid[], $2::int8[], $3::text[], $4::text[], $5::text[], $6::text[]) AS f (event_id, sequence_number, colonia, handler, message, stack);
+SELECT count(core.dead_letter_set_cause(f.event_id, f.colonia, f.cause, f.error_class, f.error_location))
+FROM unnest($1::uuid[], $2::int8[], $3::text[], $4::text[], $5::text[], $6::text[], $8::text[], $9::text[], $10::text[])
+    AS f (event_id, sequence_number, colonia, handler, message, stack, cause, error_class, error_location)
+WHERE core.dead_letter_fail(f.event_id, f.sequence_number, f.colonia, f.handler, f.message, f.stack, $7::int8, NULL, NULL) IS NOT NULL;
 
 -- name: consumer_fail
 -- Key-share-locks the lease's row, locks the anchor's and the letter's. Index: cursor_anchor_pkey, dead_letter_queue_event_id_colonia_key.
-SELECT core.consumer_fail($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text, $7::int8, $8::text, $9::int8, $10::int8);
+SELECT f.attempts, core.dead_letter_set_cause($1::uuid, $3::text, CASE WHEN f.attempts IS NOT NULL THEN $11::text END, $12::text, $13::text)
+FROM core.consumer_fail($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text, $7::int8, $8::text, $9::int8, $10::int8) f (attempts);
 
 -- name: dead_letter_last_attempt
 -- Locks the lease's row. Index: dead_letter_lease_pkey.
@@ -41,6 +45,11 @@ ORDER BY d.sequence_number;
 -- name: dead_letter_settle
 -- Locks the letter's row. Index: dead_letter_queue_pkey.
 SELECT core.dead_letter_settle($1::int8, $2::int8, $3::bool, $4::text, $5::text, $6::text, $7::int8);
+
+-- name: dead_letter_settle_failure
+-- As dead_letter_settle, with the event, the colony and the cause. Locks the letter's row. Index: dead_letter_queue_pkey.
+SELECT f.settled, core.dead_letter_set_cause($8::uuid, $9::text, CASE WHEN f.settled THEN $10::text END, $11::text, $12::text)
+FROM core.dead_letter_settle($1::int8, $2::int8, $3::bool, $4::text, $5::text, $6::text, $7::int8) f (settled);
 
 -- name: dead_letter_extend
 -- Locks the lease's row. Index: dead_letter_lease_pkey.

@@ -137,7 +137,7 @@ SELECT max(d.id) FROM core.dead_letter_queue d WHERE d.id < $1::int8;
 
 -- name: letters_page
 -- statement: reads
--- params: after int, until int, limit int, colonia text, error text, status text, correlacao_id uuid
+-- params: after int, until int, limit int, colonia text, error text, status text, correlacao_id uuid, cause text
 -- row: id int, sequence_number int, event_id uuid, tipo text, colonia text, handler_nome text, mensagem_erro text, pilha_erro text, tentativas int,
 -- row: ultima_tentativa time, status text, criado_em time, resolvido_em time
 -- No locks. Index: the primary keys.
@@ -148,6 +148,7 @@ WHERE d.id > $1::int8 AND d.id <= $2::int8
     AND ($4::text IS NULL OR d.colonia || '' = $4::text) AND ($5::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $5::text)
     AND ($6::text IS NULL OR d.status || '' = $6::text OR ($6::text = 'unresolved' AND d.status <> 'resolved')
         OR ($6::text = 'dismissed' AND EXISTS (SELECT 1 FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+    AND ($8::text IS NULL OR coalesce((SELECT c.cause FROM core.dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = $8::text)
 ORDER BY d.id DESC LIMIT $3::int8;
 
 -- name: letters_page_of_correlation
@@ -161,6 +162,7 @@ FROM core.event_position e JOIN core.dead_letter_queue d ON d.event_id = e.event
     AND ($4::text IS NULL OR d.colonia || '' = $4::text) AND ($5::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $5::text)
     AND ($6::text IS NULL OR d.status || '' = $6::text OR ($6::text = 'unresolved' AND d.status <> 'resolved')
         OR ($6::text = 'dismissed' AND EXISTS (SELECT 1 FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+    AND ($8::text IS NULL OR coalesce((SELECT c.cause FROM core.dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = $8::text)
 ORDER BY d.id + 0 DESC LIMIT $3::int8;
 
 -- name: letter_groups
@@ -175,11 +177,12 @@ GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT $2::int8;
 
 -- name: letters_to_retry
 -- statement: reads
--- params: colonia text, error text, limit int
+-- params: colonia text, error text, limit int, cause text, after_id int
 -- row: id int
 -- No locks. Index: the one on status and colonia.
 SELECT d.id FROM core.dead_letter_queue d WHERE d.status IN ('pendente', 'failed_permanent') AND d.colonia = $1::text
     AND ($2::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $2::text)
+    AND ($4::text IS NULL OR coalesce((SELECT c.cause FROM core.dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = $4::text) AND d.id + 0 > $5::int8
 ORDER BY d.id + 0 LIMIT $3::int8;
 
 -- name: letters_request

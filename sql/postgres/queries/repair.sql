@@ -78,10 +78,10 @@ SELECT f.unknown, f.refused FROM {{p}}outbox_unreconciled($1::text, $2::text::js
 
 -- name: only_refused
 -- statement: reads
--- params: destination text
+-- params: destination text, message_ids json
 -- row: message_id text
 -- No locks. Index: outbox_lane_dead.
-SELECT f.id::text FROM {{p}}outbox_only_refused($1::text) f (id);
+SELECT f.id::text FROM {{p}}outbox_only_refused($1::text, $2::text::jsonb) f (id);
 
 -- name: letters_purgeable
 -- statement: reads

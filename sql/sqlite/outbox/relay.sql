@@ -173,6 +173,12 @@ WHERE l.destination = ?1 AND l.aggregate_id = ?2 AND l.state = 'L' AND l.lease_t
     AND m.aggregate_id = ?2 AND m.aggregate_sequence >= ?3 AND (m.destinations >> ?1) & 1 = 1
 ORDER BY m.aggregate_sequence LIMIT 1;
 
+-- name: attempt_set_cause
+-- ?1 destination, ?2 aggregate, ?3 sequence, ?4 cause, ?5 class, ?6 location. Apart from attempt_add, which must also run before the upgrade. Index: the primary key.
+UPDATE {{p}}outbox_attempt SET cause = ?4, error_class = ?5, error_location = ?6
+WHERE aggregate_id = ?2 AND aggregate_sequence = ?3 AND destination = ?1
+    AND attempt = (SELECT max(a.attempt) FROM {{p}}outbox_attempt a WHERE a.aggregate_id = ?2 AND a.aggregate_sequence = ?3 AND a.destination = ?1);
+
 -- name: gate
 -- ?1 destination. Whether dispatch is held or the destination paused; its breaker; whether any tenant has a breaker or is paused; the end of a pause after crashes.
 SELECT s.dispatch_held OR ?1 IN (SELECT p.destination FROM {{p}}outbox_pause p), b.failing_since_us, b.opened_us, b.probe_us, b.retry_us,

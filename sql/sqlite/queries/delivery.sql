@@ -22,6 +22,10 @@ UPDATE core_dead_letter_queue
 SET handler_nome = ?2, mensagem_erro = ?3, pilha_erro = ?4, ultima_tentativa = ?5, status = ?6, tentativas = ?7, resolvido_em = ?8
 WHERE id = ?1;
 
+-- name: dead_letter_set_cause
+-- Needs the write transaction. Index: the table's own.
+INSERT OR REPLACE INTO core_dead_letter_cause (dead_letter_id, cause, error_class, error_location) VALUES (?1, ?2, ?3, ?4);
+
 -- name: dead_letter_resolve
 -- Needs the write transaction. Index: core_dead_letter_queue_event_id_colonia_key.
 UPDATE core_dead_letter_queue SET status = 'resolved', resolvido_em = ?3

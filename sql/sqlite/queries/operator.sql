@@ -101,6 +101,7 @@ FROM core_dead_letter_queue d WHERE d.id > ?1 AND d.id <= ?2
     AND (?4 IS NULL OR +d.colonia = ?4) AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
     AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved')
         OR (?6 = 'dismissed' AND EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+    AND (?8 IS NULL OR coalesce((SELECT c.cause FROM core_dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = ?8)
 ORDER BY d.id DESC LIMIT ?3;
 
 -- name: letters_page_of_correlation
@@ -111,6 +112,7 @@ FROM core_event_position e CROSS JOIN core_dead_letter_queue d ON d.event_id = e
     AND (?4 IS NULL OR +d.colonia = ?4) AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
     AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved')
         OR (?6 = 'dismissed' AND EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+    AND (?8 IS NULL OR coalesce((SELECT c.cause FROM core_dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = ?8)
 ORDER BY +d.id DESC LIMIT ?3;
 
 -- name: letter_groups
@@ -124,6 +126,7 @@ GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT ?2;
 -- No locks. Index: the one on status and colonia.
 SELECT d.id FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx WHERE d.status IN ('pendente', 'failed_permanent') AND d.colonia = ?1
     AND (?2 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?2)
+    AND (?4 IS NULL OR coalesce((SELECT c.cause FROM core_dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = ?4) AND d.id + 0 > ?5
 ORDER BY +d.id LIMIT ?3;
 
 -- name: letters_request

@@ -96,8 +96,9 @@ SELECT count(*) FILTER (WHERE h.refused IS NOT 1), count(*) FILTER (WHERE h.refu
             WHERE f.message_id = m.message_id AND f.destination = l.destination AND f.recorded_us >= coalesce(l.failed_us, 0))) h;
 
 -- name: only_refused
--- No locks. The rule is that of PostgreSQL's outbox_only_refused. Index: outbox_lane_dead.
-SELECT m.message_id FROM {{p}}outbox_lane l JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id AND m.aggregate_sequence = l.head_sequence
+-- No locks. The rule is that of PostgreSQL's outbox_only_refused. Index: the one on message_id, and the primary keys.
+SELECT m.message_id FROM json_each(?2) j CROSS JOIN {{p}}outbox_message m ON m.message_id = j.value
+CROSS JOIN {{p}}outbox_lane l ON m.aggregate_id = l.aggregate_id AND m.aggregate_sequence = l.head_sequence
 WHERE l.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND l.state = 'X'
     AND (SELECT min(coalesce(a.error_code IN ('WEBHOOK_REFUSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_FORBIDDEN', 'WEBHOOK_GONE', 'WEBHOOK_NOT_FOUND',
         'WEBHOOK_ADDRESS', 'COMMAND_REFUSED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_RECORD_REFUSED', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT',

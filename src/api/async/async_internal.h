@@ -114,6 +114,7 @@ struct trilha_async_delivery {
 
   trilha_async_ending ending;
   trilha_buffer message, stack;
+  trilha_cause *cause; /* owned; NULL: unknown */
   bool permanent;
   trilha_async_outcome outcome;
   int64_t retry_after_ms;

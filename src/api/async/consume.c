@@ -34,6 +34,7 @@ static trilha_status report(const trilha_async_delivery *d, trilha_delivery *con
       return TRILHA_OK;
     case TRILHA_ASYNC_FAILED:
       if (d->permanent) trilha_delivery_mark_permanent(context);
+      trilha_delivery_set_cause(context, d->cause);
       return trilha_delivery_fail_with_stack(context, trilha_buffer_text(&d->message), trilha_buffer_text(&d->stack));
     case TRILHA_ASYNC_TIMED_OUT:
       return trilha_delivery_time_out(context, d->timeout_ms);

@@ -45,6 +45,7 @@ void trilha_async_delivery_release(trilha_async_delivery *take_delivery) {
   trilha_async_content_release(take_delivery->content);
   trilha_buffer_done(&take_delivery->message);
   trilha_buffer_done(&take_delivery->stack);
+  free(take_delivery->cause);
   free(take_delivery);
 }
 
@@ -376,6 +377,7 @@ static void keep_failure(trilha_async_delivery *d, const trilha_async_failure *f
                                                                  : cut(failure->message, TRILHA_FAILURE_STACK_MAX));
   if (failure->stack.size != 0) trilha_buffer_add_text(&d->stack, cut(failure->stack, TRILHA_FAILURE_STACK_MAX));
   if (code.size != 0) memcpy(d->code, code.data, code.size);
+  d->cause = trilha_cause_new(failure->error_class, failure->error_location);
   d->permanent = failure->permanent;
   if (d->permanent) return;
   d->outcome = failure->outcome;

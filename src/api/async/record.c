@@ -28,6 +28,7 @@ static trilha_failed_delivery dead_letter_of(const trilha_async_delivery *failed
                                   .handler_nome = failed->handler_nome,
                                   .message = trilha_buffer_text(&failed->message),
                                   .stack = trilha_buffer_text(&failed->stack),
+                                  .cause = failed->cause,
                                   .own_text = failed->ending != TRILHA_ASYNC_FAILED};
 }
 

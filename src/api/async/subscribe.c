@@ -258,6 +258,7 @@ static void copy_outcome(const trilha_async_delivery *failed, trilha_outcome *re
   if (failed == NULL) return;
   trilha_buffer_add_text(&ret_outcome->message, trilha_buffer_text(&failed->message));
   trilha_buffer_add_text(&ret_outcome->stack, trilha_buffer_text(&failed->stack));
+  ret_outcome->cause = trilha_cause_copy(failed->cause);
   trilha_buffer_clear(handler_nome);
   trilha_buffer_add_text(handler_nome, failed->handler_nome);
 }

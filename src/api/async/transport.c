@@ -89,6 +89,7 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
   if (d->ending == TRILHA_ASYNC_FAILED) {
     describe_failure(d, &result);
     set_scope(d);
+    if (d->outcome != TRILHA_ASYNC_NO_HANDLER) trilha_sending_set_cause(d->sending, d->cause);
   }
   if (d->ending == TRILHA_ASYNC_TIMED_OUT) result.status = trilha_bus_timed_out(d->timeout_ms, &result.error);
   if (result.held)

@@ -65,6 +65,13 @@ trilha_status trilha_dead_letter_groups(trilha *handle, trilha_text colonia, tri
   return status == TRILHA_OK ? trilha_browse_groups(handle->store, colonia, visit, user, error) : status;
 }
 
+trilha_status trilha_dead_letter_groups_by_cause(trilha *handle, trilha_text colonia,
+                                                 trilha_dead_letter_group_visit visit, void *user,
+                                                 trilha_error *error) {
+  trilha_status status = check(handle, visit != NULL, "visit", error);
+  return status == TRILHA_OK ? trilha_browse_causes(handle->store, colonia, visit, user, error) : status;
+}
+
 /* --- retrying dead letters ---------------------------------------------------------------------------------------- */
 
 static trilha_status note_dismissed(void *user, const trilha_dismissal *dismissal) {
@@ -110,6 +117,7 @@ static trilha_status request_retry(trilha *handle, const trilha_dead_letters_ret
   const trilha_audit_pair pairs[] = {{"reason", options->reason},
                                      {"selected", trilha_text_of(count)},
                                      {"error", options->error},
+                                     {"cause", options->cause},
                                      {"dead_letter", trilha_text_of(options->id == 0 ? NULL : id)}};
   const trilha_audit_entry entry = {.entity = TRILHA_TEXT("dead-letter-queue"),
                                     .entity_id = options->colonia,
@@ -147,13 +155,15 @@ trilha_status trilha_dead_letters_retry(trilha *handle, const trilha_dead_letter
     status = trilha_sized_write(ret_retried, &retried, sizeof retried, "trilha_dead_letters_retried", error);
   if (status == TRILHA_OK && !own.dry_run) status = check_reason(own.reason, error);
   if (status != TRILHA_OK) return status;
-  status = own.id != 0
-               ? select_one(handle, &own, &arena, &ids, error)
-               : trilha_chosen_select(handle->store, own.colonia, own.error, TRILHA_RETRY_LETTERS_MAX + 1, &ids, error);
+  if (own.limit <= 0 || own.limit > TRILHA_RETRY_LETTERS_MAX) own.limit = TRILHA_RETRY_LETTERS_MAX;
+  status = own.id != 0 ? select_one(handle, &own, &arena, &ids, error)
+                       : trilha_chosen_select(handle->store, own.colonia, own.error, own.cause, own.after_id,
+                                              own.limit + 1, &ids, error);
   if (status != TRILHA_OK) return status;
   retried.selected = (int64_t)(ids.size / sizeof(int64_t));
-  retried.more = retried.selected > TRILHA_RETRY_LETTERS_MAX;
-  if (retried.more) retried.selected = TRILHA_RETRY_LETTERS_MAX;
+  retried.more = retried.selected > own.limit;
+  if (retried.more) retried.selected = own.limit;
+  if (retried.selected > 0) retried.last_id = ((const int64_t *)(const void *)ids.data)[retried.selected - 1];
   if (retried.selected == 0)
     retried.reason = "nothing pending";
   else if (!own.dry_run)

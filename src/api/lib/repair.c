@@ -68,6 +68,7 @@ static trilha_status dismiss_batch(trilha *handle, const trilha_dismiss_options 
   char first[NUMBER_SIZE], last[NUMBER_SIZE];
   const trilha_audit_pair pairs[] = {{"reason", o->reason},
                                      {"error", o->error},
+                                     {"cause", o->cause},
                                      {"first_dead_letter", number_text(first, ids[0])},
                                      {"last_dead_letter", number_text(last, ids[count - 1])}};
   const trilha_audit_entry entry = {.entity = TRILHA_TEXT("dead-letter-queue"),
@@ -147,11 +148,33 @@ trilha_status trilha_dead_letters_dismiss(trilha *handle, const trilha_dismiss_o
     o.newest_id = 0;
     status = dismiss_one(handle, o, &ids, &counts, error);
   } else {
-    status = trilha_chosen_select(handle->store, o.colonia, o.error, INT64_MAX, &ids, error);
+    status = trilha_chosen_select(handle->store, o.colonia, o.error, o.cause, 0, o.limit > 0 ? o.limit : INT64_MAX,
+                                  &ids, error);
     if (status == TRILHA_OK) status = dismiss(handle, &o, &ids, &counts, error);
   }
   (void)!trilha_sized_write(ret_counts, &counts, sizeof counts, name, NULL); /* its size was accepted above */
   return status;
+}
+
+typedef struct cause_visitor {
+  trilha_dead_letter_cause_visit visit;
+  void *user;
+} cause_visitor;
+
+static trilha_status visit_cause(void *user, const trilha_sql_letter_causes_row *row, trilha_error *err) {
+  const cause_visitor *v = user;
+  return v->visit(v->user, row->id, &TRILHA_CAUSE_OF_ROW(row));
+}
+
+trilha_status trilha_dead_letter_causes(trilha *handle, const int64_t *ids, size_t count,
+                                        trilha_dead_letter_cause_visit visit, void *user, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_status status = check(handle, visit != NULL && (ids != NULL || count == 0), "ids and visit", error);
+  if (status == TRILHA_OK) status = write_ids(&json, ids, count, error);
+  if (status != TRILHA_OK || count == 0) return status;
+  const trilha_sql_letter_causes_params params = {.ids = trilha_buffer_text(&json)};
+  cause_visitor visitor = {visit, user};
+  return trilha_statement_on_log(handle->store, trilha_sql_letter_causes(&params, visit_cause, &visitor), error);
 }
 
 typedef struct dismissal_visitor {

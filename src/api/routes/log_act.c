@@ -39,6 +39,12 @@ bool trilha_api_read_digits(trilha_text text, int64_t *ret_number) {
   return true;
 }
 
+trilha_status trilha_api_read_after(trilha_text after, int64_t *ret_number, trilha_error *error) {
+  if (trilha_api_read_digits(after, ret_number) || after.data == NULL) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_INVALID, "REQUEST_INVALID",
+                          "after must be \"0\", or `next` of the previous response");
+}
+
 /* --- dead letters ------------------------------------------------------------------------------------------------- */
 
 static trilha_status retry(trilha_call *call, trilha_dead_letters_retry_options options, trilha_error *error) {
@@ -50,12 +56,18 @@ static trilha_status retry(trilha_call *call, trilha_dead_letters_retry_options 
   return status;
 }
 
-enum { RETRY_COLONY, RETRY_ERROR, RETRY_REASON, RETRY_DRY_RUN, RETRY_MEMBERS };
+enum { RETRY_COLONY, RETRY_ERROR, RETRY_CAUSE, RETRY_AFTER, RETRY_LIMIT, RETRY_REASON, RETRY_DRY_RUN, RETRY_MEMBERS };
 
 static trilha_status retry_many(trilha_call *call, const trilha_member *m, trilha_error *error) {
+  int64_t after = 0;
+  const trilha_status status = trilha_api_read_after(m[RETRY_AFTER].text, &after, error);
+  if (status != TRILHA_OK) return status;
   return retry(call,
                (trilha_dead_letters_retry_options){.colonia = m[RETRY_COLONY].text,
                                                    .error = m[RETRY_ERROR].text,
+                                                   .cause = m[RETRY_CAUSE].text,
+                                                   .after_id = after,
+                                                   .limit = m[RETRY_LIMIT].number,
                                                    .reason = m[RETRY_REASON].text,
                                                    .dry_run = trilha_api_is_dry_run(&m[RETRY_DRY_RUN])},
                error);
@@ -64,6 +76,9 @@ static trilha_status retry_many(trilha_call *call, const trilha_member *m, trilh
 void trilha_api_letters_retry(trilha_call *call) {
   trilha_member m[RETRY_MEMBERS] = {[RETRY_COLONY] = {.name = "colonia", .needed = true, .chars_max = COLONY_CHARS},
                                     [RETRY_ERROR] = {.name = "error", .chars_max = GROUP_ERROR_CHARS},
+                                    [RETRY_CAUSE] = {.name = "cause"},
+                                    [RETRY_AFTER] = {.name = "after"},
+                                    [RETRY_LIMIT] = {.name = "limit", .kind = TRILHA_MEMBER_NUMBER},
                                     [RETRY_REASON] = {.name = "reason", .needed = true},
                                     [RETRY_DRY_RUN] = {.name = "dry_run", .kind = TRILHA_MEMBER_BOOLEAN}};
   trilha_api_act_on_log(call, m, RETRY_MEMBERS, retry_many);

@@ -1,5 +1,7 @@
 /* routes/log_browse: searches of the event log, its dead letters, handlers and audit trail. */
+#include "base/error.h"
 #include "routes/routes_internal.h"
+#include "view/cause.h"
 #include "view/log.h"
 #include "view/operator.h"
 #include "view/repair.h"
@@ -102,15 +104,14 @@ void trilha_api_audit_search(trilha_call *call) {
 
 typedef struct dead_letter_page {
   trilha_buffer *out;
-  int64_t resolved[TRILHA_BROWSE_ROWS_MAX]; /* ids */
+  int64_t ids[TRILHA_BROWSE_ROWS_MAX];
   size_t count;
 } dead_letter_page;
 
 static trilha_status add_dead_letter(void *user, const trilha_dead_letter *dead_letter) {
   dead_letter_page *page = user;
   TRILHA_VIEW_OBJECT(page->out, trilha_view_dead_letter, dead_letter);
-  if (strcmp(dead_letter->status, "resolved") == 0 && page->count < TRILHA_BROWSE_ROWS_MAX)
-    page->resolved[page->count++] = dead_letter->id;
+  if (page->count < TRILHA_BROWSE_ROWS_MAX) page->ids[page->count++] = dead_letter->id;
   return TRILHA_OK;
 }
 
@@ -119,11 +120,20 @@ static trilha_status add_dismissal(void *user, const trilha_dismissal *dismissal
   return TRILHA_OK;
 }
 
+static trilha_status add_cause(void *out, int64_t id, const trilha_cause *cause) {
+  trilha_view_open(out);
+  trilha_view_sequence(out, "id", id);
+  trilha_view_cause(out, cause);
+  trilha_view_close(out);
+  return TRILHA_OK;
+}
+
 void trilha_api_letters_search(trilha_call *call) {
-  enum { COLONY, ERROR_TEXT, STATUS, CORRELATION, LIMIT, AFTER, COUNT };
-  trilha_parameter p[COUNT] = {[COLONY] = {.name = "colonia"}, [ERROR_TEXT] = {.name = "error"},
-                               [STATUS] = {.name = "status"},  [CORRELATION] = {.name = "correlacao_id"},
-                               [LIMIT] = NUMBER("limite", 1),  [AFTER] = NUMBER("apos", 1)};
+  enum { COLONY, ERROR_TEXT, CAUSE, STATUS, CORRELATION, LIMIT, AFTER, COUNT };
+  trilha_parameter p[COUNT] = {
+      [COLONY] = {.name = "colonia"}, [ERROR_TEXT] = {.name = "error"},          [CAUSE] = {.name = "cause"},
+      [STATUS] = {.name = "status"},  [CORRELATION] = {.name = "correlacao_id"}, [LIMIT] = NUMBER("limite", 1),
+      [AFTER] = NUMBER("apos", 1)};
   TRILHA_BUFFER_SCOPED memory;
   trilha_buffer *out = begin(call, p, COUNT, &memory);
   if (out == NULL) return;
@@ -131,6 +141,7 @@ void trilha_api_letters_search(trilha_call *call) {
                                                     .colonia = p[COLONY].text,
                                                     .correlacao_id = p[CORRELATION].text,
                                                     .error = p[ERROR_TEXT].text,
+                                                    .cause = p[CAUSE].text,
                                                     .status = p[STATUS].text,
                                                     .before = p[AFTER].number,
                                                     .limit = p[LIMIT].number};
@@ -141,7 +152,10 @@ void trilha_api_letters_search(trilha_call *call) {
   end_rows(out, next);
   trilha_view_open_array(out, "dismissals");
   if (status == TRILHA_OK)
-    status = trilha_dead_letter_dismissals(call->log, page.resolved, page.count, add_dismissal, out, &error);
+    status = trilha_dead_letter_dismissals(call->log, page.ids, page.count, add_dismissal, out, &error);
+  trilha_view_close_array(out);
+  trilha_view_open_array(out, "causes");
+  if (status == TRILHA_OK) status = trilha_dead_letter_causes(call->log, page.ids, page.count, add_cause, out, &error);
   trilha_view_close_array(out);
   answer(call, status, &error);
 }
@@ -151,13 +165,22 @@ static trilha_status add_group(void *user, const trilha_dead_letter_group *group
   return TRILHA_OK;
 }
 
+trilha_status trilha_api_check_grouping(trilha_text by, trilha_error *error) {
+  if (by.data == NULL || trilha_text_is(by, "cause")) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_USAGE, "PARAMETER_INVALID", "by must be cause, or be left out");
+}
+
 void trilha_api_letter_groups(trilha_call *call) {
-  trilha_parameter colony = {.name = "colonia"};
+  enum { COLONY, BY, COUNT };
+  trilha_parameter p[COUNT] = {[COLONY] = {.name = "colonia"}, [BY] = {.name = "by"}};
   TRILHA_BUFFER_SCOPED memory;
-  trilha_buffer *out = begin(call, &colony, 1, &memory);
+  trilha_buffer *out = begin(call, p, COUNT, &memory);
   if (out == NULL) return;
   trilha_error error = {0};
-  trilha_status status = trilha_dead_letter_groups(call->log, colony.text, add_group, out, &error);
+  trilha_status status = trilha_api_check_grouping(p[BY].text, &error);
+  if (status == TRILHA_OK)
+    status = (p[BY].given ? trilha_dead_letter_groups_by_cause : trilha_dead_letter_groups)(call->log, p[COLONY].text,
+                                                                                            add_group, out, &error);
   trilha_view_close_array(out);
   answer(call, status, &error);
 }

@@ -92,7 +92,7 @@ void trilha_api_outbox_discard(trilha_call *call) {
 
 /* --- of many: told first, done when dry_run is false ------------------------------------------------------------- */
 
-enum { MANY_TENANT, MANY_CODE, MANY_BEFORE, MANY_LIMIT, MANY_DRY_RUN, MANY_ONE };
+enum { MANY_TENANT, MANY_CODE, MANY_CAUSE, MANY_AFTER, MANY_BEFORE, MANY_LIMIT, MANY_DRY_RUN, MANY_ONE };
 enum { MANY_COUNT = MANY_ONE + ONE_COUNT, MANY_RETRY_COUNT = MANY_ONE + RETRY_COUNT };
 
 typedef struct many {
@@ -116,30 +116,37 @@ static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many
                                   trilha_error *error) {
   const trilha_member *m = all->m;
   const trilha_outbox_operation operation = operation_of(call, m + MANY_ONE);
-  const trilha_outbox_lanes_filter selection = {.tenant_id = m[MANY_TENANT].text,
-                                                .destination = operation.destination,
-                                                .error_code = m[MANY_CODE].text,
-                                                .failed_before = m[MANY_BEFORE].text,
-                                                .limit = m[MANY_LIMIT].number};
+  trilha_outbox_lanes_filter selection = {.tenant_id = m[MANY_TENANT].text,
+                                          .destination = operation.destination,
+                                          .error_code = m[MANY_CODE].text,
+                                          .failed_before = m[MANY_BEFORE].text,
+                                          .limit = m[MANY_LIMIT].number,
+                                          .by_place = m[MANY_AFTER].given};
   bool dry_run = !m[MANY_DRY_RUN].given || m[MANY_DRY_RUN].truth;
   trilha_buffer *out = &call->answer->body;
   trilha_outbox_tally *t = &all->tally;
   selected_lanes *selected = calloc(1, sizeof *selected);
   if (selected == NULL) return trilha_error_no_memory(error);
   selected->out = out;
-  int64_t old = 0;
-  trilha_outbox_retry_options options = retry_options_of(call, m + MANY_ONE, &operation);
-  options.selection = &selection;
-  options.dry_run = dry_run;
-  options.visit = add_selected;
-  options.user = selected;
+  int64_t old = 0, next = 0;
+  const trilha_outbox_retry_options age = retry_options_of(call, m + MANY_ONE, &operation);
+  const trilha_outbox_repair_options options = {.size = sizeof options,
+                                                .operation = &operation,
+                                                .selection = &selection,
+                                                .cause = m[MANY_CAUSE].text,
+                                                .discard = discard,
+                                                .dry_run = dry_run,
+                                                .allow_old = age.allow_old,
+                                                .retry_ms = age.retry_ms,
+                                                .visit = add_selected,
+                                                .user = selected};
   trilha_view_open_list(out);
-  trilha_status status =
-      discard ? trilha_outbox_discard_all(outbox, &selection, &operation, dry_run, add_selected, selected, t, error)
-              : trilha_outbox_retry_recent(outbox, &options, t, &old, error);
+  trilha_status status = trilha_api_read_after(m[MANY_AFTER].text, &selection.after_place, error);
+  if (status == TRILHA_OK) status = trilha_outbox_repair(outbox, &options, t, &old, &next, error);
   trilha_view_close_array(out);
   trilha_view_tally(out, t, dry_run);
   if (old != 0) trilha_view_number(out, "old", old);
+  if (next != 0) trilha_view_sequence(out, "next", next);
   if (status == TRILHA_OK && discard && dry_run) {
     int64_t unreconciled = 0;
     status = trilha_outbox_count_unreconciled(outbox, operation.destination, selected->heads.ids, selected->heads.count,
@@ -173,6 +180,8 @@ static void act_on_many(trilha_call *call, size_t count, trilha_outbox_work work
   many all = {.m = {
                   [MANY_TENANT] = {.name = "tenant", .chars_max = NAME_CHARS_MOST},
                   [MANY_CODE] = {.name = "code", .chars_max = NAME_CHARS_MOST},
+                  [MANY_CAUSE] = {.name = "cause"},
+                  [MANY_AFTER] = {.name = "after"},
                   [MANY_BEFORE] = {.name = "before", .chars_max = TIME_CHARS_MOST},
                   [MANY_LIMIT] = {.name = "limit", .kind = TRILHA_MEMBER_NUMBER},
                   [MANY_DRY_RUN] = {.name = "dry_run", .kind = TRILHA_MEMBER_BOOLEAN},
@@ -182,8 +191,8 @@ static void act_on_many(trilha_call *call, size_t count, trilha_outbox_work work
   if (work == retry_many) all.m[MANY_ONE + RETRY_ALLOW_OLD] = ALLOW_OLD;
   if (!trilha_api_no_parameters(call)) return;
   bool read = trilha_api_body(call, all.m, count, &document);
-  if (read && !all.m[MANY_CODE].given && !all.m[MANY_BEFORE].given) {
-    trilha_answer_problem(call->answer, 400, "REQUEST_INVALID", "select the dead letters with code, before or both");
+  if (read && !all.m[MANY_CODE].given && !all.m[MANY_CAUSE].given && !all.m[MANY_BEFORE].given) {
+    trilha_answer_problem(call->answer, 400, "REQUEST_INVALID", "select the dead letters with cause, code or before");
     read = false;
   }
   if (read && trilha_api_tenant(call, &all.m[MANY_TENANT].text, NULL)) {

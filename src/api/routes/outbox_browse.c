@@ -142,14 +142,17 @@ static trilha_status add_group(void *user, const trilha_outbox_blocked_group *gr
 }
 
 static trilha_status list_blocked(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const trilha_parameter *tenant = user;
-  return end_rows(call, trilha_outbox_blocked(outbox, tenant->text, add_group, begin_rows(call), error));
+  const trilha_parameter *tenant = user, *by = tenant + 1;
+  const trilha_status status = trilha_api_check_grouping(by->text, error);
+  if (status != TRILHA_OK) return status;
+  return end_rows(call, (by->given ? trilha_outbox_blocked_by_cause : trilha_outbox_blocked)(
+                            outbox, tenant->text, add_group, begin_rows(call), error));
 }
 
 /* Like the status, the groups name no tenant and no message, and are not audited. */
 void trilha_api_outbox_blocked(trilha_call *call) {
-  trilha_parameter tenant = {.name = "tenant"};
-  for_tenant(call, &tenant, 1, NULL, list_blocked);
+  trilha_parameter p[] = {{.name = "tenant"}, {.name = "by"}};
+  for_tenant(call, p, sizeof p / sizeof p[0], NULL, list_blocked);
 }
 
 static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {

@@ -1,5 +1,6 @@
 /* routes: what operators see of registered outboxes. Never a payload: that is another route, which says who and why. */
 #include "routes/routes_internal.h"
+#include "view/cause.h"
 #include "view/outbox.h"
 #include "view/quota_holders.h"
 
@@ -43,19 +44,25 @@ void trilha_api_outbox_status(trilha_call *call) {
 
 /* --- lanes ------------------------------------------------------------------------------------------------------- */
 
-static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
+static trilha_status add_lane(void *user, const trilha_outbox_lane *lane, const trilha_cause *cause) {
   rows *r = user;
   r->count++;
   r->last = lane->place;
-  TRILHA_VIEW_OBJECT(r->out, trilha_view_lane, lane);
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_lane_with_cause, lane, cause);
   return TRILHA_OK;
 }
 
+typedef struct lanes_query {
+  const trilha_outbox_lanes_filter *filter;
+  trilha_text cause;
+} lanes_query;
+
 /* A page that was full has a next one, which may be empty. */
 static trilha_status lanes(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const trilha_outbox_lanes_filter *filter = user;
+  const lanes_query *query = user;
+  const trilha_outbox_lanes_filter *filter = query->filter;
   rows r = rows_begin(call);
-  trilha_status status = trilha_outbox_lanes(outbox, filter, add_lane, &r, error);
+  trilha_status status = trilha_outbox_lanes_by_cause(outbox, filter, query->cause, add_lane, &r, error);
   trilha_view_close_array(r.out);
   trilha_view_next(r.out, filter->by_place && r.count == filter->limit ? r.last : 0);
   trilha_view_close(r.out);
@@ -70,12 +77,13 @@ static int64_t limit_of(const trilha_parameter *parameter, int64_t most) {
 }
 
 void trilha_api_outbox_lanes(trilha_call *call) {
-  enum { TENANT, DESTINATION, STATUS, CODE, LIMITE, APOS, COUNT };
+  enum { TENANT, DESTINATION, STATUS, CODE, CAUSE, LIMITE, APOS, COUNT };
   trilha_parameter p[COUNT] = {
       [TENANT] = {.name = "tenant"},
       [DESTINATION] = {.name = "destination"},
       [STATUS] = {.name = "status"},
       [CODE] = {.name = "code"},
+      [CAUSE] = {.name = "cause"},
       [LIMITE] = {.name = "limite", .is_number = true, .least = 1},
       [APOS] = {.name = "apos", .is_number = true},
   };
@@ -91,7 +99,7 @@ void trilha_api_outbox_lanes(trilha_call *call) {
                                        .limit = limit_of(&p[LIMITE], TRILHA_OUTBOX_LANES_MAX),
                                        .by_place = p[APOS].given,
                                        .after_place = p[APOS].number};
-  trilha_api_with_outbox(call, lanes, &filter);
+  trilha_api_with_outbox(call, lanes, &(lanes_query){&filter, p[CAUSE].text});
 }
 
 /* --- one message ---------------------------------------------------------------------------------------------------

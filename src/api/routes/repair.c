@@ -22,7 +22,16 @@ static trilha_text subject_of(const trilha_call *call) {
 
 /* --- dead letters ------------------------------------------------------------------------------------------------- */
 
-enum { DISMISS_REASON, DISMISS_DRY_RUN, DISMISS_COLONY, DISMISS_ERROR, DISMISS_NEWEST, DISMISS_MEMBERS };
+enum {
+  DISMISS_REASON,
+  DISMISS_DRY_RUN,
+  DISMISS_COLONY,
+  DISMISS_ERROR,
+  DISMISS_CAUSE,
+  DISMISS_LIMIT,
+  DISMISS_NEWEST,
+  DISMISS_MEMBERS
+};
 
 static trilha_status dismiss(trilha_call *call, trilha_dismiss_options options, trilha_error *error) {
   trilha_dismiss_counts counts = {.size = sizeof counts};
@@ -36,6 +45,8 @@ static trilha_status dismiss(trilha_call *call, trilha_dismiss_options options, 
 static trilha_status dismiss_many(trilha_call *call, const trilha_member *m, trilha_error *error) {
   trilha_dismiss_options options = {.colonia = m[DISMISS_COLONY].text,
                                     .error = m[DISMISS_ERROR].text,
+                                    .cause = m[DISMISS_CAUSE].text,
+                                    .limit = m[DISMISS_LIMIT].number,
                                     .reason = m[DISMISS_REASON].text,
                                     .dry_run = trilha_api_is_dry_run(&m[DISMISS_DRY_RUN])};
   if (m[DISMISS_NEWEST].given &&
@@ -50,6 +61,8 @@ void trilha_api_letters_dismiss(trilha_call *call) {
                                       [DISMISS_DRY_RUN] = DRY_RUN,
                                       [DISMISS_COLONY] = {.name = "colonia", .needed = true, .chars_max = COLONY_CHARS},
                                       [DISMISS_ERROR] = {.name = "error", .chars_max = GROUP_ERROR_CHARS},
+                                      [DISMISS_CAUSE] = {.name = "cause"},
+                                      [DISMISS_LIMIT] = {.name = "limit", .kind = TRILHA_MEMBER_NUMBER},
                                       [DISMISS_NEWEST] = {.name = "newest_id", .chars_max = SHORT_CHARS}};
   trilha_api_act_on_log(call, m, DISMISS_MEMBERS, dismiss_many);
 }

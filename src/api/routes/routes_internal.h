@@ -50,6 +50,10 @@ void trilha_api_events_search(trilha_call *call);
 void trilha_api_audit_search(trilha_call *call);
 void trilha_api_letters_search(trilha_call *call);
 void trilha_api_letter_groups(trilha_call *call);
+/* Reads the cursor of a bulk action, 0 if it is absent. INVALID (REQUEST_INVALID). */
+trilha_status trilha_api_read_after(trilha_text after, int64_t *ret_number, trilha_error *error) TRILHA_MUST_USE;
+/* USAGE (PARAMETER_INVALID) unless the parameter `by` of a list of groups is absent or "cause". */
+trilha_status trilha_api_check_grouping(trilha_text by, trilha_error *error) TRILHA_MUST_USE;
 void trilha_api_handlers(trilha_call *call);
 
 /* search.c */

@@ -6,6 +6,7 @@ lib_view = static_library('trilha_view',
   files(
     'archive.c',
     'breaker.c',
+    'cause.c',
     'delayed.c',
     'kafka.c',
     'log.c', 'types.c',

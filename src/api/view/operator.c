@@ -1,6 +1,7 @@
 /* view/operator: JSON members of searches, pauses and retries. */
 #include "view/operator.h"
 
+#include "view/cause.h"
 #include "view/log.h"
 
 void trilha_view_dead_letter_group(trilha_buffer *out, const trilha_dead_letter_group *group) {
@@ -11,11 +12,13 @@ void trilha_view_dead_letter_group(trilha_buffer *out, const trilha_dead_letter_
   trilha_view_text(out, "first_at", group->first_at);
   trilha_view_text(out, "last_at", group->last_at);
   trilha_view_sequence(out, "newest_id", group->newest_id);
+  trilha_view_cause(out, group->cause);
 }
 
 void trilha_view_retried(trilha_buffer *out, const trilha_dead_letters_retried *retried, bool dry_run) {
   trilha_view_number(out, "selected", retried->selected);
   trilha_view_bool(out, "more", retried->more);
+  if (retried->more) trilha_view_sequence(out, "next", retried->last_id);
   trilha_view_number(out, "succeeded", retried->succeeded);
   trilha_view_number(out, "failed", retried->failed);
   trilha_view_string(out, "reason", retried->reason);
@@ -76,6 +79,7 @@ void trilha_view_attempt(trilha_buffer *out, const trilha_outbox_attempt *attemp
   trilha_view_text(out, "worker", attempt->worker);
   trilha_view_text(out, "error_code", attempt->error_code);
   trilha_view_text(out, "error_text", attempt->error_text);
+  trilha_view_cause(out, attempt->cause);
 }
 
 void trilha_view_blocked_group(trilha_buffer *out, const trilha_outbox_blocked_group *group) {
@@ -86,6 +90,7 @@ void trilha_view_blocked_group(trilha_buffer *out, const trilha_outbox_blocked_g
   trilha_view_text(out, "since", group->since);
   trilha_view_text(out, "error_text", group->error_text);
   trilha_view_text(out, "next_at", group->next_at);
+  trilha_view_cause(out, group->cause);
 }
 
 void trilha_view_tenant(trilha_buffer *out, const trilha_outbox_tenant *tenant, int64_t quota) {

@@ -1,6 +1,7 @@
 /* view/repair: the JSON members of dismissals, retirements and receivers' answers. */
 #include "view/repair.h"
 
+#include "view/cause.h"
 #include "view/log.h"
 
 void trilha_view_dismissed(trilha_buffer *out, const trilha_dismiss_counts *counts, bool dry_run) {
@@ -52,8 +53,14 @@ static trilha_status add_dismissal(void *user, const trilha_dismissal *dismissal
   return TRILHA_OK;
 }
 
+static trilha_status add_cause(void *out, int64_t id, const trilha_cause *cause) {
+  trilha_view_cause(out, cause);
+  return TRILHA_OK;
+}
+
 void trilha_view_letter_with_dismissal(trilha_buffer *out, trilha *handle, const trilha_dead_letter *dead_letter,
                                        trilha_error *error) {
   trilha_view_dead_letter(out, dead_letter);
+  (void)!trilha_dead_letter_causes(handle, &dead_letter->id, 1, add_cause, out, error);
   (void)!trilha_dead_letter_dismissals(handle, &dead_letter->id, 1, add_dismissal, out, error);
 }

@@ -8,7 +8,7 @@
 void trilha_view_dismissed(trilha_buffer *out, const trilha_dismiss_counts *counts, bool dry_run);
 void trilha_view_letters_purged(trilha_buffer *out, int64_t count, bool dry_run);
 void trilha_view_dismissal(trilha_buffer *out, const trilha_dismissal *dismissal);
-/* A dead letter, with the member "dismissal" if it has one. Fills `error` if that cannot be read. */
+/* A dead letter, with its cause and its "dismissal" if it has them. Fills `error` if they cannot be read. */
 void trilha_view_letter_with_dismissal(trilha_buffer *out, trilha *handle, const trilha_dead_letter *dead_letter,
                                        trilha_error *error);
 void trilha_view_retired(trilha_buffer *out, const trilha_retire_options *options, const trilha_retire_counts *counts);

@@ -215,12 +215,13 @@ trilha_status trilha_browse_dead_letters(trilha_store *store, const trilha_dead_
                                          trilha_error *err) {
   char correlation[TRILHA_UUID_TEXT_SIZE];
   trilha_sql_letters_page_params params = {
-      .colonia = filter->colonia, .error = filter->error, .status = filter->status};
+      .colonia = filter->colonia, .error = filter->error, .status = filter->status, .cause = filter->cause};
   trilha_status status = check_status(filter->status, err);
+  if (status == TRILHA_OK) status = trilha_cause_check_id(filter->cause, err);
   if (status == TRILHA_OK)
     status = trilha_uuid_filter(filter->correlacao_id, "correlacao_id", correlation, &params.correlacao_id, err);
   const bool correlated = filter->correlacao_id.data != NULL;
-  const trilha_text unindexed[] = {filter->colonia, filter->error, filter->status};
+  const trilha_text unindexed[] = {filter->colonia, filter->error, filter->status, filter->cause};
   search s = {.top = trilha_sql_letters_top_into,
               .windowed = !correlated && any_given(unindexed, COUNT(unindexed)),
               .before = filter->before,
@@ -261,5 +262,28 @@ trilha_status trilha_browse_groups(trilha_store *store, trilha_text colonia, tri
   const trilha_sql_letter_groups_params params = {.colonia = colonia, .limit = TRILHA_BROWSE_ROWS_MAX};
   group_visitor visitor = {visit, user};
   const trilha_statement_call call = trilha_sql_letter_groups(&params, visit_group, &visitor);
+  return trilha_statement_on_log(store, call, err);
+}
+
+static trilha_status visit_cause(void *user, const trilha_sql_letter_groups_by_cause_row *row, trilha_error *err) {
+  const group_visitor *v = user;
+  const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
+  const trilha_dead_letter_group group = {.size = sizeof group,
+                                          .colonia = row->colonia,
+                                          .error = row->error,
+                                          .count = row->letters,
+                                          .failed_permanent = row->failed_permanent,
+                                          .first_at = row->first_at,
+                                          .last_at = row->last_at,
+                                          .newest_id = row->newest_id,
+                                          .cause = &cause};
+  return v->visit(v->user, &group);
+}
+
+trilha_status trilha_browse_causes(trilha_store *store, trilha_text colonia, trilha_dead_letter_group_visit visit,
+                                   void *user, trilha_error *err) {
+  const trilha_sql_letter_groups_by_cause_params params = {.colonia = colonia, .limit = TRILHA_BROWSE_ROWS_MAX};
+  group_visitor visitor = {visit, user};
+  const trilha_statement_call call = trilha_sql_letter_groups_by_cause(&params, visit_cause, &visitor);
   return trilha_statement_on_log(store, call, err);
 }

@@ -16,5 +16,7 @@ trilha_status trilha_browse_dead_letters(trilha_store *store, const trilha_dead_
                                          trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_browse_groups(trilha_store *store, trilha_text colonia, trilha_dead_letter_group_visit visit,
                                    void *user, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_browse_causes(trilha_store *store, trilha_text colonia, trilha_dead_letter_group_visit visit,
+                                   void *user, trilha_error *err) TRILHA_MUST_USE;
 
 #endif

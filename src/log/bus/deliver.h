@@ -8,6 +8,7 @@
 #ifndef TRILHA_BUS_DELIVER_H
 #define TRILHA_BUS_DELIVER_H
 
+#include "base/cause.h"
 #include "bus/bus.h"
 #include "deadletter/deadletter.h"
 #include "trilha/delivery.h"
@@ -46,8 +47,11 @@ typedef struct trilha_outcome {
   bool own_text;  /* the message is Trilha's, not the handler's */
   bool permanent; /* a retry would fail too */
   trilha_buffer message, stack;
+  trilha_cause *cause; /* owned; NULL: unknown */
 } trilha_outcome;
 void trilha_outcome_done(trilha_outcome *outcome);
+/* Copies the cause of the handler's failure, which may be NULL. */
+void trilha_delivery_set_cause(trilha_delivery *delivery, const trilha_cause *cause);
 
 /* Calls the handler with its context, measures and says span and outcome (`event.process`, ruling R29), and never lets
  * a failure out. */

@@ -20,6 +20,12 @@ enum {
 void trilha_outcome_done(trilha_outcome *outcome) {
   trilha_buffer_done(&outcome->message);
   trilha_buffer_done(&outcome->stack);
+  free(outcome->cause);
+  outcome->cause = NULL;
+}
+
+void trilha_delivery_set_cause(trilha_delivery *delivery, const trilha_cause *cause) {
+  if (delivery->outcome->cause == NULL) delivery->outcome->cause = trilha_cause_copy(cause);
 }
 
 const char *trilha_delivery_colonia(const trilha_delivery *delivery) {

@@ -111,6 +111,7 @@ void trilha_live_drain(trilha_live *live, trilha_ticket *ticket);
 static inline void trilha_outcome_init(trilha_outcome *outcome) {
   trilha_buffer *const buffers[] = {&outcome->message, &outcome->stack};
   outcome->own_text = outcome->success = outcome->timed_out = outcome->cancelled = outcome->permanent = false;
+  outcome->cause = NULL;
   for (size_t i = 0; i < 2; i++) {
     buffers[i]->data = NULL;
     buffers[i]->size = buffers[i]->capacity = buffers[i]->max = 0;

@@ -174,6 +174,7 @@ static trilha_status settle(const trilha_caller *caller, const trilha_call *call
     trilha_failed_delivery failed = failure_of(caller, call->events, trilha_buffer_text(&outcome->message));
     failed.event = state->opened;
     failed.own_text = outcome->own_text;
+    failed.cause = outcome->cause;
     failed.stack = trilha_buffer_text(&outcome->stack);
     if (state->name.size != 0) failed.handler_nome = trilha_buffer_text(&state->name);
     status = call->op->fail(call, failed, err);

@@ -8,11 +8,13 @@ static trilha_status keep_id(void *user, const trilha_sql_letters_to_retry_row *
   return trilha_buffer_check(user, err);
 }
 
-trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, int64_t limit,
-                                   trilha_buffer *ids, trilha_error *err) {
-  const trilha_sql_letters_to_retry_params params = {.colonia = colonia, .error = error, .limit = limit};
+trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, trilha_text cause,
+                                   int64_t after_id, int64_t limit, trilha_buffer *ids, trilha_error *err) {
+  const trilha_sql_letters_to_retry_params params = {
+      .colonia = colonia, .error = error, .limit = limit, .cause = cause, .after_id = after_id};
   const trilha_statement_call call = trilha_sql_letters_to_retry(&params, keep_id, ids);
-  return trilha_statement_on_log(store, call, err);
+  const trilha_status status = trilha_cause_check_id(cause, err);
+  return status == TRILHA_OK ? trilha_statement_on_log(store, call, err) : status;
 }
 
 typedef struct stored_request {

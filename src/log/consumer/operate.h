@@ -39,8 +39,9 @@ trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, tr
 
 /* chosen.c */
 /* Appends the ids, as int64_t, of at most `limit` dead letters that can be retried. `error` absent: any. */
-trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, int64_t limit,
-                                   trilha_buffer *ids, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, trilha_text cause,
+                                   int64_t after_id, int64_t limit, trilha_buffer *ids,
+                                   trilha_error *err) TRILHA_MUST_USE;
 /* Stores a request for these dead letters, with its audit row, and waits for the colony's processes. */
 trilha_status trilha_chosen_request(const trilha_reprocessor *r, trilha_text colonia, const int64_t *ids, size_t count,
                                     const trilha_audit_row *audit, unsigned wait_ms, trilha_reprocessed *ret_done,

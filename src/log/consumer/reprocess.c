@@ -399,7 +399,8 @@ trilha_status trilha_redeliver_event(const trilha_reprocessor *r, trilha_text co
                                      .colonia = colonia,
                                      .handler_nome = trilha_buffer_text(&handler_nome),
                                      .message = trilha_buffer_text(&outcome.message),
-                                     .stack = trilha_buffer_text(&outcome.stack)};
+                                     .stack = trilha_buffer_text(&outcome.stack),
+                                     .cause = outcome.cause};
     status = trilha_deadletter_record(r->deadletter, &failed, err);
   }
   trilha_outcome_done(&outcome);

@@ -114,6 +114,7 @@ static trilha_status scrub(const trilha_deadletter *d, const trilha_failed_deliv
   s->failure = (trilha_failure){.sequence_number = event->sequence_number,
                                 .colonia = failed->colonia,
                                 .lease = failed->lease,
+                                .cause = failed->cause,
                                 .handler_nome = trilha_buffer_text(&s->handler),
                                 .mensagem_erro = trilha_buffer_text(&s->message)};
   if (failed->stack.size != 0) s->failure.pilha_erro = trilha_buffer_text(&s->stack);

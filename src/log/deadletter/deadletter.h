@@ -63,6 +63,7 @@ typedef struct trilha_failed_delivery {
   const trilha_lease *lease; /* of the durable consumer that delivered it; NULL: none */
   int64_t max_attempts;      /* before failed_permanent; 0: the handle's */
   bool own_text;             /* Trilha wrote the message, so it holds no payload value and is not sealed */
+  const trilha_cause *cause; /* NULL: unknown */
 } trilha_failed_delivery;
 
 /* Scrubs and stores (ruling R16), then says the new gauge. A failure to store is said ("Falha ao registrar na DLQ") and

@@ -45,6 +45,27 @@ static trilha_status visit_attempt(void *user, const trilha_sql_attempts_row *ro
   return !row->has_attempt ? TRILHA_OK : v->visit(v->user, &attempt);
 }
 
+static trilha_status visit_attempt_with_cause(void *user, const trilha_sql_attempt_causes_row *row, trilha_error *err) {
+  attempt_visitor *v = user;
+  const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
+  const trilha_outbox_attempt attempt = {
+      sizeof attempt, row->destination, row->attempt,    row->at,
+      row->worker,    row->error_code,  row->error_text, cause.id.data == NULL ? NULL : &cause};
+  v->found = true;
+  return !row->has_attempt ? TRILHA_OK : v->visit(v->user, &attempt);
+}
+
+static trilha_status read_attempts(trilha_outbox *outbox, const trilha_sql_attempts_params *params,
+                                   attempt_visitor *visitor, trilha_error *error) {
+  const trilha_sql_attempt_causes_params same = {.message_id = params->message_id};
+  trilha_error own = {0};
+  const trilha_status status = trilha_statement_on_outbox(
+      outbox->store, trilha_sql_attempt_causes(&same, visit_attempt_with_cause, visitor), &own);
+  if (trilha_outbox_lacks_causes(&own))
+    return trilha_statement_on_outbox(outbox->store, trilha_sql_attempts(params, visit_attempt, visitor), error);
+  return own.status == TRILHA_OK ? status : trilha_error_copy(error, &own);
+}
+
 trilha_status trilha_outbox_attempts(trilha_outbox *outbox, trilha_text message_id, trilha_outbox_attempt_visit visit,
                                      void *user, trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
@@ -52,8 +73,7 @@ trilha_status trilha_outbox_attempts(trilha_outbox *outbox, trilha_text message_
   trilha_sql_attempts_params params = {0};
   attempt_visitor visitor = {visit, user, false};
   trilha_status status = message_value(message_id, id, &params.message_id, error);
-  if (status == TRILHA_OK)
-    status = trilha_statement_on_outbox(outbox->store, trilha_sql_attempts(&params, visit_attempt, &visitor), error);
+  if (status == TRILHA_OK) status = read_attempts(outbox, &params, &visitor, error);
   if (status != TRILHA_OK || visitor.found) return status;
   return trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND", "this outbox has no message with this id");
 }

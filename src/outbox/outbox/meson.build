@@ -7,6 +7,7 @@ lib_outbox = static_library('trilha_outbox',
   files(
     'breaker.c',
     'browse.c',
+    'causes.c',
     'delayed.c',
     'failures.c',
     'lost.c',

@@ -1,8 +1,8 @@
 /* outbox/operator: the street door of what operators see and do. Arguments are checked here. */
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
+#include "base/arena.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/moment.h"
@@ -12,6 +12,7 @@
 #include "outbox/delayed.h"
 #include "outbox/outbox.h"
 #include "outbox/resend.h"
+#include "trilha/repair.h"
 #include "trilha/resend.h"
 
 enum { LANES_DEFAULT = 100 };
@@ -61,23 +62,24 @@ static trilha_status check_state(trilha_text status, trilha_error *error) {
 
 /* The lanes that trilha_outbox_status() counts as ready, waiting or held. */
 typedef struct lanes_by_hold {
-  trilha_outbox_lane_visit visit;
+  trilha_outbox_lane_cause_visit visit;
   void *user;
   bool held;
   int64_t left, rows, place;
 } lanes_by_hold;
 
-static trilha_status visit_by_hold(void *user, const trilha_outbox_lane *lane) {
+static trilha_status visit_by_hold(void *user, const trilha_outbox_lane *lane, const trilha_cause *cause) {
   lanes_by_hold *l = user;
   l->rows++;
   l->place = lane->place;
   if (l->left == 0 || (lane->held.data != NULL) != l->held) return TRILHA_OK;
   l->left--;
-  return l->visit(l->user, lane);
+  return l->visit(l->user, lane, cause);
 }
 
 static trilha_status list_by_hold(trilha_outbox *outbox, trilha_outbox_lanes_filter page, int64_t before_us,
-                                  trilha_outbox_lane_visit visit, void *user, trilha_error *error) {
+                                  trilha_text cause_id, trilha_outbox_lane_cause_visit visit, void *user,
+                                  trilha_error *error) {
   lanes_by_hold l = {visit,      user, trilha_text_is(page.status, "held"),
                      page.limit, 0,    page.by_place ? page.after_place : 0};
   page.status = trilha_text_of(l.held ? NULL : trilha_text_is(page.status, "ready") ? "Pending" : "Failed");
@@ -87,13 +89,14 @@ static trilha_status list_by_hold(trilha_outbox *outbox, trilha_outbox_lanes_fil
   do {
     page.after_place = l.place;
     l.rows = 0;
-    status = outbox->store->op->lanes(outbox->store, &page, before_us, visit_by_hold, &l, error);
+    status = trilha_outbox_read_lanes(outbox, &page, before_us, cause_id, visit_by_hold, &l, error);
   } while (status == TRILHA_OK && l.left > 0 && l.rows == page.limit);
   return status;
 }
 
-trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter,
-                                  trilha_outbox_lane_visit visit, void *user, trilha_error *error) {
+trilha_status trilha_outbox_lanes_by_cause(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter,
+                                           trilha_text cause_id, trilha_outbox_lane_cause_visit visit, void *user,
+                                           trilha_error *error) {
   trilha_outbox_lanes_filter asked = {0};
   int64_t before_us;
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
@@ -101,12 +104,30 @@ trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lan
   if (asked.limit <= 0) asked.limit = LANES_DEFAULT;
   if (asked.limit > TRILHA_OUTBOX_LANES_MAX) asked.limit = TRILHA_OUTBOX_LANES_MAX;
   trilha_status status = check_state(asked.status, error);
+  if (status == TRILHA_OK) status = trilha_cause_check_id(cause_id, error);
   if (status == TRILHA_OK) status = read_bound(asked.failed_before, &before_us, error);
   if (status != TRILHA_OK) return status;
   if (trilha_text_is(asked.status, "ready") || trilha_text_is(asked.status, "waiting") ||
       trilha_text_is(asked.status, "held"))
-    return list_by_hold(outbox, asked, before_us, visit, user, error);
-  return outbox->store->op->lanes(outbox->store, &asked, before_us, visit, user, error);
+    return list_by_hold(outbox, asked, before_us, cause_id, visit, user, error);
+  return trilha_outbox_read_lanes(outbox, &asked, before_us, cause_id, visit, user, error);
+}
+
+typedef struct lane_visitor {
+  trilha_outbox_lane_visit visit;
+  void *user;
+} lane_visitor;
+
+static trilha_status visit_lane(void *user, const trilha_outbox_lane *lane, const trilha_cause *cause) {
+  const lane_visitor *v = user;
+  return v->visit(v->user, lane);
+}
+
+trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter,
+                                  trilha_outbox_lane_visit visit, void *user, trilha_error *error) {
+  lane_visitor visitor = {visit, user};
+  return trilha_outbox_lanes_by_cause(outbox, filter, (trilha_text){0}, visit == NULL ? NULL : visit_lane, &visitor,
+                                      error);
 }
 
 trilha_status trilha_outbox_message(trilha_outbox *outbox, trilha_text message_id, trilha_outbox_entry_visit visit,
@@ -202,26 +223,93 @@ typedef struct selected {
   size_t limit;
   int64_t old_before_us, old; /* 0: no message is old; how many were */
   bool leaves_old;
-  trilha_text refused; /* the ids of dead letters that had no effect, so that their age does not matter */
+  bool is_paged; /* the caller goes on from next_place */
+  trilha_text cause_id;
+  trilha_buffer old_ids; /* of the page: the start of a JSON array */
+  trilha_buffer refused; /* those of them that had no effect, so that their age does not matter */
+  trilha_buffer lanes;   /* the page, as trilha_outbox_lane */
+  trilha_arena texts;    /* of those lanes */
+  int64_t next_place;    /* 0: this page is the last */
 } selected;
+
+static void selected_done(selected *s) {
+  free(s->ids);
+  trilha_buffer_done(&s->old_ids);
+  trilha_buffer_done(&s->refused);
+  trilha_buffer_done(&s->lanes);
+  trilha_arena_done(&s->texts);
+}
+
+static bool is_old(const selected *s, trilha_text created_at) {
+  int64_t us = 0;
+  return s->old_before_us != 0 && trilha_timestamp_parse(created_at, &us) && us < s->old_before_us;
+}
+
+static void note_if_old(selected *s, trilha_text id, trilha_text created_at) {
+  unsigned char bytes[16];
+  char lower_case[TRILHA_UUID_TEXT_SIZE];
+  if (!is_old(s, created_at) || !trilha_uuid_parse(id, bytes)) return;
+  trilha_uuid_format(bytes, lower_case);
+  trilha_buffer_add_format(&s->old_ids, "%c\"%s\"", s->old_ids.size == 0 ? '[' : ',', lower_case);
+}
+
+static trilha_status keep_refused(void *ids, const trilha_sql_only_refused_row *row, trilha_error *err) {
+  trilha_buffer_add_text(ids, row->message_id);
+  return trilha_buffer_check(ids, err);
+}
+
+/* If the statement fails, as in an outbox that is not upgraded, the age of every message counts. */
+static trilha_status find_refused(trilha_outbox *outbox, trilha_text destination, selected *s, trilha_error *error) {
+  if (s->old_ids.size > 0) trilha_buffer_add_char(&s->old_ids, ']');
+  const trilha_status status = trilha_buffer_check(&s->old_ids, error);
+  if (status != TRILHA_OK || s->old_ids.size == 0) return status;
+  const trilha_sql_only_refused_params params = {.destination = destination,
+                                                 .message_ids = trilha_buffer_text(&s->old_ids)};
+  (void)!trilha_statement_on_outbox(outbox->store, trilha_sql_only_refused(&params, keep_refused, &s->refused), NULL);
+  return TRILHA_OK;
+}
 
 /* Counts an old message, and returns whether it stays dead. */
 static bool is_left(selected *s, trilha_text id, trilha_text created_at) {
-  int64_t us = 0;
-  if (s->old_before_us == 0 || !trilha_timestamp_parse(created_at, &us) || us >= s->old_before_us) return false;
-  for (size_t at = 0; id.size == TRILHA_UUID_TEXT_SIZE - 1 && at + id.size <= s->refused.size; at += id.size)
-    if (strncasecmp(s->refused.data + at, id.data, id.size) == 0) return false;
+  if (!is_old(s, created_at)) return false;
+  for (size_t at = 0; at + id.size <= s->refused.size; at += id.size)
+    if (memcmp(s->refused.data + at, id.data, id.size) == 0) return false;
   s->old++;
   return s->leaves_old;
 }
 
-static trilha_status select_lane(void *user, const trilha_outbox_lane *lane) {
+static trilha_status keep_lane(void *user, const trilha_outbox_lane *lane, const trilha_cause *cause) {
   selected *s = user;
+  trilha_outbox_lane l = *lane;
+  trilha_text *const texts[] = {&l.destination, &l.tenant_id,    &l.aggregate_type, &l.aggregate_key, &l.status,
+                                &l.message_id,  &l.message_type, &l.due_at,         &l.held,          &l.owner,
+                                &l.error_code,  &l.error_text,   &l.head_at,        &l.failed_at};
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+    if (texts[i]->data != NULL && (texts[i]->data = trilha_arena_copy(&s->texts, *texts[i])) == NULL)
+      return TRILHA_NO_MEMORY;
+  note_if_old(s, l.message_id, l.head_at);
+  trilha_buffer_append(&s->lanes, &l, sizeof l);
+  return s->lanes.failed;
+}
+
+static trilha_status select_lane(selected *s, const trilha_outbox_lane *lane) {
   if (lane->message_id.size != TRILHA_UUID_TEXT_SIZE - 1) return TRILHA_OK;
   if (s->count == s->limit || is_left(s, lane->message_id, lane->head_at)) return TRILHA_OK;
   memcpy(s->ids[s->count], lane->message_id.data, lane->message_id.size);
   s->ids[s->count++][lane->message_id.size] = '\0';
   return s->visit == NULL ? TRILHA_OK : s->visit(s->user, lane);
+}
+
+static trilha_status select_page(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter, selected *s,
+                                 trilha_error *error) {
+  trilha_status status = trilha_outbox_lanes_by_cause(outbox, filter, s->cause_id, keep_lane, s, error);
+  if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(error);
+  if (status == TRILHA_OK) status = find_refused(outbox, filter->destination, s, error);
+  const trilha_outbox_lane *lanes = (const trilha_outbox_lane *)(const void *)s->lanes.data;
+  const size_t count = s->lanes.size / sizeof *lanes;
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = select_lane(s, &lanes[i]);
+  if (s->is_paged && count == s->limit) s->next_place = lanes[count - 1].place;
+  return status;
 }
 
 /* A refusal of one message is its own; everything else would meet the next one too. */
@@ -283,14 +371,14 @@ static trilha_status operate_all(trilha_outbox *outbox, const trilha_outbox_lane
   s->ids = calloc((size_t)asked.limit, sizeof *s->ids);
   if (s->ids == NULL) return trilha_error_no_memory(error);
   s->limit = (size_t)asked.limit;
-  if (s->leaves_old) asked.limit = TRILHA_OUTBOX_LANES_MAX; /* old heads must not use up the limit */
-  status = trilha_outbox_lanes(outbox, &asked, select_lane, s, error);
+  if (s->leaves_old && !s->is_paged) asked.limit = TRILHA_OUTBOX_LANES_MAX; /* old heads must not use up the limit */
+  status = select_page(outbox, &asked, s, error);
   if (status == TRILHA_OK) {
     ret_tally->selected = (int64_t)s->count;
     *(dry_run ? &ret_tally->done : &ret_tally->untried) = (int64_t)s->count;
   }
   if (status == TRILHA_OK && !dry_run) status = operate_each(outbox, s, each, discard, ret_tally, error);
-  free(s->ids);
+  selected_done(s);
   return status;
 }
 
@@ -305,19 +393,13 @@ trilha_status trilha_outbox_retry_all(trilha_outbox *outbox, const trilha_outbox
 typedef struct one_message {
   selected *s;
   trilha_text destination, id;
-  bool left;
 } one_message;
 
 static trilha_status note_age(void *user, const trilha_outbox_entry *entry) {
   one_message *one = user;
   if (trilha_text_equal(entry->destination, one->destination) && trilha_text_is(entry->status, "DeadLettered"))
-    one->left = is_left(one->s, one->id, entry->created_at);
+    note_if_old(one->s, one->id, entry->created_at);
   return TRILHA_OK;
-}
-
-static trilha_status keep_refused(void *ids, const trilha_sql_only_refused_row *row, trilha_error *err) {
-  trilha_buffer_add_text(ids, row->message_id);
-  return trilha_buffer_check(ids, err);
 }
 
 trilha_status trilha_outbox_retry_recent(trilha_outbox *outbox, const trilha_outbox_retry_options *options,
@@ -330,17 +412,14 @@ trilha_status trilha_outbox_retry_recent(trilha_outbox *outbox, const trilha_out
                 .user = o.user,
                 .old_before_us = trilha_resend_old_before_us(o.retry_ms),
                 .leaves_old = !o.allow_old};
-  TRILHA_BUFFER_SCOPED refused = {0};
-  const trilha_sql_only_refused_params params = {.destination = o.selection != NULL ? o.selection->destination
-                                                                                    : o.operation->destination};
-  /* If this fails, as in an outbox that is not upgraded, the age of every message counts. */
-  if (outbox != NULL && s.old_before_us != 0 &&
-      trilha_statement_on_outbox(outbox->store, trilha_sql_only_refused(&params, keep_refused, &refused), NULL) ==
-          TRILHA_OK)
-    s.refused = trilha_buffer_text(&refused);
   one_message one = {&s, o.operation->destination, o.operation->message_id};
   status = o.selection != NULL ? operate_all(outbox, o.selection, o.operation, false, o.dry_run, &s, ret_tally, error)
                                : trilha_outbox_message(outbox, o.operation->message_id, note_age, &one, error);
+  if (o.selection == NULL) {
+    if (status == TRILHA_OK) status = find_refused(outbox, one.destination, &s, error);
+    s.old = s.old_ids.size > 0 && s.refused.size == 0;
+    selected_done(&s);
+  }
   *ret_old = s.old;
   if (status == TRILHA_NOT_FOUND && o.selection == NULL && !o.dry_run) { /* the retry says what is unknown */
     trilha_error_clear(error);
@@ -348,7 +427,7 @@ trilha_status trilha_outbox_retry_recent(trilha_outbox *outbox, const trilha_out
   }
   if (status != TRILHA_OK || o.dry_run) return status;
   if (o.selection == NULL)
-    return one.left ? trilha_resend_refuse_old(1, error) : operate(outbox, o.operation, false, error);
+    return s.old != 0 && s.leaves_old ? trilha_resend_refuse_old(1, error) : operate(outbox, o.operation, false, error);
   return s.count == 0 && s.old != 0 ? trilha_resend_refuse_old(s.old, error) : TRILHA_OK;
 }
 
@@ -358,6 +437,27 @@ trilha_status trilha_outbox_discard_all(trilha_outbox *outbox, const trilha_outb
                                         trilha_error *error) {
   selected s = {.visit = visit, .user = user};
   return operate_all(outbox, selection, operation, true, dry_run, &s, ret_tally, error);
+}
+
+trilha_status trilha_outbox_repair(trilha_outbox *outbox, const trilha_outbox_repair_options *options,
+                                   trilha_outbox_tally *ret_tally, int64_t *ret_old, int64_t *ret_next,
+                                   trilha_error *error) {
+  trilha_outbox_repair_options o;
+  trilha_status status = trilha_sized_read(&o, sizeof o, options, "trilha_outbox_repair_options", error);
+  if (status != TRILHA_OK) return status;
+  if (o.selection == NULL || ret_old == NULL || ret_next == NULL)
+    return trilha_outbox_missing(error, "the selection, ret_old and ret_next");
+  selected s = {.visit = o.visit,
+                .user = o.user,
+                .old_before_us = o.discard ? 0 : trilha_resend_old_before_us(o.retry_ms),
+                .leaves_old = !o.discard && !o.allow_old,
+                .is_paged = o.selection->by_place,
+                .cause_id = o.cause};
+  status = operate_all(outbox, o.selection, o.operation, o.discard, o.dry_run, &s, ret_tally, error);
+  *ret_old = s.old;
+  *ret_next = s.next_place;
+  if (status != TRILHA_OK || o.dry_run || s.is_paged) return status;
+  return s.count == 0 && s.old != 0 ? trilha_resend_refuse_old(s.old, error) : TRILHA_OK;
 }
 
 /* --- correcting -------------------------------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #define TRILHA_OUTBOX_OUTBOX_H
 
 #include "store/outbox.h"
+#include "trilha/outbox_browse.h"
 
 struct trilha_outbox {
   trilha_outbox_store *store;
@@ -23,6 +24,10 @@ trilha_status trilha_outbox_check_call(const void *connection, const char *schem
 /* Whether the event log has refused this lane head at every attempt, and so cannot have it. */
 trilha_status trilha_outbox_was_refused(trilha_outbox *outbox, trilha_text destination, trilha_text message_id,
                                         bool *ret_refused, trilha_error *error) TRILHA_MUST_USE;
+/* One page of the store's lanes, with their causes. The filter is checked; `before_us` is INT64_MAX for any time. */
+trilha_status trilha_outbox_read_lanes(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter,
+                                       int64_t before_us, trilha_text cause_id, trilha_outbox_lane_cause_visit visit,
+                                       void *user, trilha_error *error) TRILHA_MUST_USE;
 /* INVALID (MESSAGE_REFUSED). */
 trilha_status trilha_outbox_check_inbox(const trilha_inbox_message *m, trilha_error *error) TRILHA_MUST_USE;
 

@@ -41,6 +41,8 @@ void trilha_sending_set_answer(trilha_sending *sending, int64_t status, int64_t 
 void trilha_relay_drop_answer(trilha_sending *lane) {
   free(lane->answer);
   lane->answer = NULL;
+  free(lane->cause);
+  lane->cause = NULL;
 }
 
 /* A held failure adds no attempt, so its error text is kept in place of an answer. */

@@ -37,7 +37,7 @@ void trilha_relay_close_lane(trilha_sending *lane) {
   trilha_relay_group *group = lane->group;
   trilha_relay_set_state(lane, TRILHA_LANE_CLOSED);
   trilha_relay_release_suspect(lane);
-  if (lane->answer != NULL) trilha_relay_drop_answer(lane);
+  if (lane->answer != NULL || lane->cause != NULL) trilha_relay_drop_answer(lane);
   trilha_budget_return(&round->budget, &lane->ticket, trilha_relay_use_of(lane), round->settled_ms);
   round->open--;
   trilha_relay_window_note_close(round, group);

@@ -1,4 +1,6 @@
 /* relay/failure: what a transport's result means to the failure policy. */
+#include <stdlib.h>
+
 #include "relay/relay_internal.h"
 #include "relay/sending.h"
 #include "trilha/breaker.h"
@@ -18,6 +20,11 @@ void trilha_sending_hold_only_tenant(trilha_sending *sending) {
 
 void trilha_sending_set_handler_failed(trilha_sending *sending) {
   sending->of_handler = true;
+}
+
+void trilha_sending_set_cause(trilha_sending *sending, const trilha_cause *cause) {
+  free(sending->cause);
+  sending->cause = trilha_cause_copy(cause);
 }
 
 static bool is_among(const char *code, const char *const *codes) {

@@ -84,6 +84,7 @@ struct trilha_sending {
   char credential[TRILHA_OUTBOX_CREDENTIAL_SIZE]; /* that was checked for the next message; "": none was asked for */
   trilha_status granted; /* what the outbox says of the next message, where it asks for a grant */
   trilha_send_result result;
+  trilha_cause *cause;         /* owned; NULL: unknown */
   trilha_relay_answer *answer; /* of trilha_sending_set_answer(), owned; NULL: none */
   trilha_lane_outcome outcome; /* what is to be settled; its texts are the result's */
   trilha_ticket ticket;
@@ -104,6 +105,7 @@ struct trilha_sending {
 
 /* Stores the answers of the finished lanes, before they are settled. A failure is logged and stops nothing. */
 void trilha_relay_store_answers(trilha_relay_round *round);
+/* Frees the answer and the cause of a lane's last failure. */
 void trilha_relay_drop_answer(trilha_sending *lane);
 
 typedef struct trilha_relay_queue { /* first in, first out; lanes are borrowed */

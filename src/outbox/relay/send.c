@@ -163,7 +163,7 @@ static bool begin(trilha_sending *lane, size_t others) {
   lane->accepted = 0;
   lane->deferred = lane->unreachable = lane->holds_only_tenant = lane->unhandled = false;
   lane->begun_ns = trilha_clock_monotonic_ns();
-  if (lane->answer != NULL) trilha_relay_drop_answer(lane);
+  if (lane->answer != NULL || lane->cause != NULL) trilha_relay_drop_answer(lane);
   if (trilha_relay_batches(round)) trilha_relay_make_batch(lane, others);
   if (lane->batch == NULL) lane->together = 1;
   add_call(round, lane);

@@ -2,6 +2,7 @@
 #ifndef TRILHA_RELAY_SENDING_H
 #define TRILHA_RELAY_SENDING_H
 
+#include "base/cause.h"
 #include "base/clock.h"
 #include "trilha/transport.h"
 
@@ -36,6 +37,8 @@ void trilha_sending_set_crashed(trilha_sending *sending);
 void trilha_sending_set_unreachable(trilha_sending *sending);
 /* The failure that follows is that of a handler in the application. */
 void trilha_sending_set_handler_failed(trilha_sending *sending);
+/* Copies the cause of the failure that follows, which may be NULL. */
+void trilha_sending_set_cause(trilha_sending *sending, const trilha_cause *cause);
 /* The call that began at this monotonic time has passed its time limit, and still runs. */
 void trilha_sending_set_overdue(trilha_sending *sending, int64_t started_ns);
 /* The result's `held` and `retry_after_ms` hold the message's tenant, and not the whole destination. */

@@ -49,6 +49,7 @@ void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failu
   o->kind = dead ? TRILHA_LANE_DEAD : TRILHA_LANE_FAILED;
   o->delay_ms = dead ? 0 : backoff_ms(relay, failures);
   o->code = trilha_text_of(why->code);
+  o->cause = lane->cause;
   size_t size = strlen(why->text);
   if (size > TRILHA_RELAY_ERROR_TEXT_BYTES_MAX)
     size = trilha_utf8_boundary(why->text, TRILHA_RELAY_ERROR_TEXT_BYTES_MAX);

@@ -70,6 +70,10 @@ void trilha_pg_add_audit_row(trilha_pg_parameters *p, const trilha_audit_row *au
 
 /* --- dead letters ------------------------------------------------------------------------------------------------ */
 
+static void add_cause(trilha_pg_parameters *p, const trilha_cause *cause) {
+  for (int i = 0; i < TRILHA_CAUSE_COLUMNS; i++) trilha_pg_add_text(p, trilha_cause_column(cause, i));
+}
+
 static trilha_status dead_letter_fail(trilha_store *store, const trilha_failure *f, int64_t max_attempts,
                                       trilha_deadline deadline, int64_t *ret_attempts, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
@@ -88,6 +92,7 @@ static trilha_status dead_letter_fail(trilha_store *store, const trilha_failure 
   else
     trilha_pg_add_i64(&p, f->lease->token);
   if (f->lease != NULL) trilha_pg_add_i64(&p, f->lease->writes);
+  add_cause(&p, f->cause);
   const char *sql = f->lease == NULL ? trilha_sql_postgres_dead_letter_fail : trilha_sql_postgres_consumer_fail;
   trilha_status status = trilha_pg_write_one(trilha_pg_of(store), sql, &p, deadline, &result, err);
   if (status == TRILHA_OK && PQgetisnull(result, 0, 0)) status = trilha_pg_lease_lost(err);
@@ -119,6 +124,11 @@ static trilha_status dead_letters_fail(trilha_store *store, const trilha_failure
   for (size_t i = 0; i < count; i++) trilha_pg_element_text(&p, failures[i].pilha_erro);
   trilha_pg_array_end(&p);
   trilha_pg_add_i64(&p, max_attempts);
+  for (int column = 0; column < TRILHA_CAUSE_COLUMNS; column++) {
+    trilha_pg_array_begin(&p, TRILHA_PG_TEXT, count);
+    for (size_t i = 0; i < count; i++) trilha_pg_element_text(&p, trilha_cause_column(failures[i].cause, column));
+    trilha_pg_array_end(&p);
+  }
   return trilha_pg_write_one(trilha_pg_of(store), trilha_sql_postgres_dead_letters_fail, &p, deadline, &result, err);
 }
 
@@ -223,7 +233,12 @@ static trilha_status dead_letter_settle(trilha_store *store, int64_t id, int64_t
   TRILHA_PG_PARAMETERS_SCOPED p;
   trilha_pg_parameters_init(&p);
   add_settlement(&p, id, token, failure, max_attempts);
-  return trilha_pg_write_under_token(store, trilha_sql_postgres_dead_letter_settle, &p, deadline, err);
+  if (failure == NULL)
+    return trilha_pg_write_under_token(store, trilha_sql_postgres_dead_letter_settle, &p, deadline, err);
+  trilha_pg_add_uuid(&p, failure->event_id);
+  trilha_pg_add_text(&p, failure->colonia);
+  add_cause(&p, failure->cause);
+  return trilha_pg_write_under_token(store, trilha_sql_postgres_dead_letter_settle_failure, &p, deadline, err);
 }
 
 static trilha_status dead_letter_extend(trilha_store *store, int64_t id, int64_t token, int64_t lease_ms,

@@ -333,6 +333,8 @@ void trilha_pg_write_transaction_done(trilha_pg_write_transaction *w);
 trilha_status trilha_pg_after_commit(trilha_status status, trilha_pg_reach reach, trilha_error *err);
 
 #define TRILHA_PG_ACKNOWLEDGES_NOTHING "/* acknowledges nothing */"
+/* The same for a statement that changes nothing, so that its outcome is never unknown. */
+#define TRILHA_PG_ONLY_READS "/* only reads */"
 
 /* Runs the steps that end a writing transaction, with or without COMMIT as the last, and returns OK only when a
  * synchronous standby has what the transaction wrote and what it found already written. A statement that only reads or

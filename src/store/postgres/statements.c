@@ -167,7 +167,7 @@ static trilha_status on_outbox(trilha_outbox_store *store, const trilha_statemen
   const query *q = &QUERIES[call->statement];
   TRILHA_BUFFER_SCOPED sql;
   trilha_buffer_init(&sql, 0);
-  if (!writes(call)) trilha_buffer_add_string(&sql, TRILHA_PG_ACKNOWLEDGES_NOTHING);
+  if (!writes(call)) trilha_buffer_add_string(&sql, TRILHA_PG_ONLY_READS);
   trilha_buffer_add_string(&sql, q->sql);
   trilha_status status = trilha_buffer_check(&sql, err);
   if (status == TRILHA_OK) status = trilha_pg_outbox_call(trilha_pg_outbox_of(store), sql.data, &p, &r, err);

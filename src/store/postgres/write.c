@@ -99,11 +99,10 @@ trilha_status trilha_pg_confirm_store(trilha_store *store, trilha_deadline deadl
 
 /* --- committing --------------------------------------------------------------------------------------------------- */
 
-static bool acknowledges(const trilha_pg_step *steps, size_t count) {
-  static const char mark[] = TRILHA_PG_ACKNOWLEDGES_NOTHING;
+static bool is_marked(const trilha_pg_step *steps, size_t count, trilha_text mark) {
   for (size_t i = 0; i < count; i++)
-    if (strncmp(steps[i].sql, mark, sizeof mark - 1) == 0) return false;
-  return true;
+    if (strncmp(steps[i].sql, mark.data, mark.size) == 0) return true;
+  return false;
 }
 
 /* Runs the steps, and asks just before the commit whether it will skip the wait for the standby. */
@@ -126,10 +125,11 @@ static trilha_status run_and_ask(trilha_pg_connection *c, const trilha_pg_step *
 
 trilha_status trilha_pg_commit(trilha_pg_connection *c, const trilha_pg_step *steps, size_t count, bool durable,
                                trilha_deadline deadline, PGresult **ret_results, trilha_error *err) {
-  if (!durable || !acknowledges(steps, count)) {
+  const bool only_reads = is_marked(steps, count, TRILHA_TEXT(TRILHA_PG_ONLY_READS));
+  if (only_reads || !durable || is_marked(steps, count, TRILHA_TEXT(TRILHA_PG_ACKNOWLEDGES_NOTHING))) {
     trilha_pg_reach reach;
     trilha_status status = trilha_pg_run(c, steps, count, deadline, ret_results, &reach, err);
-    return trilha_pg_after_commit(status, reach, err);
+    return only_reads ? status : trilha_pg_after_commit(status, reach, err);
   }
   bool skipped = false;
   trilha_status status = run_and_ask(c, steps, count, deadline, ret_results, &skipped, err);

@@ -38,6 +38,16 @@ static trilha_status find(trilha_sqlite_connection *c, const char *event_id, tri
   return TRILHA_OK;
 }
 
+static trilha_status set_cause(trilha_sqlite_connection *c, int64_t id, const trilha_cause *cause, trilha_error *err) {
+  if (cause == NULL) return TRILHA_OK;
+  sqlite3_stmt *s = NULL;
+  const trilha_status status = trilha_sqlite_prepare(c, TRILHA_SQLITE_DEAD_LETTER_SET_CAUSE, &s, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(s, 1, id);
+  for (int i = 0; i < TRILHA_CAUSE_COLUMNS; i++) trilha_sqlite_bind(s, 2 + i, trilha_cause_column(cause, i));
+  return trilha_sqlite_execute(c, s, err);
+}
+
 static trilha_status insert(trilha_sqlite_connection *c, const trilha_failure *f, const char *event_id, const char *now,
                             trilha_error *err) {
   sqlite3_stmt *s = NULL;
@@ -50,7 +60,8 @@ static trilha_status insert(trilha_sqlite_connection *c, const trilha_failure *f
   trilha_sqlite_bind(s, 5, f->mensagem_erro);
   trilha_sqlite_bind(s, 6, f->pilha_erro);
   trilha_sqlite_bind(s, 7, trilha_text_of(now));
-  return trilha_sqlite_execute(c, s, err);
+  status = trilha_sqlite_execute(c, s, err);
+  return status == TRILHA_OK ? set_cause(c, sqlite3_last_insert_rowid(c->db), f->cause, err) : status;
 }
 
 static trilha_status renew(trilha_sqlite_connection *c, const trilha_failure *f, const letter *l, const char *state,
@@ -66,7 +77,8 @@ static trilha_status renew(trilha_sqlite_connection *c, const trilha_failure *f,
   trilha_sqlite_bind(s, 6, trilha_text_of(state));
   sqlite3_bind_int64(s, 7, l->attempts);
   if (strcmp(state, "failed_permanent") == 0) trilha_sqlite_bind(s, 8, trilha_text_of(now));
-  return trilha_sqlite_execute(c, s, err);
+  status = trilha_sqlite_execute(c, s, err);
+  return status == TRILHA_OK ? set_cause(c, l->id, f->cause, err) : status;
 }
 
 static trilha_status drop_lease(trilha_sqlite_connection *c, int64_t id, trilha_error *err) {

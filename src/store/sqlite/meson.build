@@ -74,6 +74,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20270102110000_kafka_first_start.sql',
     '../../../sql/sqlite/migrations/20270102235959_needs_0_3_0.sql',
     '../../../sql/sqlite/migrations/20270103120000_erased_mentions.sql',
+    '../../../sql/sqlite/migrations/20270103122000_causes.sql',
     '../../../sql/sqlite/migrations/20270103235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -141,6 +142,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20270102090000_outbox_crash_pause.sql',
     '../../../sql/sqlite/outbox/20270102235959_needs_0_3_0.sql',
     '../../../sql/sqlite/outbox/20270103121000_outbox_handler_places.sql',
+    '../../../sql/sqlite/outbox/20270103122000_outbox_causes.sql',
     '../../../sql/sqlite/outbox/20270103235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -176,6 +178,7 @@ sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sq
     '../../../sql/sqlite/queries/takeover.sql',
     '../../../sql/sqlite/queries/delayed.sql',
     '../../../sql/sqlite/queries/registry_applied.sql',
+    '../../../sql/sqlite/queries/causes.sql',
     '../../../sql/sqlite/queries/repair.sql', '../../../sql/sqlite/queries/growth.sql',
     '../../../sql/sqlite/queries/instances.sql',
     '../../../sql/sqlite/queries/purge.sql',

@@ -45,6 +45,7 @@ static const char *const query_texts[TRILHA_SQLITE_QUERIES] = {
     [TRILHA_SQLITE_DEAD_LETTER_FIND] = trilha_sql_sqlite_dead_letter_find,
     [TRILHA_SQLITE_DEAD_LETTER_INSERT] = trilha_sql_sqlite_dead_letter_insert,
     [TRILHA_SQLITE_DEAD_LETTER_RENEW] = trilha_sql_sqlite_dead_letter_renew,
+    [TRILHA_SQLITE_DEAD_LETTER_SET_CAUSE] = trilha_sql_sqlite_dead_letter_set_cause,
     [TRILHA_SQLITE_DEAD_LETTER_RESOLVE] = trilha_sql_sqlite_dead_letter_resolve,
     [TRILHA_SQLITE_DEAD_LETTER_CLOSE] = trilha_sql_sqlite_dead_letter_close,
     [TRILHA_SQLITE_DEAD_LETTER_RETRYING] = trilha_sql_sqlite_dead_letter_retrying,

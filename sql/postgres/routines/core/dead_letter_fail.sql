@@ -31,6 +31,7 @@ BEGIN
         ultima_tentativa = clock_timestamp(), status = state, tentativas = d.tentativas,
         resolvido_em = CASE WHEN state = 'failed_permanent' THEN clock_timestamp() END
     WHERE id = d.id;
+    DELETE FROM core.dead_letter_cause WHERE dead_letter_id = d.id;
     RETURN d.tentativas;
 END
 $$;

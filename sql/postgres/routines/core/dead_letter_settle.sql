@@ -21,6 +21,7 @@ BEGIN
         UPDATE core.dead_letter_queue SET status = CASE WHEN d.tentativas >= p_max THEN 'failed_permanent' ELSE 'pendente' END,
             resolvido_em = CASE WHEN d.tentativas >= p_max THEN clock_timestamp() END,
             handler_nome = p_handler, mensagem_erro = p_message, pilha_erro = p_stack, ultima_tentativa = clock_timestamp() WHERE id = p_id;
+        DELETE FROM core.dead_letter_cause WHERE dead_letter_id = p_id;
     END IF;
     RETURN true;
 END

@@ -12,6 +12,7 @@ BEGIN
         AND r.status IN ('done', 'withdrawn') AND coalesce(r.done_at, r.created_at) < before;
     IF chosen = '{}' THEN RETURN 0; END IF;
     DELETE FROM core.dead_letter_lease l WHERE l.dead_letter_id = ANY (chosen);
+    DELETE FROM core.dead_letter_cause c WHERE c.dead_letter_id = ANY (chosen);
     DELETE FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = ANY (chosen);
     WITH purged AS (DELETE FROM core.dead_letter_queue d WHERE d.id = ANY (chosen) RETURNING d.colonia, d.event_id, d.sequence_number),
     failures AS (DELETE FROM core.kafka_failure f USING purged p WHERE (f.colonia, f.event_id) = (p.colonia, p.event_id))

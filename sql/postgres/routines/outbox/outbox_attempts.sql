@@ -2,8 +2,5 @@
 CREATE OR REPLACE FUNCTION {{p}}outbox_attempts(p_message uuid)
     RETURNS TABLE (destination text, attempt bigint, at timestamptz, worker text, error_code text, error_text text)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT d.name, a.attempt, a.at, a.worker, a.error_code, {{p}}outbox_public_cause(a.error_code, a.error_text) FROM {{p}}outbox_message m
-    LEFT JOIN {{p}}outbox_attempt a ON a.aggregate_id = m.aggregate_id AND a.aggregate_sequence = m.aggregate_sequence
-    LEFT JOIN {{p}}outbox_destination d ON d.destination = a.destination
-    WHERE m.message_id = p_message ORDER BY a.at, d.name, a.attempt
+    SELECT a.destination, a.attempt, a.at, a.worker, a.error_code, a.error_text FROM {{p}}outbox_attempt_causes(p_message) a
 $$;

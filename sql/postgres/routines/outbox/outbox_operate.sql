@@ -8,6 +8,7 @@ DECLARE
     m {{p}}outbox_message%ROWTYPE;
     l record;
     d smallint;
+    due timestamptz;
     said text := nullif(p_reconciliation, '');
 BEGIN
     SELECT * INTO m FROM {{p}}outbox_message o WHERE o.message_id = p_message;
@@ -44,12 +45,12 @@ BEGIN
     ELSE
         UPDATE {{p}}outbox_lane o SET state = 'R', attempts = 0, due_at = clock_timestamp(), lease_owner = NULL, error_code = NULL, error_text = NULL,
             failed_at = NULL, head_sequence = m.aggregate_sequence + p_discard::int
-        WHERE o.ctid = l.row_at;
+        WHERE o.ctid = l.row_at RETURNING o.due_at INTO due;
     END IF;
     INSERT INTO {{p}}outbox_operation (action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)
     VALUES (CASE WHEN p_discard THEN 'trilha.outbox-message.discarded' ELSE 'trilha.outbox-message.retried' END, d, m.aggregate_id,
         m.aggregate_sequence, p_message, p_user, p_reason, said);
-    IF p_discard THEN PERFORM {{p}}outbox_lane_park(d, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence + 1); END IF;
+    IF p_discard THEN PERFORM {{p}}outbox_lane_park(d, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence + 1, due); END IF;
     PERFORM {{p}}outbox_hint();
 END
 $$;

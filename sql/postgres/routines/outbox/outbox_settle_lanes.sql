@@ -10,6 +10,7 @@
 --   held      Another dispatcher has the message's type. The lane waits for outbox_path_take().
 -- p_delays is in milliseconds, and 0 where the outcome has none. The last four outcomes have a code and an error text.
 -- p_messages is the message that failed, else the last one delivered, or NULL.
+-- p_causes has three entries for each lane: its cause's id, class and location. It may end after the last cause.
 --
 -- p_places is the address that each lane's row had at its claim, on the server that started at p_server. A row that has
 -- moved since is looked up in outbox_lane_due.
@@ -20,7 +21,8 @@
 -- READ COMMITTED. Parking never updates the row of an aggregate that has lane_keys.
 CREATE OR REPLACE FUNCTION {{p}}outbox_settle_lanes(p_destination smallint, p_places tid[], p_tenants text[],
     p_dues timestamptz[], p_aggregates bigint[], p_tokens bigint[], p_nexts bigint[], p_outcomes text[],
-    p_delays bigint[], p_codes text[], p_errors text[], p_messages uuid[], p_server timestamptz)
+    p_delays bigint[], p_codes text[], p_errors text[], p_messages uuid[], p_server timestamptz,
+    p_causes text[] DEFAULT NULL)
     RETURNS TABLE (settled boolean)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
     SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off
@@ -159,7 +161,8 @@ BEGIN
 
     IF p_outcomes && '{failed, spared, dead, held}' THEN
         PERFORM {{p}}outbox_attempt_add(p_destination, p_aggregates[x.place], p_nexts[x.place], clock_timestamp(),
-            (SELECT o.lease_owner FROM {{p}}outbox_lane o WHERE o.ctid = x.row_at), p_codes[x.place], p_errors[x.place])
+            (SELECT o.lease_owner FROM {{p}}outbox_lane o WHERE o.ctid = x.row_at), p_codes[x.place], p_errors[x.place],
+            p_causes[3 * x.place - 2 : 3 * x.place])
         FROM unnest(places, rows_at) x (place, row_at)
         WHERE p_outcomes[x.place] IN ('failed', 'spared', 'dead');
         FOREACH i IN ARRAY places LOOP

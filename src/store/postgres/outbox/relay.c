@@ -163,7 +163,7 @@ static void add_kinds(trilha_pg_parameters *p, const trilha_lane_outcome *outcom
 }
 
 /* The codes, then the texts. */
-static void add_causes(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count) {
+static void add_errors(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count) {
   for (int part = 0; part < 2; part++) {
     trilha_pg_array_begin(p, TRILHA_PG_TEXT, count);
     for (size_t i = 0; i < count; i++) {
@@ -172,6 +172,15 @@ static void add_causes(trilha_pg_parameters *p, const trilha_lane_outcome *outco
     }
     trilha_pg_array_end(p);
   }
+}
+
+static void add_causes(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count) {
+  while (count > 0 && outcomes[count - 1].cause == NULL) count--;
+  trilha_pg_array_begin(p, TRILHA_PG_TEXT, count * TRILHA_CAUSE_COLUMNS);
+  for (size_t i = 0; i < count; i++)
+    for (int column = 0; column < TRILHA_CAUSE_COLUMNS; column++)
+      trilha_pg_element_text(p, trilha_cause_column(outcomes[i].cause, column));
+  trilha_pg_array_end(p);
 }
 
 static void add_last_messages(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count) {
@@ -230,8 +239,9 @@ trilha_status trilha_pg_outbox_settle_with_breakers(trilha_outbox_store *store, 
   add_numbers(&p, outcomes, count, next_of);
   add_kinds(&p, outcomes, count);
   add_numbers(&p, outcomes, count, delay_of);
-  add_causes(&p, outcomes, count);
+  add_errors(&p, outcomes, count);
   add_last_messages(&p, outcomes, count);
+  add_causes(&p, outcomes, count);
   trilha_status status = set != NULL
                              ? call_with_breakers(trilha_pg_outbox_of(store), &p, set, &r, err)
                              : trilha_pg_outbox_call_either(trilha_pg_outbox_of(store), trilha_pg_outbox_call_often,
