@@ -112,6 +112,11 @@ CREATE FUNCTION billing.outbox_answers_store(p_destination text, p_answers jsonb
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_attempt_add(p_destination smallint, p_aggregate bigint, p_head bigint, p_at timestamp with time zone, p_worker text, p_code text, p_text text) RETURNS void
     LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_attempt_add(p_destination smallint, p_aggregate bigint, p_head bigint, p_at timestamp with time zone, p_worker text, p_code text, p_text text, p_cause text[]) RETURNS void
+    LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_attempt_causes(p_message uuid) RETURNS TABLE(destination text, attempt bigint, at timestamp with time zone, worker text, error_code text, error_text text, cause text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_attempts(p_message uuid) RETURNS TABLE(destination text, attempt bigint, at timestamp with time zone, worker text, error_code text, error_text text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -131,6 +136,12 @@ CREATE FUNCTION billing.outbox_backlog_types(p_all_delayed boolean) RETURNS TABL
 CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_blocked_causes(p_tenant text, p_limit bigint, p_by_cause boolean) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone, cause text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET enable_hashjoin TO 'on'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_blocked_groups(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -399,6 +410,8 @@ CREATE FUNCTION billing.outbox_handler_places_put(p_places jsonb) RETURNS void
 CREATE FUNCTION billing.outbox_handlers() RETURNS TABLE(destination text, guarantee text, because text, worker text, declared_at timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_head_cause(p_destination smallint, p_aggregate bigint, p_head bigint, p_failed_at timestamp with time zone) RETURNS TABLE(cause text, error_class text, error_location text)
+    LANGUAGE sql STABLE;
 CREATE FUNCTION billing.outbox_hide_error_text() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -494,7 +507,15 @@ CREATE FUNCTION billing.outbox_jump_rule_set(p_distance bigint, p_announce_ms bi
 CREATE FUNCTION billing.outbox_jump_target(p_highest bigint) RETURNS bigint
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_lane_causes(p_tenant text, p_destination text, p_state text, p_code text, p_before timestamp with time zone, p_limit bigint, p_after bigint, p_cause text) RETURNS TABLE(destination text, tenant_id text, aggregate_type text, aggregate_key text, status text, head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamp with time zone, owner text, error_code text, error_text text, behind bigint, head_at timestamp with time zone, failed_at timestamp with time zone, place bigint, held text, cause text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET enable_hashjoin TO 'on'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_lane_park(p_destination smallint, p_tenant text, p_type text, p_key text, p_head bigint) RETURNS void
+    LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_lane_park(p_destination smallint, p_tenant text, p_type text, p_key text, p_head bigint, p_due timestamp with time zone) RETURNS void
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_lanes(p_tenant text, p_destination text, p_state text, p_code text, p_before timestamp with time zone, p_limit bigint, p_after bigint) RETURNS TABLE(destination text, tenant_id text, aggregate_type text, aggregate_key text, status text, head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamp with time zone, owner text, error_code text, error_text text, behind bigint, head_at timestamp with time zone, failed_at timestamp with time zone, place bigint, held text)
     LANGUAGE sql STABLE SECURITY DEFINER
@@ -573,6 +594,11 @@ CREATE FUNCTION billing.outbox_numbering(p_aggregates bigint[]) RETURNS bigint
 CREATE FUNCTION billing.outbox_only_refused(p_destination text) RETURNS SETOF uuid
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_only_refused(p_destination text, p_messages jsonb) RETURNS SETOF uuid
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text, p_override boolean) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -811,6 +837,11 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_last_answered()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_unreconciled(text, jsonb)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_only_refused(text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_only_refused(text, jsonb)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_head_cause(smallint, bigint, bigint, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_attempt_causes(uuid)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_blocked_causes(text, bigint, boolean)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_lane_causes(text, text, text, text, timestamptz, bigint, bigint, text)', 'operator,reader', 'EXECUTE', ''),
     ('table', 'outbox_delayed', '', 'SELECT', ''),
     ('function', 'outbox_refuse_message_id()', '', 'EXECUTE', ''),
     ('function', 'outbox_delayed_check_id(uuid)', '', 'EXECUTE', ''),
@@ -839,6 +870,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_enqueue_special(text, text, text, bigint, boolean, bigint, bigint, timestamptz, bigint, boolean)', '', 'EXECUTE', ''),
     ('function', 'outbox_lanes_wake(smallint)', '', 'EXECUTE', ''),
     ('function', 'outbox_lane_park(smallint, text, text, text, bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_lane_park(smallint, text, text, text, bigint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_breaker_forget_lane()', '', 'EXECUTE', ''),
     ('function', 'outbox_breakers()', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_breaker_store(smallint, bigint, timestamptz, bigint, bigint, timestamptz, bigint, timestamptz, timestamptz, boolean, text, text, timestamptz, boolean)', 'relay', 'EXECUTE', ''),
@@ -887,6 +919,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_attempt', '', 'SELECT', ''),
     ('table', 'outbox_pause', '', 'SELECT', ''),
     ('function', 'outbox_attempt_add(smallint, bigint, bigint, timestamptz, text, text, text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_attempt_add(smallint, bigint, bigint, timestamptz, text, text, text, text[])', '', 'EXECUTE', ''),
     ('function', 'outbox_lease_expired(smallint, bigint, bigint, timestamptz, text, integer)', '', 'EXECUTE', ''),
     ('function', 'outbox_attempts_purge()', '', 'EXECUTE', ''),
     ('function', 'outbox_attempts(uuid)', 'operator', 'EXECUTE', ''),
@@ -918,7 +951,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_renew(smallint, text, timestamptz, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_settle(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], bigint[], bigint[], text[], text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_settle(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], bigint[], bigint[], text[], text[], uuid[], timestamptz)', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_settle_lanes(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], text[], bigint[], text[], text[], uuid[], timestamptz)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_settle_lanes(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], text[], bigint[], text[], text[], uuid[], timestamptz, text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_end(text, bigint, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
@@ -1307,7 +1340,7 @@ CREATE FUNCTION billing.outbox_settle(p_destination smallint, p_places tid[], p_
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_settle_lanes(p_destination smallint, p_places tid[], p_tenants text[], p_dues timestamp with time zone[], p_aggregates bigint[], p_tokens bigint[], p_nexts bigint[], p_outcomes text[], p_delays bigint[], p_codes text[], p_errors text[], p_messages uuid[], p_server timestamp with time zone) RETURNS TABLE(settled boolean)
+CREATE FUNCTION billing.outbox_settle_lanes(p_destination smallint, p_places tid[], p_tenants text[], p_dues timestamp with time zone[], p_aggregates bigint[], p_tokens bigint[], p_nexts bigint[], p_outcomes text[], p_delays bigint[], p_codes text[], p_errors text[], p_messages uuid[], p_server timestamp with time zone, p_causes text[] DEFAULT NULL::text[]) RETURNS TABLE(settled boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -1414,6 +1447,7 @@ CREATE FUNCTION billing.outbox_trail(p_operation bigint, p_upkeep bigint, p_limi
 CREATE FUNCTION billing.outbox_unreconciled(p_destination text, p_messages jsonb, OUT unknown bigint, OUT refused bigint) RETURNS record
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_waiting_only_at(p_type text, p_destination text, p_other text, p_routed boolean) RETURNS TABLE(message_id uuid, total bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
@@ -1549,7 +1583,10 @@ CREATE TABLE billing.outbox_attempt (
     at timestamp with time zone NOT NULL,
     worker text,
     error_code text,
-    error_text text
+    error_text text,
+    cause text,
+    error_class text,
+    error_location text
 );
 ALTER TABLE ONLY billing.outbox_attempt ALTER COLUMN error_text SET STATISTICS 0;
 CREATE TABLE billing.outbox_breaker (
@@ -2239,6 +2276,7 @@ CREATE UNIQUE INDEX outbox_lane_due ON billing.outbox_lane USING btree (destinat
 CREATE INDEX outbox_lane_leased ON billing.outbox_lane USING btree (destination, tenant_id, due_at) WHERE (state = 'L'::"char");
 CREATE UNIQUE INDEX outbox_operation_discarded ON billing.outbox_operation USING btree (aggregate_id, aggregate_sequence, destination) WHERE (action = 'trilha.outbox-message.discarded'::text);
 CREATE INDEX outbox_operation_message ON billing.outbox_operation USING btree (message_id);
+CREATE INDEX outbox_operation_resent ON billing.outbox_operation USING btree (aggregate_id) WHERE (action = 'trilha.outbox-message.resent'::text);
 CREATE INDEX outbox_purged_due ON billing.outbox_purged USING btree (delivered_at, aggregate_id);
 CREATE INDEX outbox_receipt_applied ON billing.outbox_receipt USING btree (id) WHERE (fact = 'Applied'::text);
 CREATE INDEX outbox_receipt_message ON billing.outbox_receipt USING btree (message_id, destination, id);

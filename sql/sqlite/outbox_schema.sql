@@ -223,7 +223,7 @@ CREATE TABLE billing_outbox_attempt (
     at_us              INTEGER NOT NULL,
     worker             TEXT,
     error_code         TEXT,
-    error_text         TEXT,
+    error_text         TEXT, cause TEXT, error_class TEXT, error_location TEXT,
     CONSTRAINT outbox_attempt_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, destination, attempt)
 ) STRICT, WITHOUT ROWID;
 
@@ -855,6 +855,8 @@ CREATE UNIQUE INDEX billing_outbox_operation_discarded ON billing_outbox_operati
     WHERE action = 'trilha.outbox-message.discarded';
 
 CREATE INDEX billing_outbox_operation_message ON billing_outbox_operation (message_id);
+
+CREATE INDEX billing_outbox_operation_resent ON billing_outbox_operation (aggregate_id) WHERE action = 'trilha.outbox-message.resent';
 
 CREATE TRIGGER billing_outbox_discard_undoes_renumbering AFTER INSERT ON billing_outbox_operation WHEN NEW.action = 'trilha.outbox-message.discarded' BEGIN
     DELETE FROM billing_outbox_renumbered WHERE aggregate_id = NEW.aggregate_id AND destination = NEW.destination AND refused_sequence = NEW.aggregate_sequence;
