@@ -245,6 +245,9 @@ CREATE FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id 
 CREATE FUNCTION core.dead_letter_resolve(p_event_id uuid, p_colonia text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.dead_letter_set_cause(p_event_id uuid, p_colonia text, p_cause text, p_class text, p_location text) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_failed boolean, p_handler text, p_message text, p_stack text, p_max bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1100,6 +1103,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'dead_letters_dismiss(text, jsonb, text, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'consumers_retire(text, jsonb, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'consumer_end_retirement()', '', 'EXECUTE', ''),
+    ('table', 'dead_letter_cause', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'dead_letter_set_cause(uuid, text, text, text, text)', 'writer', 'EXECUTE', ''),
     ('table', 'restore_step', '', 'SELECT', ''),
     ('function', 'restore_identity()', '', 'EXECUTE', ''),
     ('function', 'restore_sequences(boolean)', '', 'EXECUTE', ''),
@@ -1399,6 +1404,12 @@ CREATE TABLE core.cursor_anchor (
     token bigint DEFAULT 0 NOT NULL,
     writes bigint DEFAULT 0 NOT NULL,
     progress_after bigint
+);
+CREATE TABLE core.dead_letter_cause (
+    dead_letter_id bigint NOT NULL,
+    cause text NOT NULL,
+    error_class text NOT NULL,
+    error_location text
 );
 CREATE TABLE core.dead_letter_dismissal (
     dead_letter_id bigint NOT NULL,
@@ -1794,6 +1805,8 @@ ALTER TABLE ONLY core.copy_detached
     ADD CONSTRAINT copy_detached_pkey PRIMARY KEY (at);
 ALTER TABLE ONLY core.cursor_anchor
     ADD CONSTRAINT cursor_anchor_pkey PRIMARY KEY (colonia, tipo);
+ALTER TABLE ONLY core.dead_letter_cause
+    ADD CONSTRAINT dead_letter_cause_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.dead_letter_dismissal
     ADD CONSTRAINT dead_letter_dismissal_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.dead_letter_lease
@@ -2072,6 +2085,8 @@ GRANT ALL ON FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_enti
 GRANT ALL ON FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_resolve(p_event_id uuid, p_colonia text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letter_resolve(p_event_id uuid, p_colonia text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.dead_letter_set_cause(p_event_id uuid, p_colonia text, p_cause text, p_class text, p_location text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.dead_letter_set_cause(p_event_id uuid, p_colonia text, p_cause text, p_class text, p_location text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_failed boolean, p_handler text, p_message text, p_stack text, p_max bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_failed boolean, p_handler text, p_message text, p_stack text, p_max bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
@@ -2477,6 +2492,9 @@ GRANT SELECT ON TABLE core.copy_detached TO trilha_writer;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_operator;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_reader;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_writer;
+GRANT SELECT ON TABLE core.dead_letter_cause TO trilha_operator;
+GRANT SELECT ON TABLE core.dead_letter_cause TO trilha_reader;
+GRANT SELECT ON TABLE core.dead_letter_cause TO trilha_writer;
 GRANT SELECT ON TABLE core.dead_letter_dismissal TO trilha_operator;
 GRANT SELECT ON TABLE core.dead_letter_dismissal TO trilha_reader;
 GRANT SELECT ON TABLE core.dead_letter_dismissal TO trilha_writer;

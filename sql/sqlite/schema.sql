@@ -305,6 +305,13 @@ CREATE TABLE core_cursor_anchor (
     PRIMARY KEY (colonia, tipo)
 ) STRICT, WITHOUT ROWID;
 
+CREATE TABLE core_dead_letter_cause (
+    dead_letter_id INTEGER PRIMARY KEY,
+    cause          TEXT NOT NULL,
+    error_class    TEXT NOT NULL,
+    error_location TEXT
+) STRICT;
+
 CREATE TABLE core_dead_letter_dismissal (
     dead_letter_id INTEGER PRIMARY KEY,
     dismissed_at   TEXT NOT NULL DEFAULT (substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'),
@@ -364,6 +371,11 @@ CREATE INDEX core_dead_letter_queue_status_colonia_idx ON core_dead_letter_queue
 
 CREATE INDEX core_dead_letter_queue_status_idx         ON core_dead_letter_queue (status);
 
+CREATE TRIGGER core_dead_letter_queue_failed_again AFTER UPDATE OF handler_nome ON core_dead_letter_queue
+BEGIN
+    DELETE FROM core_dead_letter_cause WHERE dead_letter_id = NEW.id;
+END;
+
 CREATE TRIGGER core_dead_letter_queue_insert_erased AFTER INSERT ON core_dead_letter_queue WHEN NEW.mensagem_erro GLOB '*SUBJECT_ERASED]'
 BEGIN
     UPDATE core_dead_letter_queue SET status = status WHERE id = NEW.id;
@@ -378,6 +390,11 @@ CREATE TRIGGER core_dead_letter_queue_resolve_erased AFTER UPDATE ON core_dead_l
 WHEN NEW.status IN ('pendente', 'failed_permanent') AND NEW.mensagem_erro = 'the handler requires the full payload, and a data subject of this event was erased [SUBJECT_ERASED]'
 BEGIN
     UPDATE core_dead_letter_queue SET status = 'resolved', resolvido_em = substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z' WHERE id = NEW.id;
+END;
+
+CREATE TRIGGER core_dead_letter_queue_takes_cause AFTER DELETE ON core_dead_letter_queue
+BEGIN
+    DELETE FROM core_dead_letter_cause WHERE dead_letter_id = OLD.id;
 END;
 
 CREATE TABLE core_erased_mention (
