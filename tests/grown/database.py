@@ -53,11 +53,16 @@ class Database(contextlib.ExitStack):
         self.callback(postgres.disconnect, self.direct_url)
         self.query(f"SET ROLE {name}; {''.join(map(TABLES.format, modules))} CREATE TABLE public.bugs (name text); RESET ROLE")
 
-        file = self.enter_context(tempfile.NamedTemporaryFile())
+        self.proxy, self.password = proxy, password
+        self.url, self.gauge = self.add_proxy()
+
+    def add_proxy(self) -> tuple[str, Gauge]:
+        """Returns another URL for the application, whose round trips are counted apart."""
+        file, parts = self.enter_context(tempfile.NamedTemporaryFile()), urllib.parse.urlsplit(self.direct_url)
         file.truncate(ctypes.sizeof(Gauge))
-        self.gauge = Gauge.from_buffer(mmap.mmap(file.fileno(), 0))
-        process = self.enter_context(subprocess.Popen([proxy, str(parts.port), file.name], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-        self.url = parts._replace(netloc=f"{name}:{password}@127.0.0.1:{int(process.stdout.readline())}", path=name, query="").geturl()
+        process = self.enter_context(subprocess.Popen([self.proxy, str(parts.port), file.name], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        url = parts._replace(netloc=f"{self.name}:{self.password}@127.0.0.1:{int(process.stdout.readline())}", query="").geturl()
+        return url, Gauge.from_buffer(mmap.mmap(file.fileno(), 0))
 
     def query(self, sql: str) -> list[tuple[str, ...]]:
         return postgres.query(self.direct_url, sql)

@@ -168,17 +168,19 @@ def test_an_outage_of_the_database_shows_at_the_next_probe_and_ends_without_a_re
 
 @tap.only_if(LANGUAGE == "nestjs")  # the others do not install at their start
 def test_a_start_with_nothing_to_install_takes_no_migration_lock_and_few_round_trips() -> None:
+    """Relays and probes poll, so their round trips grow with a start's duration. The start that is counted has neither."""
     system = running()
-    idle = system.cost_of(lambda: time.sleep(5))
+    url, gauge = system.database.add_proxy()
     system.database.query(f"SELECT pg_advisory_lock({MIGRATION_LOCK})")
     try:
-        start = system.cost_of(lambda: system.add().await_ready())
+        system.add().await_ready()
+        counted = container.Container(application().image, "counted", system.logs / "counted.log", {"DATABASE": url, "ONLY_INSTALL": "1"})
+        assert counted.process.wait() == 0, counted.log()[-4000:]
     finally:
         system.database.query(f"SELECT pg_advisory_unlock({MIGRATION_LOCK})")
     assert system.serving.pop().stop()
-    own = start.round_trips - start.seconds * idle.round_trips / idle.seconds
-    print(f"# one further replica, up to its first probe that succeeds: about {own:.0f} round trips", flush=True)
-    assert own <= 45 * MODULES
+    print(f"# a start without relays: {gauge.round_trips} round trips", flush=True)
+    assert MODULES < gauge.round_trips <= 40 + 14 * MODULES  # about ten each, and a few for each connection
 
 
 def test_a_burst_on_few_accounts_keeps_their_order() -> None:

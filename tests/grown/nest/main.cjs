@@ -50,6 +50,7 @@ Module({
 
 async function main() {
   const app = await NestFactory.create(AppModule);
+  if (process.env.ONLY_INSTALL) return (await app.init()).close();
   app.enableShutdownHooks();
   await app.listen(0, '127.0.0.1');
   console.log(`Now listening on: ${await app.getUrl()}`);

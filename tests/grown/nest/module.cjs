@@ -54,7 +54,7 @@ function feature({ name, previous, next, steps }) {
   class Feature {}
   const routes = Object.fromEntries(Array.from({ length: steps }, (_, i) => [`${name}.step${i + 1}`, next]));
   const relay = process.env.MAX_ATTEMPTS ? { maxAttempts: Number(process.env.MAX_ATTEMPTS) } : undefined;
-  const outbox = OutboxModule.register({ schema, origin: name, install: { routes }, relay });
+  const outbox = OutboxModule.register({ schema, origin: name, install: { routes }, relay: process.env.ONLY_INSTALL ? false : relay });
   Module({ imports: [outbox], providers: [Service] })(Feature);
   return { Feature, Service };
 }
