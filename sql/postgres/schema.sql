@@ -440,7 +440,9 @@ CREATE TABLE core.kafka_position (
     replay_until bigint DEFAULT 0 NOT NULL,
     types_mark text,
     server_started timestamp with time zone,
-    moved_at timestamp with time zone
+    moved_at timestamp with time zone,
+    anchor_seen_us bigint,
+    last_seen_us bigint
 );
 CREATE FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) RETURNS core.kafka_position
     LANGUAGE plpgsql SECURITY DEFINER

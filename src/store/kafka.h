@@ -13,8 +13,9 @@ typedef struct trilha_kafka_partition {
 
 /* A record that a position has passed. */
 typedef struct trilha_kafka_anchor {
-  int64_t offset; /* -1: none */
-  int64_t hash;   /* 0: no record is at that offset */
+  int64_t offset;  /* -1: none */
+  int64_t hash;    /* 0: no record is at that offset */
+  int64_t seen_us; /* by then this record and all before it existed; 0: unknown */
 } trilha_kafka_anchor;
 
 typedef struct trilha_kafka_anchors {

@@ -99,10 +99,10 @@ def read_by_gate(s):
     return [json.loads(line)["payload"]["pedido"] for line in (s.path / "gated").read_text().split("\n")[:-1]]
 
 
-def spawn_gated(s, order):
+def spawn_gated(s, order, **env):
     """Returns a consumer whose handler has the order, and waits while the file `called` exists."""
     gated = f"if tee -a gated | grep -q {order}; then touch called; while test -e called; do sleep 0.1; done; fi"
-    consumer = s.spawn("consume", "--colony", "stock", "--type", TYPE, "--from", "start", "--each", "--shell", gated)
+    consumer = s.spawn("consume", "--colony", "stock", "--type", TYPE, "--from", "start", "--each", "--shell", gated, **env)
     until((s.path / "called").exists, s.log)
     return consumer
 
@@ -114,6 +114,7 @@ def recreate_during_a_call(topic, s):
     consumer = spawn_gated(s, "oldc")
     with suspended(consumer):  # so that its client does not see the topic missing
         recreate_without_offset_2(topic, s)
+        time.sleep(0.5)  # a call of this length is followed by a check
     return consumer
 
 
@@ -181,10 +182,11 @@ def test_a_topic_that_is_recreated_during_a_call_is_read_whole_although_the_coor
             orders += recreate_without_offset_2(topic, s)[:2]
             write_keyed(topic, "c", "newest")
             await_compaction(topic, 3)
+            time.sleep(0.5)  # a call of this length is followed by a check
         silent.set()
         (s.path / "called").unlink()
         end_and_read_on(s, consumer, silent, signal.SIGKILL, position=4)
-        assert s.orders() == [*orders, "newest"], (s.orders(), s.log())
+        assert s.orders() == [*orders, "newest"], (s.orders(), read_by_gate(s), s.log())
 
 
 def test_a_compacted_anchor_and_a_silent_coordinator_neither_hold_up_nor_repeat_records():
@@ -221,6 +223,39 @@ def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_is_read_w
                 assert s.orders() == ["newa", "newb", "last"], (s.orders(), s.log())
             else:
                 until(lambda: read_by_gate(s) == ["oldc", "newa", "newb", "last"], s.log)
+
+
+@on_both_stores
+def test_a_topic_that_is_recreated_and_compacted_during_a_call_is_read_whole_after_a_kill_before_the_next_check(postgres):
+    for words in ((), ("--group", "renamed")):
+        topic = Topic(1)
+        with Service(topic.settings(consume={}, properties=["session.timeout.ms=6000"]), postgres) as s:
+            compact_eagerly(topic)
+            write_abc(topic, "old")
+            consumer = spawn_gated(s, "oldc", TRILHA_FAULT="kafka.position.after_store=kill:3")
+            with suspended(consumer):
+                recreate_without_offset_2(topic, s)
+                write_keyed(topic, "a", "newest")
+                await_compaction(topic, 0)  # the older anchor
+            (s.path / "called").unlink()
+            assert consumer.wait(TIMEOUT_S) == -signal.SIGKILL and stored(s) == 3, s.log()
+            s.spawn(*consume(*words))
+            until(lambda s=s: "newest" in s.orders(), s.log)
+            assert s.orders() == ["newb", "last", "newest"], (words, s.orders(), s.log())
+
+
+def test_the_times_of_anchors_do_not_count_after_an_earlier_release_has_moved_the_position():
+    topic = Topic(1)
+    with Service(topic.settings(consume={"deduplicate_s": 0})) as s:
+        compact_eagerly(topic)
+        orders = handle_old_records(topic, s)
+        write_abc(topic, "later")
+        s.sql(f"UPDATE core.kafka_position SET next_offset = 6, end_offset = 6, anchor_offset = 5, last_offset = 5, moved_us = {time.time_ns() // 1000}")
+        write_keyed(topic, "c", "last")
+        await_compaction(topic, 5)
+        forget_group(topic)
+        s.ok(*ONCE)
+        assert s.orders() == [*orders, "last"], s.orders()
 
 
 @on_both_stores

@@ -120,4 +120,81 @@ BEGIN
 END
 $$;
 
+-- source: core/kafka_start.sql ea40cc8a5b92ee309f6e885a446cbcfe28f460812ef2b80dda62b676faf96f0a
+
+-- Stores where a new holder starts, with its types and their offsets. p_reset, unless it is -1, replaces the offsets of all other types.
+-- Returns false if the token is not the partition's.
+-- A reset or a replay also removes the rows of records that must be delivered again.
+CREATE OR REPLACE FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint,
+    p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    before bigint;
+    begins_replay boolean;
+BEGIN
+    SELECT p.next_offset, p.moved_from >= p.next_offset INTO before, begins_replay FROM core.kafka_position p
+    WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) FOR UPDATE;
+    IF NOT FOUND THEN RETURN false; END IF;
+    IF p_reset >= 0 OR begins_replay THEN
+        DELETE FROM core.kafka_window w
+        WHERE (w.colonia, w.grupo, w.topic, w.part) = (p_colonia, p_grupo, p_topic, p_part) AND (p_reset >= 0 OR w.record_offset < p_replay_until);
+    END IF;
+    UPDATE core.kafka_type t SET next_offset = coalesce(nullif(p_reset, -1), greatest(t.next_offset, before)), active = false
+    WHERE (t.colonia, t.grupo, t.topic, t.part) = (p_colonia, p_grupo, p_topic, p_part) AND (t.active OR p_reset >= 0);
+    INSERT INTO core.kafka_type SELECT p_colonia, p_grupo, p_topic, p_part, t.tipo, t.at, true FROM unnest(p_types, p_offsets) t (tipo, at)
+    ON CONFLICT ON CONSTRAINT kafka_type_pkey DO UPDATE SET next_offset = excluded.next_offset, active = true;
+    UPDATE core.kafka_position p SET next_offset = p_next, end_offset = greatest(p_end, p_next), attempt = p_attempt,
+        behind_since = CASE WHEN p_end > p_next THEN coalesce(p.behind_since, clock_timestamp()) END, updated_at = clock_timestamp(),
+        moved_at = CASE WHEN p_next <> p.next_offset OR p.moved_at IS NULL THEN clock_timestamp() ELSE p.moved_at END,
+        anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5],
+        anchor_seen_us = p_anchors[6], last_seen_us = p_anchors[7],
+        cluster_id = p_cluster, problem = p_problem, lost_records = p_lost, moved_from = NULL, replay_until = p_replay_until
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
+    RETURN true;
+END
+$$;
+
+-- source: core/kafka_step.sql 875a96095f2558ed9a5ef90b24f2dadf8c8f5eeb28ff30b7fcd35de0318232c7
+
+-- Moves a position and records the handled ids; one with a positive number in p_sequences goes to core.kafka_handled. Returns false, and the caller must
+-- roll back, if the token is not the partition's or the database has lost the move to p_from. With p_strict also if these events were handled before.
+CREATE OR REPLACE FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint,
+    p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean)
+    RETURNS boolean LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    inbox text;
+    fresh bigint;
+BEGIN
+    UPDATE core.kafka_position p SET next_offset = p_next, end_offset = greatest(p_end, p_next), attempt = p_attempt, in_kafka = p_in_kafka,
+        behind_since = CASE WHEN p_end > p_next THEN coalesce(to_timestamp(nullif(p_record_us, 0) / 1e6), p.behind_since, clock_timestamp()) END,
+        member = CASE WHEN NOT p_release THEN p.member END, updated_at = clock_timestamp(),
+        moved_at = CASE WHEN p_next <> p.next_offset OR cardinality(p_ids) > 0 THEN clock_timestamp() ELSE p.moved_at END,
+        anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5],
+        anchor_seen_us = p_anchors[6], last_seen_us = p_anchors[7]
+    WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) AND p.next_offset >= p_from
+        AND (NOT p_strict OR p.next_offset < p_next OR (p.next_offset = p_next AND cardinality(p_ids) > 0 AND 0 >= ALL (p_sequences)));
+    IF NOT FOUND THEN RETURN false; END IF;
+    IF 0 < ANY (p_sequences) THEN
+        INSERT INTO core.kafka_handled (colonia, grupo, first_sequence, last_sequence, event_ids)
+        SELECT p_colonia, p_grupo, min(i.n), max(i.n), array_agg(i.id) FROM (SELECT unnest(p_ids), unnest(p_sequences)) i (id, n)
+        WHERE i.n > 0 AND i.id IS NOT NULL GROUP BY i.n / 1024;
+        IF 0 < ALL (p_sequences) THEN RETURN true; END IF;
+        p_ids := ARRAY(SELECT i.id FROM unnest(p_ids, p_sequences) i (id, n) WHERE i.n <= 0);
+    END IF;
+    IF cardinality(p_ids) = 0 THEN RETURN true; END IF;
+    inbox := core.kafka_inbox_name(p_colonia, p_grupo);
+    IF cardinality(p_ids) >= 32 THEN -- ON CONFLICT descends the index twice for each id, and repeats are rare; fewer are not worth a subtransaction
+        BEGIN
+            INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, inbox FROM unnest(p_ids) i ORDER BY i;
+            RETURN true;
+        EXCEPTION WHEN unique_violation THEN
+            IF p_strict THEN RETURN false; END IF;
+        END;
+    END IF;
+    INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, inbox FROM unnest(p_ids) i ORDER BY i ON CONFLICT DO NOTHING;
+    GET DIAGNOSTICS fresh = ROW_COUNT;
+    RETURN fresh = cardinality(p_ids) OR NOT p_strict;
+END
+$$;
+
 DO $$ BEGIN PERFORM core.partition_install_variants(core.partition_layout()); END $$;

@@ -9,7 +9,8 @@ WHERE colonia = ?1 AND (active OR tipo NOT IN (SELECT tipo FROM core_kafka_type 
 -- name: kafka_type_offsets
 -- No locks. Reads the colony's rows of core_kafka_type. Index: the primary keys.
 SELECT t.grupo, t.topic, t.tipo, t.part, iif(t.active, max(t.next_offset, p.next_offset), t.next_offset), p.end_offset,
-    p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash, t.active,
+    p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash,
+    iif(anchor_seen_offset = anchor_offset, anchor_seen_us, 0), iif(last_seen_offset = last_offset, last_seen_us, 0), t.active,
     EXISTS (SELECT 1 FROM core_consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (t.colonia, t.grupo, 'kafka:' || t.topic)),
     EXISTS (SELECT 1 FROM core_kafka_source s WHERE (s.colonia, s.tipo, s.topic) = (t.colonia, t.tipo, t.topic)),
     NOT t.active AND p.cluster_id IS NULL, coalesce(p.moved_us, p.updated_us)

@@ -75,8 +75,9 @@ static void add_type_names(trilha_pg_parameters *p, const trilha_kafka_types *ty
 }
 
 static void add_anchors(trilha_pg_parameters *p, const trilha_kafka_anchors *a) {
-  add_numbers(p, (const int64_t[]){a->checked.offset, a->checked.hash, a->checked_end, a->last.offset, a->last.hash},
-              5);
+  const int64_t numbers[] = {a->checked.offset, a->checked.hash,    a->checked_end, a->last.offset,
+                             a->last.hash,      a->checked.seen_us, a->last.seen_us};
+  add_numbers(p, numbers, sizeof numbers / sizeof *numbers);
 }
 
 static trilha_status seed(trilha_store *store, const trilha_kafka_seeds *seeds, bool *ret_fresh, trilha_error *err) {
@@ -101,8 +102,8 @@ static trilha_status claim(trilha_store *store, const trilha_kafka_partition *pa
   trilha_pg_add_text(&p, member);
   const trilha_status status = write_one(store, trilha_sql_postgres_kafka_claim, &p, &r, err);
   if (status != TRILHA_OK) return status;
-  int64_t n[12];
-  for (int i = 0; i < 12; i++) n[i] = trilha_pg_get_i64(r, 0, i);
+  int64_t n[14];
+  for (int i = 0; i < 14; i++) n[i] = trilha_pg_get_i64(r, 0, i);
   *ret_state = (trilha_kafka_state){.next_offset = n[0],
                                     .end_offset = n[1],
                                     .attempt = n[2],
@@ -110,11 +111,11 @@ static trilha_status claim(trilha_store *store, const trilha_kafka_partition *pa
                                     .moved_from = n[4],
                                     .replay_until = n[5],
                                     .moved_us = n[6],
-                                    .anchors = {{n[7], n[8]}, n[9], {n[10], n[11]}},
-                                    .unreleased = trilha_pg_get_bool(r, 0, 12),
-                                    .in_kafka = trilha_pg_get_bool(r, 0, 13),
-                                    .offset_lost = trilha_pg_get_bool(r, 0, 14)};
-  trilha_restore_copy_text(ret_state->cluster, sizeof ret_state->cluster, trilha_pg_get_text(r, 0, 15));
+                                    .anchors = {{n[7], n[8], n[12]}, n[9], {n[10], n[11], n[13]}},
+                                    .unreleased = trilha_pg_get_bool(r, 0, 14),
+                                    .in_kafka = trilha_pg_get_bool(r, 0, 15),
+                                    .offset_lost = trilha_pg_get_bool(r, 0, 16)};
+  trilha_restore_copy_text(ret_state->cluster, sizeof ret_state->cluster, trilha_pg_get_text(r, 0, 17));
   return TRILHA_OK;
 }
 

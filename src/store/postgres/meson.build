@@ -84,6 +84,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20270102230000_routines.sql',
     '../../../sql/postgres/migrations/20270102235959_needs_0_3_0.sql',
     '../../../sql/postgres/migrations/20270103120000_erased_mentions.sql',
+    '../../../sql/postgres/migrations/20270103120500_kafka_anchor_times.sql',
     '../../../sql/postgres/migrations/20270103122000_causes.sql',
     '../../../sql/postgres/migrations/20270103230000_routines.sql',
     '../../../sql/postgres/migrations/20270103235959_needs_0_3_0.sql',

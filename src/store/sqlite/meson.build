@@ -74,6 +74,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20270102110000_kafka_first_start.sql',
     '../../../sql/sqlite/migrations/20270102235959_needs_0_3_0.sql',
     '../../../sql/sqlite/migrations/20270103120000_erased_mentions.sql',
+    '../../../sql/sqlite/migrations/20270103120500_kafka_anchor_times.sql',
     '../../../sql/sqlite/migrations/20270103122000_causes.sql',
     '../../../sql/sqlite/migrations/20270103235959_needs_0_3_0.sql',
   ),

@@ -11,7 +11,8 @@ BEGIN
         behind_since = CASE WHEN p_end > p_next THEN coalesce(to_timestamp(nullif(p_record_us, 0) / 1e6), p.behind_since, clock_timestamp()) END,
         member = CASE WHEN NOT p_release THEN p.member END, updated_at = clock_timestamp(),
         moved_at = CASE WHEN p_next <> p.next_offset OR cardinality(p_ids) > 0 THEN clock_timestamp() ELSE p.moved_at END,
-        anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5]
+        anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5],
+        anchor_seen_us = p_anchors[6], last_seen_us = p_anchors[7]
     WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) AND p.next_offset >= p_from
         AND (NOT p_strict OR p.next_offset < p_next OR (p.next_offset = p_next AND cardinality(p_ids) > 0 AND 0 >= ALL (p_sequences)));
     IF NOT FOUND THEN RETURN false; END IF;

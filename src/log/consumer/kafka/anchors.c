@@ -84,22 +84,28 @@ trilha_status trilha_kafka_compare_anchors(trilha_kafka_feed *f, const trilha_ka
   return status;
 }
 
+static bool contradicts(const trilha_kafka_probed *record, trilha_kafka_anchor anchor) {
+  return anchor.seen_us != 0 && record->next_offset <= anchor.offset && record->written_ms > anchor.seen_us / 1000;
+}
+
 /* The oldest record is the least likely to look new only because its producer's clock is ahead. */
 trilha_status trilha_kafka_is_rewritten(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
                                         int64_t passed, int64_t moved_us, bool *ret_rewritten, trilha_error *err) {
+  const trilha_kafka_anchor position = {.offset = passed - 1, .seen_us = moved_us};
   trilha_kafka_probed oldest = {0};
   const trilha_status status =
       first < passed ? trilha_kafka_probe_record(f, a, first, TRILHA_KAFKA_REQUEST_MS, &oldest, err) : TRILHA_OK;
-  *ret_rewritten = oldest.next_offset < passed && oldest.written_ms > moved_us / 1000;
+  *ret_rewritten = contradicts(&oldest, position) || contradicts(&oldest, a->at.anchors.checked) ||
+                   contradicts(&oldest, a->at.anchors.last);
   return status;
 }
 
 void trilha_kafka_note_checked(trilha_kafka_assigned *a) {
   a->unstored |=
       a->at.anchors.checked.offset != a->at.anchors.last.offset || a->at.anchors.checked_end != a->at.end_offset;
+  a->at.anchors.last.seen_us = trilha_clock_wall_us();
   a->at.anchors.checked = a->at.anchors.last;
   a->at.anchors.checked_end = a->at.end_offset;
-  a->checked_us = a->last_us = trilha_clock_wall_us();
   a->logged_unavailable = false;
 }
 
@@ -108,7 +114,7 @@ void trilha_kafka_note_delivery(trilha_kafka_assigned *a) {
 }
 
 void trilha_kafka_begin_delivery(trilha_kafka_assigned *a) {
-  a->last_us = trilha_clock_wall_us();
+  a->run_began_us = trilha_clock_wall_us();
   trilha_kafka_note_delivery(a);
 }
 
@@ -172,22 +178,21 @@ static trilha_status compare_briefly(trilha_kafka_feed *f, const trilha_kafka_as
 }
 
 /* For a position that neither its older anchor nor the group's offset confirms. A finding goes into the anchors, where
- * the next claim finds it. The stored position cannot show it, because that may have moved since the recreation. */
+ * the next claim finds it. */
 static trilha_status find_rewrite(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool *ret_rewritten,
                                   trilha_error *err) {
   trilha_kafka_anchors *anchors = &a->at.anchors;
   int64_t first = 0;
   if (anchors->checked.offset < 0) { /* so that a record of the new topic does not become the only anchor */
     anchors->checked = anchors->last;
-    a->checked_us = a->last_us;
     a->unstored = true;
   }
   if (!is_compacted(f, a)) return TRILHA_OK;
   trilha_status status =
       trilha_kafka_probe_offset(f, &a->at.partition, RD_KAFKA_OFFSET_BEGINNING, CHECK_TIMEOUT_MS, &first, err);
   if (status == TRILHA_OK)
-    status = trilha_kafka_is_rewritten(f, a, first, anchors->checked.offset + 1, a->checked_us, ret_rewritten, err);
-  if (*ret_rewritten) anchors->checked = (trilha_kafka_anchor){first, TRILHA_KAFKA_REPLACED_RECORD};
+    status = trilha_kafka_is_rewritten(f, a, first, anchors->last.offset + 1, 0, ret_rewritten, err);
+  if (*ret_rewritten) anchors->checked = (trilha_kafka_anchor){.offset = first, .hash = TRILHA_KAFKA_REPLACED_RECORD};
   return status;
 }
 
@@ -212,17 +217,4 @@ void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool bef
     f->must_retake = true;
   else if (is_confirmed)
     trilha_kafka_note_checked(a);
-}
-
-/* It also runs when the consumer stops, and takes about as long as one check without an answer at most. */
-void trilha_kafka_check_before_release(trilha_kafka_feed *f) {
-  const trilha_deadline end = trilha_deadline_in_ms(CHECK_TIMEOUT_MS);
-  f->probe.stopping = NULL;
-  for (size_t i = 0; i < f->assigned_count && !trilha_deadline_passed(end); i++) {
-    trilha_kafka_assigned *a = &f->assigned[i];
-    if (a->state != TRILHA_KAFKA_READING || !is_compacted(f, a) || a->last_us == a->checked_us) continue;
-    a->check_at = trilha_deadline_in_ms(0);
-    trilha_kafka_check(f, a, false);
-  }
-  f->probe.stopping = &f->consumer->stopping;
 }

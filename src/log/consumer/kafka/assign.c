@@ -29,6 +29,7 @@ trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a,
     a->at.next_offset = a->stored_next; /* the ids are gone, so their records must come again */
     return status;
   }
+  if (settled > 0) (void)TRILHA_FAULT("kafka.position.after_store");
   a->stored_next = move.next_offset;
   a->stored_end = move.end_offset;
   a->unstored = false;
@@ -114,7 +115,6 @@ void trilha_kafka_give_up(trilha_kafka_feed *f) {
   trilha_error error = {0}; /* a partition that stays claimed only looks like a crash to its next holder */
   trilha_kafka_window_drain(f);
   trilha_consumer_end_retry(f->consumer);
-  trilha_kafka_check_before_release(f);
   (void)trilha_kafka_set_paused(f, false, &f->client.failure); /* or they would stay paused in their next assignment */
   for (size_t i = 0; i < f->held_count; i++) trilha_kafka_held_done(&f->held[i]);
   for (size_t i = 0; i < f->assigned_count && (error.status == TRILHA_OK || error.status == TRILHA_CONFLICT); i++) {

@@ -26,10 +26,11 @@ static const trilha_kafka_item *item_of(const trilha_call *call, size_t index) {
   return d->items[(size_t)(call->due - d->due) + index];
 }
 
-trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_item *item) {
+trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_assigned *a, const trilha_kafka_item *item) {
   trilha_kafka_step step = {item->next_offset, item->record_us, {.offset = -1}};
   if (item->message != NULL)
-    step.record = (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers)};
+    step.record =
+        (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers), a->run_began_us};
   return step;
 }
 
@@ -42,12 +43,12 @@ void trilha_kafka_apply_step(trilha_kafka_move *at, trilha_kafka_step step) {
   if (at->anchors.checked.offset < 0) at->anchors.checked = at->anchors.last; /* the first record is its own check */
 }
 
-static void pass(trilha_kafka_move *at, const trilha_kafka_item *item) {
-  if (!item->again) trilha_kafka_apply_step(at, trilha_kafka_step_over(item));
+static void pass(const dispatch *d, trilha_kafka_move *at, const trilha_kafka_item *item) {
+  if (!item->again) trilha_kafka_apply_step(at, trilha_kafka_step_over(d->from, item));
 }
 
 static void pass_item(dispatch *d, const trilha_kafka_item *item) {
-  pass(&d->from->at, item);
+  pass(d, &d->from->at, item);
   d->next = (size_t)(item - d->feed->run->items) + 1;
 }
 
@@ -90,9 +91,10 @@ static void write_receipt(const trilha_kafka_move *move, trilha_buffer *out) {
       (long long)move->from_offset, (long long)move->next_offset, (long long)move->end_offset,
       (long long)move->record_us, move->in_kafka ? "true" : "false");
   const trilha_kafka_anchors *a = &move->anchors;
-  trilha_buffer_add_format(out, ",\"anchors\":[%lld,%lld,%lld,%lld,%lld],\"events\":[", (long long)a->checked.offset,
-                           (long long)a->checked.hash, (long long)a->checked_end, (long long)a->last.offset,
-                           (long long)a->last.hash);
+  trilha_buffer_add_format(out, ",\"anchors\":[%lld,%lld,%lld,%lld,%lld,%lld,%lld],\"events\":[",
+                           (long long)a->checked.offset, (long long)a->checked.hash, (long long)a->checked_end,
+                           (long long)a->last.offset, (long long)a->last.hash, (long long)a->checked.seen_us,
+                           (long long)a->last.seen_us);
   for (size_t i = 0; i < move->handled.count; i++) {
     char id[TRILHA_UUID_TEXT_SIZE];
     trilha_uuid_format(move->handled.ids[i], id);
@@ -107,7 +109,7 @@ static void write_receipt(const trilha_kafka_move *move, trilha_buffer *out) {
 static trilha_status confirm(const trilha_call *call, void *connection, trilha_buffer *receipt, trilha_error *err) {
   const dispatch *d = call->feed;
   trilha_kafka_move move = trilha_kafka_next_move(d->feed, d->from);
-  pass(&move, item_of(call, call->count - 1));
+  pass(d, &move, item_of(call, call->count - 1));
   move.handled.count = append_ids(call);
   if (receipt == NULL) return d->feed->op->advance_in(d->feed->consumer->store, connection, &move, err);
   write_receipt(&move, receipt);

@@ -66,7 +66,7 @@ typedef struct trilha_kafka_assigned {
   int64_t due_from[TRILHA_CONSUMER_TYPES_MAX]; /* for each of the consumer's types, the first offset to deliver */
   int64_t replay_until;                        /* an operator moved back from here: no earlier record is a repeat */
   trilha_deadline silent_at, check_at;         /* when its anchors are checked before a delivery, and without one */
-  int64_t checked_us, last_us;                 /* by when the record of each anchor, and all before it, existed */
+  int64_t run_began_us;                        /* by then the records of the current run existed */
   int64_t crashed_attempt;                     /* in which the previous holder died, on the first record; 0: none */
   size_t suspects;                             /* so many of the next events may have been in flight when it died */
   int64_t suspects_end;                        /* none from this offset on was */
@@ -297,16 +297,13 @@ typedef struct trilha_kafka_comparison {
 } trilha_kafka_comparison;
 trilha_status trilha_kafka_compare_anchors(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int timeout_ms,
                                            trilha_kafka_comparison *ret_found, trilha_error *err);
-/* Whether the oldest record, at `first` or later, is below `passed` and yet was written after the position had passed
- * it. */
+/* Whether the oldest record, at `first` or later, was written after its offset had been read. The anchors' times show
+ * that, and so does `moved_us` (0: unknown), at which the position reached `passed`. */
 trilha_status trilha_kafka_is_rewritten(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
                                         int64_t passed, int64_t moved_us, bool *ret_rewritten, trilha_error *err);
 /* If it is time, compares the partition's anchors with the broker's records. Sets must_retake if they may differ, or if
  * an unavailable partition answers again. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery);
-/* Checks the compacted partitions that have moved since their last check. Only this member knows when it passed their
- * anchors. */
-void trilha_kafka_check_before_release(trilha_kafka_feed *f);
 void trilha_kafka_log_unavailable(const trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_error *why);
 void trilha_kafka_log_unverified(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t offset,
                                  const char *text);
@@ -403,7 +400,7 @@ trilha_status trilha_kafka_end_reprocess(const trilha_kafka_feed *f, const char 
 trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *ret_passed,
                                     trilha_error *err);
 
-trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_item *item);
+trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_assigned *a, const trilha_kafka_item *item);
 void trilha_kafka_apply_step(trilha_kafka_move *at, trilha_kafka_step step);
 /* The members of a receipt that name the position. */
 void trilha_kafka_receipt_add_position(trilha_buffer *out, const trilha_kafka_partition *partition, int64_t token);

@@ -81,7 +81,7 @@ static trilha_status adopt_anchor(resumption *r, trilha_error *err) {
       offset < r->first || offset >= at->end_offset
           ? TRILHA_OK
           : trilha_kafka_probe_record(r->feed, r->a, offset, TRILHA_KAFKA_REQUEST_MS, &found, err);
-  at->anchors.checked = at->anchors.last = (trilha_kafka_anchor){offset, found.hash};
+  at->anchors.checked = at->anchors.last = (trilha_kafka_anchor){.offset = offset, .hash = found.hash};
   return status;
 }
 
@@ -96,7 +96,8 @@ static trilha_status find_replacement(resumption *r, trilha_kafka_evidence *evid
                                                                     stored->moved_us, &replaced, err);
   if (status != TRILHA_OK || !replaced) return status;
   *evidence = TRILHA_KAFKA_DIFFERENT;
-  at->anchors.checked = at->anchors.last = (trilha_kafka_anchor){r->first, TRILHA_KAFKA_REPLACED_RECORD};
+  at->anchors.checked = at->anchors.last =
+      (trilha_kafka_anchor){.offset = r->first, .hash = TRILHA_KAFKA_REPLACED_RECORD};
   return TRILHA_OK;
 }
 
