@@ -33,6 +33,7 @@ console_files = files(
   'src/screens/records.js',
   'src/screens/service.js',
   'src/screens/storage.js',
+  'src/screens/story.js',
   'src/screens/types.js',
   'src/vendor/NOTICE',
   'src/vendor/preact.js',

@@ -265,7 +265,7 @@ paths:
   /api/v1/outbox/find:
     get:
       operationId: findInOutboxes
-      summary: Messages by id and aggregates by key, in all sources and within the caller's tenants; audited for a token for all tenants
+      summary: Messages by id or correlation id, and aggregates by key, in all sources and within the caller's tenants; audited for a token for all tenants
       parameters:
         - {name: text, in: query, required: true, schema: {type: string, minLength: 1}, description: 'a whole or short id, or an aggregate key'}
       responses:
@@ -276,6 +276,32 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/story:
+    get:
+      operationId: getStory
+      summary: The chain of messages and events of an aggregate or an id, in all sources and within the caller's tenants
+      description: Give `id` or `aggregate_key`. With both, the id counts if no aggregate has the key. Only a token for all tenants gets the log's events, and it is audited.
+      parameters:
+        - {name: id, in: query, schema: {type: string}, description: 'of a message, an event or a correlation; whole or short'}
+        - {name: aggregate_key, in: query, schema: {type: string}}
+        - {name: aggregate_type, in: query, schema: {type: string}}
+        - {name: tenant, in: query, schema: {type: string}, description: the aggregate's tenant}
+        - {name: source, in: query, schema: {$ref: '#/components/schemas/Source'}, description: where the story starts}
+        - {name: scan, in: query, schema: {type: integer, minimum: 1, maximum: 999999999999999999, default: 1000000}, description: the messages that the scans of all sources share}
+      responses:
+        '200':
+          description: The steps, which may be none, and what may be missing
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Story'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
         '431': {$ref: '#/components/responses/TooLong'}
@@ -3064,6 +3090,65 @@ components:
         message_type: {type: string}
         correlation_id: {$ref: '#/components/schemas/Id'}
         created_at: {$ref: '#/components/schemas/Time'}
+    Story:
+      type: object
+      required: [steps, stuck, waiting, gaps, scan, windows]
+      additionalProperties: false
+      properties:
+        steps: {type: array, items: {$ref: '#/components/schemas/StoryStep'}, description: 'each after its cause, and otherwise oldest first'}
+        stuck: {type: integer, description: steps with a stuck delivery}
+        waiting: {type: integer, description: other steps that are not delivered yet}
+        gaps:
+          type: array
+          description: empty if the story is complete
+          items:
+            type: object
+            required: [kind, source, code]
+            additionalProperties: false
+            properties:
+              kind: {type: string, enum: [unsearched, scan_limit, too_many, start_limit, start_purged, purged, cause_missing]}
+              source: {type: [string, 'null'], description: 'null for the log, and for cause_missing'}
+              code: {type: [string, 'null'], description: why it is unsearched}
+        scan: {type: integer, description: the parameter's value}
+        windows: {type: integer, description: 'scans that were made, each of at most 20,000 messages'}
+    StoryStep:
+      type: object
+      required: [kind, source, id, correlation_id, causation_id, depth, start, type, origin, tenant_id, aggregate_type, aggregate_key, at, deliveries]
+      additionalProperties: false
+      properties:
+        kind: {type: string, enum: [message, delayed, event]}
+        source: {type: [string, 'null'], description: 'null for an event'}
+        id: {$ref: '#/components/schemas/Id'}
+        correlation_id: {type: [string, 'null']}
+        causation_id: {type: [string, 'null']}
+        depth: {type: integer, description: 'in the tree, from 0'}
+        start: {type: boolean, description: the request named it or its aggregate}
+        type: {type: string}
+        origin: {type: string}
+        tenant_id: {type: [string, 'null']}
+        aggregate_type: {type: [string, 'null']}
+        aggregate_key: {type: [string, 'null']}
+        at: {$ref: '#/components/schemas/Time'}
+        deliveries: {type: array, items: {$ref: '#/components/schemas/StoryDelivery'}, description: 'a message''s destinations, or an event''s unresolved dead letters'}
+    StoryDelivery:
+      type: object
+      required: [destination, status, stuck, can_retry, dead_letter, head_id, head_type, head_status, attempts, due_at, held, error_code]
+      additionalProperties: false
+      properties:
+        destination: {type: string, description: or the dead letter's colony}
+        status: {type: string, description: 'of the message or the dead letter, or `delayed`'}
+        stuck: {type: boolean, description: 'it has failed, is held, or waits behind such a message'}
+        dead_letter: {type: [string, 'null'], description: its number}
+        head_id: {type: [string, 'null'], description: 'the head of its lane, if that is another message; the members below then describe the head'}
+        head_type: {type: [string, 'null']}
+        head_status: {type: [string, 'null']}
+        can_retry: {type: boolean}
+        attempts: {type: integer}
+        due_at: {type: [string, 'null']}
+        held: {type: [string, 'null']}
+        error_code: {type: [string, 'null']}
+        error_class: {type: string}
+        error_location: {type: string}
     OutboxFound:
       type: object
       required: [linhas, unsearched, more]
@@ -3083,6 +3168,8 @@ components:
               message_id: {oneOf: [{$ref: '#/components/schemas/Id'}, {type: 'null'}], description: 'null for an aggregate'}
               message_type: {type: [string, 'null']}
               delayed: {type: boolean, description: a delayed message that is not in its lane yet}
+              correlation_id: {type: [string, 'null'], description: 'null for an aggregate'}
+              by_correlation: {type: boolean, description: the text is the message's correlation id}
         unsearched:
           type: array
           items:
@@ -3136,6 +3223,19 @@ components:
       additionalProperties: false
       properties:
         linhas: {type: array, items: {$ref: '#/components/schemas/OutboxMessageSummary'}}
+        failures:
+          type: array
+          description: why deliveries of this page have failed; empty until the outbox is upgraded
+          items:
+            type: object
+            required: [message_id, destination, error_code]
+            additionalProperties: false
+            properties:
+              message_id: {$ref: '#/components/schemas/Id'}
+              destination: {type: string}
+              error_code: {type: string}
+              error_class: {type: string}
+              error_location: {type: string}
         proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
     LogStatus:
       type: object

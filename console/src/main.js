@@ -17,12 +17,12 @@ import {
   loginFailureText,
   loginPrompt,
 } from './core/login.js';
-import { has, href, redraw, screenName, seesLog, state, stored } from './core/state.js';
+import { has, href, query, redraw, screenName, seesLog, state, stored } from './core/state.js';
 import { button, card, code, e, empty, facts, failure, h, heading, loaded } from './core/view.js';
 import { t } from './core/words.js';
 import { deadLetter, deadLetters } from './screens/dead-letters.js';
 import { delayedActions, delayedList } from './screens/delayed.js';
-import { event, eventList, trace } from './screens/events.js';
+import { event, eventList } from './screens/events.js';
 import { find } from './screens/find.js';
 import { lane, laneList } from './screens/lanes.js';
 import { message, messageSearch } from './screens/messages.js';
@@ -30,6 +30,7 @@ import { overview } from './screens/overview.js';
 import { consumers, workers } from './screens/processes.js';
 import { audit, inbox, tenants } from './screens/records.js';
 import { service } from './screens/service.js';
+import { story } from './screens/story.js';
 import { types } from './screens/types.js';
 import { render } from './vendor/preact.js';
 
@@ -98,9 +99,9 @@ function screens() {
     { name: 'lane', draw: lane, under: 'lanes', source: true },
     { name: 'message', draw: message, under: 'messages', source: true },
     { name: 'event', draw: event, under: 'events', log: true, allTenants: true },
-    { name: 'trace', draw: trace, under: 'events', log: true, allTenants: true },
     { name: 'dead-letter', draw: deadLetter, under: 'dead-letters', log: true, allTenants: true },
     { name: 'find', draw: find },
+    { name: 'story', draw: story },
   ];
 }
 
@@ -258,7 +259,8 @@ const noOutbox = () => [
 /** @param {Screen} [screen] */
 function content(screen) {
   const { all_tenants: all, tenants: names } = state.me;
-  if (!all && names.length === 0 && (screen?.source || screen?.name === 'find')) return noTenant();
+  if (!all && names.length === 0 && (screen?.source || screen?.name === 'find' || screen?.name === 'story'))
+    return noTenant();
   if (!has('service') && state.me.sources.length === 0 && (screen?.source || !seesLog())) return noOutbox();
   if (screen && allowed(screen)) return screen.draw();
   return [
@@ -288,6 +290,7 @@ function page() {
     );
   state.me = me.data;
   if (first) resume();
+  followOldAddress();
   const screen = screens().find(({ name }) => name === screenName()),
     body = content(screen),
     error = transientError();
@@ -318,6 +321,12 @@ function page() {
     dialogView(loginEnded()),
     h('div.toasts', { role: 'status' }, state.toast && e('div.toast', state.toast)),
   );
+}
+
+/** Bookmarks of earlier releases name a trace, or messages by their correlation id. */
+function followOldAddress() {
+  const id = screenName() === 'trace' ? query().id : screenName() === 'messages' && query().correlation_id;
+  if (id) history.replaceState(null, '', href('story', { id }));
 }
 
 /** Returns to where the user was before the login. */

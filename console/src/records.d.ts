@@ -1,5 +1,6 @@
 // The records of docs/openapi.yaml that the pages read. `payload`, `data`, `schema` and `metadata` are JSON text: see core/json.js.
 export interface Page<Row> {
+  failures?: MessageFailure[];
   linhas: Row[];
   proximo?: string | null;
   causes?: (Cause & { id: string })[];
@@ -273,6 +274,51 @@ export interface OutboxMessageSummary {
   created_at: string;
   deliveries: Pick<OutboxDelivery, 'destination' | 'status'>[];
 }
+export interface MessageFailure {
+  message_id: string;
+  destination: string;
+  error_code: string | null;
+  error_class?: string;
+  error_location?: string;
+}
+export interface StoryDelivery extends Omit<MessageFailure, 'message_id'> {
+  status: string;
+  stuck: boolean;
+  can_retry: boolean;
+  dead_letter: string | null;
+  head_id: string | null;
+  head_type: string | null;
+  head_status: string | null;
+  attempts: number;
+  due_at: string | null;
+  held: string | null;
+}
+export interface StoryStep {
+  kind: 'message' | 'delayed' | 'event';
+  source: string | null;
+  id: string;
+  depth: number;
+  start: boolean;
+  type: string;
+  origin: string;
+  tenant_id: string | null;
+  aggregate_type: string | null;
+  aggregate_key: string | null;
+  at: string;
+  deliveries: StoryDelivery[];
+}
+export interface StoryGap {
+  kind: 'unsearched' | 'scan_limit' | 'too_many' | 'start_limit' | 'start_purged' | 'purged' | 'cause_missing';
+  source: string | null;
+  code: string | null;
+}
+export interface Story {
+  steps: StoryStep[];
+  stuck: number;
+  waiting: number;
+  gaps: StoryGap[];
+  scan: number;
+}
 export interface Found {
   linhas: {
     source: string;
@@ -282,6 +328,8 @@ export interface Found {
     message_id: string | null;
     message_type: string | null;
     delayed: boolean;
+    correlation_id: string | null;
+    by_correlation: boolean;
   }[];
   more: boolean;
   unsearched: { source: string; code: string }[];

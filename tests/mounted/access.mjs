@@ -21,7 +21,7 @@ const BODIES = [
   [/tenants\/\w+$/, { tenant: 'globex', reason }],
   [/./, { reason }],
 ];
-const QUERIES = { find: '?text=dead-secret', lane: '?tenant=globex&aggregate_type=order&aggregate_key=dead-secret' };
+const QUERIES = { story: `?id=${CORRELATION}`, find: '?text=dead-secret', lane: '?tenant=globex&aggregate_type=order&aggregate_key=dead-secret' };
 
 /** Requests to every route, about a dead message of the tenant globex. */
 const requestsAbout = (id) => ROUTES.map(([method, pattern]) => ({

@@ -2,6 +2,7 @@
 //
 //   url         the database, whose outbox is outbox_shop
 //   relay       deliver. The handler fails until the file fixed-KEY exists, and for good if KEY begins with "dead"
+//   billing     a second module issues an invoice for each order, whose shipment fails until the file shippable exists. The value is the path of pg
 //   bearer      take only tokens, and guard every route; otherwise redirect to /app/login for a cookie
 //   log         use the event log's tables
 //   unprefixed  serve the console at /trilha, and not at /app/trilha

@@ -55,7 +55,7 @@ export default {
     assert.deepEqual((await app.get('/api/v1/me')).sources, names);
     assert.deepEqual((await app.get('/api/v1/me', 'ivo:viewer:initech')).sources, [names[0]]);
     assert.deepEqual((await app.get('/api/v1/outbox/find?text=one')).linhas.map(({ source }) => source), names);
-    for (const path of ['me', 'overview', 'outbox/find?text=one']) {
+    for (const path of ['me', 'overview', 'outbox/find?text=one', 'outbox/story?aggregate_key=one']) {
       const text = JSON.stringify(await app.get(`/api/v1/${path}`, who));
       assert.deepEqual(names.filter((name) => text.includes(name)), [names[0]], path);
     }

@@ -1,17 +1,30 @@
 // A NestJS application with the console. application.mjs describes its settings and routes.
 import 'reflect-metadata';
 import { existsSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { UnauthorizedException, VersioningType } from '@nestjs/common';
 import { APP_GUARD, NestFactory } from '@nestjs/core';
 import helmet from 'helmet';
 import { EventBusModule, EventBusService, TrilhaConsoleModule } from 'trilha/nestjs';
-import { OutboxModule } from 'trilha/outbox/nestjs';
+import { Outbox, OutboxModule, transaction } from 'trilha/outbox/nestjs';
 
 const settings = JSON.parse(process.argv[2]), DAY_MS = 86_400_000;
 
 function bill({ payload: { key } }) {
   if (!existsSync(`fixed-${key}`)) throw Object.assign(new Error('the customer has no tax id'), { permanent: key.startsWith('dead') });
   writeFileSync(`billed-${key}`, '');
+}
+
+const pool = settings.billing && new (createRequire(import.meta.url)(settings.billing).Pool)({ connectionString: settings.url });
+const backoff = { initialBackoffMs: DAY_MS, maxBackoffMs: DAY_MS };
+
+async function issue({ payload }) {
+  const invoice = { message_type: 'billing.invoice.issued', aggregate_type: 'invoice', aggregate_key: `i-${payload.key}`, payload };
+  await transaction(pool, (tx) => new Outbox({ schema: 'outbox_billing', origin: 'billing' }).enqueue(tx, invoice));
+}
+
+function ship() {
+  if (!existsSync('shippable')) throw new RangeError('the address has no zip code');
 }
 
 class StaffGuard {
@@ -41,7 +54,8 @@ async function adapter() {
 const guards = settings.bearer || settings.without === 'policy' ? 'global' : [StaffGuard];
 const imports = [
   EventBusModule.forRoot({ store: settings.url, eventLog: Boolean(settings.log) }),
-  OutboxModule.register({ schema: 'outbox_shop', relay: settings.relay ? { handlers: { shop: bill }, initialBackoffMs: DAY_MS, maxBackoffMs: DAY_MS } : false }),
+  OutboxModule.register({ schema: 'outbox_shop', relay: settings.relay ? { handlers: { shop: bill, ...(pool && { billing: issue }) }, ...backoff } : false }),
+  ...(pool ? [OutboxModule.register({ schema: 'outbox_billing', relay: { handlers: { shop: ship }, ...backoff } })] : []),
   TrilhaConsoleModule.register({
     guards: settings.without === 'guards' ? undefined : guards,
     access: settings.without === 'access' ? undefined : access,

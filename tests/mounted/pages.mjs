@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { existsSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
-import { TIMEOUT_MS, launchBrowser, psql, show, until } from '../program/console/site.mjs';
-import { Application, HOST, OPERATOR, OUTBOX, bearerShop, cleanups, listen, shared, shop, shopWithLog } from './application.mjs';
+import { fileURLToPath } from 'node:url';
+import { CORRELATION, TIMEOUT_MS, launchBrowser, psql, show, until, violations } from '../program/console/site.mjs';
+import { Application, Database, HOST, OPERATOR, OUTBOX, bearerShop, cleanups, listen, shared, shop, shopWithLog } from './application.mjs';
 
 const browser = shared(async () => {
   const launched = await launchBrowser();
@@ -73,6 +74,41 @@ async function repair(app, who, key, url) {
 }
 
 export default {
+  async an_orders_story_leads_to_its_stuck_message_in_another_module() {
+    const database = new Database('postgresql');
+    database.outbox('route shop.order.placed billing');
+    for (const words of ['install', 'route billing.invoice.issued shop']) database.run(`outbox ${words} --schema outbox_billing`);
+    const app = await Application.start(database, { relay: true, billing: fileURLToPath(new URL('../../bindings/node/node_modules/pg', import.meta.url)) });
+    writeFileSync('fixed-4711', '');
+    const order = database.enqueue('acme', '4711'), read = () => app.get(`/api/v1/outbox/story?id=${order}`);
+    await until(() => read().then(({ stuck, waiting }) => stuck === 1 && waiting === 0));
+    assert.deepEqual((await read()).steps.map((step) => [step.depth, step.correlation_id, step.causation_id]), [[0, CORRELATION, null], [1, CORRELATION, order]]);
+    await inPage(app, 'tim:operator:acme', async (page) => {
+      const cause = HOST === 'aspnet' ? /FormatException in .*Ship\.HandleAsync/ : /RangeError in .*ship/;
+      for (const [text, ...links] of [[CORRELATION, 'Story'], [order, 'Message', 'Story'], ['4711', 'Aggregate']]) {
+        await page.locator('#find').fill(text);
+        await page.keyboard.press('Enter');
+        for (const name of links) await link(page, name).click();
+        await see(page, '1 of 2 stuck');
+        assert.equal(await page.locator('h1').innerText(), 'order / 4711 · acme');
+      }
+      const { source, id } = (await read()).steps[1];
+      for (const route of [`messages?source=${source}`, `message?source=${source}&id=${id}`, page.url().split('#/')[1]]) {
+        await show(page, route);
+        await save(page, `4711-${route.split('?')[0]}`);
+        assert.match(await page.locator('main').innerText(), cause);
+        assert.doesNotMatch(await page.content(), /zip code/);
+        assert.deepEqual(await violations(page), []);
+      }
+      await button(page, 'Show error').click();
+      await see(page.locator('dialog'), 'the address has no zip code');
+      writeFileSync('shippable', '');
+      await page.getByLabel('Reason').fill('zip code added');
+      await confirm(page);
+      await see(page, 'Nothing is stuck');
+    });
+  },
+
   three_clicks_retry_a_message_that_is_still_failing: async () => repair(await shop(), OPERATOR, 'failing'),
 
   async three_clicks_retry_a_tenants_dead_letter_behind_a_stripping_proxy_with_two_replicas() {

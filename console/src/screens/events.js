@@ -1,17 +1,15 @@
-// The event log: the live list, one event, and a trace.
+// The event log: the live list, and one event.
 /** @import { CloudEvent, DeadLetter, Event, Page } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 /** @import { Parameters } from '../core/state.js' */
 import { ONCE, PAGE_ROWS, V1, get, getCloudEvents, search, use, useLoaded, useSearch } from '../core/api.js';
-import { href, pick, query, queryString, state } from '../core/state.js';
-import { localTime } from '../core/time.js';
+import { href, query, queryString } from '../core/state.js';
 import {
   badge,
   card,
   code,
   copyButton,
   e,
-  empty,
   exactly,
   facts,
   filterValues,
@@ -22,20 +20,17 @@ import {
   link,
   list,
   loaded,
-  note,
   shortId,
   timeColumn,
   timeFilters,
 } from '../core/view.js';
-import { duration, events, number, t } from '../core/words.js';
+import { t } from '../core/words.js';
 import { deadLetterList } from './dead-letters.js';
 import { payloadForm, usePayloadSearch } from './payload-search.js';
 
 /** @typedef {Page<Event> & { last_sequence: string }} Tail */
 
-const TRACE_EVENTS_MAX = 500,
-  TRACE_DEPTH_MAX = 12,
-  PREVIEW_CHARS = 200;
+const PREVIEW_CHARS = 200;
 
 /** Each name is a parameter of GET /events. */
 const eventFilters = () => [
@@ -101,11 +96,11 @@ export function eventList() {
             show: (row) => e('code.line', row.payload.slice(0, PREVIEW_CHARS)),
           },
           {
-            title: t('Trace', 'Rastro'),
+            title: t('Story', 'História'),
             kind: 'tight',
             value: (row) => row.correlacao_id,
             show: (row) =>
-              row.correlacao_id ? link(href('trace', { id: row.correlacao_id }), shortId(row.correlacao_id)) : '–',
+              row.correlacao_id ? link(href('story', { id: row.correlacao_id }), shortId(row.correlacao_id)) : '–',
           },
           timeColumn(t('Occurred', 'Ocorreu'), (row) => row.timestamp),
         ],
@@ -126,7 +121,11 @@ export function event() {
   /** @type {Resource<Page<DeadLetter>>} */
   const failures = use(`${V1}/dead-letters`, { event_id: id });
   return [
-    heading(resource.data?.type ?? t('Event', 'Evento'), [code(id), copyButton(id)]),
+    heading(
+      resource.data?.type ?? t('Event', 'Evento'),
+      [code(id), copyButton(id)],
+      h('a.button', { href: href('story', { id }) }, t('Story', 'História')),
+    ),
     loaded(resource, (one) => [
       card(
         null,
@@ -147,8 +146,8 @@ export function event() {
               ),
           ],
           [
-            t('Trace', 'Rastro'),
-            one.correlationid && link(href('trace', { id: one.correlationid }), code(one.correlationid)),
+            t('Correlation id', 'Id de correlação'),
+            one.correlationid && link(href('story', { id: one.correlationid }), code(one.correlationid)),
           ],
           [
             t('Caused by', 'Causado por'),
@@ -164,108 +163,5 @@ export function event() {
       ),
       Boolean(failures.data?.linhas.length) && card('Dead letters', deadLetterList(failures)),
     ]),
-  ];
-}
-
-/** Each event after its cause. An event whose cause is elsewhere, or in a cycle, is a root. @param {CloudEvent[]} all */
-function byCausation(all) {
-  const ids = new Set(all.map((one) => one.id)),
-    seen = new Set();
-  /** @type {{ one: CloudEvent, depth: number }[]} */
-  const rows = [];
-  /** @param {CloudEvent} one @param {number} depth */
-  const visit = (one, depth) => {
-    if (seen.has(one)) return;
-    seen.add(one);
-    rows.push({ one, depth });
-    for (const effect of all) if (effect.causationid === one.id) visit(effect, depth + 1);
-  };
-  for (const one of [...all.filter((root) => !ids.has(root.causationid ?? '')), ...all]) visit(one, 0);
-  return rows;
-}
-
-/** @param {number} ms */
-const offset = (ms) => (ms < 1000 ? `${number(ms)} ms` : ms < 60_000 ? `${number(ms / 1000)} s` : duration(ms / 1000));
-
-/** A bar runs from an event's cause to the event. @param {CloudEvent[]} all @param {DeadLetter[]} failures */
-function waterfall(all, failures) {
-  const times = new Map(all.map((one) => [one.id, Date.parse(one.time)])),
-    start = Math.min(...times.values()),
-    span = Math.max(...times.values()) - start;
-  /** @param {number} ms */
-  const percent = (ms) => ((ms - start) / (span || 1)) * 100;
-  return e(
-    'ol.trace',
-    e(
-      'li.muted',
-      e('div', events(all.length)),
-      e('div.axis', e('span', '0'), e('span', offset(span / 2)), e('span', offset(span))),
-      e('div'),
-    ),
-    byCausation(all).map(({ one, depth }) => {
-      const at = Date.parse(one.time),
-        from = Math.min(at, times.get(one.causationid ?? '') ?? at);
-      const failed = failures.filter((failure) => failure.event_id === one.id && failure.status !== 'resolved');
-      return h(
-        'li',
-        { key: one.id, 'aria-level': depth + 1 },
-        h(
-          'div',
-          { style: { paddingLeft: `${Math.min(depth, TRACE_DEPTH_MAX)}rem` } },
-          depth > 0 && e('span.muted', '↳ '),
-          link(href('event', { id: one.id }), one.type),
-          ' ',
-          failed.map((failure) => h('a.badge.bad', { href: href('dead-letter', { id: failure.id }) }, failure.colonia)),
-          note(one.source),
-        ),
-        e(
-          'div.track',
-          h(failed.length ? 'span.bad' : 'span.info', {
-            style: { left: `${percent(from)}%`, width: `${percent(at) - percent(from)}%` },
-          }),
-        ),
-        h('time.muted', { title: localTime(one.time) }, `+${offset(at - start)}`),
-      );
-    }),
-  );
-}
-
-/** @param {string} id @param {number} [everyMs] @returns {Resource<CloudEvent[]>} */
-export const useTrace = (id, everyMs = 10_000) =>
-  useLoaded(`trace ${id}`, () => getCloudEvents(`/api/events/trace/${encodeURIComponent(id)}`), everyMs);
-
-export function trace() {
-  const { id = '' } = query();
-  /** @type {Resource<Page<DeadLetter>>} */
-  const failures = useSearch(`${V1}/dead-letters/search`, { correlacao_id: id, ...pick('apos') }, 10_000);
-  return [
-    heading(
-      t('Trace', 'Rastro'),
-      [code(id), copyButton(id)],
-      state.me.sources.length > 0 &&
-        h('a.button', { href: href('messages', { correlation_id: id }) }, t('Its messages', 'Mensagens deste rastro')),
-    ),
-    card(
-      null,
-      loaded(useTrace(id), (all) =>
-        all.length === 0
-          ? empty(t('No event has this correlation id.', 'Nenhum evento tem este id de correlação.'))
-          : [
-              waterfall(all, failures.data?.linhas ?? []),
-              all.length >= TRACE_EVENTS_MAX &&
-                e(
-                  'footer',
-                  link(
-                    href('events', { correlacao_id: id }),
-                    t(
-                      `Only ${TRACE_EVENTS_MAX} events are drawn. List all`,
-                      `Só ${TRACE_EVENTS_MAX} eventos são desenhados. Listar todos`,
-                    ),
-                  ),
-                ),
-            ],
-      ),
-    ),
-    card('Dead letters', deadLetterList(failures)),
   ];
 }

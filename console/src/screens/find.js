@@ -1,12 +1,13 @@
-// What a text names: an event, a trace or a message by its id, or an aggregate by its key.
-/** @import { CloudEvent, Event, Found, Page } from '../records.js' */
+// What a text names: an event, a story or a message by its id, or an aggregate by its key.
+/** @import { Event, Found, Page } from '../records.js' */
 /** @import { ComponentChildren as Children } from '../vendor/preact.js' */
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, V1, use, useSearch } from '../core/api.js';
 import { href, query, seesLog, state } from '../core/state.js';
 import { card, code, e, empty, failure, heading, link, loaded, shortId, table } from '../core/view.js';
-import { events, t } from '../core/words.js';
-import { useEvent, useTrace } from './events.js';
+import { t } from '../core/words.js';
+import { useEvent } from './events.js';
+import { storyHref } from './story.js';
 
 /** @typedef {{ kind: string, target: string, source?: string, content: Children }} Hit */
 /** @typedef {{ resource: Resource<unknown>, hits: Hit[], caveat?: Children }} Search */
@@ -42,17 +43,17 @@ function eventsById(text) {
 }
 
 /** @param {string} text @returns {Search} */
-function traces(text) {
-  /** @type {Resource<CloudEvent[]>} */
-  const resource = useTrace(text, ONCE),
-    all = resource.data ?? [],
-    id = all[0]?.correlationid,
-    kind = t('Trace', 'Rastro');
+function eventsByCorrelation(text) {
+  /** @type {Resource<Page<Event>>} */
+  const resource = use('/api/events', { correlacao_id: text, limite: 1, apos: 0 }, ONCE),
+    first = resource.data?.linhas[0],
+    id = first?.correlacao_id,
+    kind = t('Story', 'História');
   return {
     resource,
     hits: id
-      ? [{ kind, target: href('trace', { id }), content: [shortId(id), ' ', events(all.length)] }]
-      : candidates(resource, kind, 'trace'),
+      ? [{ kind, target: href('story', { id }), content: [shortId(id), ' ', first.tipo] }]
+      : candidates(resource, kind, 'story'),
   };
 }
 
@@ -87,12 +88,16 @@ function outboxHit({
   aggregate_key,
   message_type,
   delayed,
+  correlation_id,
+  by_correlation,
 }) {
-  const [kind, target] = delayed
-    ? [t('Delayed message', 'Mensagem adiada'), href('delayed', { source, tenant, aggregate_key })]
-    : id
-      ? [t('Message', 'Mensagem'), href('message', { source, id })]
-      : [t('Aggregate', 'Agregado'), href('messages', { source, tenant, aggregate_type, aggregate_key })];
+  const [kind, target] = by_correlation
+    ? [t('Story', 'História'), href('story', { id: correlation_id })]
+    : delayed
+      ? [t('Delayed message', 'Mensagem adiada'), href('delayed', { source, tenant, aggregate_key })]
+      : id
+        ? [t('Message', 'Mensagem'), href('message', { source, id })]
+        : [t('Aggregate', 'Agregado'), storyHref(source, { tenant_id: tenant, aggregate_type, aggregate_key })];
   const content = [
     id && [shortId(id), ` ${message_type} · `],
     `${aggregate_type} / ${aggregate_key} · tenant ${tenant}`,
@@ -109,7 +114,18 @@ function outboxes(text) {
     resource,
     hits: linhas.map(outboxHit),
     caveat: [
-      more && e('div', t('There are more matches than these.', 'Há mais resultados além destes.')),
+      more &&
+        linhas.length === 0 &&
+        link(
+          href('story', { id: text }),
+          t(
+            'Not every message was searched for this correlation id. Open its story',
+            'Nem todas as mensagens foram pesquisadas por este id de correlação. Abrir sua história',
+          ),
+        ),
+      more &&
+        linhas.some((row) => !row.by_correlation) &&
+        e('div', t('There are more matches than these.', 'Há mais resultados além destes.')),
       unsearched.map((one) =>
         e(
           'div',
@@ -125,11 +141,13 @@ function outboxes(text) {
 function results(text) {
   const { sources } = state.me;
   const searches = [
-    ...(seesLog() && ABBREVIATED_ID.test(text) ? [eventsById(text), traces(text)] : []),
+    ...(seesLog() && ABBREVIATED_ID.test(text) ? [eventsById(text), eventsByCorrelation(text)] : []),
     ...(sources.length > 0 ? [outboxes(text)] : []),
     ...(seesLog() ? [eventsByKey(text)] : []),
   ];
-  const hits = searches.flatMap((search) => search.hits),
+  const hits = searches
+      .flatMap((search) => search.hits)
+      .filter((hit, i, all) => all.findIndex(({ target }) => target === hit.target) === i),
     waiting = searches.some(({ resource }) => !resource.data && !resource.error);
   // 400 and 422: the text is no id after all.
   const errors = searches.flatMap(({ resource: { error } }) =>
@@ -152,15 +170,6 @@ function results(text) {
     ),
     errors.slice(0, 1).map(failure),
     caveats.length > 0 && e('div.callout.warn', caveats),
-    sources.length > 0 &&
-      text.match(WHOLE_IDS)?.[0] === text &&
-      e(
-        'footer',
-        link(
-          href('messages', { correlation_id: text }),
-          t('Search messages for this correlation id', 'Buscar mensagens com este id de correlação'),
-        ),
-      ),
   ];
 }
 

@@ -2,8 +2,9 @@
 /** @import { OutboxAttempt, OutboxKnown, OutboxMessage, OutboxMessageSummary, OutboxOperation, OutboxRevision, Page } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, outbox, use, useSearch } from '../core/api.js';
+import { causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
-import { currentSource, currentTenant, here, href, pick, query, seesLog, state, stored } from '../core/state.js';
+import { currentSource, currentTenant, here, href, pick, query, state, stored } from '../core/state.js';
 import {
   badge,
   card,
@@ -75,7 +76,7 @@ export function repairButtons(source, id, head, withCorrect) {
     waits = ['Pending', 'Failed', 'DeadLettered'].includes(status);
   return [
     canRetry(head) && actionButton(t('Retry', 'Repetir'), 'retry', values, 'primary'),
-    withCorrect && waits && actionButton(t('Reveal answer', 'Revelar resposta'), 'revealAnswers', values),
+    withCorrect && waits && actionButton(t('Show error', 'Ver erro'), 'revealAnswers', values),
     withCorrect && waits && actionButton(t('Correct', 'Corrigir'), 'correct', values),
     status !== 'Pending' && actionButton(t('Reconcile', 'Conciliar'), 'reconcile', values),
     waits && actionButton(t('Discard', 'Descartar'), 'discard', values, 'danger'),
@@ -107,9 +108,22 @@ export const messageList = (source, page) =>
         show: (row) =>
           row.deliveries.length === 0
             ? t('No route', 'Sem rota')
-            : row.deliveries.map((one) => e('div.delivery', badge(one.status), ' ', one.destination)),
+            : row.deliveries.map(({ status, destination }) => {
+                const failed = page.data?.failures?.find(
+                  (one) => one.message_id === row.message_id && one.destination === destination,
+                );
+                return [
+                  e('div.delivery', badge(status), ' ', destination),
+                  failed && note(causeView(failed) ?? code(failed.error_code)),
+                ];
+              }),
       },
       timeColumn(t('Enqueued', 'Enfileirada'), (row) => row.created_at),
+      {
+        title: t('Story', 'História'),
+        kind: 'tight',
+        show: (row) => link(href('story', { source, id: row.message_id }), t('Story', 'História')),
+      },
     ],
     t('No message matches.', 'Nenhuma mensagem encontrada.'),
     (row) => row.message_id,
@@ -160,7 +174,6 @@ export function messageSearch() {
       ...tenantFilter(),
       { name: 'aggregate_type', label: t('Aggregate type', 'Tipo do agregado') },
       { name: 'aggregate_key', label: t('Aggregate key', 'Chave do agregado') },
-      { name: 'correlation_id', label: t('Correlation id', 'Id de correlação') },
       ...timeFilters('from', 'to'),
     ];
   return [
@@ -232,8 +245,9 @@ const attempts = (page) =>
       {
         title: t('Error', 'Erro'),
         kind: 'wide',
-        value: (row) => `${row.error_code ?? ''} ${row.error_text ?? ''}`,
-        show: (row) => [code(row.error_code), note(errorText(row.error_text))],
+        value: (row) =>
+          [row.error_code, row.error_class ?? row.error_text, row.error_location].filter(Boolean).join(' '),
+        show: (row) => [code(row.error_code), note(causeView(row) ?? errorText(row.error_text))],
       },
       { title: 'Worker', value: (row) => row.worker },
     ],
@@ -290,6 +304,7 @@ export function message() {
     heading(
       resource.data?.message_type ?? t('Message', 'Mensagem'),
       [code(id), copyButton(id)],
+      h('a.button', { href: href('story', { source, id }) }, t('Story', 'História')),
       resource.data && actionButton(t('Reveal payload', 'Revelar payload'), 'reveal', { source, id }),
       waits && actionButton(t('Correct', 'Corrigir'), 'correct', { source, id }),
     ),
@@ -298,7 +313,7 @@ export function message() {
       card(
         t('Failed attempts', 'Tentativas com falha'),
         attempts(part('attempts')),
-        actionButton(t('Reveal answers', 'Revelar respostas'), 'revealAnswers', { source, id }),
+        actionButton(t('Show errors', 'Ver erros'), 'revealAnswers', { source, id }),
       ),
       card(
         'Envelope',
@@ -314,15 +329,7 @@ export function message() {
           [t('Origin', 'Origem'), one.origin],
           [t('Occurred', 'Ocorreu'), exactly(one.occurred_at)],
           [t('Enqueued', 'Enfileirada'), exactly(one.created_at)],
-          [
-            t('Correlation id', 'Id de correlação'),
-            link(
-              seesLog()
-                ? href('trace', { id: one.correlation_id })
-                : href('messages', { source, tenant: one.tenant_id, correlation_id: one.correlation_id }),
-              code(one.correlation_id),
-            ),
-          ],
+          [t('Correlation id', 'Id de correlação'), link(href('story', { source, id }), code(one.correlation_id))],
           [
             t('Caused by', 'Causada por'),
             one.causation_id && link(href('find', { id: one.causation_id }), code(one.causation_id)),

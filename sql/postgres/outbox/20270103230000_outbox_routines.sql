@@ -948,6 +948,129 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_story_messages.sql 2114e009a98d6d10ac031dc6dcda22ab89a08a2461b6196868f168159b60a11a
+
+-- These messages, with a row for each destination. The columns from head_id on describe the lane in which the message still waits. p_tenants NULL: all.
+-- The statuses are those of producer_outbox, which would read the lanes again for each message, and `delayed`.
+-- No locks. Reads the lanes once, and all else by a unique index.
+CREATE OR REPLACE FUNCTION {{p}}outbox_story_messages(p_ids jsonb, p_tenants jsonb)
+    RETURNS TABLE (message_id uuid, correlation_id uuid, causation_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint,
+        message_type text, origin text, created_at timestamptz, destination text, status text, head_id uuid, head_type text, head_status text, attempts bigint,
+        due_at timestamptz, failed_at timestamptz, held text, error_code text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_hashjoin = on SET jit = off AS $$
+    WITH wanted AS MATERIALIZED (SELECT DISTINCT jsonb_array_elements_text(p_ids)::uuid AS id),
+    message AS MATERIALIZED (SELECT m.* FROM wanted w CROSS JOIN LATERAL (SELECT o.message_id, o.correlation_id, o.causation_id, o.tenant_id, o.aggregate_type,
+            o.aggregate_key, o.aggregate_id, o.aggregate_sequence, o.message_type, o.origin, o.created_at, o.destinations
+        FROM {{p}}outbox_message o WHERE o.message_id = w.id LIMIT 1) m WHERE p_tenants IS NULL OR p_tenants ? m.tenant_id),
+    -- IS TRUE makes it one hashed filter instead of a join.
+    lane AS MATERIALIZED (SELECT l.*, l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' AS aside,
+            CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_at > statement_timestamp() THEN 'Dispatching'
+                WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
+        FROM {{p}}outbox_lane l WHERE EXISTS (TABLE message) AND (l.aggregate_id IN (SELECT m.aggregate_id FROM message m)) IS TRUE),
+    hold AS MATERIALIZED (SELECT d.destination, {{p}}outbox_tenant_holds(d.name) AS tenants, {{p}}outbox_hold(d.name) AS code FROM {{p}}outbox_destination d
+        WHERE d.destination IN (SELECT l.destination FROM lane l))
+    SELECT m.message_id, m.correlation_id, m.causation_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.origin,
+        m.created_at, d.name,
+        CASE WHEN d.discarded THEN 'Discarded' WHEN l.aggregate_id IS NULL THEN 'Dispatched' WHEN m.aggregate_sequence > l.head_sequence THEN 'Pending'
+            ELSE l.status END,
+        h.message_id, h.message_type, l.status, l.attempts::bigint, CASE WHEN l.state = 'R' AND NOT l.aside THEN l.due_at END, l.failed_at,
+        CASE WHEN l.aside THEN l.error_code WHEN l.status IN ('Pending', 'Failed')
+            THEN (SELECT coalesce(k.tenants ->> l.tenant_id, k.code) FROM hold k WHERE k.destination = l.destination) END,
+        l.error_code, c.error_class, c.error_location
+    FROM message m
+    LEFT JOIN LATERAL (SELECT t.destination, t.name, o.id IS NOT NULL AS discarded FROM {{p}}outbox_destination t
+        LEFT JOIN {{p}}outbox_operation o ON o.aggregate_id = m.aggregate_id AND o.aggregate_sequence = m.aggregate_sequence AND o.destination = t.destination
+            AND o.action = 'trilha.outbox-message.discarded'
+        WHERE (m.destinations >> t.destination) & 1 = 1 OR o.id IS NOT NULL OFFSET 0) d ON true
+    LEFT JOIN lane l ON l.aggregate_id = m.aggregate_id AND l.destination = d.destination AND l.head_sequence <= m.aggregate_sequence AND NOT d.discarded
+    LEFT JOIN LATERAL (SELECT o.message_id, o.message_type FROM {{p}}outbox_message o WHERE o.aggregate_id = l.aggregate_id
+        AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> l.destination) & 1 = 1 ORDER BY o.aggregate_sequence LIMIT 1) h ON true
+    LEFT JOIN LATERAL (SELECT a.error_class, a.error_location FROM {{p}}outbox_attempt a WHERE l.failed_at IS NOT NULL AND a.aggregate_id = l.aggregate_id
+        AND a.aggregate_sequence = l.head_sequence AND a.destination = l.destination AND a.error_code IS DISTINCT FROM 'LEASE_EXPIRED'
+        ORDER BY a.attempt DESC LIMIT 1) c ON true
+    UNION ALL
+    SELECT y.message_id, y.correlation_id, y.causation_id, y.tenant_id, y.aggregate_type, y.aggregate_key, NULL, y.message_type, y.origin, y.written_at,
+        d.name, 'delayed', NULL, NULL, NULL, NULL, y.due_at, NULL, NULL, NULL, NULL, NULL
+    FROM {{p}}outbox_delayed y LEFT JOIN {{p}}outbox_destination d ON (y.destinations >> d.destination) & 1 = 1
+    WHERE y.message_id = ANY (ARRAY(TABLE wanted)) AND (p_tenants IS NULL OR p_tenants ? y.tenant_id)
+$$;
+
+-- source: outbox/outbox_story_purged_before.sql b4180fc86a7bc8321b6cffacff2549b9f0558ac6f6678a194d013741145c48a4
+
+-- Messages that were settled before this time may have been purged. NULL: none was. No locks. Index: outbox_upkeep_purges.
+CREATE OR REPLACE FUNCTION {{p}}outbox_story_purged_before() RETURNS timestamptz LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT max(u.older_than) FROM {{p}}outbox_upkeep u WHERE u.action = 'trilha.outbox-message.purged'
+$$;
+
+-- source: outbox/outbox_story_start.sql f0e25b2aa5576ea0a0cdc98de1f119f9377a69d9fc80686630abac0078c5511b
+
+-- An aggregate's newest messages, and the heads of its lanes. A row of NULLs says that some of its messages were purged.
+-- No locks. Reads the lanes, and the messages by their primary key.
+CREATE OR REPLACE FUNCTION {{p}}outbox_story_start(p_tenant text, p_type text, p_key text, p_limit bigint)
+    RETURNS TABLE (message_id uuid, correlation_id uuid, created_at timestamptz)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET jit = off AS $$
+    WITH own AS (SELECT a.aggregate_id FROM {{p}}outbox_aggregate a
+        WHERE a.tenant_id = p_tenant COLLATE "C" AND a.aggregate_type = p_type COLLATE "C" AND a.aggregate_key = p_key COLLATE "C")
+    (SELECT m.message_id, m.correlation_id, m.created_at FROM {{p}}outbox_message m WHERE m.aggregate_id = (TABLE own)
+        ORDER BY m.aggregate_sequence DESC LIMIT p_limit)
+    UNION
+    SELECT m.message_id, m.correlation_id, m.created_at FROM {{p}}outbox_lane l
+    JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id AND m.aggregate_sequence = l.head_sequence WHERE l.aggregate_id = (TABLE own)
+    UNION
+    SELECT NULL, NULL, NULL FROM {{p}}outbox_purged g WHERE g.aggregate_id = (TABLE own)
+$$;
+
+-- source: outbox/outbox_story_waiting.sql 838534144ccfb318242c618f32ee3b11d1a294ea9cc638abad2bd83dd39555e5
+
+-- The undelivered messages that have one of the correlation ids, whatever their age: failed heads first, and then those behind one. p_tenants NULL: all.
+-- No locks. Reads the lanes, and their messages by the primary key.
+CREATE OR REPLACE FUNCTION {{p}}outbox_story_waiting(p_correlations jsonb, p_tenants jsonb, p_limit bigint) RETURNS SETOF uuid
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+    SET plan_cache_mode = force_custom_plan AS $$
+DECLARE
+    correlations CONSTANT uuid[] := ARRAY(SELECT jsonb_array_elements_text(p_correlations)::uuid);
+BEGIN
+    RETURN QUERY SELECT m.message_id FROM {{p}}outbox_lane l CROSS JOIN LATERAL (SELECT w.message_id, w.aggregate_sequence FROM {{p}}outbox_message w
+        WHERE w.aggregate_id = l.aggregate_id AND w.aggregate_sequence >= l.head_sequence AND (w.destinations >> l.destination) & 1 = 1
+            AND w.correlation_id = ANY (correlations) ORDER BY w.aggregate_sequence LIMIT p_limit) m
+    WHERE p_tenants IS NULL OR p_tenants ? l.tenant_id
+    ORDER BY l.state <> 'X' AND l.attempts = 0 AND l.failed_at IS NULL, m.aggregate_sequence - l.head_sequence, m.message_id LIMIT p_limit;
+END
+$$;
+
+-- source: outbox/outbox_story_window.sql 0c22bde24949bb21e9ab1964aef5a1feaa22c606251186bda44562861321750e
+
+-- Reads p_size messages, delayed ones included, by their ids: from p_from upwards, or from below it downwards. Returns at most p_limit of those that have one
+-- of the correlation ids, and with is_edge the p_from of the next window, if there is one. p_tenants NULL: all.
+-- No locks. Index: the unique ones on message_id.
+CREATE OR REPLACE FUNCTION {{p}}outbox_story_window(p_correlations jsonb, p_tenants jsonb, p_limit bigint, p_from uuid, p_upwards boolean, p_size bigint)
+    RETURNS TABLE (message_id uuid, is_edge boolean)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_sort = off SET jit = off SET max_parallel_workers_per_gather = 0 SET plan_cache_mode = force_custom_plan AS $$
+DECLARE
+    correlations CONSTANT uuid[] := ARRAY(SELECT jsonb_array_elements_text(p_correlations)::uuid);
+    low uuid := p_from;
+    high uuid := p_from;
+    edge uuid;
+BEGIN
+    IF p_upwards THEN
+        SELECT x.id INTO edge FROM (SELECT m.message_id FROM {{p}}outbox_message m UNION ALL SELECT d.message_id FROM {{p}}outbox_delayed d) x (id)
+        WHERE x.id >= p_from ORDER BY x.id OFFSET p_size LIMIT 1;
+        high := edge;
+    ELSE
+        SELECT x.id INTO edge FROM (SELECT m.message_id FROM {{p}}outbox_message m UNION ALL SELECT d.message_id FROM {{p}}outbox_delayed d) x (id)
+        WHERE x.id < p_from ORDER BY x.id DESC OFFSET p_size - 1 LIMIT 1;
+        low := edge;
+    END IF;
+    -- Planned with its values, so that an absent bound folds away.
+    RETURN QUERY (SELECT x.id, false FROM (SELECT m.message_id, m.correlation_id, m.tenant_id FROM {{p}}outbox_message m
+            UNION ALL SELECT d.message_id, d.correlation_id, d.tenant_id FROM {{p}}outbox_delayed d) x (id, correlation, tenant)
+        WHERE (low IS NULL OR x.id >= low) AND (high IS NULL OR x.id < high) AND x.correlation = ANY (correlations)
+            AND (p_tenants IS NULL OR p_tenants ? x.tenant) LIMIT p_limit)
+    UNION ALL SELECT edge, true WHERE edge IS NOT NULL;
+END
+$$;
+
 -- source: outbox/outbox_suspects_apart.sql 2b79bdbec818faeed6f8f886a429f6872cbbb541774a769d6722c0715aebad70
 
 -- Of the lanes that a claim has locked, those that the worker may lease together, by the rule of outbox_crashes_allowed. Earlier ones win.

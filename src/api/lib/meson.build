@@ -44,6 +44,7 @@ rooms_of_library = [
   lib_doctor,
   lib_typefile,
   lib_exchange,
+  lib_story,
   lib_routes,
   lib_jobs,
 ]

@@ -1,10 +1,11 @@
-/* routes/find: one search through all sources, for a message by its id or an aggregate by its key. */
-#include <stdlib.h>
-
+/* routes/find: one search through all sources, for a message by its id or correlation id, or an aggregate by its key.
+ */
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/short_id.h"
 #include "base/uuid.h"
 #include "routes/routes_internal.h"
+#include "routes/story.h"
 #include "trilha/delayed.h"
 #include "trilha/ids.h"
 #include "trilha/outbox_browse.h"
@@ -17,6 +18,8 @@ typedef struct search {
   trilha_text text, source;
   trilha_text *tenants; /* the caller's; one absent text stands for all */
   size_t tenant_count;
+  bool by_correlation, more;
+  trilha_buffer unsearched;
   int64_t found; /* may exceed FOUND_MAX; those rows are not written */
 } search;
 
@@ -31,6 +34,8 @@ static trilha_status add_row(search *s, const trilha_outbox_message_summary *row
   trilha_view_text(out, "message_id", row->message_id);
   trilha_view_text(out, "message_type", row->message_type);
   trilha_view_bool(out, "delayed", delayed);
+  trilha_view_text(out, "correlation_id", row->correlation_id);
+  trilha_view_bool(out, "by_correlation", s->by_correlation);
   trilha_view_close(out);
   return TRILHA_OK;
 }
@@ -52,7 +57,8 @@ static trilha_status add_delayed(void *user, const trilha_delayed_message *messa
                                              .tenant_id = message->tenant_id,
                                              .aggregate_type = message->aggregate_type,
                                              .aggregate_key = message->aggregate_key,
-                                             .message_type = message->message_type};
+                                             .message_type = message->message_type,
+                                             .correlation_id = message->correlation_id};
   return add_row(user, &row, true);
 }
 
@@ -71,7 +77,7 @@ static trilha_status find_message(search *s, trilha_outbox *outbox, trilha_text 
   return status == TRILHA_OK ? trilha_outbox_messages(outbox, &filter, add_message, s, next, err) : status;
 }
 
-static trilha_status find_messages(search *s, trilha_outbox *outbox, bool *more, trilha_error *err) {
+static trilha_status find_messages(search *s, trilha_outbox *outbox, trilha_error *err) {
   const bool all = s->call->caller.identity.all_tenants;
   const trilha_id_query query = {.size = sizeof query,
                                  .kind = TRILHA_ID_MESSAGE,
@@ -85,14 +91,14 @@ static trilha_status find_messages(search *s, trilha_outbox *outbox, bool *more,
   trilha_status status = trilha_id_resolve(&query, &matches, err);
   if (status != TRILHA_OK && status != TRILHA_CONFLICT && status != TRILHA_NOT_FOUND) return status;
   trilha_error_clear(err);
-  *more = *more || matches.count == TRILHA_ID_MATCHES_MAX;
+  s->more |= matches.count == TRILHA_ID_MATCHES_MAX;
   status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < matches.count; i++)
     status = find_message(s, outbox, trilha_text_of(matches.ids[i]), err);
   return status;
 }
 
-static trilha_status search_source(search *s, bool *more, trilha_error *err) {
+static trilha_status search_source(search *s, trilha_error *err) {
   trilha_outbox *outbox = NULL;
   trilha_status status = s->call->host->take_outbox(s->call, s->source, &outbox, err);
   if (status != TRILHA_OK) return status;
@@ -101,7 +107,7 @@ static trilha_status search_source(search *s, bool *more, trilha_error *err) {
   for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++)
     status =
         find_delayed(s, outbox, (trilha_delayed_filter){.tenant_id = s->tenants[i], .aggregate_key = s->text}, err);
-  if (status == TRILHA_OK) status = find_messages(s, outbox, more, err);
+  if (status == TRILHA_OK) status = find_messages(s, outbox, err);
   s->call->host->give_outbox(s->call, s->source, outbox);
   return status;
 }
@@ -111,53 +117,88 @@ static void write_unsearched(trilha_buffer *out, trilha_text source, const char 
   trilha_view_string(out, "code", code);
 }
 
-/* A source that fails is named, so that "not found" is never an outage in disguise. */
-static void answer(search *s) {
-  trilha_call *call = s->call;
-  trilha_buffer *out = &call->answer->body;
+/* A source that fails is named, so that "not found" is never an outage in disguise, and leaves the scope. False: the
+ * call is answered. */
+static bool search_sources(search *s, trilha_api_scope *scope) {
   const trilha_deadline gives_up = trilha_deadline_in_ms(SEARCH_MS);
-  trilha_api_source source;
-  bool more = false;
-  TRILHA_BUFFER_SCOPED unsearched = {0};
-  trilha_view_open_list(out);
-  for (size_t i = 0; s->found <= FOUND_MAX && call->host->source_at(call, i, &source); i++) {
+  const size_t count = scope->source_count;
+  scope->source_count = 0;
+  for (size_t i = 0; s->found <= FOUND_MAX && i < count; i++) {
     trilha_error error = {0};
     const int64_t before = s->found;
-    s->source = source.name;
+    s->source = scope->sources[i];
     if (trilha_deadline_passed(gives_up))
-      TRILHA_VIEW_OBJECT(&unsearched, write_unsearched, s->source, "STORE_TIMEOUT");
-    else if (search_source(s, &more, &error) != TRILHA_OK)
-      TRILHA_VIEW_OBJECT(&unsearched, write_unsearched, s->source, error.code);
-    if (s->found > before && call->caller.identity.all_tenants &&
-        !trilha_api_audit_view(call, s->source, "trilha.outbox-message.viewed"))
-      return;
+      TRILHA_VIEW_OBJECT(&s->unsearched, write_unsearched, s->source, "STORE_TIMEOUT");
+    else if (search_source(s, &error) != TRILHA_OK)
+      TRILHA_VIEW_OBJECT(&s->unsearched, write_unsearched, s->source, error.code);
+    else
+      scope->sources[scope->source_count++] = s->source;
+    if (s->found > before && s->call->caller.identity.all_tenants &&
+        !trilha_api_audit_view(s->call, s->source, "trilha.outbox-message.viewed"))
+      return false;
   }
-  trilha_view_close_array(out);
-  trilha_view_open_array(out, "unsearched");
-  trilha_buffer_add_text(out, trilha_buffer_text(&unsearched));
-  trilha_view_close_array(out);
-  trilha_view_bool(out, "more", more || s->found > FOUND_MAX);
-  trilha_view_close(out);
-  if (unsearched.failed != TRILHA_OK) out->failed = unsearched.failed;
-  trilha_answer_json(call);
+  return true;
+}
+
+static void add_story(search *s, const trilha_story *story) {
+  s->by_correlation = true;
+  for (const trilha_story_step *step = story->steps; step != NULL; step = step->next) {
+    const trilha_outbox_message_summary row = {.message_id = step->id,
+                                               .tenant_id = step->tenant_id,
+                                               .aggregate_type = step->aggregate_type,
+                                               .aggregate_key = step->aggregate_key,
+                                               .message_type = step->type,
+                                               .correlation_id = step->correlation_id};
+    s->source = step->source;
+    add_row(s, &row, step->kind == TRILHA_STORY_DELAYED);
+  }
+  for (const trilha_story_gap *gap = story->gaps; gap != NULL; gap = gap->next) {
+    s->more |= gap->kind == TRILHA_GAP_SCAN_LIMIT;
+    if (gap->kind == TRILHA_GAP_UNSEARCHED)
+      TRILHA_VIEW_OBJECT(&s->unsearched, write_unsearched, gap->source, gap->code.data);
+  }
+}
+
+/* This scans the messages, so it is tried last, and only for a whole or a short id. False: the call is answered. */
+static bool search_correlation(search *s, trilha_api_scope *scope) {
+  if (s->found > 0 || s->text.size < TRILHA_SHORT_ID_SIZE - 1) return true;
+  const trilha_story_stores stores = trilha_api_story_stores(scope);
+  const trilha_story_query query = {.id = s->text, .timeout_ms = SEARCH_MS};
+  trilha_story story;
+  trilha_error error = {0};
+  bool audited = true;
+  if (trilha_story_read(&stores, &query, &story, &error) == TRILHA_OK) {
+    add_story(s, &story);
+    audited = trilha_api_audit_story(scope, &story);
+  } else {
+    s->more = true;
+  }
+  trilha_story_done(&story);
+  return audited;
 }
 
 void trilha_api_outbox_find(trilha_call *call) {
-  const trilha_token_identity *identity = &call->caller.identity;
   trilha_parameter text = {.name = "text"};
   TRILHA_BUFFER_SCOPED memory = {0};
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_api_scope scope;
   if (!trilha_api_parameters(call, &text, 1, &memory)) return;
   if (text.text.size == 0) {
     trilha_answer_problem(call->answer, 400, "PARAMETER_INVALID", "text is required: an id or an aggregate key");
     return;
   }
-  if (identity->tenant_count == 0 && !trilha_api_all_tenants(call)) return;
-  search s = {.call = call, .text = text.text, .tenant_count = identity->all_tenants ? 1 : identity->tenant_count};
-  s.tenants = calloc(s.tenant_count + 1, sizeof *s.tenants);
-  if (s.tenants == NULL) return; /* a 500 */
-  const char *tenant = identity->tenants;
-  for (size_t i = 0; !identity->all_tenants && i < s.tenant_count; i++, tenant += strlen(tenant) + 1)
-    s.tenants[i] = trilha_text_of(tenant);
-  answer(&s);
-  free(s.tenants);
+  if (!trilha_api_scope_init(&scope, call, &arena)) return;
+  search s = {.call = call, .text = text.text, .tenants = scope.tenants, .tenant_count = scope.tenant_count};
+  trilha_buffer *out = trilha_view_open_list(&call->answer->body);
+  if (search_sources(&s, &scope) && search_correlation(&s, &scope)) {
+    trilha_view_close_array(out);
+    trilha_view_open_array(out, "unsearched");
+    trilha_buffer_add_text(out, trilha_buffer_text(&s.unsearched));
+    trilha_view_close_array(out);
+    trilha_view_bool(out, "more", s.more || s.found > FOUND_MAX);
+    trilha_view_close(out);
+    if (s.unsearched.failed != TRILHA_OK) out->failed = s.unsearched.failed;
+    trilha_answer_json(call);
+  }
+  trilha_buffer_done(&s.unsearched);
 }

@@ -1,7 +1,7 @@
 console_assets = custom_target('console_assets', output : ['console_assets.c', 'console_assets.h'], input : console_files,
   command : [tool_embed_file, 'trilha_console', '@OUTPUT0@', '@OUTPUT1@', '--root', console_root, '@INPUT@'])
 
-routes_modules = [dep_base, dep_json, dep_access, dep_exchange, dep_cloudevent, dep_view, dep_doctor]
+routes_modules = [dep_base, dep_json, dep_access, dep_exchange, dep_cloudevent, dep_view, dep_doctor, dep_story]
 lib_routes = static_library('trilha_routes',
   files(
     'aliases.c',
@@ -28,6 +28,7 @@ lib_routes = static_library('trilha_routes',
     'search.c',
     'sources.c',
     'storage.c',
+    'story.c',
     'table.c',
     'trail.c',
   ), console_assets,

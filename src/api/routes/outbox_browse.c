@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "routes/routes_internal.h"
+#include "story/story.h"
 #include "view/operator.h"
 #include "view/outbox.h"
 
@@ -232,9 +233,29 @@ enum {
   COUNT
 };
 
+typedef struct message_list {
+  trilha_buffer *out;
+  trilha_buffer undelivered; /* their ids, as an open JSON array */
+} message_list;
+
 static trilha_status add_message(void *user, const trilha_outbox_message_summary *message) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_message_summary, message);
+  message_list *list = user;
+  TRILHA_VIEW_OBJECT(list->out, trilha_view_message_summary, message);
+  for (size_t i = 0; i < message->delivery_count; i++)
+    if (!trilha_text_is(message->deliveries[i].status, "Dispatched"))
+      trilha_view_item(&list->undelivered, message->message_id);
   return TRILHA_OK;
+}
+
+/* The list is still of use without the causes, which an outbox has only after its upgrade. */
+static void add_causes(message_list *list, trilha_outbox *outbox) {
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_story_step *steps = NULL;
+  trilha_view_close_array(&list->undelivered);
+  const trilha_text ids = trilha_buffer_text(&list->undelivered);
+  if (!trilha_text_is(ids, "[]") &&
+      trilha_story_read_messages(outbox, ids, (trilha_text){0}, &arena, &steps, &(trilha_error){0}) == TRILHA_OK)
+    trilha_story_view_causes(list->out, steps);
 }
 
 static trilha_status search_messages(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
@@ -253,7 +274,14 @@ static trilha_status search_messages(trilha_call *call, trilha_outbox *outbox, v
                                                 .from = p[FROM].text,
                                                 .to = p[TO].text};
   char next[TRILHA_OUTBOX_CURSOR_SIZE] = "";
-  return end_page(call, trilha_outbox_messages(outbox, &filter, add_message, begin_rows(call), next, error), next);
+  message_list list = {.out = begin_rows(call)};
+  trilha_buffer_add_char(&list.undelivered, '[');
+  const trilha_status status = trilha_outbox_messages(outbox, &filter, add_message, &list, next, error);
+  trilha_view_close_array(list.out);
+  trilha_view_open_array(list.out, "failures");
+  if (status == TRILHA_OK) add_causes(&list, outbox);
+  trilha_buffer_done(&list.undelivered);
+  return end_page(call, status, next);
 }
 
 void trilha_api_outbox_messages(trilha_call *call) {

@@ -39,8 +39,9 @@ void trilha_api_outbox_drain(trilha_call *call);
 void trilha_api_outbox_breakers(trilha_call *call);
 void trilha_api_outbox_probe(trilha_call *call);
 
-/* find.c */
+/* find.c, story.c */
 void trilha_api_outbox_find(trilha_call *call);
+void trilha_api_outbox_story(trilha_call *call);
 
 /* scope.c. Audits a view of all tenants of a source. False: that failed, and the call is answered. */
 bool trilha_api_audit_view(trilha_call *call, trilha_text source, const char *action);

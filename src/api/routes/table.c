@@ -40,6 +40,7 @@ static const route ROUTES[] = {
     {"/api/v1/error-codes", "GET", TRILHA_ROUTE_ERROR_CODES, trilha_api_error_codes},
     {"/api/v1/log", "GET", TRILHA_ROUTE_LOG, trilha_api_log},
     {"/api/v1/outbox/find", "GET", TRILHA_ROUTE_OUTBOX_FIND, trilha_api_outbox_find},
+    {"/api/v1/outbox/story", "GET", TRILHA_ROUTE_OUTBOX_STORY, trilha_api_outbox_story},
     {OUTBOX "/status", "GET", TRILHA_ROUTE_OUTBOX_STATUS, trilha_api_outbox_status},
     {OUTBOX "/lanes", "GET", TRILHA_ROUTE_OUTBOX_LANES, trilha_api_outbox_lanes},
     {OUTBOX "/retry", "POST", TRILHA_ROUTE_OUTBOX_RETRY_MANY, trilha_api_outbox_retry_many},
@@ -142,7 +143,8 @@ static bool concerns_all_tenants(const route *r) {
 
 static bool reads_events(const route *r) {
   return r->route == TRILHA_ROUTE_EVENTS || r->route == TRILHA_ROUTE_EVENT || r->route == TRILHA_ROUTE_TRACE ||
-         r->route == TRILHA_ROUTE_EVENTS_SEARCH || r->route == TRILHA_ROUTE_PAYLOAD_SEARCH;
+         r->route == TRILHA_ROUTE_EVENTS_SEARCH || r->route == TRILHA_ROUTE_PAYLOAD_SEARCH ||
+         r->route == TRILHA_ROUTE_OUTBOX_STORY;
 }
 
 static bool needs_log(const route *r) {
@@ -157,7 +159,7 @@ static void run(trilha_call *call, const route *r) {
     return;
   }
   if (!trilha_api_resolve_path(call, r->path)) return;
-  if (reads_events(r) && call->host->read_events != NULL)
+  if (reads_events(r) && call->log != NULL && call->host->read_events != NULL)
     call->host->read_events(call, r);
   else
     r->run(call);

@@ -85,9 +85,11 @@ static int run_subcommand(trilha_cli *cli, trilha_cli_args *args) {
   int status = check_platform(cli);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_config(cli, args);
   trilha_cli_locate_advice(cli, args);
-  if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_source(cli, args);
-  if (status == TRILHA_EXIT_OK) trilha_cli_apply_only_outbox(cli, args);
-  if (status == TRILHA_EXIT_OK) status = trilha_cli_resolve_ids(cli, args);
+  if (!trilha_cli_has(args, "story")) { /* a story reads every outbox, and its operand need not be an id */
+    if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_source(cli, args);
+    if (status == TRILHA_EXIT_OK) trilha_cli_apply_only_outbox(cli, args);
+    if (status == TRILHA_EXIT_OK) status = trilha_cli_resolve_ids(cli, args);
+  }
   trilha_cli_advise_on_operand(cli, args);
   if (status == TRILHA_EXIT_OK) status = cli->verb->run(cli, args);
   /* `outbox install` gives the hint itself, because it must not connect when it only writes SQL. */

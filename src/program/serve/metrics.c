@@ -81,6 +81,7 @@ static const char *const ROUTE_NAMES[TRILHA_ROUTE_COUNT] = {"none",
                                                             "outbox-tenants",
                                                             "outbox-operations",
                                                             "outbox-find",
+                                                            "outbox-story",
                                                             "outbox-messages",
                                                             "outbox-attempts",
                                                             "outbox-message-operations"};

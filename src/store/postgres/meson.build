@@ -205,6 +205,7 @@ postgres_operator_queries = custom_target('postgres_operator_queries', output : 
     '../../../sql/postgres/queries/kafka_handover.sql',
     '../../../sql/postgres/queries/progress.sql',
     '../../../sql/postgres/queries/takeover.sql',
+    '../../../sql/postgres/queries/story.sql',
     '../../../sql/postgres/queries/delayed.sql',
     '../../../sql/postgres/queries/registry_applied.sql',
     '../../../sql/postgres/queries/causes.sql',

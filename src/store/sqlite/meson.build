@@ -177,6 +177,7 @@ sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sq
     '../../../sql/sqlite/queries/kafka_handover.sql',
     '../../../sql/sqlite/queries/progress.sql',
     '../../../sql/sqlite/queries/takeover.sql',
+    '../../../sql/sqlite/queries/story.sql',
     '../../../sql/sqlite/queries/delayed.sql',
     '../../../sql/sqlite/queries/registry_applied.sql',
     '../../../sql/sqlite/queries/causes.sql',

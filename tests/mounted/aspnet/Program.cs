@@ -23,7 +23,16 @@ services.AddTrilha<ShopDb>("shop", t =>
     t.Message<OrderPlaced>("shop.order.placed").Handle<OrderPlaced, Bill>();
     if (settings.Log)
         t.WithAudit();
+    if (settings.Billing is not null)
+        t.Handle<InvoiceIssued, Ship>();
 });
+if (settings.Billing is not null)
+{
+    services.AddDbContext<BillingDb>(o => o.UseNpgsql(database));
+    services.AddTrilha<BillingDb>("billing", t =>
+        t.Message<InvoiceIssued>("billing.invoice.issued").Handle<OrderPlaced, Issue>()
+    );
+}
 if (settings.Relay)
     services.AddTrilhaRelay(o => o.InitialBackoff = o.MaxBackoff = TimeSpan.FromDays(1));
 else
@@ -127,6 +136,7 @@ sealed record Settings(
     bool Bearer,
     bool Log,
     bool Testing,
+    string? Billing,
     string? Parser,
     string? Without,
     List<TenantDatabase>? Outboxes
@@ -137,6 +147,25 @@ sealed record TenantDatabase(string Url, string[]? Tenants);
 sealed record OrderPlaced(string Key);
 
 sealed class ShopDb(DbContextOptions<ShopDb> options) : DbContext(options);
+
+sealed record InvoiceIssued(string Key);
+
+sealed class BillingDb(DbContextOptions<BillingDb> options) : DbContext(options);
+
+sealed class Issue(BillingDb db) : IMessageHandler<OrderPlaced>
+{
+    public Task HandleAsync(OrderPlaced message, MessageContext context, CancellationToken cancellationToken)
+    {
+        db.Enqueue(new InvoiceIssued(message.Key), new AggregateKey("invoice", $"i-{message.Key}"));
+        return Task.CompletedTask;
+    }
+}
+
+sealed class Ship : IMessageHandler<InvoiceIssued>
+{
+    public Task HandleAsync(InvoiceIssued message, MessageContext context, CancellationToken cancellationToken) =>
+        File.Exists("shippable") ? Task.CompletedTask : throw new FormatException("the address has no zip code");
+}
 
 sealed class Bill : IMessageHandler<OrderPlaced>
 {

@@ -6,13 +6,12 @@ import { once } from 'node:events';
 import { copyFileSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { gzipSync } from 'node:zlib';
-import { CORRELATION, Site, TIMEOUT_MS, launchBrowser, psql, show, until } from './site.mjs';
+import { CORRELATION, Site, TIMEOUT_MS, launchBrowser, psql, show, until, violations } from './site.mjs';
 
 const [program, postgresUrl, adminUrl] = process.argv.slice(2);
 const HOSTILE = `=1+1<img src=x onerror=alert(1)>"'&#/?%\u202eé`, BIG = '12345678901234567891';
 const BULK_LANES = 1010, PAGE_AND_MORE = 55;
 const source = new URL('../../../console/src/', import.meta.url);
-const AXE = readFileSync(new URL('../../../tools/node/node_modules/axe-core/axe.min.js', import.meta.url), 'utf8');
 const browser = await launchBrowser();
 
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
@@ -54,13 +53,6 @@ async function logIn(site, name, options) {
   await button(page, 'Log in').click();
   await page.locator('main[data-route="#/types"], main.login .failure').waitFor();
   return page;
-}
-
-/** What axe-core finds on the page. */
-async function violations(page) {
-  if (!(await page.evaluate(() => 'axe' in globalThis))) await page.evaluate(AXE);
-  const found = await page.evaluate(() => globalThis.axe.run({ resultTypes: ['violations'], preload: false }).then((result) => result.violations));
-  return found.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
 }
 
 /** Submits the filters, and waits for their result. */
@@ -106,7 +98,7 @@ async function fill(site, page, text) {
   await confirm(page, 'Reveal', text, BIG);
   await page.keyboard.press('Escape');
   return { '': true, lanes: true, [`lane?tenant=${name}&aggregate_type=invoice&aggregate_key=${name}`]: true, messages: true, [`message?id=${id}`]: true, delayed: true, workers: false, tenants: true,
-    inbox: true, 'inbox?view=accepted': true, events: false, [`event?id=${event}`]: true, [`trace?id=${CORRELATION}`]: true, 'dead-letters': true, [`dead-letter?id=${letter}`]: true,
+    inbox: true, 'inbox?view=accepted': true, events: false, [`event?id=${event}`]: true, [`story?aggregate_key=${name}`]: true, 'dead-letters': true, [`dead-letter?id=${letter}`]: true,
     consumers: false, types: false, 'types?tipo=invoice.issued': false, audit: true, 'audit?view=log': false, [`find?id=${id}`]: true, service: false };
 }
 
@@ -354,7 +346,15 @@ const cases = {
     await search(event.slice(-8), 'Event');
     await see(page.locator('.heading'), event);
     await search('INV 7', 'Events of this aggregate key');
+    await search(CORRELATION, 'Story');
+    await see(page.locator('.story'), 'invoice / INV 7');
+    for (const old of [`trace?id=${CORRELATION}`, `messages?source=billing&correlation_id=${CORRELATION}`]) {
+      await show(page, old);
+      assert.equal(new URL(page.url()).hash, `#/story?id=${CORRELATION}`);
+    }
+    await capture(page, 'story');
     await search(' INV 7 ', 'Aggregate');
+    await page.getByRole('link', { name: 'Its own messages' }).click();
     await see(page.locator('main tbody'), 'Delivered erp');
     await page.getByLabel('State').selectOption('DeadLettered');
     await see(page, 'No message matches.');

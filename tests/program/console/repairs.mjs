@@ -37,7 +37,7 @@ const cases = {
     await show(page, `message?id=${id}`);
     await see(page, 'the receiver answered 422');
     assert.equal(await page.getByText('invalid currency').count(), 0);
-    await button(page, 'Reveal answers').click();
+    await button(page, 'Show errors').click();
     await page.getByLabel('Reason').fill('ticket 12');
     await button(dialog, 'Reveal').click();
     await see(dialog, body);

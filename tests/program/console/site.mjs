@@ -161,6 +161,13 @@ ${more}`);
   }
 }
 
+/** What axe-core finds on the page. */
+export async function violations(page) {
+  if (!(await page.evaluate(() => 'axe' in globalThis))) await page.evaluate(readFileSync(new URL('../../../tools/node/node_modules/axe-core/axe.min.js', import.meta.url), 'utf8'));
+  const found = await page.evaluate(() => globalThis.axe.run({ resultTypes: ['violations'], preload: false }).then((result) => result.violations));
+  return found.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
+}
+
 /** Opens a screen and waits until it has all its data. */
 export async function show(page, route) {
   await page.evaluate((hash) => new Promise((resolve) => {

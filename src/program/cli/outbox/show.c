@@ -9,6 +9,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
+#include "cli/outbox/story.h"
 #include "view/outbox.h"
 
 typedef struct shown {
@@ -149,6 +150,9 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_o
 }
 
 static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *args) {
+  const int code = trilha_cli_check_story_options(cli, args);
+  if (code != TRILHA_EXIT_OK) return code;
+  if (trilha_cli_has(args, "story")) return trilha_cli_run_story(cli, args);
   const bool audited = trilha_cli_has(args, "reveal") || trilha_cli_has(args, "answers");
   if (audited && trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return trilha_cli_with_outbox(cli, args, show);
@@ -157,6 +161,12 @@ static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *ar
 /* clang-format off */
 static const trilha_cli_option outbox_show_options[] = {
     SCHEMA,
+    {"story", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"show its chain of messages and events in all outboxes and the log; the operand may also be an aggregate key or a correlation id",
+      "mostrar sua cadeia de mensagens e eventos em todos os outboxes e no log; o operando também pode ser uma chave de agregado ou um id de correlação"}},
+    {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "TENANT", {"with --story: the aggregate's tenant", "com --story: o tenant do agregado"}},
+    {"aggregate-type", 0, TRILHA_CLI_TEXT, false, 0, "TYPE", {"with --story: the aggregate's type", "com --story: o tipo do agregado"}},
+    {"scan", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"with --story: how many messages to scan; default 1000000", "com --story: quantas mensagens percorrer; padrão 1000000"}},
     {"attempts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list only its failed attempts", "listar só as tentativas que falharam"}},
     {"revisions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its revisions, with user, reason and changed locations", "listar as revisões, com usuário, motivo e campos alterados"}},
     {"receipts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its receipts from destinations", "listar os recibos dos destinos"}},
@@ -184,6 +194,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_show =
    .options = outbox_show_options,
    .examples = {{"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing",
                  {"by the short id that outbox lanes shows", "pelo id curto que outbox lanes mostra"}},
+                {"trilha outbox show 4711 --story", {"find where order 4711 is stuck", "descobrir onde o pedido 4711 travou"}},
                 {"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing --reveal --reason 'ticket 88' > payload.json",
                  {"save the payload, to correct it", "salvar o payload, para corrigi-lo"}},
                 {"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing --answers --reason 'ticket 88'",

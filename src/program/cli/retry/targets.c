@@ -38,6 +38,7 @@ static void add_outbox(void *user, const trilha_doctor_outbox *outbox) {
 int trilha_cli_targets_list_outboxes(trilha_cli_targets *t) {
   const char *url = t->cli->store_url == NULL ? "sqlite:trilha.db" : t->cli->store_url;
   const char *schema = trilha_cli_value(t->args, "schema"), *source = trilha_cli_value(t->args, "source");
+  if (t->all_outboxes) schema = source = NULL;
   if (schema != NULL) {
     add_outbox(t, &(trilha_doctor_outbox){.name = schema, .url = url, .schema = schema});
     return check_memory(t);

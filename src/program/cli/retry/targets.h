@@ -28,6 +28,7 @@ typedef struct trilha_cli_target {
 typedef struct trilha_cli_targets {
   trilha_cli *cli;
   const trilha_cli_args *args;
+  bool all_outboxes;  /* --source and --schema do not narrow the list */
   trilha_arena arena; /* holds the outboxes and the targets */
   trilha_cli_outbox_address *outboxes;
   size_t outbox_count;

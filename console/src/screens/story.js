@@ -1,0 +1,237 @@
+// The messages and events of an aggregate or a correlation id, from all sources, each below its cause.
+/** @import { OutboxMessage, Story, StoryDelivery, StoryGap, StoryStep } from '../records.js' */
+/** @import { Resource } from '../core/api.js' */
+import { V1, outbox, use } from '../core/api.js';
+import { causeView } from '../core/cause.js';
+import { actionButton } from '../core/dialog.js';
+import { has, here, href, pick, query, seesLog } from '../core/state.js';
+import { badge, card, code, copyButton, e, empty, h, heading, link, loaded, note, when } from '../core/view.js';
+import { count, heldBecause, number, t } from '../core/words.js';
+
+const INDENT_MAX = 8,
+  STORY_MS = 30_000,
+  WATCH_MS = 3000;
+
+/** @param {string | null} source @param {Pick<StoryStep, 'tenant_id' | 'aggregate_type' | 'aggregate_key'>} row */
+export const storyHref = (source, { tenant_id, aggregate_type, aggregate_key }) =>
+  href('story', { source, tenant: tenant_id, aggregate_type, aggregate_key });
+
+/** A story scans every source, so it is read rarely, and again when the message that should move next has moved.
+ * @returns {Resource<Story>} */
+function useStory() {
+  const path = `${V1}/outbox/story`,
+    parameters = pick('id', 'source', 'tenant', 'aggregate_type', 'aggregate_key', 'scan');
+  /** @type {Resource<Story>} */
+  const resource = use(path, parameters, STORY_MS);
+  if (!resource.data) return use(path, parameters, STORY_MS, '');
+  const [next] = resource.data.steps
+    .flatMap(({ kind, source, id, deliveries }) =>
+      kind === 'message' && source ? deliveries.map((one) => ({ ...one, source, id })) : [],
+    )
+    .filter(({ status }) => status !== 'Dispatched' && status !== 'Discarded')
+    .sort((a, b) => Number(a.stuck) - Number(b.stuck));
+  if (!next) return resource;
+  /** @type {Resource<OutboxMessage>} */
+  const watched = use(outbox(next.source, 'messages', next.id), {}, WATCH_MS),
+    current = watched.data?.deliveries.find(({ destination }) => destination === next.destination);
+  return current && current.status !== next.status
+    ? use(path, parameters, STORY_MS, JSON.stringify([next.id, next.status, current]))
+    : resource;
+}
+
+/** The buttons of a message that waits behind another act on that one. @param {StoryStep} step @param {StoryDelivery} one */
+function buttons(step, { destination, dead_letter, head_id, can_retry }) {
+  const values = { source: step.source ?? '', id: head_id ?? step.id, destination },
+    show = t('Show error', 'Ver erro'),
+    retry = head_id ? t('Retry that one', 'Repetir aquela') : t('Retry', 'Repetir');
+  if (!dead_letter)
+    return can_retry && [actionButton(show, 'errorAndRetry', values), actionButton(retry, 'retry', values, 'primary')];
+  return [
+    h('a.button', { href: href('dead-letter', { id: dead_letter }) }, show),
+    can_retry && actionButton(retry, 'retryDeadLetter', { id: dead_letter, colonia: destination }, 'primary'),
+  ];
+}
+
+/** @param {StoryDelivery} one */
+const failureOf = (one) => [
+  note(causeView(one) ?? code(one.error_code)),
+  note(one.held ? heldBecause(one.held) : one.due_at && [t('Next try ', 'Próxima tentativa '), when(one.due_at)]),
+];
+
+/** @param {StoryStep} step @param {StoryDelivery} one @param {Set<string>} ids of the story's steps */
+function delivery(step, one, ids) {
+  const behind = one.stuck && one.head_id,
+    explainsFailure = one.stuck && !(behind && ids.has(behind)),
+    attempts =
+      one.attempts > 0 && e('span.muted', ' ', count(one.attempts, 'attempt|attempts', 'tentativa|tentativas'));
+  return e(
+    'div.outcome',
+    e('div', '→ ', one.destination),
+    e(
+      'div',
+      one.dead_letter ? e('span.badge.bad', 'Dead letter') : badge(one.held ? 'held' : behind ? 'waiting' : one.status),
+      step.kind === 'delayed' && [' ', when(one.due_at)],
+      behind
+        ? note([
+            t('Behind ', 'Atrás de '),
+            link(href('message', { source: step.source, id: behind }), one.head_type),
+            ' ',
+            badge(one.head_status ?? ''),
+          ])
+        : attempts,
+      explainsFailure && failureOf(one),
+    ),
+    e('div.tools', explainsFailure && buttons(step, one)),
+  );
+}
+
+/** @param {StoryStep} step */
+const stepHref = ({ kind, source, id, tenant_id: tenant, aggregate_key }) =>
+  kind === 'delayed' ? href('delayed', { source, tenant, aggregate_key }) : href(kind, { source, id });
+
+/** @param {StoryStep[]} steps */
+function tree(steps) {
+  const ids = new Set(steps.map(({ id }) => id)),
+    severalTenants = new Set(steps.map((step) => step.tenant_id)).size > 1;
+  return e(
+    'ol.story',
+    steps.map((step) =>
+      h(
+        step.deliveries.some((one) => one.stuck) ? 'li.stuck' : 'li',
+        { key: `${step.kind} ${step.source} ${step.id}`, 'aria-level': step.depth + 1 },
+        h(
+          step.depth > 0 ? 'div.effect' : 'div',
+          { style: { marginLeft: `${Math.min(step.depth, INDENT_MAX) * 1.1}rem` } },
+          link(stepHref(step), step.start ? e('strong', step.type) : step.type),
+          note([
+            step.aggregate_key && [
+              link(storyHref(step.source, step), `${step.aggregate_type} / ${step.aggregate_key}`),
+              ' · ',
+            ],
+            severalTenants && step.tenant_id && `${step.tenant_id} · `,
+            `${step.origin} · `,
+            when(step.at),
+          ]),
+        ),
+        e(
+          'div',
+          step.deliveries.map((one) => delivery(step, one, ids)),
+          step.deliveries.length === 0 &&
+            e(
+              'span.muted',
+              step.kind === 'event' ? t('In the event log', 'No log de eventos') : t('No route', 'Sem rota'),
+            ),
+        ),
+      ),
+    ),
+  );
+}
+
+/** @param {StoryGap['kind']} kind @param {string} where @param {Story} story */
+const gapText = (kind, where, { scan }) =>
+  ({
+    unsearched: t(`Could not search ${where}.`, `Não foi possível buscar em ${where}.`),
+    scan_limit: [
+      t(
+        `Delivered and delayed messages of ${where} may be missing. All stuck ones were searched. `,
+        `Podem faltar mensagens entregues e adiadas de ${where}. Todas as travadas foram pesquisadas. `,
+      ),
+      link(here({ scan: scan * 10 }), t('Search further', 'Continuar a busca')),
+    ],
+    too_many: t(
+      `There are more steps in ${where} than are shown. Failed ones were chosen first.`,
+      `Há mais passos em ${where} do que os mostrados. Os que falharam têm preferência.`,
+    ),
+    start_limit: t(
+      `Not all that has this key in ${where} was followed. Open an older message or event for its story.`,
+      `Nem tudo o que tem esta chave em ${where} foi seguido. Abra uma mensagem ou um evento mais antigo para ver sua história.`,
+    ),
+    start_purged: t(
+      `Messages of this aggregate were purged from ${where}. What they caused may still be stuck: see the overview.`,
+      `Mensagens deste agregado foram expurgadas de ${where}. O que elas causaram pode seguir travado: veja a visão geral.`,
+    ),
+    purged: t(
+      `Delivered messages of that time were purged from ${where}.`,
+      `Mensagens entregues dessa época foram expurgadas de ${where}.`,
+    ),
+    cause_missing: t('The cause of a step was not found.', 'A causa de um passo não foi encontrada.'),
+  })[kind];
+
+/** @param {StoryGap} gap */
+function placeOf({ source, code }) {
+  const why = code === 'OUTBOX_NOT_INSTALLED' ? t('apply its migrations', 'aplique suas migrações') : code;
+  return (source ?? t('the event log', 'log de eventos')) + (why ? ` (${why})` : '');
+}
+
+/** @param {Story} story */
+const gaps = (story) =>
+  story.gaps.length > 0 &&
+  e(
+    'div.callout.warn',
+    e('strong', t('This story may be incomplete.', 'Esta história pode estar incompleta.')),
+    [...new Set(story.gaps.map((gap) => gap.kind))].map((kind) => {
+      const places = story.gaps.filter((gap) => gap.kind === kind).map(placeOf);
+      return e('p', gapText(kind, places.join(', '), story));
+    }),
+  );
+
+/** @param {Story} story */
+function summary({ steps, stuck, waiting, gaps }) {
+  const part = `${number(stuck || waiting)} ${t('of', 'de')} ${number(steps.length)}`;
+  if (stuck > 0) return e('span.badge.bad', t(`${part} stuck`, `${part} com bloqueio`));
+  if (waiting > 0) return e('span.badge.info', t(`${part} waiting`, `${part} à espera`));
+  if (gaps.length > 0) return e('span.badge.warn', t('Incomplete', 'Incompleta'));
+  return steps.length > 0 && e('span.badge.good', t('Nothing is stuck', 'Nada está travado'));
+}
+
+/** @param {Story} [data] */
+function title(data) {
+  const { id, source, aggregate_key, aggregate_type, tenant } = query(),
+    first = data?.steps.find((step) => !aggregate_key || step.start),
+    names = [aggregate_type ?? first?.aggregate_type, aggregate_key ?? first?.aggregate_key].filter(Boolean),
+    owner = tenant ?? first?.tenant_id;
+  return heading(
+    (names.join(' / ') || t('Story', 'História')) + (owner && owner !== 'default' ? ` · ${owner}` : ''),
+    id
+      ? [code(id), copyButton(id)]
+      : t('Its messages, and all that followed from them.', 'Suas mensagens, e tudo o que decorreu delas.'),
+    data && summary(data),
+    source &&
+      aggregate_key &&
+      h(
+        'a.button',
+        { href: href('messages', { source, tenant, aggregate_type, aggregate_key }) },
+        t('Its own messages', 'Só as suas mensagens'),
+      ),
+  );
+}
+
+export function story() {
+  const resource = useStory();
+  return [
+    title(resource.data),
+    card(
+      null,
+      loaded(resource, (data) => [
+        gaps(data),
+        data.steps.length > 0
+          ? tree(data.steps)
+          : empty(
+              t(
+                'No message or event was found. Delivered messages stay until they are purged.',
+                'Nenhuma mensagem ou evento encontrado. As mensagens entregues ficam até o expurgo.',
+              ),
+            ),
+        has('log') &&
+          !seesLog() &&
+          e(
+            'footer.muted',
+            t(
+              'The event log is shown only to a login for all tenants.',
+              'O log de eventos só aparece para um login de todos os tenants.',
+            ),
+          ),
+      ]),
+    ),
+  ];
+}
