@@ -1141,6 +1141,11 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_aggregates_of_key(text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_messages_in_state(text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_message_search(uuid, uuid, bigint, text, text, text, text, uuid, text, text, bigint, bigint, jsonb, bigint, bigint)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_story_messages(jsonb, jsonb)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_story_purged_before()', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_story_start(text, text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_story_waiting(jsonb, jsonb, bigint)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_story_window(jsonb, jsonb, bigint, uuid, boolean, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('table', 'outbox_subject_search', 'operator', 'SELECT', ''),
     ('table', 'outbox_subject_erasure', '', 'SELECT', ''),
     ('function', 'outbox_answers_purge()', '', 'EXECUTE', ''),
@@ -1364,6 +1369,36 @@ CREATE FUNCTION billing.outbox_status() RETURNS TABLE(destination text, ready bi
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_story_messages(p_ids jsonb, p_tenants jsonb) RETURNS TABLE(message_id uuid, correlation_id uuid, causation_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text, origin text, created_at timestamp with time zone, destination text, status text, head_id uuid, head_type text, head_status text, attempts bigint, due_at timestamp with time zone, failed_at timestamp with time zone, held text, error_code text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_hashjoin TO 'on'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_story_purged_before() RETURNS timestamp with time zone
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_story_start(p_tenant text, p_type text, p_key text, p_limit bigint) RETURNS TABLE(message_id uuid, correlation_id uuid, created_at timestamp with time zone)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_story_waiting(p_correlations jsonb, p_tenants jsonb, p_limit bigint) RETURNS SETOF uuid
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    SET plan_cache_mode TO 'force_custom_plan';
+CREATE FUNCTION billing.outbox_story_window(p_correlations jsonb, p_tenants jsonb, p_limit bigint, p_from uuid, p_upwards boolean, p_size bigint) RETURNS TABLE(message_id uuid, is_edge boolean)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    SET max_parallel_workers_per_gather TO '0'
+    SET plan_cache_mode TO 'force_custom_plan';
 CREATE FUNCTION billing.outbox_subject_applied(p_erasures jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';

@@ -245,7 +245,8 @@ export async function search(path, parameters) {
   for (let i = 1; i < SEARCH_WINDOWS && page.proximo && page.linhas.length === 0; i++) {
     /** @type {Page<Row>} */
     const next = await get(path, { limite: PAGE_ROWS, ...parameters, apos: page.proximo });
-    Object.assign(page, { linhas: next.linhas, proximo: next.proximo, dismissals: next.dismissals });
+    const { linhas, proximo, dismissals, failures } = next;
+    Object.assign(page, { linhas, proximo, dismissals, failures });
   }
   return page;
 }

@@ -65,8 +65,11 @@ trilha_status trilha_story_check_time(const trilha_story_reading *reading, trilh
 /* start.c. Sets the correlation ids and the time at which the scans begin. */
 trilha_status trilha_story_find_start(trilha_story_reading *reading, trilha_error *err) TRILHA_MUST_USE;
 
-trilha_story_work trilha_story_scan;        /* scan.c */
-trilha_story_work trilha_story_read_events; /* events.c */
+/* scan.c and events.c: the last pass, which reads the steps. */
+trilha_status trilha_story_scan(trilha_story_reading *reading, trilha_story_part *part, trilha_outbox *outbox,
+                                trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_story_read_events(trilha_story_reading *reading, trilha_story_part *part, trilha_outbox *outbox,
+                                       trilha_error *err) TRILHA_MUST_USE;
 
 /* tree.c. Orders story->steps, drops repeated ones, and sets their depth. */
 trilha_status trilha_story_arrange(trilha_story *story, trilha_error *err) TRILHA_MUST_USE;

@@ -132,7 +132,8 @@ def test_the_printed_commands_reveal_and_repair_the_stuck_message() -> None:
     with open_shop() as shop:
         shop.sql("UPDATE billing.outbox_attempt SET error_class = 'TypeError', error_location = 'ship (ship.js:4)'")
         assert shop.server.ask("/api/v1/outbox/billing/messages")["failures"] == [
-            {"message_id": shop.invoice, "destination": "shipping", "error_code": "COMMAND_REFUSED", "error_class": "TypeError", "error_location": "ship (ship.js:4)"}]
+            {"message_id": shop.invoice, "destination": "shipping", "error_code": "COMMAND_REFUSED",
+             "error_class": "TypeError", "error_location": "ship (ship.js:4)"}]
         text = shop.printed("4711", "--source", "sales")
         assert "1 of 3 stuck" in text and "invoice.issued for invoice/i-1 (acme) to shipping failed: TypeError in ship (ship.js:4)." in text, text
         reveal, retry = map(shlex.split, re.findall(r"\$ trilha (.*)", text))
@@ -148,8 +149,10 @@ def test_a_message_is_stuck_behind_the_head_of_another_story_or_a_pause() -> Non
         behind = shop.enqueue("billing", "invoice.issued", "i-1", correlation_id=OTHER)
         shop.enqueue("billing", "invoice.overdue", "i-9", correlation_id=OTHER, causation_id=behind, due_at="2100-01-01T00:00:00Z")
         story = shop.story(f"id={OTHER}")
-        assert outline(story) == outline(shop.story("aggregate_key=i-9")) == [(0, "invoice.issued", "mail Pending, shipping Pending"), (1, "invoice.overdue", "mail delayed")]
-        assert [stuck(story)[behind][name] for name in ("destination", "head_id", "head_status", "can_retry")] == ["shipping", shop.invoice, "DeadLettered", True]
+        assert outline(story) == outline(shop.story("aggregate_key=i-9")) == [
+            (0, "invoice.issued", "mail Pending, shipping Pending"), (1, "invoice.overdue", "mail delayed")]
+        waiting = stuck(story)[behind]
+        assert [waiting[name] for name in ("destination", "head_id", "head_status", "can_retry")] == ["shipping", shop.invoice, "DeadLettered", True]
         assert f"retry {shop.invoice}" in shop.printed(OTHER) and shop.printed("i-1").count("outbox retry") == 1
         shop.server.ask(f"/api/v1/outbox/billing/messages/{shop.invoice}/discard", {"destination": "shipping", "reason": "test", "override": True})
         assert outline(story := shop.story("aggregate_key=i-1"))[1][2] == "mail Dispatched, shipping Discarded" and stuck(story) == {}, story
@@ -227,7 +230,8 @@ def test_the_scan_is_bounded_and_still_finds_a_stuck_message_of_any_age() -> Non
         shop.work("billing", "mail")
         shop.work("billing", "shipping", "exit 65")
         for _ in range(2):
-            shop.enqueue_all("billing", [{"message_type": "invoice.copied", "aggregate_key": "noise", "correlation_id": OTHER, "message_id": id_at(10 + i)} for i in range(600)])
+            shop.enqueue_all("billing", [{"message_type": "invoice.copied", "aggregate_key": "noise", "correlation_id": OTHER, "message_id": id_at(10 + i)}
+                                         for i in range(600)])
             story = shop.story(ORDER + "&scan=50")
             assert (story["windows"], gaps(story), set(stuck(story))) == (5, [("scan_limit", "billing")], {shop.invoice, old, behind}), story
             assert delivered not in json.dumps(story)

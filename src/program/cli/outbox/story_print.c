@@ -70,7 +70,8 @@ static void put_part(trilha_cli *cli, trilha_cli_words before, trilha_text text)
   trilha_cli_put_safe(&cli->out, text);
 }
 
-TRILHA_PRINTF(3, 4) static void put_command(trilha_cli *cli, const trilha_advice *advice, const char *format, ...) {
+static void put_command(trilha_cli *cli, const trilha_advice *advice, const char *format, ...) TRILHA_PRINTF(3, 4);
+static void put_command(trilha_cli *cli, const trilha_advice *advice, const char *format, ...) {
   TRILHA_BUFFER_SCOPED command = {0}, completed = {0};
   va_list values;
   va_start(values, format);
