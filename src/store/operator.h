@@ -27,6 +27,8 @@ typedef struct trilha_operator_operations {
   trilha_status (*empty_wal)(trilha_store *log, trilha_outbox_store *outbox, trilha_error *err); /* may be NULL */
   /* Of whichever is not NULL, and borrowed from it. */
   trilha_database_address (*address)(trilha_store *log, trilha_outbox_store *outbox);
+  /* Makes an idle handle that of another outbox in its database. After a failure, close it. May be NULL. */
+  trilha_status (*switch_outbox)(trilha_outbox_store *store, const char *schema, trilha_error *err);
 } trilha_operator_operations;
 
 /* On SQLite, checkpoints and truncates the WAL of a log or an outbox, so that no older version of a page stays

@@ -63,7 +63,7 @@ LEFT JOIN {{p}}outbox_message h ON h.aggregate_id = l.aggregate_id AND h.aggrega
     WHERE o.aggregate_id = l.aggregate_id AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> l.destination) & 1 = 1 ORDER BY 1 LIMIT 1)
 LEFT JOIN {{p}}outbox_attempt c ON l.failed_us IS NOT NULL AND c.aggregate_id = l.aggregate_id AND c.aggregate_sequence = l.head_sequence
     AND c.destination = l.destination AND c.attempt = (SELECT max(a.attempt) FROM {{p}}outbox_attempt a WHERE a.aggregate_id = l.aggregate_id
-        AND a.aggregate_sequence = l.head_sequence AND a.destination = l.destination AND a.error_code IS NOT 'LEASE_EXPIRED')
+        AND a.aggregate_sequence = l.head_sequence AND a.destination = l.destination AND a.error_code <> 'LEASE_EXPIRED')
 WHERE m.message_id IN (SELECT value FROM json_each(?1)) AND (?2 IS NULL OR m.tenant_id IN (SELECT value FROM json_each(?2)))
 UNION ALL
 SELECT y.message_id, y.correlation_id, y.causation_id, y.tenant_id, y.aggregate_type, y.aggregate_key, NULL, y.message_type, y.origin, y.written_us,

@@ -131,7 +131,10 @@ static trilha_status run_route(trilha_call *call, trilha_error *err) {
   if (status == TRILHA_OK) status = trilha_error_map_new(&errors, err);
   if (status != TRILHA_OK) return status;
   call->errors = errors;
+  trilha_mounted *mounted = call->host_state;
+  trilha_spares_init(&mounted->spares);
   trilha_api_answer(call);
+  trilha_spares_done(&mounted->spares);
   trilha_error_map_free(errors);
   return call->answer->status == 0 ? trilha_error_no_memory(err) : TRILHA_OK;
 }

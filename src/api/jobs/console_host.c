@@ -21,13 +21,15 @@ static trilha_status take_outbox(trilha_call *call, trilha_text name, trilha_out
     return trilha_error_set(err, TRILHA_NOT_FOUND, "SOURCE_NOT_FOUND", "no outbox is registered by this name");
   const trilha_outbox_options where = {source->url, source->shown.schema, .lock_timeout_ms = LOCK_TIMEOUT_MS};
   trilha_error cause = {0}; /* its text may name a host or a path */
-  if (trilha_outbox_open(&where, ret_outbox, &cause) == TRILHA_OK) return TRILHA_OK;
+  trilha_mounted *mounted = call->host_state;
+  if (trilha_spares_take(&mounted->spares, &where, ret_outbox, &cause) == TRILHA_OK) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "SOURCE_UNAVAILABLE", "the source cannot be reached: %s",
                           cause.code);
 }
 
 static void give_outbox(trilha_call *call, trilha_text name, trilha_outbox *outbox) {
-  trilha_outbox_close(outbox);
+  trilha_mounted *mounted = call->host_state;
+  trilha_spares_give(&mounted->spares, trilha_mounted_source_named(call, name)->url, outbox);
 }
 
 static trilha_status retry_dead_letters(trilha_call *call, trilha_dead_letters_retry_options options,

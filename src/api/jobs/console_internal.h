@@ -4,6 +4,7 @@
 
 #include "jobs/jobs_internal.h"
 #include "routes/routes.h"
+#include "story/spares.h"
 
 typedef struct trilha_mounted_source {
   trilha_api_source shown;
@@ -23,6 +24,7 @@ typedef struct trilha_mounted {
   trilha_job *job;
   trilha_mounted_source *sources; /* only those that the caller may see */
   size_t source_count;
+  trilha_spare_outboxes spares;
   trilha_picture log_findings;
 } trilha_mounted;
 

@@ -219,5 +219,9 @@ static trilha_database_address address(trilha_store *log, trilha_outbox_store *o
   return (trilha_database_address){.name = trilha_text_of(s->path), .is_file = true};
 }
 
-const trilha_operator_operations trilha_sqlite_statements = {
-    .on_log = on_log, .on_outbox = on_outbox, .events = events, .empty_wal = empty_wal, .address = address};
+const trilha_operator_operations trilha_sqlite_statements = {.on_log = on_log,
+                                                             .on_outbox = on_outbox,
+                                                             .events = events,
+                                                             .empty_wal = empty_wal,
+                                                             .address = address,
+                                                             .switch_outbox = trilha_sqlite_outbox_switch};

@@ -33,9 +33,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_story_messages(p_ids jsonb, p_tenants jso
     LEFT JOIN lane l ON l.aggregate_id = m.aggregate_id AND l.destination = d.destination AND l.head_sequence <= m.aggregate_sequence AND NOT d.discarded
     LEFT JOIN LATERAL (SELECT o.message_id, o.message_type FROM {{p}}outbox_message o WHERE o.aggregate_id = l.aggregate_id
         AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> l.destination) & 1 = 1 ORDER BY o.aggregate_sequence LIMIT 1) h ON true
-    LEFT JOIN LATERAL (SELECT a.error_class, a.error_location FROM {{p}}outbox_attempt a WHERE l.failed_at IS NOT NULL AND a.aggregate_id = l.aggregate_id
-        AND a.aggregate_sequence = l.head_sequence AND a.destination = l.destination AND a.error_code IS DISTINCT FROM 'LEASE_EXPIRED'
-        ORDER BY a.attempt DESC LIMIT 1) c ON true
+    LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence, l.failed_at) c ON true
     UNION ALL
     SELECT y.message_id, y.correlation_id, y.causation_id, y.tenant_id, y.aggregate_type, y.aggregate_key, NULL, y.message_type, y.origin, y.written_at,
         d.name, 'delayed', NULL, NULL, NULL, NULL, y.due_at, NULL, NULL, NULL, NULL, NULL

@@ -6,6 +6,7 @@
 #include "cli/core/record.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/sources.h"
+#include "story/spares.h"
 
 enum { LOCK_TIMEOUT_MS = 5000 };
 
@@ -30,14 +31,21 @@ int trilha_cli_check_story_options(trilha_cli *cli, const trilha_cli_args *args)
   return trilha_cli_has(args, "schema") ? trilha_cli_usage(cli, SAY_SOURCE_NOT_WITH, "schema") : TRILHA_EXIT_OK;
 }
 
+typedef struct lender {
+  const trilha_cli_outbox_address *addresses;
+  trilha_spare_outboxes spares;
+} lender;
+
 static trilha_status take(void *user, size_t index, trilha_outbox **ret_outbox, trilha_error *err) {
-  const trilha_cli_outbox_address *address = &((const trilha_cli_targets *)user)->outboxes[index];
+  lender *l = user;
+  const trilha_cli_outbox_address *address = &l->addresses[index];
   const trilha_outbox_options where = {address->url, address->schema, .lock_timeout_ms = LOCK_TIMEOUT_MS};
-  return trilha_outbox_open(&where, ret_outbox, err);
+  return trilha_spares_take(&l->spares, &where, ret_outbox, err);
 }
 
 static void give(void *user, size_t index, trilha_outbox *take_outbox) {
-  trilha_outbox_close(take_outbox);
+  lender *l = user;
+  trilha_spares_give(&l->spares, l->addresses[index].url, take_outbox);
 }
 
 /* --source and --schema name the outbox in which the story starts. */
@@ -100,11 +108,13 @@ static int read_story(trilha_cli_targets *t) {
   }
   int code = choose_start(t, &query.source);
   if (code != TRILHA_EXIT_OK) return code;
+  lender outboxes = {.addresses = t->outboxes};
+  trilha_spares_init(&outboxes.spares);
   const trilha_story_stores stores = {.names = names,
                                       .count = t->outbox_count,
                                       .take = take,
                                       .give = give,
-                                      .user = t,
+                                      .user = &outboxes,
                                       .concurrent = true,
                                       .log = t->log,
                                       .log_failure = has_log || is_absent(&of_log) ? NULL : &of_log};
@@ -112,6 +122,7 @@ static int read_story(trilha_cli_targets *t) {
   code = trilha_story_read(&stores, &query, &story, &error) == TRILHA_OK ? report(t, &story)
                                                                          : trilha_cli_fail(t->cli, &error);
   trilha_story_done(&story);
+  trilha_spares_done(&outboxes.spares);
   return code;
 }
 

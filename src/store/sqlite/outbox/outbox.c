@@ -119,6 +119,11 @@ static const trilha_outbox_operations operations = {.close = close_outbox,
                                                     .import_batch = trilha_sqlite_outbox_import_batch,
                                                     .purge_inbox = trilha_sqlite_outbox_purge_inbox};
 
+trilha_status trilha_sqlite_outbox_switch(trilha_outbox_store *store, const char *schema, trilha_error *err) {
+  trilha_sqlite_outbox_prefix(schema, trilha_sqlite_outbox_of(store)->prefix);
+  return trilha_migrations_check_outbox(store, err);
+}
+
 trilha_status trilha_sqlite_outbox_open(const trilha_store_options *options, const char *schema,
                                         trilha_outbox_store **ret_store, trilha_error *err) {
   trilha_store_options unmigrated = *options;
@@ -134,8 +139,7 @@ trilha_status trilha_sqlite_outbox_open(const trilha_store_options *options, con
   o->port.op = &operations;
   o->s = trilha_sqlite_of(store);
   o->s->of_outbox = true;
-  trilha_sqlite_outbox_prefix(schema, o->prefix);
-  status = trilha_migrations_check_outbox(&o->port, err);
+  status = trilha_sqlite_outbox_switch(&o->port, schema, err);
   if (status == TRILHA_OK)
     *ret_store = &o->port;
   else

@@ -20,6 +20,7 @@ void trilha_sqlite_outbox_watch(trilha_outbox_store *store, struct trilha_watch 
 
 /* `schema` NULL: no prefix. */
 void trilha_sqlite_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREFIX_SIZE]);
+trilha_status trilha_sqlite_outbox_switch(trilha_outbox_store *store, const char *schema, trilha_error *err);
 /* A statement of sqlite_outbox_queries for one prefix; the caller finalizes it. */
 trilha_status trilha_sqlite_outbox_prepare(trilha_sqlite_connection *c, const char *prefix, const char *query,
                                            sqlite3_stmt **ret_statement, trilha_error *err);
