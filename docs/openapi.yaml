@@ -1974,6 +1974,10 @@ components:
         headline: {type: string, description: The first sentence of the text}
         next_at: {type: [string, 'null'], description: The time of the next try}
         fix: {type: [string, 'null'], description: A shell command}
+        message_id: {type: string, description: One of the messages that failed}
+        cause_id: {type: string, description: 'Selects these failures, as `cause` of a bulk action'}
+        error_class: {type: string}
+        error_location: {type: string}
         state: {enum: [fine, broken, unknown]}
         kind: {type: [string, 'null'], description: A stable name; later releases add some}
         code: {type: [string, 'null']}
@@ -3039,7 +3043,7 @@ components:
         lanes: {type: integer, minimum: 0}
         dead: {type: integer, minimum: 0}
         leased: {type: integer, minimum: 0}
-        backlog: {type: integer, minimum: 0, description: 'messages from the heads on; an upper bound if an aggregate has several destinations'}
+        backlog: {type: integer, minimum: 0, description: 'messages from the heads on; an upper bound once over 10,000 follow the heads'}
         quota: {type: [integer, 'null'], description: 'null without a worker'}
         failing: {type: integer, minimum: 0, description: lanes whose head has failed and will be retried}
         paused: {type: boolean}

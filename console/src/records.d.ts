@@ -553,6 +553,10 @@ export interface Finding {
   code: string | null;
   cause: string | null;
   fix: string | null;
+  message_id?: string;
+  cause_id?: string;
+  error_class?: string;
+  error_location?: string;
   count: number | null;
   since: string | null;
   source: string | null;
@@ -593,6 +597,7 @@ export interface SourceHealth {
     destination: string;
     backlog: number;
     head_age_us: number | null;
+    waiting: number;
     leased: number;
     held: number;
     dead: number;

@@ -38,8 +38,10 @@ def test_arguments_arrive_unchanged() -> None:
 
 def test_a_printed_command_runs_as_printed() -> None:
     lanes = ("outbox", "lanes", "--store", "Data Source=my shop.db;Default Timeout=5")
-    advised = trilha(*lanes, "--schema", "outbox_shop", status=1).stderr.split("`")[1]
-    assert advised.startswith("dotnet trilha outbox install"), advised
+    assert "`dotnet ef migrations add" in trilha(*lanes, "--schema", "outbox_shop", status=1).stderr
+    trilha("outbox", "install", *lanes[2:], "--schema", "outbox_shop")
+    advised = trilha("dlq", "list", *lanes[2:], status=4).stderr.split("`")[1]
+    assert advised.startswith("dotnet trilha status"), advised
     shell(advised, SCRATCH.name)
     assert "only outbox, outbox_shop" in trilha(*lanes).stderr
 

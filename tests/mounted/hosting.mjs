@@ -81,14 +81,15 @@ export default {
       const { findings } = await failing.get('/api/v1/overview', who);
       const { fix, text } = findings.find(({ kind }) => kind === 'lanes_dead');
       assert.match(fix, new RegExp(`^${program} [^#]*--schema outbox_shop[^#]*$`));
-      assert.match(text, /The command needs .* in TRILHA_STORE/);
+      assert.match(text, /\/dead-advised \(initech\) failed once: \S*(Error|Exception)/);
+      assert.doesNotMatch(text, /TRILHA_STORE|trilha /);
       assert.doesNotMatch(JSON.stringify(findings), /--source|trilha\.yaml/);
     }
     const advice = JSON.stringify((await idle.get('/api/v1/overview')).findings);
-    assert.match(advice, new RegExp(`Start the application.*${program} outbox route `));
+    assert.match(advice, new RegExp(`Start the application.*${program} outbox routes `));
     assert.doesNotMatch(advice, /--source|trilha\.yaml|trilha serve/);
     psql(idle.database.url, 'ALTER SCHEMA outbox_shop RENAME TO moved');
-    assert.match((await idle.send(OPERATOR, 'GET', `${OUTBOX}/lanes`)).text, HOST === 'aspnet' ? /dotnet (ef|trilha)/ : /npx trilha outbox install/);
+    assert.match((await idle.send(OPERATOR, 'GET', `${OUTBOX}/lanes`)).text, HOST === 'aspnet' ? /dotnet ef migrations add/ : /npx trilha outbox install/);
   },
 
   async a_missing_duty_is_explained() {

@@ -136,7 +136,7 @@ def test_advice_repeats_the_store_and_the_configuration_as_powershell_does():
     for option, value, fix in (("--config", "own.yaml", "$env:TRILHA_CONFIG='own.yaml'; trilha init"),
                                ("--store", "sqlite:d'água.db", "trilha init --store 'sqlite:d''água.db'"),
                                ("--store", servers.new_database().geturl(), 'trilha init --store "$env:TRILHA_STORE"')):
-        output = project.run("doctor", option, value, fails=True)
+        output = project.run("events", "list", option, value, fails=True)
         assert fix in output, output
 
 

@@ -55,6 +55,23 @@ test('the first failure of each kind of handler logs its class and place, and th
   );
 });
 
+test('the log names each failing aggregate whose key looks generated, and health names none', async (t) => {
+  class Mail {
+    @OnOutboxMessage('mail')
+    send() {
+      throw Object.assign(new RangeError('no'), { permanent: true });
+    }
+  }
+  const { bus, store, named } = await startApplication(t, [Mail], {}, { maxAttempts: 1 });
+  for (const key of ['4711', '4712', 'ana@example.org', '52998224725']) await enqueue(store, key, 'a', 1);
+  await until(() => named('relay.dead_letter').length === 4 && named('handler.same_error').length === 2);
+  const lines = [...named('handler.error'), ...named('handler.same_error')];
+  const keys = lines.map(({ message }) => /^Mail.send threw RangeError on a for \w+\/([^;]+)/.exec(message)?.[1]);
+  assert.deepEqual(keys.sort(), ['***', '4711', '4712']);
+  assert.doesNotMatch(JSON.stringify([lines, named('relay.dead_letter')]), /ana@|52998224725/);
+  assert.doesNotMatch(JSON.stringify(await bus.health(PATIENCE_MS)), /\/471|ana@|52998224725|RangeError/);
+});
+
 test('the log has no value of an error, and a hook that fails changes nothing', async (t) => {
   const { bus, logged } = await freshBus(t, { onHandlerError: () => Promise.reject(new Error('Mariana')) });
   const thrown = [

@@ -13,6 +13,9 @@ const LANE_STATUS = new Map([
   ['no_handler', 'Failed'],
   ['topic_failing', 'Failed'],
 ]);
+/** The commands that the finding's link or an operator's button stands for. */
+const DONE_ON_A_SCREEN =
+  /trilha (retry|dlq|inbox conflicts|consumers list|outbox (lanes|show|routes|retry|probe|resume))\b/;
 const TONES = { problem: 'bad', warning: 'warn', skipped: 'unknown', ok: 'good' };
 
 /** The service answers from memory, but an application asks its databases each time.
@@ -21,10 +24,11 @@ export const useOverview = (points = '1') =>
   use(`${V1}/overview`, { points }, has('service') ? 3000 : 15_000, state.language);
 
 /** The screen that has the details. @param {Finding} finding */
-function details({ kind, source, destination, tenant, colonia, instance, code: cause }) {
+function details({ kind, source, destination, tenant, colonia, instance, code: errorCode, cause_id: cause }) {
   const status = LANE_STATUS.get(kind ?? '');
   if (source && (kind === 'no_worker' || kind === 'destination_paused')) return href('workers', { source });
-  if (source && destination) return href('lanes', { source, tenant, destination, status, code: status && cause });
+  if (source && destination)
+    return href('lanes', { source, tenant, destination, status, code: status && errorCode, cause: status && cause });
   if (source && kind === 'inbox_conflict') return href('inbox', { source });
   if (kind?.startsWith('dead_letters')) return href('dead-letters', { colonia });
   if (instance && has('service')) return href('service');
@@ -41,7 +45,15 @@ function subjectOf({ subject, source, destination, tenant, colonia, part }) {
 function remedy(finding, name) {
   const { source, destination, tenant, colonia, instance, part, code: cause } = finding;
   const to = { source: source ?? '', destination: destination ?? '' },
-    lanes = { ...to, code: cause ?? '', tenant: tenant ?? '', lanes: String(finding.count ?? 0) },
+    lanes = {
+      ...to,
+      code: cause ?? '',
+      cause: finding.cause_id ?? '',
+      error_class: finding.error_class ?? '',
+      error_location: finding.error_location ?? '',
+      tenant: tenant ?? '',
+      lanes: String(finding.count ?? 0),
+    },
     colony = { colonia: colonia ?? '' },
     where = { instance: instance ?? '', part: part ?? '' };
   switch (name) {
@@ -78,12 +90,34 @@ function remedy(finding, name) {
 /** An error as the other side gave it. @param {string | null | undefined} errorCode @param {string | null | undefined} text */
 export const causeOf = (errorCode, text) => text && e('div.cause', code(errorCode), ' ', errorText(text));
 
+/** The error of the message that the finding names, with its retry. @param {Finding} finding */
+const errorButton = ({ source, destination, message_id: id }) =>
+  source &&
+  destination &&
+  id &&
+  actionButton(t('Show error', 'Ver erro'), 'errorAndRetry', { source, id, destination });
+
+/** For a repair that the console cannot make. @param {string} fix */
+const command = (fix) => [
+  note(code(fix)),
+  fix.includes('TRILHA_STORE') &&
+    note(
+      t(
+        'First set TRILHA_STORE to the database’s connection string.',
+        'Defina antes TRILHA_STORE como a string de conexão do banco.',
+      ),
+    ),
+];
+
+/** The text names the exception, so a notice that its message is hidden adds nothing. @param {Finding} finding */
+const onlySaysHidden = ({ error_class, cause }) => error_class && cause?.startsWith('the error text is hidden');
+
 /** @param {Finding} finding */
 export function findingRow(finding) {
   const target = details(finding),
     subject = subjectOf(finding),
     rest = finding.text.slice(finding.headline.length + '. '.length),
-    buttons = finding.actions.map(({ name }) => remedy(finding, name)).filter(Boolean),
+    buttons = [errorButton(finding), ...finding.actions.map(({ name }) => remedy(finding, name))].filter(Boolean),
     toMessages =
       target?.startsWith(href('lanes')) && h('a.button', { href: target }, t('Show messages', 'Ver mensagens'));
   return e(
@@ -96,9 +130,9 @@ export function findingRow(finding) {
         target ? link(target, subject) : subject,
         finding.since && t(' · for ', ' · há ') + age(finding.since),
       ),
-      causeOf(finding.code, finding.cause),
+      !onlySaysHidden(finding) && causeOf(finding.code, finding.cause),
       rest && e('div', prose(rest)),
-      buttons.length === 0 && note(code(finding.fix)),
+      buttons.length === 0 && finding.fix && !DONE_ON_A_SCREEN.test(finding.fix) && command(finding.fix),
     ),
     (toMessages || buttons.length > 0) && e('div.tools', toMessages, buttons),
   );

@@ -33,12 +33,18 @@ const leadsWithWarnings = (picture) =>
 /** @param {Overview} picture */
 const tone = (picture) => (leadsWithWarnings(picture) ? 'warn' : TONES[picture.state]);
 
+/** An unused database passes every check, and is probably not the one that the reader means. @param {Overview} picture */
+const isUnused = ({ sources, log }) =>
+  sources.length === 0 && log && !hasConsumers(log) && series(log, 'last_sequence').at(-1) === 0;
+
 /** @param {Overview} picture */
 function title(picture) {
   if (picture.state === 'broken') return problems(picture.problems);
   if (picture.findings.some(({ kind }) => kind === 'no_tenant'))
     return t('Your login names no tenant', 'Seu login não indica nenhum tenant');
   if (leadsWithWarnings(picture)) return warnings(picture.warnings);
+  if (picture.state === 'fine' && isUnused(picture))
+    return t('Nothing to check: no outbox and no events', 'Nada a verificar: não há outbox nem eventos');
   return picture.state === 'fine' ? t('Nothing is stuck', 'Nada travado') : cannotTell();
 }
 
@@ -106,7 +112,7 @@ function sourcePlots(source) {
         overall('backlog', (a, b) => a + b),
         { id: source, tone: 'info' },
       ),
-      plot(t('Oldest head', 'Espera mais longa'), gauges.times, overall('head_age_us', Math.max), {
+      plot(t('Oldest message', 'Espera mais longa'), gauges.times, overall('head_age_us', Math.max), {
         id: source,
         tone: 'warn',
         format: (us) => duration(us / 1e6),
@@ -154,7 +160,7 @@ function sourceTile(one, plotted) {
 /** @param {SourceHealth[]} sources */
 function destinationTable(sources) {
   const rows = sources.flatMap(({ source, destinations = [] }) => destinations.map((one) => ({ source, ...one })));
-  /** @param {'backlog' | 'leased' | 'held' | 'dead'} name @param {string} label @param {string} [tone] */
+  /** @param {'backlog' | 'leased' | 'waiting' | 'held' | 'dead'} name @param {string} label @param {string} [tone] */
   const column = (name, label, tone) => ({
     title: label,
     kind: 'number',
@@ -172,13 +178,14 @@ function destinationTable(sources) {
         },
         column('backlog', t('Backlog', 'Acumuladas')),
         {
-          title: t('Oldest head', 'Espera mais longa'),
+          title: t('Oldest message', 'Espera mais longa'),
           kind: 'number',
           show: (row) => duration(row.head_age_us ? row.head_age_us / 1e6 : null),
         },
         column('leased', t('Sending', 'Enviando')),
-        column('held', t('Held lanes', 'Faixas retidas'), 'warn'),
-        column('dead', t('Dead lanes', 'Faixas mortas'), 'bad'),
+        column('waiting', stateName('Failed'), 'warn'),
+        column('held', t('Held', 'Retidas'), 'warn'),
+        column('dead', t('Dead', 'Mortas'), 'bad'),
       ],
       '',
     )

@@ -531,6 +531,70 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_gauges.sql df39ad8fd7a61a564727931e291764d0af89223d06c390c8412aa1ceb3350062
+
+-- The figures behind the outbox's metrics, by destination and tenant, and how many tenants were left out.
+-- A lane's span of sequences includes messages for other destinations, so its own are counted while all spans together are at most 10,000.
+CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label text, value bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, {{p}}outbox_tenant_holds(o.name)) FROM {{p}}outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold FROM {{p}}outbox_destination o),
+    lane AS MATERIALIZED (
+        SELECT d.name AS destination, l.destination AS number, l.aggregate_id, l.head_sequence, l.tenant_id, l.state, l.attempts, l.due_at > clock_timestamp() AS ahead,
+            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
+                THEN l.failing_since END AS failing_since,
+            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) IS NOT NULL) AS held,
+            CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
+                THEN (SELECT count(*) - 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
+                ELSE a.last_sequence - l.head_sequence END AS span,
+            (SELECT m.created_at FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence
+                AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) AS head_at
+        FROM hold d LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination
+        LEFT JOIN {{p}}outbox_aggregate a ON a.tenant_id = l.tenant_id AND a.aggregate_type = l.aggregate_type AND a.aggregate_key = l.aggregate_key),
+    place AS (
+        SELECT l.destination, count(*) FILTER (WHERE l.state = 'R' AND l.attempts = 0 AND NOT l.held) AS ready, count(*) FILTER (WHERE l.held) AS held,
+            count(*) FILTER (WHERE l.state = 'R' AND l.attempts > 0 AND NOT l.held) AS waiting, count(*) FILTER (WHERE l.state = 'L' AND l.ahead) AS leased,
+            count(*) FILTER (WHERE l.state = 'L' AND NOT l.ahead) AS expired, count(*) FILTER (WHERE l.state = 'X') AS dead,
+            coalesce(sum(l.behind) FILTER (WHERE l.state = 'X'), 0)::bigint AS behind_dead,
+            coalesce(sum(l.behind + 1) FILTER (WHERE l.head_at IS NOT NULL), 0)::bigint AS backlog,
+            coalesce(extract(epoch FROM clock_timestamp() - min(l.head_at)) * 1000000, 0)::bigint AS head_age_us,
+            coalesce(extract(epoch FROM clock_timestamp() - min(l.failing_since)) * 1000000, 0)::bigint AS failing_age_us
+        FROM (SELECT l.*, CASE WHEN l.span > 0 AND (SELECT sum(o.span) FROM lane o) <= 10000
+            THEN (SELECT greatest(count(*) - 1, 0) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence
+                AND (m.destinations >> l.number) & 1 = 1) ELSE l.span END AS behind FROM lane l) l GROUP BY l.destination),
+    failing AS MATERIALIZED (SELECT t.destination, t.tenant_id FROM {{p}}outbox_failing_tenants() t JOIN hold d ON d.destination = t.destination
+        WHERE (TABLE tenant) #>> ARRAY[d.name, t.tenant_id] <> 'TENANT_PAUSED')
+    SELECT x.name, p.destination, x.value FROM place p CROSS JOIN LATERAL (VALUES ('ready', p.ready), ('waiting', p.waiting), ('held', p.held), ('leased', p.leased),
+        ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us),
+        ('failing_age_us', p.failing_age_us)) x (name, value)
+    UNION ALL
+    SELECT 'breaker_open', d.name, (d.name IN (SELECT u.destination FROM {{p}}outbox_outages() u WHERE u.only_tenant IS NULL))::int FROM hold d
+    UNION ALL
+    SELECT 'tenants_failing', d.name, (SELECT count(*) FROM failing f WHERE f.destination = d.destination) FROM hold d
+    UNION ALL
+    (SELECT 'tenant_failing', f.tenant_id, count(*) FROM failing f GROUP BY f.tenant_id ORDER BY 2 LIMIT 100)
+    UNION ALL
+    (SELECT 'tenant', l.tenant_id, count(*) FROM lane l WHERE l.tenant_id IS NOT NULL GROUP BY l.tenant_id ORDER BY 3 DESC, 2 LIMIT 100)
+    UNION ALL
+    SELECT 'tenants_rest', NULL, greatest(count(DISTINCT l.tenant_id) - 100, 0) FROM lane l
+    UNION ALL
+    SELECT x.name, NULL, x.value FROM {{p}}outbox_total t CROSS JOIN LATERAL (VALUES ('sent', t.sent), ('failed', t.failed),
+        ('dead_letters', t.dead_letters), ('fenced', t.fenced)) x (name, value)
+    UNION ALL
+    SELECT 'workers', NULL, count(*) FROM {{p}}outbox_worker w WHERE w.expected_by >= clock_timestamp()
+    UNION ALL
+    SELECT 'workers_silent', NULL, count(*) FROM {{p}}outbox_worker w WHERE w.expected_by < clock_timestamp()
+    UNION ALL
+    SELECT 'inbox_duplicates', NULL, count(*) FROM (SELECT 1 FROM {{p}}inbox_repeat r WHERE r.outcome = 'duplicate' LIMIT 10000) r
+    UNION ALL
+    SELECT 'inbox_conflicts', NULL, count(*) FROM (SELECT 1 FROM {{p}}inbox_repeat r WHERE r.outcome = 'conflict' LIMIT 10000) r
+    UNION ALL
+    SELECT 'applied_us', NULL, m.median FROM (SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY
+            greatest(extract(epoch FROM f.stated_at - m.created_at) * 1000000, 0)::bigint) AS median
+        FROM (SELECT r.aggregate_id, r.aggregate_sequence, r.stated_at FROM {{p}}outbox_receipt r WHERE r.fact = 'Applied' ORDER BY r.id DESC LIMIT 1000) f
+        JOIN {{p}}outbox_message m ON m.aggregate_id = f.aggregate_id AND m.aggregate_sequence = f.aggregate_sequence) m WHERE m.median IS NOT NULL
+$$;
+
 -- source: outbox/outbox_handler_places.sql 17221c23e70173e269d379c0bb5602c3a710159b0efd1a056273f0f0192f9c07
 
 -- Lists where the handlers of .NET modules ran last.
@@ -1047,6 +1111,31 @@ BEGIN
     END LOOP;
     RETURN kept;
 END
+$$;
+
+-- source: outbox/outbox_tenant_backlogs.sql 0fa9f1c30ef48ed2946113bcb0b8234cd0b2cbf107c93bb820e0e5d3105d1e47
+
+-- Lanes, failures and backlog by tenant and destination. No locks. Reads every lane, and their aggregates in one scan of the unique index on aggregate_id.
+-- A plain join could also read the aggregates whose messages were all delivered.
+-- A lane's span of sequences includes messages for other destinations, so its own are counted while all spans together are at most 10,000.
+CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_backlogs(p_tenant text, p_limit bigint)
+    RETURNS TABLE (tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on
+    SET enable_nestloop = off SET work_mem = '16MB' SET jit = off AS $$
+    WITH open AS MATERIALIZED (SELECT a.aggregate_id, a.last_sequence FROM {{p}}outbox_aggregate a
+        WHERE a.aggregate_id = ANY (ARRAY(SELECT l.aggregate_id FROM {{p}}outbox_lane l WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")))
+    SELECT x.tenant_id, d.name, x.lanes, x.dead, x.leased, x.backlog, x.failing,
+        (x.destination, x.tenant_id) IN (SELECT p.destination, p.tenant_id FROM {{p}}outbox_tenant_pause p)
+    FROM (SELECT l.tenant_id, l.destination, count(*) AS lanes, count(*) FILTER (WHERE l.state = 'X') AS dead,
+            count(*) FILTER (WHERE l.state = 'L' AND l.due_at > statement_timestamp()) AS leased,
+            count(*) FILTER (WHERE l.state <> 'X' AND (l.attempts > 0 OR l.failed_at IS NOT NULL) AND l.due_at < '9999-12-31 00:00:00+00') AS failing,
+            sum(CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
+                    OR (a.last_sequence > l.head_sequence AND (SELECT sum(b.last_sequence - o.head_sequence) FROM {{p}}outbox_lane o JOIN open b USING (aggregate_id)) <= 10000)
+                THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1)
+                ELSE greatest(a.last_sequence - l.head_sequence + 1, 0) END)::bigint AS backlog
+        FROM {{p}}outbox_lane l LEFT JOIN open a ON a.aggregate_id = l.aggregate_id
+        WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C" GROUP BY l.tenant_id, l.destination) x
+    JOIN {{p}}outbox_destination d ON d.destination = x.destination ORDER BY x.lanes DESC, x.tenant_id, d.name COLLATE "C" LIMIT p_limit
 $$;
 
 -- source: outbox/outbox_unreconciled.sql 306cbfa71970a6782c9ab8549ae1cece349b3e1a54fb7e3e462f5b18e65878f8

@@ -5,11 +5,12 @@ UPDATE {{p}}outbox_total SET sent = sent + ?1, failed = failed + ?2, dead_letter
 -- name: gauges
 -- ?1 now_us. A row for each number: its name, what it is of, its value. What it costs grows with the lanes that have work, an entry of two indexes each,
 -- and never with the messages.
+-- A lane's span of sequences includes messages for other destinations, so its own are counted while all spans together are at most 10,000.
 WITH hold (name, stop, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
         coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all), CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
     LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?1 GROUP BY j.key) w ON w.key = h.name),
 lane AS MATERIALIZED (
-    SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_us > ?1 AS ahead,
+    SELECT d.name AS destination, l.destination AS number, l.aggregate_id, l.head_sequence, l.tenant_id, l.state, l.attempts, l.due_us > ?1 AS ahead,
         l.state = 'R' AND (l.due_us >= 253402214400000000
             OR coalesce(h.stop, (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) IS NOT NULL) AS held,
         CASE WHEN l.state <> 'X' AND l.attempts > 0 AND l.due_us < 253402214400000000
@@ -17,7 +18,7 @@ lane AS MATERIALIZED (
             THEN l.failing_since_us END AS failing_since_us,
         CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM {{p}}outbox_state s) -- the lane may span a jump of the sequence
             THEN (SELECT count(*) - 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
-            ELSE a.last_sequence - l.head_sequence END AS behind,
+            ELSE a.last_sequence - l.head_sequence END AS span,
         (SELECT m.created_us FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence
             AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) AS head_us
     FROM {{p}}outbox_destination d LEFT JOIN hold h ON h.name = d.name LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination
@@ -29,7 +30,9 @@ place AS MATERIALIZED (
         count(*) FILTER (WHERE state = 'X') AS dead, coalesce(sum(behind) FILTER (WHERE state = 'X'), 0) AS behind_dead,
         coalesce(sum(behind + 1) FILTER (WHERE head_us IS NOT NULL), 0) AS backlog, max(coalesce(?1 - min(head_us), 0), 0) AS head_age_us,
         max(coalesce(?1 - min(failing_since_us), 0), 0) AS failing_age_us
-    FROM lane GROUP BY destination),
+    FROM (SELECT l.*, CASE WHEN l.span > 0 AND (SELECT sum(o.span) FROM lane o) <= 10000
+            THEN (SELECT max(count(*) - 1, 0) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence
+                AND (m.destinations >> l.number) & 1 = 1) ELSE l.span END AS behind FROM lane l) GROUP BY destination),
 failing AS MATERIALIZED (
     SELECT d.name, f.tenant_id FROM {{p}}outbox_failing_tenant f JOIN {{p}}outbox_destination d ON d.destination = f.destination JOIN hold h ON h.name = d.name
     WHERE h.stop IS NULL AND (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = f.destination AND t.tenant_id = f.tenant_id) <> 'TENANT_PAUSED'),

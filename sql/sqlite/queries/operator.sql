@@ -234,9 +234,12 @@ GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, 1, 3 LIMIT ?2;
 
 -- name: tenants
 -- No locks. Reads every lane, and its aggregate by id. A lane may span the jump that a restore makes in the sequences.
+-- A lane's span of sequences includes messages for other destinations, so its own are counted while all spans together are at most 10,000.
 SELECT l.tenant_id, d.name, count(*), sum(l.state = 'X'), sum(l.state = 'L' AND l.due_us > ?20),
-    sum(CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM {{p}}outbox_state s)
-        THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
+    sum(CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM {{p}}outbox_state s) OR (a.last_sequence > l.head_sequence
+            AND (SELECT sum(a.last_sequence - l.head_sequence) FROM {{p}}outbox_destination d CROSS JOIN {{p}}outbox_lane l ON l.destination = d.destination
+                CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id WHERE ?1 IS NULL OR l.tenant_id = ?1) <= 10000)
+        THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1)
         ELSE max(a.last_sequence - l.head_sequence + 1, 0) END),
     sum(l.state <> 'X' AND (l.attempts > 0 OR l.failed_us IS NOT NULL) AND l.due_us < 253402214400000000),
     EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause p WHERE p.destination = d.destination AND p.tenant_id = l.tenant_id)

@@ -5,6 +5,7 @@
 #include "os/shell.h"
 
 #define PROGRAM "trilha "
+#define MIGRATE "run `dotnet ef migrations add NAME` and apply it; without migrations, call TrilhaOutbox.InstallAsync()"
 
 const char trilha_advice_hidden_store[] = " --store " TRILHA_OS_VARIABLE("TRILHA_STORE");
 
@@ -39,6 +40,11 @@ static const struct {
 } OPTIONS[] = {
     {"run `trilha outbox show ID --answers --reason TEXT`", "call the operator's revealErrors()",
      "call RevealErrorsAsync"},
+    {"run `trilha init`; in .NET, add", NULL, "add"},
+    {"; in .NET, add .WithAudit() to AddTrilha and then a new migration", "", NULL},
+    {"check its spelling, or add a route", NULL, MIGRATE},
+    {"the option HandlerTimeout in .NET, and timeoutMs in Node", "the option timeoutMs", "the option HandlerTimeout"},
+    {"a opção HandlerTimeout no .NET, e timeoutMs no Node", "a opção timeoutMs", "a opção HandlerTimeout"},
     {"add --allow-old (allow_old in the API)", "pass allowOld", "pass allowOld"},
     {"--allow-network, or the setting allow_networks", NULL, "the webhook's AllowedNetworks"},
     {"add a kafka section to trilha.yaml, or set TRILHA_KAFKA", "set the option kafka", NULL},
@@ -101,12 +107,18 @@ trilha_advice_scope trilha_advice_scope_of(trilha_text words) {
 /* --- one command -------------------------------------------------------------------------------------------------- */
 
 static void add_with_message_id(trilha_buffer *out, const trilha_advice *advice, trilha_text words) {
+  const bool shows = starts_with_words(words, "outbox show");
   const size_t id = find_word(words, "ID");
   const bool is_operand = id < words.size && memchr(words.data, '-', id) == NULL;
   if (is_operand && advice->message_id.size > 0) {
     trilha_buffer_append(out, words.data, id);
     trilha_doctor_add_word(out, advice->message_id);
     words = after(words, id + strlen(" ID"));
+  }
+  const size_t older = find_word(words, "--answers"); /* stored texts have this name of --errors */
+  if (shows && older < words.size) {
+    trilha_buffer_add_format(out, "%.*s --errors", (int)older, words.data);
+    words = after(words, older + strlen(" --answers"));
   }
   trilha_buffer_add_text(out, words);
 }
@@ -224,4 +236,34 @@ void trilha_advice_add_text(trilha_buffer *out, const trilha_advice *advice, tri
     }
     text = after(text, taken);
   }
+}
+
+/* --- errors ------------------------------------------------------------------------------------------------------- */
+
+trilha_text trilha_advice_fault_of(trilha_text text) {
+  for (size_t at = text.size; at-- > 0;)
+    if (starts_with(after(text, at), ": ")) return (trilha_text){text.data, at};
+  return text;
+}
+
+/* Its code is released, and also covers an outdated audit trail and a table that another tool made. */
+bool trilha_advice_lacks_log(const trilha_error *error) {
+  return strcmp(error->code, "STORE_NOT_INITIALIZED") == 0 && error->sqlstate[0] == '\0' &&
+         strstr(error->text, "made by another tool") == NULL;
+}
+
+/* `outbox install` would create an outbox without the routes that EF Core's migrations add. */
+const char *trilha_advice_fix_of_host(trilha_advice_host host, trilha_text code, bool portuguese) {
+  if (host != TRILHA_HOST_DOTNET) return NULL;
+  if (trilha_text_is(code, "STORE_FILE_MISSING"))
+    return portuguese ? "confira o caminho, ou execute `dotnet ef migrations add NAME` e aplique a migração"
+                      : "check the path, or " MIGRATE;
+  if (!trilha_text_is(code, "OUTBOX_NOT_INSTALLED")) return NULL;
+  return portuguese ? "execute `dotnet ef migrations add NAME` e aplique a migração" : MIGRATE;
+}
+
+void trilha_advice_add_error(trilha_buffer *out, const trilha_advice *advice, trilha_text code, trilha_text text) {
+  const char *fix = trilha_advice_fix_of_host(advice->host, code, advice->portuguese);
+  trilha_advice_add_text(out, advice, fix == NULL ? text : trilha_advice_fault_of(text));
+  if (fix != NULL) trilha_buffer_add_format(out, ": %s", fix);
 }

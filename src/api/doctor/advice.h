@@ -42,6 +42,14 @@ bool trilha_advice_of_host(trilha_text name, trilha_advice *ret_advice);
 trilha_advice_scope trilha_advice_scope_of(trilha_text words);
 /* Appends prose, with each command in backticks or single quotes completed. An option that a command has is kept. */
 void trilha_advice_add_text(trilha_buffer *out, const trilha_advice *advice, trilha_text text);
+/* The same for an error. Where the host repairs this code in its own way, that replaces the library's fix. */
+void trilha_advice_add_error(trilha_buffer *out, const trilha_advice *advice, trilha_text code, trilha_text text);
+/* The host's own fix for this code, or NULL. */
+const char *trilha_advice_fix_of_host(trilha_advice_host host, trilha_text code, bool portuguese);
+/* The error of a missing log or outbox has the form "FAULT: FIX". Returns the fault. */
+trilha_text trilha_advice_fault_of(trilha_text text);
+/* Whether the error means that there is no event log at all, not even one to upgrade or adopt. */
+bool trilha_advice_lacks_log(const trilha_error *error);
 /* Appends a whole command line, completed if it begins with "trilha ". */
 void trilha_advice_add_line(trilha_buffer *out, const trilha_advice *advice, trilha_text line);
 

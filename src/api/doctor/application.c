@@ -88,7 +88,7 @@ static void describe_discard(trilha_doctor *d, const unhandled_type *type, trilh
   if (d->about.tenant.data != NULL ||
       trilha_outbox_message(d->outbox, type->first_id, keep_version, &version, NULL) != TRILHA_OK)
     return;
-  trilha_buffer_add_string(out, ": `trilha outbox discard --destination");
+  trilha_buffer_add_string(out, "`trilha outbox discard --destination");
   trilha_doctor_add_word(out, type->destination);
   trilha_buffer_add_string(out, " --all-of-type");
   trilha_doctor_add_word(out, type->name);
@@ -112,15 +112,15 @@ void trilha_doctor_unhandled(trilha_doctor *d, trilha_text tenant) {
                                       .count = type->lanes};
     TRILHA_BUFFER_SCOPED discard = {0};
     describe_discard(d, type, &discard);
+    if (discard.size > 0)
+      trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS, "To discard them for good, run %s",
+                          "Para descartá-las de vez, execute %s", trilha_buffer_text(&discard).data);
     trilha_doctor_fix(d, "outbox lanes");
     trilha_doctor_fix_option(d, "destination", type->destination);
     trilha_doctor_report(d, type->lasts ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-                         "no handler takes `%.*s` at %.*s. Its messages wait without using attempts. Deploy the "
-                         "handler, or discard them for good%.*s",
-                         "nenhum handler aceita `%.*s` em %.*s. Suas mensagens esperam sem gastar tentativas. Implante "
-                         "o handler ou descarte-as de vez%.*s",
-                         TEXT_ARGUMENTS(type->name), TEXT_ARGUMENTS(type->destination),
-                         TEXT_ARGUMENTS(trilha_buffer_text(&discard)));
+                         "no handler takes `%.*s` at %.*s. Its messages wait until you deploy one",
+                         "nenhum handler aceita `%.*s` em %.*s. Suas mensagens esperam até que você implante um",
+                         TEXT_ARGUMENTS(type->name), TEXT_ARGUMENTS(type->destination));
   }
   trilha_arena_done(&all.arena);
 }

@@ -9,23 +9,32 @@
 /* For the conversion "%.*s". */
 #define TEXT_ARGUMENTS(text) (int)(text).size, (text).data == NULL ? "" : (text).data
 
+/* The members of trilha_finding_extras. */
+typedef enum trilha_extra {
+  TRILHA_EXTRA_EXAMPLE,
+  TRILHA_EXTRA_PUBLIC_EXAMPLE,
+  TRILHA_EXTRA_COMMANDS,
+  TRILHA_EXTRAS
+} trilha_extra;
+
 typedef struct trilha_doctor {
   const trilha_doctor_options *options;
   const char *check, *subject; /* of the findings that follow */
   trilha *log;                 /* open during the log's checks */
   trilha_outbox *outbox;       /* open during an outbox's checks */
   const trilha_doctor_outbox *where;
-  const trilha_instances *instances;   /* NULL: not known */
-  trilha_buffer fix;                   /* of the next finding */
-  bool fix_needs_linux;                /* likewise */
-  trilha_finding_about about;          /* likewise */
-  trilha_buffer evidence, evidence_pt; /* likewise */
-  size_t reported;                     /* findings of the running check; raise it to report nothing at all */
-  trilha_error write_error;            /* why the log's database takes no writes, if a check found that */
-  trilha_buffer unserved;              /* this outbox's destinations that are stalled or have no worker */
-  trilha_buffer hung;                  /* those of them whose worker hangs */
-  trilha_consumer_states *partitions;  /* as the brokers just reported them, which the store may not have taken */
-  bool is_locked_out;                  /* a check has timed out behind another session's lock */
+  const trilha_instances *instances;                             /* NULL: not known */
+  trilha_buffer fix;                                             /* of the next finding */
+  bool fix_needs_linux;                                          /* likewise */
+  trilha_finding_about about;                                    /* likewise */
+  trilha_buffer evidence, evidence_pt;                           /* likewise */
+  trilha_buffer extras[TRILHA_EXTRAS], extras_pt[TRILHA_EXTRAS]; /* likewise */
+  size_t reported;                    /* findings of the running check; raise it to report nothing at all */
+  trilha_error write_error;           /* why the log's database takes no writes, if a check found that */
+  trilha_buffer unserved;             /* this outbox's destinations that are stalled or have no worker */
+  trilha_buffer hung;                 /* those of them whose worker hangs */
+  trilha_consumer_states *partitions; /* as the brokers just reported them, which the store may not have taken */
+  bool is_locked_out;                 /* a check has timed out behind another session's lock */
 } trilha_doctor;
 
 /* Reports a finding of the running check, with the fix and the details that were set since the last one. A check that
@@ -38,7 +47,10 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
 /* Adds a sentence, without its full stop, that follows the headline of the next finding. */
 void trilha_doctor_evidence(trilha_doctor *d, const char *en, const char *pt, ...) TRILHA_PRINTF(2, 4)
     TRILHA_PRINTF(3, 4);
-/* Adds what to do about a database's error code, in the same way. False: it has no advice. */
+/* Appends to a sentence of the next finding that only some readers get. */
+void trilha_doctor_extra(trilha_doctor *d, trilha_extra which, const char *en, const char *pt, ...) TRILHA_PRINTF(3, 5)
+    TRILHA_PRINTF(4, 5);
+/* Adds what to do about a database's error code, as evidence. False: it has no advice. */
 bool trilha_doctor_advise(trilha_doctor *d, trilha_text code);
 bool trilha_doctor_may_be_lock(trilha_text code);
 /* Reports a failed call: skipped if the role may not make it, otherwise a problem. Sets a fix unless one is set. */
@@ -65,6 +77,9 @@ void trilha_doctor_end(trilha_doctor *d);
 /* Reports the connection and the migrations of the log or outbox whose opening gave `status`. False: no other check
  * of it can be made. */
 bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_error *error);
+
+/* absent.c: reports a log or an outbox that is missing or outdated. */
+void trilha_doctor_report_absent(trilha_doctor *d, const trilha_error *error);
 
 /* connections.c: of the installation, once the instances are read. It frames its own check. */
 void trilha_doctor_connections(trilha_doctor *d);

@@ -260,14 +260,14 @@ static void report_undeclared(trilha_doctor *d, const trilha_consumer_states *st
   trilha_doctor_evidence(
       d, "If its process still exists, it hangs or cannot write to the database: read its log first",
       "Se o processo ainda existe, ele travou ou não consegue gravar no banco: leia antes o log dele");
-  trilha_doctor_report(
-      d, t->due_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-      "no process consumes %s for %s. Start the consumer: "
-      "it resumes at its cursor. If it is gone for good, run `trilha consumers retire%s --reason REASON --yes`",
-      "nenhum processo consome %s para %s. Inicie o "
-      "consumidor: ele retoma do cursor. Se ele não existe mais, execute `trilha consumers retire%s "
-      "--reason MOTIVO --yes`",
-      types, c->colonia, trilha_buffer_text(&retire).data);
+  trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS,
+                      "If it is gone for good, run `trilha consumers retire%s --reason retired --yes`",
+                      "Se ele não existe mais, execute `trilha consumers retire%s --reason aposentado --yes`",
+                      trilha_buffer_text(&retire).data);
+  trilha_doctor_report(d, t->due_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+                       "no process consumes %s for %s. Start the consumer: it resumes at its cursor",
+                       "nenhum processo consome %s para %s. Inicie o consumidor: ele retoma do cursor", types,
+                       c->colonia);
 }
 
 static void report_stopped(trilha_doctor *d, const trilha_consumer_states *states, const trouble *t,

@@ -8,6 +8,7 @@ static void report_pause(trilha_doctor *d, const trilha_suspect *first) {
                                     .code = TRILHA_TEXT("LEASE_EXPIRED"),
                                     .destination = first->receiver,
                                     .next_at = first->paused_until,
+                                    .actions = TRILHA_ACTION_PROBE,
                                     .count = 1};
   trilha_doctor_fix(d, "outbox probe");
   trilha_doctor_add_word(&d->fix, TRILHA_TEXT("--destination"));
@@ -23,10 +24,9 @@ static void advise_on_blamed(trilha_doctor *d, const trilha_suspect *suspect) {
   trilha_doctor_evidence(d, "Read the last output of that process, then fix the handler or discard the message",
                          "Leia a última saída desse processo e corrija o handler ou descarte a mensagem");
   if (suspect->next_at.data == NULL) return;
-  trilha_doctor_evidence(
-      d, "It waits until %.*s. After the fix, `trilha retry %.*s` or `trilha outbox probe` ends the wait",
-      "Ela aguarda até %.*s. Após a correção, `trilha retry %.*s` ou `trilha outbox probe` encerra a espera",
-      TEXT_ARGUMENTS(suspect->next_at), TEXT_ARGUMENTS(suspect->id));
+  trilha_doctor_evidence(d, "It waits until %.*s", "Ela aguarda até %.*s", TEXT_ARGUMENTS(suspect->next_at));
+  trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS, "After the fix, `trilha retry %.*s` ends the wait",
+                      "Após a correção, `trilha retry %.*s` encerra a espera", TEXT_ARGUMENTS(suspect->id));
 }
 
 static trilha_status report_message(void *user, const trilha_suspect *suspect) {

@@ -1,18 +1,22 @@
 /* doctor/dead_letters: the check of the log's dead letters, with each colony's most frequent error. */
 #include "base/arena.h"
 #include "doctor/check.h"
+#include "doctor/example.h"
 #include "trilha/browse.h"
+#include "trilha/cause.h"
 
 /* Those of a colony's dead letters that are pending, or those that have used up their attempts. */
 typedef struct share {
   int64_t count, largest;
-  trilha_text error, since; /* of the largest group */
+  trilha_text error, since, error_class, location; /* of the largest group */
 } share;
 
 typedef struct colony {
   struct colony *next;
   const char *name;
   share pending, exhausted;
+  trilha_text first_cause;
+  bool has_several_causes;
 } colony;
 
 typedef struct census {
@@ -30,17 +34,25 @@ static colony *colony_of(census *c, trilha_text name) {
   return *link;
 }
 
+static trilha_text keep(census *c, trilha_text text) {
+  return text.data == NULL ? text : trilha_text_of(trilha_arena_copy(&c->arena, text));
+}
+
 static void add_to(census *c, share *s, int64_t count, const trilha_dead_letter_group *group) {
   s->count += count;
   if (count <= s->largest) return;
   s->largest = count;
   s->error = trilha_text_of(trilha_arena_copy(&c->arena, group->error));
   s->since = trilha_text_of(trilha_arena_copy(&c->arena, group->first_at));
+  s->error_class = keep(c, group->cause->error_class);
+  s->location = keep(c, group->cause->location);
 }
 
 static trilha_status note_group(void *user, const trilha_dead_letter_group *group) {
   colony *one = colony_of(user, group->colonia);
   if (one == NULL) return TRILHA_NO_MEMORY;
+  if (one->first_cause.data == NULL) one->first_cause = keep(user, group->cause->id);
+  one->has_several_causes |= !trilha_text_equal(one->first_cause, group->cause->id);
   add_to(user, &one->pending, group->count - group->failed_permanent, group);
   add_to(user, &one->exhausted, group->failed_permanent, group);
   return TRILHA_OK;
@@ -65,9 +77,20 @@ static void describe(trilha_doctor *d, const char *kind, const colony *one, cons
   d->about = (trilha_finding_about){.kind = kind,
                                     .colonia = trilha_text_of(one->name),
                                     .cause = s->error,
+                                    .error_class = s->error_class,
+                                    .error_location = s->location,
                                     .since = s->since,
                                     .count = s->count,
-                                    .actions = TRILHA_ACTION_RETRY_DEAD_LETTERS | TRILHA_ACTION_DISMISS_DEAD_LETTERS};
+                                    .actions = TRILHA_ACTION_RETRY_DEAD_LETTERS};
+  /* A dismissal would also take the causes that the finding does not show. */
+  if (one->has_several_causes)
+    trilha_doctor_extra(d, TRILHA_EXTRA_EXAMPLE, "There are several causes. The most frequent has %lld",
+                        "Há várias causas. A mais frequente tem %lld", (long long)s->largest);
+  else
+    d->about.actions |= TRILHA_ACTION_DISMISS_DEAD_LETTERS;
+  trilha_doctor_add_thrower(d);
+  trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS, "`trilha dlq list` shows {it|them}",
+                      "`trilha dlq list` mostra os detalhes");
   trilha_doctor_fix(d, fix);
   trilha_doctor_fix_option(d, "colony", trilha_text_of(one->name));
 }
@@ -75,27 +98,26 @@ static void describe(trilha_doctor *d, const char *kind, const colony *one, cons
 static void report(trilha_doctor *d, const colony *one) {
   if (one->pending.count > 0) {
     describe(d, "dead_letters", one, &one->pending, "dlq reprocess");
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "%s failed to handle %lld {event|events}. Read {it|them} with `trilha dlq list`, fix the "
-                         "handler and retry {it|them}, or give {it|them} up with `trilha dlq dismiss --colony %s`",
-                         "%s não conseguiu tratar %lld {evento|eventos}. Leia-{o|os} com `trilha dlq list`, corrija o "
-                         "handler e tente-{o|os} de novo, ou desista {dele|deles} com `trilha dlq dismiss --colony %s`",
-                         one->name, (long long)one->pending.count, one->name);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "%s failed to handle %lld {event|events}. Fix the handler and retry, or dismiss {it|them}",
+        "%s não conseguiu tratar %lld {evento|eventos}. Corrija o handler e tente de novo, ou dispense-{o|os}",
+        one->name, (long long)one->pending.count);
   }
   if (one->exhausted.count == 0) return;
   describe(d, "dead_letters_exhausted", one, &one->exhausted, "retry --reason 'handler fixed' --yes");
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "%s has %lld {dead letter|dead letters} with no attempts left. Fix the handler and retry "
-                       "{it|them}, or give {it|them} up with `trilha dlq dismiss --colony %s`",
-                       "%s tem %lld {dead letter|dead letters} sem mais tentativas. Corrija o handler e tente-{a|as} "
-                       "de novo, ou desista {dela|delas} com `trilha dlq dismiss --colony %s`",
-                       one->name, (long long)one->exhausted.count, one->name);
+  trilha_doctor_report(
+      d, TRILHA_FINDING_PROBLEM,
+      "%s has %lld {dead letter|dead letters} with no attempts left. Fix the handler and retry, or dismiss {it|them}",
+      "%s tem %lld {dead letter|dead letters} sem mais tentativas. Corrija o handler e tente de novo, ou "
+      "dispense-{a|as}",
+      one->name, (long long)one->exhausted.count);
 }
 
 void trilha_doctor_dead_letters(trilha_doctor *d) {
   census c = {0};
   trilha_error error = {0};
-  trilha_status status = trilha_dead_letter_groups(d->log, (trilha_text){0}, note_group, &c, &error);
+  trilha_status status = trilha_dead_letter_groups_by_cause(d->log, (trilha_text){0}, note_group, &c, &error);
   if (status == TRILHA_OK && c.first != NULL) status = count_pending(d, &c, &error);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (const colony *one = c.first; status == TRILHA_OK && one != NULL; one = one->next) report(d, one);

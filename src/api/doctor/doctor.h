@@ -48,14 +48,23 @@ typedef struct trilha_finding_about {
   trilha_text code;  /* an error code */
   trilha_text cause; /* as the other side gave it; may name hosts and paths */
   trilha_text source, destination, tenant, colonia, instance, part;
-  trilha_text schema;         /* of the source */
-  bool is_declared;           /* the source is in the configuration */
-  trilha_text message_id;     /* one of the messages that failed */
+  trilha_text schema;     /* of the source */
+  bool is_declared;       /* the source is in the configuration */
+  trilha_text message_id; /* one of the messages that failed */
+  trilha_text cause_id;   /* selects these failures among others with their code */
+  trilha_text error_class, error_location;
   trilha_text since, next_at; /* next_at: of the next try */
   int64_t count;              /* of lanes, events or cursors; 0: none is counted */
   unsigned actions;
   bool is_unknown; /* the check could not run; the level says how much that matters */
 } trilha_finding_about;
+
+/* The sentences that depend on the reader, without their full stops. Each may be NULL or empty. */
+typedef struct trilha_finding_extras {
+  const char *example;        /* names an aggregate and the code that threw, so it needs a login */
+  const char *public_example; /* stands in for it in health reports, which are public and get logged */
+  const char *commands;       /* for a reader without buttons */
+} trilha_finding_extras;
 
 /* Borrowed for the visit. Its texts may hold users' text. */
 typedef struct trilha_finding {
@@ -67,6 +76,7 @@ typedef struct trilha_finding {
   const char *text_pt; /* may be NULL */
   trilha_finding_about about;
   const char *headline, *headline_pt; /* the first sentence of each text; NULL: all of it */
+  trilha_finding_extras extras, extras_pt;
 } trilha_finding;
 
 /* --- what is declared ----------------------------------------------------------------------------------------- */
@@ -133,6 +143,8 @@ typedef struct trilha_instances trilha_instances;
 typedef struct trilha_doctor_options {
   trilha_doctor_declared declared;
   const char *store_url, *keyring;
+  const char *nearby_store;          /* the URL of a database that a reader who named none may mean; may be NULL */
+  bool application_has_keyring;      /* its code names one, which the checks do not read */
   trilha *log;                       /* open and configured, for quick checks; NULL: store_url is opened */
   const trilha_instances *instances; /* NULL: they are read from the log */
   trilha_advice advice;              /* completes the commands; each finding adds its own outbox and language */

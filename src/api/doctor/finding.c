@@ -16,6 +16,11 @@ static void forget_details(trilha_doctor *d) {
   trilha_buffer_done(&d->evidence);
   trilha_buffer_done(&d->evidence_pt);
   d->evidence = d->evidence_pt = (trilha_buffer){0};
+  for (size_t i = 0; i < TRILHA_EXTRAS; i++) {
+    trilha_buffer_done(&d->extras[i]);
+    trilha_buffer_done(&d->extras_pt[i]);
+    d->extras[i] = d->extras_pt[i] = (trilha_buffer){0};
+  }
   d->about = (trilha_finding_about){0};
 }
 
@@ -56,6 +61,14 @@ void trilha_doctor_evidence(trilha_doctor *d, const char *en, const char *pt, ..
   va_end(arguments);
 }
 
+void trilha_doctor_extra(trilha_doctor *d, trilha_extra which, const char *en, const char *pt, ...) {
+  va_list arguments;
+  va_start(arguments, pt);
+  add_inflected(&d->extras[which], en, strlen(en), d->about.count != 1, arguments);
+  add_inflected(&d->extras_pt[which], pt, strlen(pt), d->about.count != 1, arguments);
+  va_end(arguments);
+}
+
 static trilha_advice advice_of(const trilha_doctor *d, bool portuguese) {
   trilha_advice advice = d->options->advice;
   advice.portuguese = portuguese;
@@ -72,15 +85,10 @@ static void complete(const trilha_doctor *d, trilha_buffer *text, bool portugues
   trilha_advice_add_text(text, &advice, trilha_buffer_text(&written));
 }
 
-/* It goes into the text, because interactive zsh and cmd.exe would pass a comment on as arguments. */
-static void ask_for_store(const trilha_advice *advice, trilha_buffer *english, trilha_buffer *portuguese) {
-  const bool is_dotnet = advice->host == TRILHA_HOST_DOTNET;
-  trilha_buffer_add_string(english, is_dotnet
-                                        ? ". The command needs Trilha.Tool, and the connection string in TRILHA_STORE"
-                                        : ". The command needs the database's URL in TRILHA_STORE");
-  trilha_buffer_add_string(portuguese, is_dotnet
-                                           ? ". O comando precisa do Trilha.Tool e da string de conexão em TRILHA_STORE"
-                                           : ". O comando precisa da URL do banco em TRILHA_STORE");
+static trilha_finding_extras extras_of(const trilha_buffer extras[TRILHA_EXTRAS]) {
+  return (trilha_finding_extras){.example = trilha_buffer_text(&extras[TRILHA_EXTRA_EXAMPLE]).data,
+                                 .public_example = trilha_buffer_text(&extras[TRILHA_EXTRA_PUBLIC_EXAMPLE]).data,
+                                 .commands = trilha_buffer_text(&extras[TRILHA_EXTRA_COMMANDS]).data};
 }
 
 void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...) {
@@ -98,11 +106,11 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
   complete(d, &english, false);
   complete(d, &headline_pt, true);
   complete(d, &portuguese, true);
+  complete(d, &d->extras[TRILHA_EXTRA_COMMANDS], false);
+  complete(d, &d->extras_pt[TRILHA_EXTRA_COMMANDS], true);
   const trilha_advice advice = advice_of(d, d->options->portuguese);
   TRILHA_BUFFER_SCOPED fix = {0};
   trilha_advice_add_line(&fix, &advice, trilha_buffer_text(&d->fix));
-  if (advice.needs_store_variable && strstr(trilha_buffer_text(&fix).data, trilha_advice_hidden_store) != NULL)
-    ask_for_store(&advice, &english, &portuguese);
   trilha_finding finding = {.level = level,
                             .check = d->check,
                             .subject = d->subject,
@@ -111,7 +119,9 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
                             .text_pt = trilha_buffer_text(&portuguese).data,
                             .about = d->about,
                             .headline = trilha_buffer_text(d->options->portuguese ? &headline_pt : &headline).data,
-                            .headline_pt = trilha_buffer_text(&headline_pt).data};
+                            .headline_pt = trilha_buffer_text(&headline_pt).data,
+                            .extras = extras_of(d->options->portuguese ? d->extras_pt : d->extras),
+                            .extras_pt = extras_of(d->extras_pt)};
   if (d->where != NULL) {
     finding.about.source = trilha_text_of(d->where->name);
     finding.about.schema = trilha_text_of(d->where->schema);

@@ -18,6 +18,7 @@ static bool needs_key(const trilha_registered_type *type) {
 }
 
 static trilha_status check_types(trilha_doctor *d, trilha_error *error) {
+  if (d->options->application_has_keyring) return TRILHA_OK;
   trilha_registered_types *types = NULL;
   trilha_status status = trilha_registry_list(d->log, (trilha_text){0}, &types, error);
   for (size_t i = 0; status == TRILHA_OK && i < types->count && d->reported == 0; i++) {

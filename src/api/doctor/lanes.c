@@ -2,9 +2,10 @@
 #include "base/arena.h"
 #include "base/clock.h"
 #include "doctor/check.h"
-#include "doctor/failed_heads.h"
+#include "doctor/example.h"
 #include "trilha/breaker.h"
 #include "trilha/browse.h"
+#include "trilha/cause.h"
 #include "trilha/outbox_browse.h"
 
 enum {
@@ -30,8 +31,9 @@ typedef struct survey {
   trilha_arena arena;
   destination items[TRILHA_OUTBOX_DESTINATIONS_MAX + 1]; /* the last stands for one that was added meanwhile */
   size_t count;
-  trilha_failed_heads failed, dead;
-  bool has_lanes, has_failed, has_dead, has_unhandled;
+  trilha_buffer tenants, groups; /* copies of the rows, because a visitor cannot ask for an example */
+  size_t examples;
+  bool has_lanes, has_unhandled;
 } survey;
 
 static destination *find(survey *s, trilha_text name) {
@@ -49,8 +51,6 @@ static trilha_status note_standing(void *user, const trilha_outbox_standing *sta
   const int64_t sendable = standing->ready + standing->waiting + standing->leased + standing->held;
   if (sendable + standing->dead == 0 || s->count == TRILHA_OUTBOX_DESTINATIONS_MAX) return TRILHA_OK;
   s->has_lanes = true;
-  s->has_dead |= standing->dead > 0;
-  s->has_failed |= standing->waiting > 0 || mentions(standing->held_because, "BREAKER_OPEN");
   s->items[s->count++] = (destination){.name = trilha_text_of(trilha_arena_copy(&s->arena, standing->destination)),
                                        .head_at = trilha_text_of(trilha_arena_copy(&s->arena, standing->head_at)),
                                        .sendable = sendable,
@@ -100,43 +100,47 @@ static trilha_text brief_cause(const trilha_finding_about *about) {
   return about->code.data == NULL ? TRILHA_TEXT("LEASE_EXPIRED") : about->code;
 }
 
-static void add_type(trilha_doctor *d, trilha_text type) {
-  if (type.data != NULL)
-    trilha_doctor_evidence(d, "{Its type is|All that failed are} `%.*s`",
+/* `type` is that of all the messages, or absent. */
+static bool add_example(survey *s, bool is_dead, trilha_text type) {
+  const bool found = s->examples++ < TRILHA_EXAMPLES_MAX && trilha_doctor_add_example(s->d, is_dead, &s->arena);
+  trilha_doctor_add_thrower(s->d);
+  if (!found && type.data != NULL)
+    trilha_doctor_evidence(s->d, "{Its type is|All that failed are} `%.*s`",
                            "{Seu tipo é|Todas as que falharam são} `%.*s`", TEXT_ARGUMENTS(type));
-}
-
-static void add_tenants(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
-  if (group->tenant_id.data == NULL)
-    trilha_doctor_evidence(d, "They belong to %lld tenants", "Elas são de %lld tenants", (long long)group->tenants);
-  else if (group->lanes == 1)
-    trilha_doctor_evidence(d, "It belongs to tenant %.*s", "Ela é do tenant %.*s", TEXT_ARGUMENTS(group->tenant_id));
-  else
-    trilha_doctor_evidence(d, "All %lld are %.*s's", "Todas as %lld são de %.*s", (long long)group->lanes,
-                           TEXT_ARGUMENTS(group->tenant_id));
+  return found;
 }
 
 /* An application without tenants has the tenant "default", a name that its team never typed. */
-static void add_whose(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
-  if (!trilha_text_is(group->tenant_id, "default")) add_tenants(d, group);
-  add_type(d, group->message_type);
+static void add_whose(survey *s, const trilha_outbox_blocked_group *group) {
+  const bool named = add_example(s, trilha_text_is(group->state, "dead"), group->message_type);
+  if ((named && group->lanes == 1) || trilha_text_is(group->tenant_id, "default")) return;
+  if (group->tenant_id.data == NULL)
+    trilha_doctor_evidence(s->d, "%lld tenants are affected", "%lld tenants são afetados", (long long)group->tenants);
+  else if (s->tenant.data == NULL)
+    trilha_doctor_evidence(s->d, "Only tenant %.*s is affected", "Só o tenant %.*s é afetado",
+                           TEXT_ARGUMENTS(group->tenant_id));
 }
 
-static void add_tries(const survey *s) {
-  trilha_doctor *d = s->d;
-  trilha_failed_heads_cite(&s->failed, d);
+static void add_next_try(trilha_doctor *d) {
   if (d->about.next_at.data == NULL) return;
   const long long wait_s = -trilha_doctor_age_s(d->about.next_at);
   if (wait_s > 0)
-    trilha_doctor_evidence(d, "The next try is at %.19sZ, in %lld s", "A próxima tentativa é às %.19sZ, em %lld s",
-                           d->about.next_at.data, wait_s);
+    trilha_doctor_evidence(d, "The next try is in %lld s", "A próxima tentativa é em %lld s", wait_s);
   else
     trilha_doctor_evidence(d, "The next try is due now", "A próxima tentativa é agora");
 }
 
+/* The count is of lanes, each of which has one message or more. */
 static void add_waiting(trilha_doctor *d) {
-  trilha_doctor_evidence(d, "%lld {lane waits|lanes wait} without using attempts",
-                         "%lld {faixa espera|faixas esperam} sem gastar tentativas", (long long)d->about.count);
+  if (d->about.count > 0)
+    trilha_doctor_evidence(d, "At least %lld {message waits|messages wait}",
+                           "Ao menos %lld {mensagem espera|mensagens esperam}", (long long)d->about.count);
+}
+
+static void add_waiting_for_repair(trilha_doctor *d) {
+  trilha_doctor_evidence(d, "At least %lld {message waits|messages wait} until %.*s works again",
+                         "Ao menos %lld {mensagem espera|mensagens esperam} até que %.*s volte a funcionar",
+                         (long long)d->about.count, TEXT_ARGUMENTS(d->about.destination));
 }
 
 /* --- outages and pauses --------------------------------------------------------------------------------------- */
@@ -157,7 +161,7 @@ static trilha_status note_breaker(void *user, const trilha_outbox_breaker *break
   return TRILHA_OK;
 }
 
-static void report_outage(const survey *s, const trilha_outbox_blocked_group *group, const destination *to) {
+static void report_outage(survey *s, const trilha_outbox_blocked_group *group, const destination *to) {
   trilha_doctor *d = s->d;
   const bool is_gone = trilha_text_is(group->code, "ENDPOINT_GONE");
   d->about.kind = is_gone ? "lanes_held" : "breaker_open";
@@ -168,16 +172,19 @@ static void report_outage(const survey *s, const trilha_outbox_blocked_group *gr
     d->about.cause = to->outage.cause;
     d->about.since = to->outage.since;
   }
-  add_waiting(d);
-  add_whose(d, group);
-  add_tries(s);
+  add_whose(s, group);
+  add_waiting_for_repair(d);
+  add_next_try(d);
   fix_for(d, "outbox probe");
   if (is_gone)
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "%.*s answered 410 (ENDPOINT_GONE). Restore the endpoint, or correct its address",
                          "%.*s respondeu 410 (ENDPOINT_GONE). Restaure o endpoint ou corrija o endereço",
                          TEXT_ARGUMENTS(group->destination));
-  else if (mentions(d->about.code, "HANDLER_"))
+  else if (trilha_text_is(d->about.code, "BREAKER_OPEN")) /* none of the reader's messages has failed */
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%.*s is down. Delivery resumes by itself",
+                         "%.*s está fora do ar. A entrega volta sozinha", TEXT_ARGUMENTS(group->destination));
+  else if (mentions(d->about.code, "HANDLER_") || d->about.error_class.data != NULL)
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
         "%.*s keeps failing (%.*s). Fix its handler, or what that depends on: delivery then resumes by itself",
@@ -207,7 +214,7 @@ static void report_paused_tenant(const survey *s, const trilha_outbox_tenant_sta
                        TEXT_ARGUMENTS(t->tenant_id), TEXT_ARGUMENTS(t->destination));
 }
 
-static void report_failing_tenant(const survey *s, const trilha_outbox_tenant_state *t) {
+static void report_failing_tenant(survey *s, const trilha_outbox_tenant_state *t) {
   trilha_doctor *d = s->d;
   d->about = (trilha_finding_about){.kind = "tenant_failing",
                                     .code = t->error_code,
@@ -219,8 +226,8 @@ static void report_failing_tenant(const survey *s, const trilha_outbox_tenant_st
                                     .count = t->lanes,
                                     .actions = TRILHA_ACTION_PROBE | TRILHA_ACTION_PAUSE_TENANT};
   add_waiting(d);
-  add_type(d, t->message_type);
-  add_tries(s);
+  add_example(s, false, t->message_type);
+  add_next_try(d);
   fix_by_ending_wait(s);
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                        "tenant %.*s keeps failing at %.*s (%.*s). Other tenants are not held. Find out why the "
@@ -231,19 +238,19 @@ static void report_failing_tenant(const survey *s, const trilha_outbox_tenant_st
                        TEXT_ARGUMENTS(brief_cause(&d->about)));
 }
 
-static trilha_status check_tenant(void *user, const trilha_outbox_tenant_state *t) {
-  survey *s = user;
+static void check_tenant(survey *s, const trilha_outbox_tenant_state *t) {
   destination *to = find(s, t->destination);
   if (t->paused_at.data != NULL) {
     report_paused_tenant(s, t);
   } else if (s->tenant.data != NULL && s->count < TRILHA_OUTBOX_DESTINATIONS_MAX) {
-    s->items[s->count++] = (destination){.name = keep(s, t->destination), .outage.next_at = keep(s, t->probe_at)};
+    s->items[s->count++] = (destination){
+        .name = t->destination,
+        .outage = {.code = t->error_code, .cause = t->error_text, .since = t->failing_since, .next_at = t->probe_at}};
   } else if (!trilha_text_is(t->breaker, "failing") && !to->is_down && !to->is_stopped &&
              !trilha_doctor_is_hung(s->d, t->destination) && to->tenants_named < TENANTS_NAMED) {
     to->tenants_named++;
     report_failing_tenant(s, t);
   }
-  return TRILHA_OK;
 }
 
 static void check_unnamed_tenants(trilha_doctor *d, const destination *to) {
@@ -264,17 +271,32 @@ static bool is_of_kafka(trilha_text code) {
   return code.size >= sizeof prefix && memcmp(code.data, prefix, sizeof prefix - 1) == 0;
 }
 
-static void report_dead(const survey *s, const trilha_outbox_blocked_group *group) {
+static const trilha_outbox_blocked_group *group_at(const survey *s, size_t index) {
+  const trilha_outbox_blocked_group *groups = (const void *)s->groups.data;
+  return index < s->groups.size / sizeof *groups ? &groups[index] : NULL;
+}
+
+/* Whether --code alone could select another cause's messages too. */
+static bool needs_cause(const survey *s, const trilha_outbox_blocked_group *group) {
+  const trilha_outbox_blocked_group *other;
+  for (size_t i = 0; (other = group_at(s, i)) != NULL; i++)
+    if (other->cause->error_class.data != NULL && trilha_text_equal(other->destination, group->destination))
+      return true;
+  return false;
+}
+
+static void report_dead(survey *s, const trilha_outbox_blocked_group *group) {
   trilha_doctor *d = s->d;
   const bool refused = mentions(group->code, "_REFUSED");
   d->about.kind = "lanes_dead";
   d->about.actions = TRILHA_ACTION_RETRY_LANES | TRILHA_ACTION_DISCARD_LANES;
   fix_for_tenant(d, "outbox retry --reason 'cause fixed' --yes");
   if (group->code.data != NULL) trilha_doctor_fix_option(d, "code", group->code);
-  add_whose(d, group);
-  trilha_doctor_evidence(d, "{This dead letter blocks its lane|These dead letters block their lanes}",
-                         "{Essa dead letter bloqueia sua faixa|Essas dead letters bloqueiam suas faixas}");
-  trilha_failed_heads_cite(&s->dead, d);
+  if (needs_cause(s, group)) trilha_doctor_fix_option(d, "cause", group->cause->id);
+  add_whose(s, group);
+  trilha_doctor_evidence(
+      d, "{It is|They are} not retried, and later messages of {its aggregate|their aggregates} wait",
+      "Não há novas tentativas, e as mensagens seguintes {do seu agregado|dos seus agregados} esperam");
   fix_for_only_message(d);
   trilha_doctor_report(
       d, TRILHA_FINDING_PROBLEM,
@@ -289,7 +311,7 @@ static void report_dead(const survey *s, const trilha_outbox_blocked_group *grou
 }
 
 /* A failing Kafka topic opens no breaker and uses up no attempts, so it never becomes another finding. */
-static void report_failing(const survey *s, const trilha_outbox_blocked_group *group, const destination *to) {
+static void report_failing(survey *s, const trilha_outbox_blocked_group *group, const destination *to) {
   trilha_doctor *d = s->d;
   const bool of_topic = is_of_kafka(group->code),
              lasts = of_topic || trilha_doctor_age_s(group->failing_since) >= FAILING_S;
@@ -297,18 +319,17 @@ static void report_failing(const survey *s, const trilha_outbox_blocked_group *g
   d->about.next_at = group->next_at;
   if (group->failing_since.data != NULL) d->about.since = group->failing_since;
   if (of_topic && to->head_at.size > 0) d->about.since = to->head_at;
-  add_whose(d, group);
-  add_tries(s);
+  add_whose(s, group);
+  add_next_try(d);
   fix_by_ending_wait(s);
   fix_for_only_message(d);
   trilha_doctor_report(
       d, lasts ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-      lasts ? "%lld {message keeps|messages keep} failing at %.*s (%.*s). Fix the cause: the retries go on, and "
-              "a manual retry or a probe ends the wait"
+      lasts ? "%lld {message keeps|messages keep} failing at %.*s (%.*s). Fix the cause, then retry or wait"
             : "%lld {message|messages} failed at %.*s (%.*s). Wait for the retry",
-      lasts ? "%lld {mensagem continua|mensagens continuam} falhando em %.*s (%.*s). Corrija a causa: as tentativas "
-              "continuam, e uma repetição manual ou uma sondagem encerra a espera"
-            : "%lld {mensagem falhou|mensagens falharam} em %.*s (%.*s). Aguarde a nova tentativa",
+      lasts
+          ? "%lld {mensagem continua|mensagens continuam} falhando em %.*s (%.*s). Corrija a causa, e repita ou aguarde"
+          : "%lld {mensagem falhou|mensagens falharam} em %.*s (%.*s). Aguarde a nova tentativa",
       (long long)group->lanes, TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(brief_cause(&d->about)));
 }
 
@@ -338,34 +359,35 @@ static void report_held(trilha_doctor *d, const trilha_outbox_blocked_group *gro
   }
   fix_for_tenant(d, "outbox lanes");
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "messages to %.*s are held (%.*s). List the lanes to see what ends the hold",
-                       "mensagens para %.*s estão retidas (%.*s). Liste as faixas para ver o que encerra a retenção",
+                       "messages to %.*s are held (%.*s). List them to see what ends the hold",
+                       "mensagens para %.*s estão retidas (%.*s). Liste-as para ver o que encerra a retenção",
                        TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(group->code));
 }
 
-static trilha_status check_group(void *user, const trilha_outbox_blocked_group *group) {
-  survey *s = user;
+static void check_group(survey *s, const trilha_outbox_blocked_group *group) {
   trilha_doctor *d = s->d;
   destination *to = find(s, group->destination);
   const bool is_dead = trilha_text_is(group->state, "dead"), is_held = trilha_text_is(group->state, "held");
   const bool is_outage =
       is_held && (trilha_text_is(group->code, "BREAKER_OPEN") || trilha_text_is(group->code, "ENDPOINT_GONE"));
   to->is_explained = true;
-  if (!is_dead && (is_outage || !is_held) && trilha_doctor_is_hung(d, group->destination)) return TRILHA_OK;
+  if (!is_dead && (is_outage || !is_held) && trilha_doctor_is_hung(d, group->destination)) return;
   if (is_outage) to->tenants_failing += group->tenants;
-  if ((is_outage && to->tenants_named > 0) || (is_held && trilha_text_is(group->code, "TENANT_PAUSED")))
-    return TRILHA_OK;
-  if (s->tenant.data == NULL && trilha_text_is(group->code, "DISPATCH_HELD")) return TRILHA_OK; /* see the restore */
+  if ((is_outage && to->tenants_named > 0) || (is_held && trilha_text_is(group->code, "TENANT_PAUSED"))) return;
+  if (s->tenant.data == NULL && trilha_text_is(group->code, "DISPATCH_HELD")) return; /* see the restore */
   if (!is_dead && !is_held && trilha_text_is(group->code, "NO_HANDLER")) {
-    s->has_unhandled = true; /* reported afterwards, because that asks the database */
-    return TRILHA_OK;
+    s->has_unhandled = true; /* reported afterwards, by type */
+    return;
   }
   d->about = (trilha_finding_about){.code = group->code,
                                     .cause = group->error_text,
                                     .destination = group->destination,
                                     .tenant = s->tenant,
                                     .since = group->since,
-                                    .count = group->lanes};
+                                    .count = group->lanes,
+                                    .cause_id = group->cause->id,
+                                    .error_class = group->cause->error_class,
+                                    .error_location = group->cause->location};
   trilha_doctor_name_time_limit(d);
   if (is_dead)
     report_dead(s, group);
@@ -375,7 +397,6 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
     report_held(d, group);
   else
     report_failing(s, group, to);
-  return TRILHA_OK;
 }
 
 static void check_late(trilha_doctor *d, const destination *to) {
@@ -386,10 +407,68 @@ static void check_late(trilha_doctor *d, const destination *to) {
   fix_for(d, "outbox lanes");
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                        "the oldest message to %.*s has waited for %lld s. Speed up the destination. More workers help "
-                       "only if many lanes are ready and max_in_flight allows it",
+                       "only if many aggregates have messages and max_in_flight allows it",
                        "a mensagem mais antiga para %.*s espera há %lld s. Acelere o destino. Mais workers só ajudam "
-                       "se há muitas faixas prontas e max_in_flight permite",
+                       "se muitos agregados têm mensagens e max_in_flight permite",
                        TEXT_ARGUMENTS(to->name), waited_s);
+}
+
+/* --- reading ------------------------------------------------------------------------------------------------- */
+
+static bool keep_all(survey *s, trilha_text *const *texts) {
+  for (; *texts != NULL; texts++)
+    if ((*texts)->data != NULL && (**texts = keep(s, **texts)).data == NULL) return false;
+  return true;
+}
+
+static trilha_status keep_tenant(void *user, const trilha_outbox_tenant_state *row) {
+  survey *s = user;
+  trilha_outbox_tenant_state t = *row;
+  trilha_text *const texts[] = {&t.tenant_id, &t.destination,  &t.breaker,    &t.failing_since, &t.probe_at,
+                                &t.retry_at,  &t.error_code,   &t.error_text, &t.message_type,  &t.paused_at,
+                                &t.paused_by, &t.pause_reason, NULL};
+  if (!keep_all(s, texts)) return TRILHA_NO_MEMORY;
+  trilha_buffer_append(&s->tenants, &t, sizeof t);
+  return s->tenants.failed;
+}
+
+static trilha_status keep_group(void *user, const trilha_outbox_blocked_group *row) {
+  survey *s = user;
+  trilha_outbox_blocked_group g = *row;
+  trilha_cause *cause = trilha_arena_zalloc(&s->arena, sizeof *cause);
+  if (cause == NULL) return TRILHA_NO_MEMORY;
+  if (row->cause != NULL) *cause = *row->cause;
+  g.cause = cause;
+  trilha_text *const texts[] = {&g.destination,
+                                &g.state,
+                                &g.code,
+                                &g.since,
+                                &g.error_text,
+                                &g.tenant_id,
+                                &g.message_type,
+                                &g.failing_since,
+                                &g.next_at,
+                                &cause->id,
+                                &cause->error_class,
+                                &cause->location,
+                                NULL};
+  if (!keep_all(s, texts)) return TRILHA_NO_MEMORY;
+  trilha_buffer_append(&s->groups, &g, sizeof g);
+  return s->groups.failed;
+}
+
+static trilha_status check_blocked(survey *s, trilha_error *error) {
+  trilha_outbox *outbox = s->d->outbox;
+  trilha_status status = trilha_outbox_tenant_states(outbox, s->tenant, TRILHA_BROWSE_ROWS_MAX, keep_tenant, s, error);
+  if (status == TRILHA_OK && s->has_lanes)
+    status = trilha_outbox_blocked_by_cause(outbox, s->tenant, keep_group, s, error);
+  const trilha_outbox_tenant_state *tenants = (const void *)s->tenants.data;
+  const trilha_outbox_blocked_group *group;
+  for (size_t i = 0; i < s->tenants.size / sizeof *tenants; i++) check_tenant(s, &tenants[i]);
+  for (size_t i = 0; (group = group_at(s, i)) != NULL; i++) check_group(s, group);
+  trilha_buffer_done(&s->tenants);
+  trilha_buffer_done(&s->groups);
+  return status;
 }
 
 void trilha_doctor_lanes(trilha_doctor *d) {
@@ -398,12 +477,8 @@ void trilha_doctor_lanes(trilha_doctor *d) {
   trilha_status status = trilha_outbox_status(d->outbox, note_standing, &s, &error);
   if (status == TRILHA_OK) trilha_doctor_losses(d, s.has_lanes);
   if (status == TRILHA_OK) trilha_doctor_delayed(d);
-  if (status == TRILHA_OK && s.has_failed) trilha_failed_heads_read(&s.failed, d->outbox, "Failed", &s.arena);
-  if (status == TRILHA_OK && s.has_dead) trilha_failed_heads_read(&s.dead, d->outbox, "DeadLettered", &s.arena);
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_breakers(d->outbox, note_breaker, &s, &error);
-  if (status == TRILHA_OK)
-    status = trilha_outbox_tenant_states(d->outbox, s.tenant, TRILHA_BROWSE_ROWS_MAX, check_tenant, &s, &error);
-  if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_blocked(d->outbox, s.tenant, check_group, &s, &error);
+  if (status == TRILHA_OK) status = check_blocked(&s, &error);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   if (s.has_unhandled) trilha_doctor_unhandled(d, s.tenant);
   if (status == TRILHA_OK && s.has_lanes) trilha_doctor_crashed_messages(d);
@@ -415,11 +490,10 @@ void trilha_doctor_lanes(trilha_doctor *d) {
 }
 
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant) {
-  survey s = {.d = d, .tenant = tenant};
+  survey s = {.d = d, .tenant = tenant, .has_lanes = true};
   trilha_error error = {0};
-  if (trilha_outbox_tenant_states(d->outbox, tenant, 0, check_tenant, &s, &error) != TRILHA_OK ||
-      trilha_outbox_blocked(d->outbox, tenant, check_group, &s, &error) != TRILHA_OK)
-    trilha_doctor_report_error(d, &error);
+  const trilha_status status = check_blocked(&s, &error);
+  if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   if (s.has_unhandled) trilha_doctor_unhandled(d, tenant);
   trilha_arena_done(&s.arena);
 }

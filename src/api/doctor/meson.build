@@ -5,6 +5,7 @@ doctor_fixes = custom_target('doctor_fixes', output : ['doctor_fixes.c', 'doctor
 doctor_rooms = [dep_base, dep_json, dep_redaction, dep_view]
 lib_doctor = static_library('trilha_doctor',
   files(
+    'absent.c',
     'advice.c',
     'application.c',
     'archive.c', 'attachments.c',
@@ -15,7 +16,7 @@ lib_doctor = static_library('trilha_doctor',
     'dead_letters.c',
     'delayed.c',
     'doctor.c',
-    'failed_heads.c',
+    'example.c',
     'finding.c',
     'growth.c',
     'hung.c',

@@ -138,18 +138,23 @@ static trilha_status check_served(void *user, const trilha_outbox_standing *stan
 static void advise_on_undeclared(const staffing *s, const stuck *to) {
   trilha_doctor *d = s->d;
   trilha_doctor_fix(d, lists(&s->routed, d->about.destination) ? "outbox routes" : "outbox lanes");
-  trilha_doctor_evidence(
-      d,
-      "Start the application or the worker that delivers to it. If that runs, it hangs or cannot write: read its log. "
-      "If "
-      "the destination was renamed or retired, remove its routes with `trilha outbox route PATTERN %s --remove`. Then "
-      "discard the waiting messages that the receiver already has",
-      "Inicie a aplicação ou o worker que entrega para ele. Se já está em execução, travou ou não consegue gravar: "
-      "leia o log. "
-      "Se o destino foi renomeado ou desativado, remova suas rotas com `trilha outbox route PATTERN %s --remove`. "
-      "Depois "
-      "descarte as mensagens em espera que o receptor já tem",
-      to->name);
+  trilha_doctor_evidence(d, "Start the application or worker that delivers to it. If that runs, read its log",
+                         "Inicie a aplicação ou o worker que entrega para ele. Se já está em execução, leia o log");
+  for (size_t at = 0; at < s->routes.size;) {
+    const char *name = s->routes.data + at, *pattern = name + strlen(name) + 1;
+    at += strlen(name) + strlen(pattern) + 2;
+    if (strcmp(name, to->name) != 0) continue;
+    TRILHA_BUFFER_SCOPED route = {0};
+    trilha_doctor_add_word(&route, trilha_text_of(pattern));
+    trilha_doctor_add_word(&route, trilha_text_of(name));
+    trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS,
+                        "If it was renamed or retired, remove each route, as with `trilha outbox route%s --remove`. "
+                        "Then discard the messages that the receiver already has",
+                        "Se ele foi renomeado ou desativado, remova cada rota, como em `trilha outbox route%s "
+                        "--remove`. Depois descarte as mensagens que o receptor já tem",
+                        trilha_buffer_text(&route).data);
+    return;
+  }
 }
 
 static void report_no_worker(const staffing *s, const stuck *to) {
@@ -192,12 +197,12 @@ static void report_stuck(const staffing *s, const stuck *to) {
   d->about =
       (trilha_finding_about){.kind = "delivery_stalled", .destination = trilha_text_of(to->name), .count = to->lanes};
   if (to->has_worker)
-    trilha_doctor_evidence(d, "%lld due {lane has|lanes have} not moved for %lld s",
-                           "%lld {faixa pronta não anda|faixas prontas não andam} há %lld s", (long long)to->lanes,
-                           (long long)to->stall.seconds);
+    trilha_doctor_evidence(d, "At least %lld due {message has|messages have} not moved for %lld s",
+                           "Ao menos %lld {mensagem pronta não anda|mensagens prontas não andam} há %lld s",
+                           (long long)to->lanes, (long long)to->stall.seconds);
   else if (to->lanes > 0)
-    trilha_doctor_evidence(d, "%lld {lane is|lanes are} waiting", "%lld {faixa está|faixas estão} esperando",
-                           (long long)to->lanes);
+    trilha_doctor_evidence(d, "At least %lld {message waits|messages wait}",
+                           "Ao menos %lld {mensagem espera|mensagens esperam}", (long long)to->lanes);
   if (is_unwritable) d->about.code = trilha_text_of(d->write_error.code);
   if (to->has_worker || runs || is_unwritable) {
     trilha_doctor_explain(d, to->stall);

@@ -28,9 +28,22 @@ static bool keep_text(trilha_arena *arena, trilha_text *text) {
 
 static void keep(trilha_picture *picture, trilha_finding f) {
   trilha_finding_about *a = &f.about;
-  const char **strings[] = {&f.check, &f.subject, &f.text, &f.text_pt, &f.fix, &f.headline, &f.headline_pt};
-  trilha_text *texts[] = {&a->code,     &a->cause, &a->source, &a->destination, &a->tenant,     &a->colonia,
-                          &a->instance, &a->part,  &a->since,  &a->next_at,     &a->message_id, &a->schema};
+  const char **strings[] = {&f.check,
+                            &f.subject,
+                            &f.text,
+                            &f.text_pt,
+                            &f.fix,
+                            &f.headline,
+                            &f.headline_pt,
+                            &f.extras.example,
+                            &f.extras.public_example,
+                            &f.extras.commands,
+                            &f.extras_pt.example,
+                            &f.extras_pt.public_example,
+                            &f.extras_pt.commands};
+  trilha_text *texts[] = {&a->code,       &a->cause,    &a->source,   &a->destination, &a->tenant,
+                          &a->colonia,    &a->instance, &a->part,     &a->since,       &a->next_at,
+                          &a->message_id, &a->schema,   &a->cause_id, &a->error_class, &a->error_location};
   for (size_t i = 0; i < sizeof strings / sizeof strings[0]; i++)
     if (!keep_string(&picture->arena, strings[i])) return;
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)

@@ -38,10 +38,11 @@ void trilha_picture_without_tenants(trilha_picture *picture);
 
 /* --- view.c --------------------------------------------------------------------------------------------------- */
 
+/* The three kinds of reader, by what they may see of an error. */
 typedef enum trilha_causes {
-  TRILHA_CAUSES_NONE,   /* for readers that did not log in */
-  TRILHA_CAUSES_REMOTE, /* of a database or broker, only what the server said: no host or path */
-  TRILHA_CAUSES_ALL
+  TRILHA_CAUSES_NONE,   /* health reports, for readers that did not log in */
+  TRILHA_CAUSES_REMOTE, /* the console and its API: of a database or broker, only what the server said */
+  TRILHA_CAUSES_ALL     /* the terminal */
 } trilha_causes;
 
 typedef struct trilha_finding_style {
@@ -53,6 +54,8 @@ typedef struct trilha_finding_style {
 const char *trilha_finding_level_name(trilha_finding_level level);
 /* The part of an error's text that `causes` allows; absent: none. */
 trilha_text trilha_doctor_shown_cause(trilha_text code, trilha_text cause, trilha_causes causes);
+/* Appends the text for this reader. It begins with the headline. */
+void trilha_finding_add_text(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style);
 /* Each adds members to a JSON object. */
 void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style);
 void trilha_tally_view(trilha_buffer *out, const trilha_tally *tally);

@@ -66,8 +66,11 @@ bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_e
   }
   trilha_doctor_end(d);
   trilha_doctor_begin(d, "migrations");
+  if (status != TRILHA_OK && needs_installing(&failure)) {
+    trilha_doctor_report_absent(d, &failure);
+    return false;
+  }
   if (status != TRILHA_OK) {
-    if (needs_installing(&failure)) fix_by_installing(d);
     d->about.kind = "not_installed";
     trilha_doctor_report_error(d, &failure);
     return false;

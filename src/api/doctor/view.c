@@ -67,16 +67,45 @@ static void view_action(trilha_buffer *out, const trilha_finding_about *about, s
   trilha_buffer_add_char(out, '"');
 }
 
+static const char *text_of(const trilha_finding *finding, trilha_finding_style style) {
+  return style.portuguese && finding->text_pt != NULL ? finding->text_pt : finding->text;
+}
+
+static const char *headline_of(const trilha_finding *finding, trilha_finding_style style) {
+  const char *headline = style.portuguese && finding->text_pt != NULL ? finding->headline_pt : finding->headline;
+  return headline == NULL ? text_of(finding, style) : headline;
+}
+
+static void add_sentence(trilha_buffer *out, const char *sentence) {
+  if (sentence != NULL && sentence[0] != '\0') trilha_buffer_add_format(out, ". %s", sentence);
+}
+
+void trilha_finding_add_text(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style) {
+  const trilha_finding_extras *extras = style.portuguese ? &finding->extras_pt : &finding->extras;
+  const char *text = text_of(finding, style);
+  const size_t headline_size = strnlen(text, strlen(headline_of(finding, style)));
+  trilha_buffer_append(out, text, headline_size);
+  add_sentence(out, style.causes == TRILHA_CAUSES_NONE ? extras->public_example : extras->example);
+  trilha_buffer_add_string(out, text + headline_size);
+  if (style.causes != TRILHA_CAUSES_REMOTE) add_sentence(out, extras->commands);
+}
+
+static void view_failure(trilha_buffer *out, const trilha_finding_about *about) {
+  if (about->message_id.data != NULL) trilha_view_text(out, "message_id", about->message_id);
+  if (about->cause_id.data != NULL) trilha_view_text(out, "cause_id", about->cause_id);
+  if (about->error_class.data != NULL) trilha_view_text(out, "error_class", about->error_class);
+  if (about->error_location.data != NULL) trilha_view_text(out, "error_location", about->error_location);
+}
+
 void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style) {
   const trilha_finding_about *about = &finding->about;
-  const bool portuguese = style.portuguese && finding->text_pt != NULL;
-  const char *text = portuguese ? finding->text_pt : finding->text;
-  const char *headline = portuguese ? finding->headline_pt : finding->headline;
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_finding_add_text(&text, finding, style);
   trilha_view_string(out, "level", trilha_finding_level_name(finding->level));
   trilha_view_string(out, "subject", finding->subject);
   trilha_view_string(out, "check", finding->check);
-  trilha_view_string(out, "headline", headline == NULL ? text : headline);
-  trilha_view_string(out, "text", text);
+  trilha_view_string(out, "headline", headline_of(finding, style));
+  trilha_view_text(out, "text", trilha_buffer_text(&text));
   trilha_view_string(out, "fix", finding->fix);
   trilha_view_string(out, "state",
                      about->is_unknown                          ? "unknown"
@@ -94,6 +123,7 @@ void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *findin
   trilha_view_text(out, "since", about->since);
   trilha_view_text(out, "next_at", about->next_at);
   trilha_view_optional(out, "count", about->count, 1);
+  if (style.causes != TRILHA_CAUSES_NONE) view_failure(out, about);
   trilha_view_open_array(out, "actions");
   for (size_t i = 0; !style.without_actions && i < sizeof ACTIONS / sizeof ACTIONS[0]; i++)
     if ((about->actions & (1U << i)) != 0) TRILHA_VIEW_OBJECT(out, view_action, about, i);

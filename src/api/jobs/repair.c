@@ -256,13 +256,13 @@ static trilha_status complete_advice(trilha_job *job, trilha_error *error) {
   const trilha_text schema = trilha_job_text(job, "schema");
   advice.schema = schema.size == 0 ? NULL : schema.data;
   TRILHA_BUFFER_SCOPED text = {0};
-  trilha_advice_add_text(&text, &advice, trilha_job_text(job, "text"));
+  trilha_advice_add_error(&text, &advice, trilha_job_text(job, "code"), trilha_job_text(job, "text"));
   TRILHA_VIEW_OBJECT(&job->out, trilha_view_text, "text", trilha_buffer_text(&text));
   return trilha_buffer_check(&text, error);
 }
 
 const trilha_job_kind trilha_repair_jobs[] = {
-    {"completeAdvice", complete_advice, .arguments = "text host schema", .without_log = true},
+    {"completeAdvice", complete_advice, .arguments = "text host schema code", .without_log = true},
     {"listLanes", list_lanes, .arguments = TRILHA_JOB_OUTBOX "destination tenant_id status error_code after limit",
      .without_log = true},
     {"listDeadMessages", list_dead_messages,

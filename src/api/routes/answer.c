@@ -132,7 +132,7 @@ void trilha_answer_error(trilha_call *call, const trilha_error *error) {
   if (detail != NULL && !call->host->is_service && strstr(detail, "`trilha ") != NULL) {
     trilha_advice advice = call->advice;
     advice.schema = trilha_api_source_named(call, call->operands[0]).schema;
-    trilha_advice_add_text(&advised, &advice, trilha_text_of(detail));
+    trilha_advice_add_error(&advised, &advice, trilha_text_of(error->code), trilha_text_of(detail));
     if (advised.failed == TRILHA_OK) detail = trilha_buffer_text(&advised).data;
   }
   trilha_answer_problem(call->answer, status, error->code, detail);

@@ -47,9 +47,12 @@ static trilha_status log_if_blamed(void *user, const trilha_sql_suspect_messages
   trilha_fields_text(&fields, "type", row->type);
   trilha_fields_i64(&fields, "crashes", row->crashes);
   trilha_fields_text(&fields, "next_at", row->next_at);
-  trilha_emit(&relay->options.outbox.diagnostics, TRILHA_ERROR, "relay.crashing",
-              "the process keeps dying while it handles this message, so the message waits; fix the handler and run "
-              "`trilha retry ID`, or discard the message",
+  TRILHA_BUFFER_SCOPED line = {0};
+  trilha_buffer_add_format(&line,
+                           "the process keeps dying while it handles this message, so the message waits; fix the "
+                           "handler and run `trilha retry %.*s`, or discard the message",
+                           (int)row->id.size, row->id.data);
+  trilha_emit(&relay->options.outbox.diagnostics, TRILHA_ERROR, "relay.crashing", trilha_buffer_text(&line).data,
               &fields);
   return TRILHA_OK;
 }
@@ -66,10 +69,13 @@ static trilha_status log_if_paused(void *user, const trilha_sql_suspect_messages
   trilha_fields_text(&fields, "destination", row->receiver);
   trilha_fields_text(&fields, "type", row->type);
   trilha_fields_text(&fields, "next_at", row->paused_until);
+  TRILHA_BUFFER_SCOPED line = {0};
+  trilha_buffer_add_format(&line,
+                           "several messages crash the process, so their destination is paused; fix the handler, then "
+                           "wait or run `trilha outbox probe --destination %.*s`",
+                           (int)row->receiver.size, row->receiver.data);
   trilha_emit(&round->worker->relay->options.outbox.diagnostics, TRILHA_ERROR, "relay.crash_pause",
-              "several messages crash the process, so their destination is paused; fix the handler, then wait or run "
-              "`trilha outbox probe --destination NAME`",
-              &fields);
+              trilha_buffer_text(&line).data, &fields);
   return TRILHA_OK;
 }
 

@@ -1,5 +1,6 @@
 /* relay/outage: settles lanes together with the circuit breakers that their results change. While everything is
  * accepted, nothing here reaches the database: each claim reports whether a breaker needs attention. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/error.h"
@@ -11,7 +12,7 @@ enum { STORE_TRIES_MAX = 100 }; /* each conflict means that another worker store
 /* --- the worker's log --------------------------------------------------------------------------------------------- */
 
 /* Thousands of tenants can fail together, and a rate limit opens a breaker every second. */
-enum { LOG_LINES = 10, LOG_PERIOD_MS = 60000 };
+enum { LOG_LINES = 10, LOG_PERIOD_MS = 60000, LINE_SIZE = 256 };
 
 static void log_state(trilha_relay_round *round, const trilha_breaker *b) {
   const trilha_diagnostics *sink = &round->worker->relay->options.outbox.diagnostics;
@@ -26,20 +27,22 @@ static void log_state(trilha_relay_round *round, const trilha_breaker *b) {
   if (out) trilha_fields_text(&fields, "code", b->code);
   if (limit->lines == LOG_LINES)
     trilha_fields_i64(&fields, "muted_ms", trilha_deadline_left_ms(limit->until, LOG_PERIOD_MS));
+  const char *news = of_tenant
+                         ? (out ? "keeps failing for one tenant, whose messages wait until it works again"
+                                : "works again for a tenant")
+                         : (out ? "keeps failing, so its messages wait until it works again; `trilha status` shows why"
+                                : "works again");
+  char line[LINE_SIZE];
+  (void)snprintf(line, sizeof line, "%.*s %s", (int)round->transport->destination.size,
+                 round->transport->destination.data, news);
   if (of_tenant && out)
-    trilha_emit(sink, TRILHA_WARNING, "relay.tenant_failing",
-                "a tenant's messages keep failing: they are retried without using attempts, and other tenants go on",
-                &fields);
+    trilha_emit(sink, TRILHA_WARNING, "relay.tenant_failing", line, &fields);
   else if (of_tenant)
-    trilha_emit(sink, TRILHA_INFO, "relay.tenant_recovered", "the destination accepts a tenant's messages again",
-                &fields);
+    trilha_emit(sink, TRILHA_INFO, "relay.tenant_recovered", line, &fields);
   else if (out)
-    trilha_emit(sink, TRILHA_WARNING, "relay.breaker_open",
-                "the destination's circuit breaker is open: failures use no attempts until it accepts a message; see "
-                "`trilha outbox breakers`",
-                &fields);
+    trilha_emit(sink, TRILHA_WARNING, "relay.breaker_open", line, &fields);
   else
-    trilha_emit(sink, TRILHA_INFO, "relay.breaker_closed", "the destination accepts messages again", &fields);
+    trilha_emit(sink, TRILHA_INFO, "relay.breaker_closed", line, &fields);
 }
 
 static void log_revived(trilha_relay_round *round, int64_t revived) {
@@ -192,6 +195,12 @@ static bool has_changes(const trilha_breaker_set *set) {
   return false;
 }
 
+/* An application without tenants has the tenant "default", whose breaker only repeats the destination's. */
+static bool repeats_destination(const batch *b, const trilha_breaker *each) {
+  return trilha_text_is(each->tenant_id, "default") &&
+         (b->was_out[0] || trilha_breaker_is_outage(b->set.items[0].state));
+}
+
 static void note_stored(const batch *b) {
   trilha_relay_round *round = b->round;
   const trilha_breaker *d = b->set.items;
@@ -201,7 +210,7 @@ static void note_stored(const batch *b) {
   round->gate.outage_since_us = trilha_breaker_is_outage(d->state) ? d->failing_since_us : 0;
   for (size_t i = 0; i < b->set.count; i++) {
     const trilha_breaker *each = &b->set.items[i];
-    if (b->was_out[i] != trilha_breaker_is_outage(each->state)) log_state(round, each);
+    if (b->was_out[i] != trilha_breaker_is_outage(each->state) && !repeats_destination(b, each)) log_state(round, each);
     if (each->throttled_until_us == 0) continue;
     round->gate.any_throttled = true;
     trilha_claim_schedule_wake_throttled(&round->schedule, round->breakers_changed_ns);

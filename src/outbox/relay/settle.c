@@ -94,6 +94,36 @@ void trilha_relay_count_lost(trilha_relay_round *round, const trilha_sending *la
   count_lost_outcome(round, &lane->outcome);
 }
 
+/* A key can be an e-mail address or a tax id, so only one that looks generated is logged. The bindings have the same
+ * rule for their handlers' lines. */
+static trilha_text key_for_log(trilha_text key) {
+  enum { DIGITS_MAX = 8 };
+  unsigned char uuid[16];
+  size_t digits = 0;
+  while (digits < key.size && key.data[digits] >= '0' && key.data[digits] <= '9') digits++;
+  return (digits == key.size && digits <= DIGITS_MAX) || trilha_uuid_parse(key, uuid) ? key : TRILHA_TEXT("***");
+}
+
+static void log_dead(trilha_relay_round *round, const trilha_sending *lane, const trilha_lane_outcome *o) {
+  const trilha_outbox_row *row = lane->at < lane->count ? &lane->messages[lane->at] : NULL;
+  const trilha_text type = row == NULL ? TRILHA_TEXT("a message") : row->message_type,
+                    to = round->transport->destination;
+  const trilha_text aggregate = o->lease->aggregate_type, key = key_for_log(o->lease->aggregate_key);
+  TRILHA_BUFFER_SCOPED line = {0};
+  trilha_fields fields;
+  fields_of(round, o, &fields);
+  trilha_buffer_add_format(
+      &line, "%.*s for %.*s/%.*s is a dead letter at %.*s, and that aggregate's later messages wait", (int)type.size,
+      type.data, (int)aggregate.size, aggregate.data, (int)key.size, key.data, (int)to.size, to.data);
+  if (row != NULL) {
+    trilha_fields_string(&fields, "message_id", row->message_id);
+    trilha_buffer_add_format(&line, "; fix the cause, then run `trilha retry %s --destination %.*s --reason fixed`",
+                             row->message_id, (int)to.size, to.data);
+  }
+  trilha_emit(&round->worker->relay->options.outbox.diagnostics, TRILHA_ERROR, "relay.dead_letter",
+              trilha_buffer_text(&line).data, &fields);
+}
+
 static void count_outcome(trilha_relay_round *round, const trilha_sending *lane, const trilha_lane_outcome *o) {
   trilha_relay *relay = round->worker->relay;
   if (!o->settled) {
@@ -103,12 +133,8 @@ static void count_outcome(trilha_relay_round *round, const trilha_sending *lane,
   if (!trilha_outcome_is_failure(o->kind)) return;
   atomic_fetch_add(&relay->failed, 1);
   if (o->kind != TRILHA_LANE_DEAD) return;
-  trilha_fields fields;
-  fields_of(round, o, &fields);
-  if (lane->at < lane->count) trilha_fields_string(&fields, "message_id", lane->messages[lane->at].message_id);
   atomic_fetch_add(&relay->dead, 1);
-  trilha_emit(&relay->options.outbox.diagnostics, TRILHA_ERROR, "relay.dead_letter",
-              "a message was dead-lettered; its lane waits for an operator", &fields);
+  log_dead(round, lane, o);
 }
 
 /* --- writing -------------------------------------------------------------------------------------------------- */

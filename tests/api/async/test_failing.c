@@ -61,7 +61,7 @@ static void a_failed_head_is_named_and_tried_at_the_next_start(void **state) {
   application *a = *state;
   const trilha_enqueued message = fail_and_stop(a, THROWN);
   char named[100];
-  (void)snprintf(named, sizeof named, "Failed calls of the message %s: 1.", message.message_id);
+  (void)snprintf(named, sizeof named, "`nota.emitida` %s (acme) failed once.", message.message_id);
   app_expect(a, "checkHealth", "", named);
   if (a->l->f->is_postgres) app_use_login(a, "relay");
   app_start(a, 2, "");

@@ -50,8 +50,8 @@ class Installation(Folder):
         with contextlib.closing(sqlite3.connect(self.path / "app.db", isolation_level=None, timeout=TIMEOUT_S)) as db:
             return db.execute(text).fetchall()
 
-    def enqueue(self, key="1"):
-        values = f"'acme', 'nota', '{key}', 'nota.emitida', '1.0.0', '{{}}', 'billing', '{CORRELATION}'"
+    def enqueue(self, key="1", kind="nota.emitida"):
+        values = f"'acme', 'nota', '{key}', '{kind}', '1.0.0', '{{}}', 'billing', '{CORRELATION}'"
         self.sql(f"SELECT billing.outbox_enqueue({values})" if self.kind != "sqlite" else
                  "INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, "
                  f"origin, correlation_id) VALUES ({values})")
@@ -90,7 +90,7 @@ def outbox_faults_are_found_and_repaired(kind):
         assert i.findings("workers", level="warning") and not i.findings("workers")
         i.enqueue()
         i.enqueue()
-        assert "no worker delivers to erp. 1 lane is waiting" in i.findings("workers")[0]["text"]
+        assert "no worker delivers to erp. At least 1 message waits" in i.findings("workers")[0]["text"]
         i.run("worker", "run", "--schema", "billing", "-d", "erp", "--attempts", "1", "--once", "--exec", "false")
         dead, = i.findings("lanes")
         row, = json.loads(i.ok("status", "--json"))["destinations"]
@@ -111,6 +111,18 @@ def outbox_faults_are_found_and_repaired(kind):
         i.fix(finish)
         assert not i.findings("restore")
         i.enqueue()
+
+
+def test_a_backlog_counts_only_the_destinations_own_messages():
+    for kind in ("sqlite", "postgresql") if SERVER else ("sqlite",):
+        with Installation(kind) as i:
+            for pattern, destination in (("nota.emitida", "erp"), ("nota.enviada", "mail")):
+                i.ok("outbox", "route", pattern, destination, "--schema", "billing")
+            for message_type in ("nota.emitida", "nota.enviada", "nota.enviada"):
+                i.enqueue(kind=message_type)
+            assert {row["destination"]: row["backlog"] for row in json.loads(i.ok("status", "--json"))["destinations"]} == {"erp": 1, "mail": 2}
+            if kind == "postgresql":
+                assert "erp=1,mail=2" in str(i.sql("SELECT string_agg(destination || '=' || backlog, ',') FROM billing.outbox_tenant_backlogs(NULL, 9)"))
 
 
 def log_faults_are_found_and_repaired(kind):
@@ -197,6 +209,13 @@ def test_the_configuration_its_files_and_the_keyring_are_checked():
         i.ok("init", "--dev", "--keyring", "file:used.keys")
         i.ok("registry", "apply", TYPES)
         assert "no keyring" in i.findings("keys", level="warning")[0]["text"]
+        with Folder() as application:
+            application.write("package.json", "{}")
+            for words in (("init", "--nestjs"), ("init",), ("registry", "apply", "types/order.placed.yaml")):
+                assert application.run(*words).status == 0
+            assert "keyring" not in application.run("doctor").out
+            (application.path / "trilha.keyring").unlink()
+            assert "no keyring" in application.run("doctor").out
         assert "key used" in i.findings("keys", "--keyring", "file:other.keys", level="warning")[0]["text"]
         assert i.findings("keys", "--keyring", "file:used.keys", level="ok")
         for step in ("begin", "finish"):

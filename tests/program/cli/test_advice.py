@@ -9,8 +9,8 @@ import subprocess
 import sys
 
 from known_ids import IDS, KIND, enqueue, ok, scene
-from support import tap
-from support.program import PROGRAM, ROOT, TIMEOUT_S, environment, run
+from support import postgres_store, tap
+from support.program import PROGRAM, ROOT, TIMEOUT_S, Folder, environment, run
 from support.stores import parsed
 
 ERROR = "SMTP_HOST is not set"
@@ -65,7 +65,7 @@ def test_status_leads_to_the_error_and_the_retry_of_a_failed_or_dead_message():
                 for language in ("pt_BR.UTF-8", "C.UTF-8"):
                     report = shell(store, f"{LAUNCHER} status {where}", LC_ALL=language)
                     assert ERROR not in report and all(LAUNCHER in each for each in commands_in(report)), report
-                    assert ERROR in follow(store, report, "--answers")
+                    assert ERROR in follow(store, report, "--errors")
                 assert IDS[0] in follow(store, report, "doctor", succeeds=False)
             follow(store, report, f"retry {IDS[0]}")
             assert IDS[0] in deliver(store)
@@ -74,6 +74,7 @@ def test_status_leads_to_the_error_and_the_retry_of_a_failed_or_dead_message():
 def test_two_commands_read_the_error_with_an_audit_row_and_end_the_backoff():
     with failing(1) as store:
         assert ERROR in ok(store, "status", "--reveal", "--store", store.source)
+        assert ERROR in ok(store, "status", "--errors", "--store", store.source)
         ok(store, "retry", IDS[0], "--store", store.source)
         trail = ok(store, "audit", "list", "--outboxes", "--json", "--config", "my site.yaml")
         assert "status --reveal" in trail and "backoff ended" in trail and ERROR not in trail, trail
@@ -87,7 +88,7 @@ def test_lists_hints_and_errors_print_commands_that_run():
     with failing(1, messages=2) as store:
         for where in ("--config 'my site.yaml'", f"--store {shlex.quote(store.source)} --schema billing"):
             for words in ("outbox lanes", "outbox lanes --wide", f"outbox show {IDS[0]}"):
-                assert ERROR in follow(store, shell(store, f"{LAUNCHER} {words} {where}"), "--answers")
+                assert ERROR in follow(store, shell(store, f"{LAUNCHER} {words} {where}"), "--errors")
             assert "erp" in follow(store, shell(store, f"{LAUNCHER} outbox show {IDS[2]} {where}", succeeds=False), "lanes")
             assert f"usage: {LAUNCHER}" in follow(store, shell(store, f"{LAUNCHER} outbox show {where}", succeeds=False), "--help")
         follow(store, shell(store, f"{LAUNCHER} status --config 'my site.yaml'"), "probe")
@@ -105,7 +106,7 @@ def test_a_password_is_never_printed_and_its_variable_is_asked_for():
         for words in ("status", "doctor", "outbox lanes --schema billing"):
             command = f"{LAUNCHER} {words} --store {shlex.quote(store.source)}"
             report = shell(store, command, succeeds=None)
-            assert "hunter2" not in report and ERROR in follow(store, report, "--answers"), report
+            assert "hunter2" not in report and ERROR in follow(store, report, "--errors"), report
             assert "set TRILHA_STORE" not in shell(store, command, succeeds=None, TRILHA_STORE=store.source)
         assert "set TRILHA_STORE" in shell(store, commands_in(report)[0], succeeds=False)
 
@@ -126,6 +127,95 @@ def test_advice_names_the_outbox_that_was_chosen_as_the_only_one():
     with scene() as store:
         ok(store, "outbox", "install")
         assert "outbox lanes --schema billing" in store.run("outbox", "show", IDS[0], "--store", store.source).err
+
+
+def test_a_finding_names_the_type_and_the_aggregate_in_both_languages():
+    with failing(65) as store:
+        for language, words in (("C", ("`invoice.issued` for invoice/0 (acme) failed once.", "PENDING SENDING RETRYING HELD DEAD")),
+                                ("pt_BR.UTF-8", ("`invoice.issued` de invoice/0 (acme) falhou uma vez.", "PENDENTES ENVIANDO REPETINDO"))):
+            report = " ".join(store.run("status", "--store", store.source, LC_ALL=language).out.split())
+            assert all(each in report for each in words) and not re.search("lane|faixa", report), report
+
+
+def test_the_log_names_a_dead_letter_but_no_key_that_could_be_personal_and_its_command_retries():
+    for key, logged in (("4711", "4711"), (IDS[2], IDS[2]), ("ana@example.org", "***"), ("52998224725", "***")):
+        with failing(65, messages=0) as store:
+            enqueue(store, IDS[0], key)
+            log = shell(store, f"{LAUNCHER} worker run -d erp --once --verbose --config 'my site.yaml' --exec sh -c 'exit 65'")
+            assert f"invoice.issued for invoice/{logged} is a dead letter at erp" in log and (key in log) == (key == logged), log
+            follow(store, log, "retry")
+            assert IDS[0] in deliver(store)
+
+
+def test_an_outage_without_tenants_is_logged_once_and_names_no_tenant():
+    with failing(75, messages=0) as store:
+        for number in range(9):
+            enqueue(store, IDS[0][:-1] + str(number), str(number), tenant="default")
+        log = shell(store, f"{LAUNCHER} worker run -d erp --once --config 'my site.yaml' --exec sh -c 'exit 75'")
+        report = " ".join(follow(store, log, "status").split())
+        assert log.count("erp keeps failing") == 1 and "9 messages wait until erp works again" in report, log + report
+        assert not re.search("tenant|default", log + report), log + report
+
+
+# --- a user of the outbox alone ---
+
+LAUNCHERS = [{"TRILHA_COMMAND": command, "LC_ALL": language} for command in ("trilha", "dotnet trilha", "npx trilha") for language in ("C", "pt_BR.UTF-8")]
+MISLEADING = re.compile("trilha init|WithAudit|Nothing is stuck|Nada está travado")
+
+
+@contextlib.contextmanager
+def application():
+    """A folder, and a database to which no migration was applied."""
+    with Folder() as folder, contextlib.ExitStack() as stack:
+        folder.source = stack.enter_context(postgres_store.Database()).url if KIND == "postgresql" else "sqlite:app.db"
+        folder.write("app.db", "")
+        yield folder
+
+
+def answers(folder, commands, *where):
+    for command in commands:
+        for variables in LAUNCHERS:
+            done = folder.run(*command.split(), *where, **variables)
+            assert not MISLEADING.search(done.out + done.err), done
+            yield done.out + done.err
+
+
+def add_dead_letter(folder):
+    where = ("--store", folder.source, "--schema", "billing")
+    ok(folder, "outbox", "install", *where)
+    ok(folder, "outbox", "route", "*", "erp", *where)
+    enqueue(folder, IDS[0], "4711")
+    ok(folder, "worker", "run", "-d", "erp", "--once", *where, "--exec", "sh", "-c", "exit 65")
+
+
+@tap.only_if(KIND == "sqlite")
+def test_without_a_store_the_advice_leads_to_the_applications_database():
+    with application() as folder:
+        add_dead_letter(folder)
+        for said in answers(folder, ("status", "doctor", "status --json", "dlq list", "outbox lanes", "console", f"retry {IDS[0]}")):
+            assert "--store sqlite:app.db" in said and "outbox install" not in said, said
+        assert "invoice/4711" in follow(folder, folder.run("status", TRILHA_COMMAND=PROGRAM).out, "status")
+        assert not (folder.path / "trilha.db").exists()
+        for words in (("init",), ("outbox", "install")):
+            ok(folder, *words)
+            assert all("trilha.db" in said for said in answers(folder, ("status",)))
+
+
+def test_after_a_forgotten_migration_the_advice_is_to_apply_it():
+    with application() as folder:
+        for said in answers(folder, ("status", "doctor", "status --json", "dlq list", "console"), "--store", folder.source):
+            assert re.search("has no outbox|não tem outbox", said), said
+        for words in ("status", "outbox lanes --schema billing"):
+            done = folder.run(*words.split(), "--store", folder.source, TRILHA_COMMAND="dotnet trilha")
+            assert "dotnet ef" in done.out + done.err and "outbox install" not in done.out + done.err, done
+
+
+def test_the_logs_commands_lead_to_the_dead_letters_of_the_outbox():
+    with application() as folder:
+        add_dead_letter(folder)
+        for said in answers(folder, ("dlq list", "dlq stats", "events list", "consumers list"), "--store", folder.source):
+            assert "trilha status" in said and "STORE_NOT_INITIALIZED" in said, said
+        assert "invoice/4711" in follow(folder, folder.run("dlq", "list", "--store", folder.source, TRILHA_COMMAND=PROGRAM).err, "status")
 
 
 # --- every command of the sources ---

@@ -43,7 +43,8 @@ def test_a_terminal_gets_the_count_of_migrations_unless_verbose():
 def test_without_a_store_the_hint_says_how_to_name_one():
     with Folder() as folder:
         for command in (("status",), ("doctor",), ("events", "list")):
-            assert re.search("pass --(store|config)", folder.run(*command).err), command
+            done = folder.run(*command)
+            assert re.search("(pass|database with) --(store|config)", done.out + done.err), done
             assert "existing database" not in folder.run(*command, "--store", "sqlite:other.db").err
         folder.run("init")
         assert "existing database" not in folder.run("status").err

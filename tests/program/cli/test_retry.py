@@ -76,7 +76,8 @@ def test_a_failed_message_becomes_due_and_keeps_its_count():
         assert "nothing to retry" in fails(store, 1, SHORT[0], "-r", "never tried")
         for attempts in (1, 2, 3):
             store.run("worker", "run", "-d", "erp", "--once", "--store", store.source, "--schema", "billing", "--exec", "false")
-            assert f"Failed calls of the message {IDS[0]}: {attempts}." in store.run("doctor", "--json").out
+            report = store.run("doctor", "--json").out
+            assert f'"message_id":"{IDS[0]}"' in report and f"(acme) failed {'once' if attempts == 1 else f'{attempts} times'}." in report, report
             assert json.loads(ok(store, "retry", SHORT[0], "--dry-run", "--json"))["would"]
             ok(store, "retry", SHORT[0], "-r", "fixed")
             assert [row["attempts"] for row in parsed(ok(store, "outbox", "lanes", "--json"))] == [attempts]

@@ -163,7 +163,7 @@ def test_doctor_prescribes_no_worker_for_a_renamed_destination_and_reads_the_tra
         shop.configure(f"{{name: renamed, webhook: {{url: '{shop.hook}', allow_networks: [127.0.0.1/32]}}}}")
         shop.send(1, 1)
         said = shop.folder.run("doctor", "--json").out
-        assert "worker run" not in said and "outbox route PATTERN erp --remove" in said
+        assert "worker run" not in said and "outbox route 'invoice.*' erp --remove" in said
         assert "renamed is unsigned" in shop.folder.run("doctor").out
         shop.configure("{name: erp, log: {}}")
         shop.run("restore", "begin", "--reason", "test")

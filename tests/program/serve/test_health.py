@@ -93,10 +93,12 @@ def test_held_lanes_show_the_receivers_status_and_a_tenant_sees_only_its_own():
         assert "401" in held["cause"] and held["count"] == 8 and "401" in site.folder.run("doctor").out and "401" in site.run("status").out
         own = instance.until(lambda: [view for view in [overview(instance, token=tokens["acme"])] if view["state"] == "broken"])[0]
         assert {f["tenant"] for f in own["findings"]} == {"acme"} and (own["log"], own["instances"]) == (None, [])
+        assert [(f["code"], f["headline"]) for f in own["findings"]] == [(held["code"], "erp keeps failing (401)")], own
+        assert " for invoice/" in own["findings"][0]["text"] and "invoice/" not in json.dumps(instance.status("/statusz").json())
         assert "destinations" not in own["sources"][0] and overview(instance, token=tokens["other"])["state"] == "fine"
         nobody = overview(instance, token=tokens["none"])
         assert (nobody["state"], kinds(nobody["findings"])) == ("unknown", ["no_tenant"]) and instance.log("serve.no_tenant")
-        assert "faixas" in relevant(overview(instance, Accept_Language="pt-BR")["findings"])[0]["text"]
+        assert "Ao menos 8 mensagens esperam" in relevant(overview(instance, Accept_Language="pt-BR")["findings"])[0]["text"]
         press(instance, held, "probe", destination="erp")
 
 

@@ -79,7 +79,7 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         assert reveal(binary)["answers"][0]["body"] == "??" + "é" * 511
         assert {(row["status"], row["body"]) for row in reveal(held)["answers"]} == {(401, "the key has expired")}
         assert server.get(f"{BASE}/breakers", token=server.issue("--tenant", "*")).json()["last_answered"] == [{"destination": "erp", "message_id": held}]
-        assert f"trilha outbox show {held} --answers" in server.store.run("outbox", "status").err
+        assert f"trilha outbox show {held} --errors" in server.store.run("outbox", "status").err
         assert [row["error_text"] for row in reveal(printed)["attempts"]] == [f"exit status 65: no customer {SECRET}"]
         shown = ok(server, "outbox", "show", refused, "--answers", "--reason", "x")
         assert "HTTP 422" in shown and ANSWER in shown, shown

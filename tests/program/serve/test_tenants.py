@@ -100,7 +100,7 @@ def test_with_one_tenant_the_destination_shows_its_hold() -> None:
         everywhere(site, instance, "breaker_open")
         breaker, = rows(site, "breakers")
         assert breaker["state"] == "open" and breaker["probe_at"] == breaker["retry_at"] is not None, breaker
-        assert "All 2 are acme's" in site.doctor()[0]["text"], breaker
+        assert "Only tenant acme is affected. At least 2 messages wait until erp works again" in site.doctor()[0]["text"], breaker
         statuses["acme"] = 410
         site.run("outbox", "probe", "-d", "erp")
         assert everywhere(site, instance, "lanes_held")["lanes_held"]["code"] == "ENDPOINT_GONE"

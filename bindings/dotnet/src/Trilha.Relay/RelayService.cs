@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Data.Common;
+using System.Text.Encodings.Web;
 using System.Text.Json;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
@@ -224,7 +225,7 @@ internal sealed class RelayService(
                         text + Advice(Field(fields, "code"), Field(fields, "schema"), relay),
                         Field(fields, "schema")
                     ),
-                    fields.GetRawText()
+                    WithAdvice(fields)
                 );
                 host.Logger.RelayDiagnostic(level, name, advised, json);
                 break;
@@ -234,19 +235,29 @@ internal sealed class RelayService(
     private static string? Field(JsonElement fields, string name) =>
         fields.TryGetProperty(name, out var value) ? value.ToString() : null;
 
-    // The library's own advice names its command line.
+    private static string WithAdvice(JsonElement fields)
+    {
+        if (Field(fields, "error") is not { } error)
+            return fields.GetRawText();
+        var advised = RelayHandle.CompleteAdvice(error, Field(fields, "schema"), Field(fields, "code"));
+        return fields
+            .GetRawText()
+            .Replace(
+                fields.GetProperty("error").GetRawText(),
+                $"\"{JsonEncodedText.Encode(advised, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"",
+                StringComparison.Ordinal
+            );
+    }
+
+    // The library does not know these options.
     private static string Advice(string? code, string? schema, Started relay) =>
         code switch
         {
-            "OUTBOX_NOT_INSTALLED" or "DESTINATION_UNKNOWN" or "STORE_FILE_MISSING" =>
-                $". In .NET: {DatabaseErrors.Migrate}",
             "STORE_UNAVAILABLE"
                 when relay.Relays.Values.Any(each =>
                     each.Schema == schema && !relay.Passwords.Supplies(each.Url) && RelayPlan.LacksPassword(each.Url)
                 ) =>
                 ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay.",
-            "MESSAGE_REJECTED" or "MESSAGE_UNREADABLE" =>
-                $". `trilha outbox lanes --schema {schema}` lists the blocked aggregates.",
             _ => SettingAdvice(code) ?? "",
         };
 

@@ -47,7 +47,7 @@ internal static partial class Log
         383,
         LogLevel.Warning,
         "Module {Module} now uses the outbox {Schema}, but undelivered or delayed messages remain in its former outbox {Former}, which this process does not read. "
-            + "To deliver them, add that schema with its Destinations to RelayOptions.Sources, and restore its routes with `trilha outbox route`. They then arrive out of order with newer messages."
+            + "To deliver them, add that schema with its Destinations to RelayOptions.Sources, and restore its routes (see `dotnet trilha outbox route --help`). They then arrive out of order with newer messages."
     )]
     public static partial void FormerOutboxHasMessages(
         this ILogger logger,
@@ -74,7 +74,7 @@ internal static partial class Log
         385,
         LogLevel.Warning,
         "Delayed messages of the module {Module} wait in {Schema} under keys from before UseSharedSchema, or from another name of the module, so it can neither cancel nor replace them. "
-            + "Undo that change until they are due, or cancel them with `trilha outbox cancel` and enqueue them again."
+            + "Undo that change until they are due, or cancel them (see `dotnet trilha outbox cancel --help`) and enqueue them again."
     )]
     public static partial void DelayKeysRenamed(this ILogger logger, string module, string schema);
 

@@ -50,20 +50,26 @@ internal static partial class Log
     )]
     public static partial void EventHandlerFailed(this ILogger logger, Exception exception, Type eventType);
 
+#pragma warning disable SYSLIB1015 // TenantId is a property for queries. The text leaves out the tenant "default".
     [LoggerMessage(
         6,
         LogLevel.Error,
-        "{Destination} failed to handle {MessageName} {MessageId} of tenant {TenantId}, in attempt {Attempt}."
+        "{Destination} failed to handle {MessageName} for {AggregateType}/{AggregateKey}{OfTenant} in {Handler} (attempt {Attempt}, message {MessageId})."
     )]
     public static partial void HandlerFailed(
         this ILogger logger,
         Exception exception,
         string destination,
         string messageName,
+        string aggregateType,
+        string aggregateKey,
+        string ofTenant,
+        string handler,
+        int attempt,
         Guid messageId,
-        string tenantId,
-        int attempt
+        string tenantId
     );
+#pragma warning restore SYSLIB1015
 
     [LoggerMessage(7, LogLevel.Error, "The OnFailure hook of module {Module} failed.")]
     public static partial void FailureHookFailed(this ILogger logger, Exception exception, string module);

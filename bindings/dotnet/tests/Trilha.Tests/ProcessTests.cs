@@ -182,7 +182,7 @@ public class ProcessTests
 
         server.Database.Query("SELECT outbox_purchasing.outbox_revoke('app', 'producer')::text");
         Assert.Contains(
-            "--duty producer",
+            "`dotnet trilha outbox grant 'app' --schema outbox_purchasing --duty producer --store \"$",
             (await Assert.ThrowsAsync<TrilhaException>(() => app.Db().Save(Order.Approved("b")))).Message
         );
         await app.UntilAsync(async () => (await ReadyAsync()).Status == HealthStatus.Unhealthy);

@@ -15,6 +15,7 @@ public class RelayTests
             finding is { Kind: "relay_failing", Code: "OUTBOX_NOT_INSTALLED" or "STORE_FILE_MISSING" }
         );
         await worker.UntilAsync(() => worker.Logged("dotnet ef migrations add"));
+        Assert.False(worker.Logged("outbox install"));
         TestDatabase.Create(api.Host.Services);
         await api.SendAsync(new Approved("a"));
         await worker.DeliveredAsync();

@@ -51,13 +51,33 @@ public class RepairTests
         await app.UntilAsync(() => app.Logged("(SQLSTATE 22012)") && app.Logged("not set to an instance of an object"));
     }
 
+    [Theory]
+    [InlineData("4711", "4711")]
+    [InlineData("0a70c1de-0000-7000-8000-000000000001", "0a70c1de-0000-7000-8000-000000000001")]
+    [InlineData("ana@example.org", "***")]
+    [InlineData("52998224725", "***")]
+    public async Task The_log_names_the_handler_and_a_key_that_looks_generated(string key, string logged)
+    {
+        await using App app = new(Store.Sqlite) { Handle = _ => throw new MessageRejectedException("no") };
+        await app.StartRelayAsync();
+        await app.SendAsync(new Approved("a"), key);
+        await app.UntilAsync(() => app.Logged($"/{logged} is a dead letter at budget"));
+        var line = app.Log.Single(line => line.Contains("budget failed to handle order.approved for "));
+        Assert.Matches(
+            @$"/{System.Text.RegularExpressions.Regex.Escape(logged)}( of tenant acme)? in \w+ \(attempt 1, message ",
+            line
+        );
+        Assert.Equal(key == logged, app.Logged(key));
+    }
+
     [Fact]
     public async Task The_relays_log_prints_commands_for_dotnet_and_says_what_to_set()
     {
         await using App app = new(Store.Sqlite) { Handle = _ => throw new MessageRejectedException("no") };
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("a"));
-        await app.UntilAsync(() => app.Logged("`dotnet trilha outbox lanes --schema outbox_purchasing --store "));
+        await app.UntilAsync(() => app.Logged("`dotnet trilha retry "));
+        Assert.True(app.Logged(" --destination budget --reason fixed --store "));
         Assert.True(app.Logged("set TRILHA_STORE to the connection string"));
     }
 }

@@ -49,6 +49,21 @@ function fieldsOf({ colonia, event_id, attempt }: Delivery, handler: string): Di
   return { handler, colonia, event_id, attempt: String(attempt) };
 }
 
+export interface MessageNames {
+  message_type: string;
+  aggregate_type: string;
+  aggregate_key: string;
+}
+
+/** A key can be an e-mail address or a tax id, so only one that looks generated is logged. The C library has the same rule. */
+const GENERATED_KEY = /^(\d{1,8}|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12})$/i;
+
+function whileHandling(names: MessageNames | undefined): string {
+  if (names === undefined) return '';
+  const key = GENERATED_KEY.test(names.aggregate_key) ? names.aggregate_key : '***';
+  return ` on ${names.message_type} for ${names.aggregate_type}/${key}`;
+}
+
 export class FailureReporter {
   readonly #log: (diagnostic: Diagnostic) => void;
   readonly #hook: HandlerErrorHook | undefined;
@@ -59,15 +74,26 @@ export class FailureReporter {
     this.#hook = hook;
   }
 
-  report(thrown: unknown, delivery: Delivery, handler: string): void {
-    const fields = { ...fieldsOf(delivery, handler), ...outline(thrown) };
-    const advice = this.#hook ? '' : '; its message can hold personal data, so only the option onHandlerError gets it';
-    this.#logError('handler.error', `${handler} threw ${fields.error}${advice}`, fields);
+  report(thrown: unknown, delivery: Delivery, handler: string, names?: MessageNames): void {
+    const { error, stack } = outline(thrown);
+    const fields = { ...fieldsOf(delivery, handler), error };
+    const message = `${handler} threw ${error}${whileHandling(names)}`;
+    const advice = this.#hook
+      ? ''
+      : "; the error's text can hold personal data, so only the option onHandlerError gets it";
+    // The stack is logged once, but a search for any aggregate must find its failure.
+    const isNewAggregate = names !== undefined && this.#isDue(message, delivery.colonia);
+    if (this.#isDue(handler, error, delivery.colonia, stack))
+      this.#log({ level: 'error', name: 'handler.error', message: message + advice, fields: { ...fields, stack } });
+    else if (isNewAggregate && delivery.attempt === 1)
+      this.#log({ level: 'warn', name: 'handler.same_error', message, fields });
     void this.#callHook(thrown, delivery, handler);
   }
 
-  reportTimeout(error: TrilhaError, delivery: Delivery, handler: string): void {
-    this.#logError('handler.timed_out', error.message, fieldsOf(delivery, handler));
+  reportTimeout(error: TrilhaError, delivery: Delivery, handler: string, names?: MessageNames): void {
+    const message = names === undefined ? error.message : `${error.message}; it worked${whileHandling(names)}`;
+    if (this.#isDue(error.message, delivery.colonia))
+      this.#log({ level: 'error', name: 'handler.timed_out', message, fields: fieldsOf(delivery, handler) });
     void this.#callHook(error, delivery, handler);
   }
 
@@ -82,15 +108,18 @@ export class FailureReporter {
       await outsideDelivery(() => this.#hook?.(thrown, { handler, delivery }));
     } catch (own) {
       const fields = outline(own);
-      this.#logError('handler.hook_failed', `onHandlerError threw ${fields.error}`, fields);
+      const message = `onHandlerError threw ${fields.error}`;
+      if (this.#isDue(message, fields.stack))
+        this.#log({ level: 'error', name: 'handler.hook_failed', message, fields });
     }
   }
 
-  #logError(name: string, message: string, fields: Diagnostic['fields']): void {
-    const key = [message, fields.colonia, fields.stack].join('\n');
-    if (now() < (this.#loggedAt.get(key) ?? -Infinity) + REPEAT_AFTER_MS) return;
+  /** Whether a line with these parts may be logged now, which then counts as done. */
+  #isDue(...parts: string[]): boolean {
+    const key = parts.join('\n');
+    if (now() < (this.#loggedAt.get(key) ?? -Infinity) + REPEAT_AFTER_MS) return false;
     if (this.#loggedAt.size >= REMEMBERED_MAX) this.#loggedAt.clear();
     this.#loggedAt.set(key, now());
-    this.#log({ level: 'error', name, message, fields });
+    return true;
   }
 }

@@ -1,7 +1,7 @@
 // The Delivery that a handler gets: its time limit, its signal, and what its publishes inherit.
 import type { Delivery, Query } from './delivery.js';
 import { TrilhaError, closedError } from '../foundation/errors.js';
-import type { FailureReporter } from './failure-reporter.js';
+import type { FailureReporter, MessageNames } from './failure-reporter.js';
 
 export type Handler = (subject: never, delivery: Delivery) => unknown;
 
@@ -51,6 +51,7 @@ export class RunningDelivery implements Delivery {
   readonly #id: number;
   readonly #depth: number;
   readonly #outboxKey: string | undefined;
+  readonly #message: MessageNames | undefined;
   readonly #mixedTenants: boolean;
   #controller: AbortController | undefined;
   #abortReason: TrilhaError | undefined;
@@ -83,6 +84,7 @@ export class RunningDelivery implements Delivery {
     this.#id = id;
     this.#depth = depth;
     this.#outboxKey = subject.outboxKey;
+    this.#message = subject.outboxKey === undefined ? undefined : (subject.value as MessageNames);
     this.#handler = this.#firstHandler = subject.handler;
   }
 
@@ -161,7 +163,7 @@ export class RunningDelivery implements Delivery {
   /** Reports the current handler's failure. What its callers make of that error is not reported again. */
   reportFailure(thrown: unknown): void {
     const isAbort = this.aborted && (thrown === this.#abortReason || (thrown as Error)?.cause === this.#abortReason);
-    if (!this.#reported && !isAbort) this.#owner.failures.report(thrown, this, this.handlerName);
+    if (!this.#reported && !isAbort) this.#owner.failures.report(thrown, this, this.handlerName, this.#message);
     this.#reported = true;
   }
 
@@ -178,7 +180,7 @@ export class RunningDelivery implements Delivery {
     const message = `${this.handlerName} passed its time limit of ${this.#limitMs} ms; if it needs longer, give it the option timeoutMs`;
     const error = new TrilhaError({ code: 'HANDLER_TIMED_OUT', kind: 'timeout', message });
     this.abort(error);
-    this.#owner.failures.reportTimeout(error, this, this.handlerName);
+    this.#owner.failures.reportTimeout(error, this, this.handlerName, this.#message);
     return error;
   }
 

@@ -232,11 +232,11 @@ export class Session implements Acknowledger {
     } catch (error) {
       session.#release();
       if (error instanceof TrilhaError && ['STORE_NOT_INITIALIZED', 'STORE_OUTDATED'].includes(error.code)) {
-        const orNone = error.code === 'STORE_OUTDATED' ? '' : ', or with { eventLog: false } if you use only an outbox';
-        throw new TrilhaError({
-          ...error,
-          message: `${error.message}; or open the bus with { migrate: true }${orNone}`,
-        });
+        const fix =
+          error.code === 'STORE_OUTDATED'
+            ? 'pass { migrate: true }'
+            : 'for an outbox alone, pass { eventLog: false }; for the event log, pass { migrate: true }';
+        throw new TrilhaError({ ...error, message: error.message.replace('run `', `${fix} or run \``) });
       }
       throw error;
     }
@@ -380,7 +380,9 @@ export class Session implements Acknowledger {
 
   log(written: Diagnostic): void {
     if (LOG_LEVELS.indexOf(written.level) < this.#logLevel) return;
-    const diagnostic = { ...written, message: completeAdvice(written.message, written.fields.schema) };
+    const { error, schema } = written.fields;
+    const fields = error ? { ...written.fields, error: completeAdvice(error, schema) } : written.fields;
+    const diagnostic = { ...written, message: completeAdvice(written.message, schema), fields };
     try {
       this.#logger(diagnostic);
     } catch {

@@ -1,5 +1,6 @@
 -- Lanes, failures and backlog by tenant and destination. No locks. Reads every lane, and their aggregates in one scan of the unique index on aggregate_id.
 -- A plain join could also read the aggregates whose messages were all delivered.
+-- A lane's span of sequences includes messages for other destinations, so its own are counted while all spans together are at most 10,000.
 CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_backlogs(p_tenant text, p_limit bigint)
     RETURNS TABLE (tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on
@@ -12,7 +13,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_backlogs(p_tenant text, p_limit bi
             count(*) FILTER (WHERE l.state = 'L' AND l.due_at > statement_timestamp()) AS leased,
             count(*) FILTER (WHERE l.state <> 'X' AND (l.attempts > 0 OR l.failed_at IS NOT NULL) AND l.due_at < '9999-12-31 00:00:00+00') AS failing,
             sum(CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
-                THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
+                    OR (a.last_sequence > l.head_sequence AND (SELECT sum(b.last_sequence - o.head_sequence) FROM {{p}}outbox_lane o JOIN open b USING (aggregate_id)) <= 10000)
+                THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1)
                 ELSE greatest(a.last_sequence - l.head_sequence + 1, 0) END)::bigint AS backlog
         FROM {{p}}outbox_lane l LEFT JOIN open a ON a.aggregate_id = l.aggregate_id
         WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C" GROUP BY l.tenant_id, l.destination) x

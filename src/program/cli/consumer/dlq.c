@@ -322,7 +322,7 @@ static const trilha_cli_option dlq_list_options[] = {
 const trilha_cli_verb trilha_cli_verb_dlq_list =
   {.noun = "dlq",
    .name = "list",
-   .summary = {"list failed deliveries", "listar as entregas que falharam"},
+   .summary = {"list the event log's dead letters", "listar as dead letters do log de eventos"},
    .explains =
        {"Lists dead letters of the event log by id, open and closed ones; those of an outbox are in `trilha "
         "outbox lanes`. Filters combine with AND. With --json: one object a line, with the names of the "

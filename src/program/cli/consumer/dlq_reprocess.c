@@ -264,7 +264,7 @@ static const trilha_cli_option dlq_reprocess_options[] = {
 const trilha_cli_verb trilha_cli_verb_dlq_reprocess =
   {.noun = "dlq",
    .name = "reprocess",
-   .summary = {"try failed deliveries again", "tentar de novo as entregas que falharam"},
+   .summary = {"retry the event log's dead letters", "repetir as dead letters do log de eventos"},
    .explains = {"Runs a colony's pending dead letters again. By default the colony's running consumer does the work, and the command waits for its answer. With --exec or --shell, the given program does, as in 'trilha consume'. The cursor does not move, and concurrent runs never share a dead letter. The exit status is 1 if a delivery failed again, no consumer was running or the wait timed out.",
                 "Reprocessa as dead letters pendentes de uma colônia. Por padrão, o consumidor em execução "
                 "da colônia faz o trabalho, e o comando espera a resposta. Com --exec ou --shell, quem o faz "

@@ -12,6 +12,13 @@ const char *trilha_cli_program(void) {
   return command == NULL || command[0] == '\0' ? "trilha" : command;
 }
 
+trilha_advice_host trilha_cli_host(const trilha_cli *cli) {
+  const trilha_text launcher = {cli->advice.program, strcspn(cli->advice.program, " ")};
+  if (cli->config_path != NULL) return TRILHA_HOST_PROGRAM;
+  if (trilha_text_is(launcher, "dotnet")) return TRILHA_HOST_DOTNET;
+  return trilha_text_is(launcher, "npx") || trilha_text_is(launcher, "yarn") ? TRILHA_HOST_NODE : TRILHA_HOST_PROGRAM;
+}
+
 /* A URL that may hold a secret is never printed: commands then name the variable. */
 static void note_store(trilha_cli *cli, const char *url) {
   TRILHA_BUFFER_SCOPED shown = {0};

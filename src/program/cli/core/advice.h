@@ -6,6 +6,8 @@
 
 /* How the user starts the program. The launchers of the npm and .NET packages set TRILHA_COMMAND. */
 const char *trilha_cli_program(void);
+/* Without a configuration file, whoever starts the program from a package has that kind of application. */
+trilha_advice_host trilha_cli_host(const trilha_cli *cli);
 /* Sets cli->advice, which borrows from `args`. Call it before any thread starts. */
 void trilha_cli_locate_advice(trilha_cli *cli, const trilha_cli_args *args);
 /* Adds the message that the command names. Call it once abbreviated ids are resolved. */

@@ -1,6 +1,7 @@
 /* cli/core/errors: what an error of the library means to a person, and the exit status its kind asks for. */
 #include <unistd.h>
 
+#include "cli/core/absent.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
@@ -259,10 +260,7 @@ bool trilha_cli_has_remedy(const trilha_error *error) {
 
 bool trilha_cli_hint_at_store(trilha_cli *cli) {
   if (cli->store_url != NULL || cli->config_path != NULL || access("trilha.db", F_OK) == 0) return false;
-  if (access("/etc/trilha/trilha.yaml", F_OK) == 0)
-    trilha_cli_hint(cli, "for the installed service's store, pass --config /etc/trilha/trilha.yaml",
-                    "para o armazenamento do serviço instalado, use --config /etc/trilha/trilha.yaml");
-  else
+  if (!trilha_cli_hint_at_service(cli))
     trilha_cli_hint(cli, "for an existing database, pass --store with its URL or connection string",
                     "rode antes 'trilha init' ou, se o banco já existe, use --store com a URL ou a string de conexão");
   return true;
@@ -288,6 +286,7 @@ void trilha_cli_hint_remedy(trilha_cli *cli, const trilha_error *error) {
 }
 
 int trilha_cli_fail(trilha_cli *cli, const trilha_error *error) {
+  if (trilha_cli_report_absent(cli, error)) return trilha_cli_exit_of(error);
   TRILHA_BUFFER_SCOPED text = {0};
   const char *meaning = describe(cli, error, &text);
   if (meaning != NULL) {

@@ -1,20 +1,15 @@
 /* cli/doctor/installation: turns the command line into the doctor's options, and prints a finding. */
 #include "cli/doctor/installation.h"
 
+#include <unistd.h>
+
+#include "cli/core/absent.h"
+#include "cli/core/advice.h"
 #include "cli/outbox/sources.h"
 #include "cli/serve/serve_internal.h"
 #include "view/words.h"
 
 enum { LEVEL_COLUMNS = 9 };
-
-/* Without a configuration file, whoever starts the program from a package runs the relay in that kind of application.
- */
-static trilha_advice_host host_of(const trilha_cli *cli) {
-  const trilha_text launcher = {cli->advice.program, strcspn(cli->advice.program, " ")};
-  if (cli->config_path != NULL) return TRILHA_HOST_PROGRAM;
-  if (trilha_text_is(launcher, "dotnet")) return TRILHA_HOST_DOTNET;
-  return trilha_text_is(launcher, "npx") || trilha_text_is(launcher, "yarn") ? TRILHA_HOST_NODE : TRILHA_HOST_PROGRAM;
-}
 
 int trilha_cli_installation_init(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_installation *in) {
   *in = (trilha_cli_installation){.config = NULL};
@@ -34,12 +29,18 @@ int trilha_cli_installation_init(trilha_cli *cli, const trilha_cli_args *args, t
   in->needs_store_variable = cli->advice.needs_store_variable;
   cli->advice.needs_store_variable = false; /* a report says so once, at its end */
   in->options.advice = cli->advice;
-  in->options.advice.host = host_of(cli);
+  in->options.advice.host = trilha_cli_host(cli);
+  if (!in->options.declared.names_store) trilha_cli_add_nearby_store(&in->nearby_store);
+  if (in->nearby_store.size > 0) in->options.nearby_store = trilha_buffer_text(&in->nearby_store).data;
+  /* `init --nestjs` writes the file, and a module that names it. */
+  in->options.application_has_keyring =
+      cli->config_path == NULL && access("package.json", F_OK) == 0 && access("trilha.keyring", F_OK) == 0;
   return TRILHA_EXIT_OK;
 }
 
 void trilha_cli_installation_done(trilha_cli_installation *in) {
   trilha_declaration_done(&in->declaration);
+  trilha_buffer_done(&in->nearby_store);
   trilha_config_free(in->config);
 }
 
@@ -52,9 +53,12 @@ void trilha_cli_hint_at_store_variable(trilha_cli *cli, const trilha_cli_install
 
 void trilha_cli_hint_at_checked_store(trilha_cli *cli) {
   trilha_cli_flush(&cli->out);
-  if (trilha_cli_hint_at_store(cli) || cli->json || cli->store_url != NULL || cli->config_path != NULL) return;
-  trilha_cli_hint(cli, "this report is about trilha.db; for another database, pass --store",
-                  "este relatório é sobre trilha.db; para outro banco, use --store");
+  if (!trilha_cli_uses_default_store(cli)) return;
+  if (access("trilha.db", F_OK) != 0)
+    trilha_cli_hint_at_service(cli);
+  else if (!cli->json)
+    trilha_cli_hint(cli, "this report is about trilha.db; for another database, pass --store",
+                    "este relatório é sobre trilha.db; para outro banco, use --store");
 }
 
 static trilha_advice advice_for(const trilha_cli *cli, const trilha_finding_about *about) {
@@ -107,7 +111,12 @@ void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool
   static const trilha_cli_style styles[] = {TRILHA_STYLE_DIM, TRILHA_STYLE_WARN, TRILHA_STYLE_WARN, TRILHA_STYLE_BAD};
   TRILHA_BUFFER_SCOPED text;
   trilha_buffer_init(&text, 0);
-  trilha_buffer_add_format(&text, "%s, %s: ", finding->subject, finding->check);
+  TRILHA_BUFFER_SCOPED whole = {0};
+  trilha_finding_add_text(&whole, finding, (trilha_finding_style){.causes = TRILHA_CAUSES_ALL});
+  if (finding->about.destination.data != NULL)
+    trilha_buffer_add_format(&text, "%s: ", finding->subject);
+  else
+    trilha_buffer_add_format(&text, "%s, %s: ", finding->subject, finding->check);
   const char *headline = finding->headline == NULL ? finding->text : finding->headline;
   const size_t rest = strlen(headline) + strlen(". ");
   trilha_cli_escape(&text, trilha_text_of(headline));
@@ -116,9 +125,9 @@ void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
   trilha_cli_wrap(cli, &cli->out, trilha_buffer_text(&text).data, LEVEL_COLUMNS);
   put_cause(cli, finding);
-  if (strlen(finding->text) > rest) {
+  if (whole.size > rest) {
     trilha_buffer_clear(&text);
-    trilha_cli_escape(&text, trilha_text_of(finding->text + rest));
+    trilha_cli_escape(&text, trilha_text_of(trilha_buffer_text(&whole).data + rest));
     trilha_cli_putf(&cli->out, "%*s", LEVEL_COLUMNS, "");
     trilha_cli_wrap(cli, &cli->out, trilha_buffer_text(&text).data, LEVEL_COLUMNS);
   }

@@ -10,7 +10,8 @@ typedef struct trilha_cli_installation {
   trilha_config *config;
   trilha_declaration declaration;
   trilha_doctor_options options; /* all but `visit`, `user` and `quick` */
-  bool needs_store_variable;     /* its commands name TRILHA_STORE, which does not hold this store */
+  trilha_buffer nearby_store;
+  bool needs_store_variable; /* its commands name TRILHA_STORE, which does not hold this store */
 } trilha_cli_installation;
 
 /* Loads the whole configuration and reports its errors. Returns the exit status. Call _done() in either case. */

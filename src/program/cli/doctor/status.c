@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "cli/core/absent.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/serve/serve_internal.h"
@@ -48,13 +49,24 @@ static int rank_of(const trilha_finding *finding) {
   return finding->about.is_unknown ? OF_UNKNOWN : finding->about.kind != NULL ? OF_WORK : OF_SETUP;
 }
 
-/* A failed message comes with the command that retries it. Other fixes are left to `trilha doctor`. */
+/* A failed message and a missing outbox come with their commands. Other fixes are left to `trilha doctor`. */
 static void put_finding(const trilha_cli_overview *o, trilha_finding finding) {
   const bool of_message = finding.about.message_id.data != NULL;
   TRILHA_BUFFER_SCOPED error = {0};
   if (of_message && o->reveal_reason.data != NULL) trilha_cli_overview_reveal(o, &finding.about, &error);
   if (error.size > 0) finding.about.cause = trilha_buffer_text(&error);
-  trilha_cli_put_finding(o->cli, &finding, of_message);
+  trilha_cli_put_finding(o->cli, &finding, of_message || trilha_finding_is(&finding, "not_installed"));
+}
+
+/* An unused database passes every check, and is probably not the one that the reader means. */
+static void put_all_clear(const trilha_cli_overview *o) {
+  if (!*o->is_used)
+    trilha_cli_tell(o->cli, "Nothing to check: this database has no events, and no outbox with a route.\n",
+                    "Nada a verificar: este banco não tem eventos nem outbox com rota.\n");
+  else if (trilha_cli_uses_default_store(o->cli))
+    trilha_cli_tell(o->cli, "Nothing is stuck in trilha.db.\n", "Nada está travado em trilha.db.\n");
+  else
+    trilha_cli_tell(o->cli, "Nothing is stuck.\n", "Nada está travado.\n");
 }
 
 static void put_findings(const trilha_cli_overview *o, const trilha_picture *picture) {
@@ -79,7 +91,7 @@ static void put_findings(const trilha_cli_overview *o, const trilha_picture *pic
                     "problemas: %lld, avisos: %lld. `trilha doctor` diz como corrigi-los.\n", (long long)t->problems,
                     (long long)t->warnings);
   else if (t->unknown == 0)
-    trilha_cli_tell(cli, "Nothing is stuck.\n", "Nada está travado.\n");
+    put_all_clear(o);
 }
 
 static void overview_findings(const trilha_cli_overview *o) {
@@ -105,14 +117,16 @@ static void (*const sections[])(const trilha_cli_overview *overview) = {
 };
 
 static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
-  const bool reveals = trilha_cli_has(args, "reveal");
-  if (reveals && cli->json) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "reveal", "json");
+  const char *flag = trilha_cli_has(args, "reveal") ? "reveal" : "errors";
+  const bool reveals = trilha_cli_has(args, flag);
+  bool is_used = false;
+  if (reveals && cli->json) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, flag, "json");
   trilha_cli_installation in;
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   int status = trilha_cli_installation_init(cli, args, &in);
   trilha_cli_overview overview = {
-      .cli = cli, .options = &in.options, .installation = &in, .json = cli->json ? &json : NULL};
+      .cli = cli, .options = &in.options, .installation = &in, .json = cli->json ? &json : NULL, .is_used = &is_used};
   if (reveals)
     overview.reveal_reason =
         trilha_cli_has(args, "reason") ? trilha_cli_text(args, "reason") : TRILHA_TEXT("status --reveal");
@@ -139,9 +153,10 @@ static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
 static const trilha_cli_option status_options[] = {
     CONFIG_OPTION,
     {"source", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"show only this outbox", "mostrar só este outbox"}},
-    {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+    {"errors", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"show the errors of failed messages, which can quote a payload; audited", "mostrar os erros das mensagens que falharam, que podem citar um payload; auditado"}},
-    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal: the reason, for the audit trail", "com --reveal: o motivo, para a trilha de auditoria"}},
+    {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"the same as --errors", "o mesmo que --errors"}},
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --errors: the reason, for the audit trail", "com --errors: o motivo, para a trilha de auditoria"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
@@ -159,6 +174,6 @@ const trilha_cli_verb trilha_cli_verb_status =
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
    .options = status_options,
    .examples = {{"trilha status", {"is anything stuck?", "há algo travado?"}},
-                {"trilha status --reveal", {"why does a message fail?", "por que uma mensagem falha?"}}},
+                {"trilha status --errors", {"why does a message fail?", "por que uma mensagem falha?"}}},
    .run = run_status};
 /* clang-format on */

@@ -16,6 +16,7 @@ typedef struct trilha_cli_overview {
   trilha *log;                        /* NULL: there is none, or it cannot be opened */
   trilha_buffer *json;                /* NULL: text */
   trilha_consumer_states *partitions; /* of Kafka, as the brokers report them now; may be NULL */
+  bool *is_used;                      /* a section sets it when it finds an event, a consumer or a destination */
 } trilha_cli_overview;
 
 /* Starts a table whose first `text_columns` are texts and the rest numbers. */

@@ -97,6 +97,7 @@ static void show_end(const trilha_cli_overview *o) {
       trilha_events_query(o->log, &newest, &page, &error) != TRILHA_OK)
     return;
   const char *at = page->count == 0 ? NULL : page->linhas[0].criado_em;
+  *o->is_used |= newest.sequence_inicio > 0;
   if (o->json != NULL) {
     trilha_view_sequence(o->json, "last_sequence", newest.sequence_inicio);
     trilha_view_string(o->json, "last_event_at", at);
@@ -117,6 +118,7 @@ void trilha_cli_overview_log(const trilha_cli_overview *o) {
   show_end(o);
   if (trilha_consumers_list(o->log, (trilha_text){0}, &cursors, &error) == TRILHA_OK &&
       trilha_dead_letter_stats(o->log, &dead, &error) == TRILHA_OK) {
+    *o->is_used |= cursors->count > 0;
     colony *colonies = calloc(cursors->count + dead->count + 1, sizeof *colonies);
     if (colonies != NULL) show_colonies(o, colonies, gather(cursors, o->partitions, dead, colonies));
     free(colonies);

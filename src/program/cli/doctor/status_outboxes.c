@@ -91,8 +91,8 @@ static void view_destination(trilha_buffer *out, const destination *row) {
 }
 
 static void print_destinations(trilha_cli *cli, const destination *rows, size_t count) {
-  static const char *const headings[] = {"SOURCE", "DESTINATION", "BACKLOG", "OLDEST", "READY",
-                                         "LEASED", "WAITING",     "HELD",    "DEAD"};
+  static const char *const headings[] = {"SOURCE",  "DESTINATION", "BACKLOG", "OLDEST", "PENDING",
+                                         "SENDING", "RETRYING",    "HELD",    "DEAD"};
   trilha_cli_table table;
   trilha_cli_overview_table(&table, headings, sizeof headings / sizeof headings[0], 2);
   for (size_t i = 0; i < count && i < TRILHA_STATUS_ROWS_MAX; i++) {
@@ -112,6 +112,7 @@ void trilha_cli_overview_outboxes(const trilha_cli_overview *o) {
   trilha_buffer_init(&s.rows, 0);
   trilha_doctor_each_outbox(o->options, read_outbox, &s);
   destination *rows = rows_of(&s, &count);
+  *o->is_used |= count > 0;
   if (count > 0) qsort(rows, count, sizeof *rows, worst_first);
   if (o->json == NULL) {
     print_destinations(o->cli, rows, count);

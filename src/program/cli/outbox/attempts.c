@@ -35,8 +35,8 @@ trilha_status trilha_cli_put_attempts(trilha_cli *cli, trilha_outbox *outbox, tr
   if (appendix) trilha_cli_puts(&cli->out, "\n");
   trilha_cli_rows_end(&rows, status, (trilha_cli_words){"No attempt has failed.", "Nenhuma tentativa falhou."});
   if (rows.count > 0 && cli->out.terminal && !cli->json) /* a terminal's table cuts long cells */
-    trilha_cli_tell(cli, "For the whole errors: `trilha outbox show ID --answers --reason TEXT`\n",
-                    "Para os erros inteiros: `trilha outbox show ID --answers --reason TEXTO`\n");
+    trilha_cli_tell(cli, "For the whole errors: `trilha outbox show ID --errors --reason TEXT`\n",
+                    "Para os erros inteiros: `trilha outbox show ID --errors --reason TEXTO`\n");
   return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(error, &own);
 }
 

@@ -20,9 +20,9 @@
       "credenciais e "                                                                                               \
       "`trilha inbox conflicts --store URL` lá. Se este banco foi restaurado, veja `trilha restore begin --help`"
 
-#define SAY_ANSWER                                                                      \
-  "to read the last answer of %.*s: `trilha outbox show %.*s --answers --reason TEXT`", \
-      "para ler a última resposta de %.*s: `trilha outbox show %.*s --answers --reason TEXTO`"
+#define SAY_ANSWER                                                                    \
+  "to read the last error of %.*s: `trilha outbox show %.*s --errors --reason TEXT`", \
+      "para ler o último erro de %.*s: `trilha outbox show %.*s --errors --reason TEXTO`"
 
 /* The 4xx status of a webhook's last failure, or 0. Only the text has it: one code covers 409 and 500. */
 static int client_error_of(const trilha_outbox_breaker *b) {

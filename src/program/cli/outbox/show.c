@@ -135,11 +135,14 @@ static trilha_status reveal(trilha_cli *cli, const trilha_cli_args *args, trilha
   return TRILHA_OK;
 }
 
+static bool wants_errors(const trilha_cli_args *args) {
+  return trilha_cli_has(args, "errors") || trilha_cli_has(args, "answers");
+}
+
 static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   const trilha_text id = trilha_text_of(args->operands[0]);
   shown s = {.cli = cli};
-  if (trilha_cli_has(args, "answers"))
-    return trilha_cli_reveal_attempts(cli, outbox, id, trilha_cli_text(args, "reason"), error);
+  if (wants_errors(args)) return trilha_cli_reveal_attempts(cli, outbox, id, trilha_cli_text(args, "reason"), error);
   if (trilha_cli_has(args, "reveal")) return reveal(cli, args, outbox, error);
   if (trilha_cli_has(args, "revisions")) return trilha_outbox_revisions(outbox, id, put_revision, cli, error);
   if (trilha_cli_has(args, "receipts")) return trilha_outbox_receipts(outbox, id, put_receipt, cli, error);
@@ -153,7 +156,7 @@ static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *ar
   const int code = trilha_cli_check_story_options(cli, args);
   if (code != TRILHA_EXIT_OK) return code;
   if (trilha_cli_has(args, "story")) return trilha_cli_run_story(cli, args);
-  const bool audited = trilha_cli_has(args, "reveal") || trilha_cli_has(args, "answers");
+  const bool audited = trilha_cli_has(args, "reveal") || wants_errors(args);
   if (audited && trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return trilha_cli_with_outbox(cli, args, show);
 }
@@ -172,11 +175,12 @@ static const trilha_cli_option outbox_show_options[] = {
     {"receipts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its receipts from destinations", "listar os recibos dos destinos"}},
     {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"print its payload; needs --reason, and is audited", "mostrar o payload; exige --reason e é auditado"}},
-    {"answers", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"print the receivers' answers and the whole error texts; needs --reason, and is audited",
-      "mostrar as respostas dos destinos e os textos de erro inteiros; exige --reason e é auditado"}},
+    {"errors", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"print its error texts and the receivers' answers; needs --reason, and is audited",
+      "mostrar os textos de erro e as respostas dos destinos; exige --reason e é auditado"}},
+    {"answers", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"the same as --errors", "o mesmo que --errors"}},
     REVISION("which revision to reveal; default the last", "qual revisão revelar; padrão a última"),
-    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal or --answers: the reason, for the audit trail", "com --reveal ou --answers: o motivo, para a trilha de auditoria"}},
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal or --errors: the reason, for the audit trail", "com --reveal ou --errors: o motivo, para a trilha de auditoria"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_show =
@@ -197,7 +201,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_show =
                 {"trilha outbox show 4711 --story", {"find where order 4711 is stuck", "descobrir onde o pedido 4711 travou"}},
                 {"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing --reveal --reason 'ticket 88' > payload.json",
                  {"save the payload, to correct it", "salvar o payload, para corrigi-lo"}},
-                {"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing --answers --reason 'ticket 88'",
+                {"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing --errors --reason 'ticket 88'",
                  {"read why the receiver refused it", "ler por que o destino a recusou"}}},
    .run = trilha_cli_run_outbox_show};
 /* clang-format on */

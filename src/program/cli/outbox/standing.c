@@ -41,8 +41,8 @@ static trilha_status put_standing(void *user, const trilha_outbox_standing *s) {
 
 static trilha_status standing(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                               trilha_error *error) {
-  static const char *const headings[] = {"DESTINATION", "READY", "WAITING",     "HELD",
-                                         "LEASED",      "DEAD",  "OLDEST_HEAD", "HELD_BECAUSE"};
+  static const char *const headings[] = {"DESTINATION", "PENDING", "RETRYING", "HELD",
+                                         "SENDING",     "DEAD",    "OLDEST",   "HELD_BECAUSE"};
   standing_rows all = {0};
   trilha_cli_rows_begin(&all.rows, cli, headings, sizeof headings / sizeof headings[0]);
   for (size_t i = 1; i <= 5; i++) all.rows.table.right[i] = true;
@@ -110,8 +110,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_status =
   {.noun = "outbox",
    .name = "status",
    .summary = {"count each destination's lanes by state", "contar as faixas de cada destino por estado"},
-   .explains = {"Counts each destination's lanes that are ready, waiting for a retry, held, being sent and dead, and shows the age of the oldest head. A lane is the queue of one aggregate's messages for one destination. Tenants that are at their quota are named.",
-                "Conta as faixas de cada destino que estão prontas, à espera de nova tentativa, retidas, em "
+   .explains = {"Counts each destination's lanes that are pending, retrying, held, sending and dead, and shows the age of the oldest head. A lane is the queue of one aggregate's messages for one destination. Tenants that are at their quota are named.",
+                "Conta as faixas de cada destino que estão pendentes, à espera de nova tentativa, retidas, em "
                 "envio e bloqueadas por dead letter, e mostra a idade da mensagem mais antiga no início de "
                 "uma faixa. Uma faixa (lane) é a fila das mensagens de um agregado para um destino. Indica "
                 "também os tenants que atingiram a cota."},

@@ -84,7 +84,7 @@ static int trilha_cli_run_errors_explain(trilha_cli *cli, const trilha_cli_args 
         "a Trilha não tem esse código: confira a grafia, ou procure no handler ou transporte que o definiu");
   trilha_error known = {0};
   memcpy(known.code, args->operands[0], strnlen(args->operands[0], sizeof known.code - 1));
-  trilha_cli_hint_remedy(cli, &known);
+  if (!trilha_advice_lacks_log(&known)) trilha_cli_hint_remedy(cli, &known); /* the reader may not want a log */
   return status;
 }
 

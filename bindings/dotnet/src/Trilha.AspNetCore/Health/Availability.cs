@@ -107,7 +107,7 @@ internal sealed class Availability(TrilhaHost host)
             ? null
             : new(
                 $"the index {string.Join(", ", unbuilt)} is not built, because a migration would have made writers wait. "
-                    + $"Run `dotnet trilha outbox install --store CONNECTION_STRING --schema {module.Schema}`.",
+                    + $"Run {ToolCommand.Of($"outbox install --schema {module.Schema}")}.",
                 OnlyDegrades: true
             );
     }

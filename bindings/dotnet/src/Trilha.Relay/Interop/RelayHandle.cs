@@ -91,7 +91,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     }
 
     /// <summary>Makes a text's commands run under dotnet, and gives its options their names in .NET. It does not block.</summary>
-    public static string CompleteAdvice(string text, string? schema = null)
+    public static string CompleteAdvice(string text, string? schema = null, string? code = null)
     {
         using RelayHandle none = new();
         Native.Error error = default;
@@ -100,6 +100,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
             {
                 text,
                 schema,
+                code,
                 host = "dotnet",
             }
         );
@@ -244,7 +245,10 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     private static TrilhaException ToException(Native.Error* error) =>
         new(
             Marshal.PtrToStringUTF8((nint)error->code)!,
-            CompleteAdvice(Marshal.PtrToStringUTF8((nint)error->text)!),
+            CompleteAdvice(
+                Marshal.PtrToStringUTF8((nint)error->text)!,
+                code: Marshal.PtrToStringUTF8((nint)error->code)
+            ),
             isTransient: error->retriable != 0
         );
 

@@ -13,12 +13,15 @@ internal sealed class Delivery(
     CancellationToken cancellationToken
 )
 {
+    private const int LoggedDigitsMax = 8;
+
     private static readonly ActivitySource Activities = new("Trilha", OutboxSchema.CurrentRelease);
     private static readonly TimeSpan AbortDelay = TimeSpan.FromSeconds(1);
     private static readonly AsyncLocal<Delivery?> Ambient = new();
 
     private TransactionRecord? transaction;
     private bool ended;
+    private Type? runningHandler;
     private (Exception Error, int Version)? staleRow;
 
     /// <summary>The delivery that the caller runs in. A task or timer that outlives its handler has none.</summary>
@@ -85,13 +88,13 @@ internal sealed class Delivery(
             .ConfigureAwait(false);
         host.Metrics?.Record(context, startedAt, null);
 
-        void OnFailure(Exception error)
+        void OnFailure(Exception error, Type? handler)
         {
             if (isWithdrawn())
                 return;
             activity?.SetStatus(ActivityStatusCode.Error).SetTag("error.type", error.GetType().FullName);
             host.Metrics?.Record(context, startedAt, error);
-            Report(error);
+            Report(error, handler);
         }
     }
 
@@ -103,7 +106,7 @@ internal sealed class Delivery(
     }
 
     /// <summary>Returns false if it lost a race and may be repeated. It reports a failure while the scope is still usable.</summary>
-    private async Task<bool> TryAsync(Predicate<Conflict> mayRepeat, Action<Exception> onFailure)
+    private async Task<bool> TryAsync(Predicate<Conflict> mayRepeat, Action<Exception, Type?> onFailure)
     {
         Ambient.Value = this;
         var scope = host.Scopes.CreateAsyncScope();
@@ -129,7 +132,7 @@ internal sealed class Delivery(
                 host.Logger.ConflictRepeated(destination.Name, context.Name, context.MessageId);
                 return false;
             }
-            onFailure(error);
+            onFailure(error, runningHandler);
             throw;
         }
         finally
@@ -241,7 +244,7 @@ internal sealed class Delivery(
         // A conflict is committed first, so that operators can see it.
         if (outcome == "conflict")
             throw new MessageRejectedException(
-                $"The inbox has this message with other content. Run `dotnet trilha inbox conflicts --schema {Module.Schema} --store CONNECTION_STRING`."
+                $"The inbox has this message with other content. Run {ToolCommand.Of($"inbox conflicts --schema {Module.Schema}")}."
             )
             {
                 Code = "INBOX_CONFLICT",
@@ -319,6 +322,7 @@ internal sealed class Delivery(
     {
         foreach (var (message, handler, json) in due)
         {
+            runningHandler = handler.Handler;
             await handler
                 .Invoke(
                     context.Services.GetRequiredService(handler.Handler),
@@ -328,20 +332,35 @@ internal sealed class Delivery(
                 )
                 .ConfigureAwait(false);
         }
+        runningHandler = null;
     }
+
+    // A key can be an e-mail address or a tax id, so only one that looks generated is logged. The C library has the same rule.
+    private string KeyForLog(string key) =>
+        (key.Length <= LoggedDigitsMax && key.All(char.IsAsciiDigit))
+        || Guid.TryParseExact(key, "D", out _)
+        || Module.Database.LogsSensitiveData(context.Services) == true
+            ? key
+            : "***";
 
     private Exception ForLog(Exception error) =>
         MaskedException.ForLog(error, context.Payload.Span, new(host, Module), context.Services);
 
-    private void Report(Exception error)
+    /// <summary>Without a handler, as when the save fails, it names all that take the message.</summary>
+    private void Report(Exception error, Type? handler)
     {
         host.Logger.HandlerFailed(
             ForLog(error),
             destination.Name,
             context.Name,
+            context.Aggregate.Type,
+            KeyForLog(context.Aggregate.Key),
+            context.TenantId == "default" ? "" : $" of tenant {context.TenantId}",
+            (handler ?? destination.Transport)?.Name
+                ?? string.Join(", ", destination.HandlersOf(context).Select(each => each.Handler.Handler.Name)),
+            context.Attempt,
             context.MessageId,
-            context.TenantId,
-            context.Attempt
+            context.TenantId
         );
         foreach (var hook in Module.FailureHooks)
         {

@@ -11,9 +11,10 @@ internal static partial class DatabaseErrors
         "Run `dotnet ef migrations add NAME` and apply it; without migrations, call TrilhaOutbox.InstallAsync().";
 
     private static readonly JsonElement Catalogue = Load();
+    private static readonly string[] LoginKeys = ["Username", "User Name", "User Id", "UserId", "UID"];
 
     /// <summary>Returns null for an error that should keep its driver's type, as an execution strategy needs for transient ones.</summary>
-    public static TrilhaException? Translate(DbException error)
+    public static TrilhaException? Translate(DbException error, DbCommand? command = null)
     {
         var text = error.SqlState is null
             ? SqliteText().Match(error.Message).Groups[1].Value
@@ -58,8 +59,7 @@ internal static partial class DatabaseErrors
             {
                 "DATABASE_ERROR" when error.SqlState == "42501" => new(
                     code,
-                    $"The login lacks a right ({text}). As the owner, run `dotnet trilha outbox grant LOGIN --schema SCHEMA --duty producer --store CONNECTION_STRING` for enqueues, "
-                        + "the same with consumer for handlers, or `dotnet trilha grant LOGIN --duty operator --store CONNECTION_STRING` for the audit query.",
+                    $"The login lacks a right ({text}). As the owner, run {ToolCommand.Of(GrantFor(command))}.",
                     error
                 ),
                 "DATABASE_ERROR" or "STORE_CONTENTION" => null,
@@ -119,6 +119,17 @@ internal static partial class DatabaseErrors
             || IsConcurrencyException(type.BaseType)
         );
 
+    private static string GrantFor(DbCommand? refused)
+    {
+        DbConnectionStringBuilder settings = new() { ConnectionString = refused?.Connection?.ConnectionString };
+        var login = LoginKeys.FirstOrDefault(settings.ContainsKey) is { } key
+            ? ToolCommand.Quote($"{settings[key]}")
+            : "LOGIN";
+        return OutboxCall().Match(refused?.CommandText ?? "") is { Success: true, Groups: var call }
+            ? $"outbox grant {login} --schema {call[1]} --duty {(call[2].Value == "inbox" ? "consumer" : "producer")}"
+            : $"grant {login} --duty operator";
+    }
+
     private static JsonElement Load()
     {
         using var stream = typeof(DatabaseErrors).Assembly.GetManifestResourceStream("errors.json")!;
@@ -128,6 +139,9 @@ internal static partial class DatabaseErrors
 
     [GeneratedRegex(@"^SQLite Error \d+: '(.*)'", RegexOptions.Singleline)]
     private static partial Regex SqliteText();
+
+    [GeneratedRegex(@"(\w+)""?\.(outbox|inbox)_")]
+    private static partial Regex OutboxCall();
 
     [GeneratedRegex(@"no such table: core_\w*audit|core\.audit_")]
     private static partial Regex MissingTrail();

@@ -73,7 +73,7 @@ internal sealed record Session(
             );
             return rows;
         }
-        catch (DbException error) when (DatabaseErrors.Translate(error) is { } translated)
+        catch (DbException error) when (DatabaseErrors.Translate(error, command) is { } translated)
         {
             throw translated;
         }

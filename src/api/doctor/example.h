@@ -1,0 +1,16 @@
+/* doctor/example: names one message of a finding about failing or dead ones, and the code that threw. */
+#ifndef TRILHA_DOCTOR_EXAMPLE_H
+#define TRILHA_DOCTOR_EXAMPLE_H
+
+#include "base/arena.h"
+#include "doctor/check.h"
+
+enum { TRILHA_EXAMPLES_MAX = 20 }; /* for one outbox, because each costs two queries */
+
+/* Adds a message that matches d->about to the next finding, whose texts `arena` then holds. It asks the database, so
+ * no visitor may call it. False: it found none. */
+bool trilha_doctor_add_example(trilha_doctor *d, bool is_dead, trilha_arena *arena);
+/* Ends the example's sentence with the class and location of d->about, or makes a sentence of them. */
+void trilha_doctor_add_thrower(trilha_doctor *d);
+
+#endif
