@@ -129,6 +129,10 @@ export function findingRow(finding) {
         'div.note',
         target ? link(target, subject) : subject,
         finding.since && t(' · for ', ' · há ') + age(finding.since),
+        finding.message_id && [
+          ' · ',
+          link(href('story', { source: finding.source, id: finding.message_id }), t('Story', 'História')),
+        ],
       ),
       !onlySaysHidden(finding) && causeOf(finding.code, finding.cause),
       rest && e('div', prose(rest)),
