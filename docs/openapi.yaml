@@ -352,6 +352,7 @@ paths:
         - {name: code, in: query, schema: {type: string}, description: of the head's last failure}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: values above 1000 count as 1000}
         - {name: apos, in: query, schema: {type: integer, minimum: 0}, description: 'pagination cursor: 0, then proximo of the previous page. The order is stable while lanes change'}
+        - {name: cause, in: query, schema: {$ref: '#/components/schemas/Cause'}}
       responses:
         '200':
           description: The lanes; proximo is the next apos
@@ -1016,6 +1017,7 @@ paths:
       summary: Unresolved dead letters by colony and error, largest group first
       parameters:
         - {name: colonia, in: query, schema: {type: string}}
+        - {name: by, in: query, schema: {enum: [cause]}, description: 'groups by cause, and by error only where the cause is none'}
       responses:
         '200':
           description: At most 500 groups
@@ -1041,6 +1043,7 @@ paths:
         - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {type: integer, minimum: 1}, description: 'proximo of the previous page'}
+        - {name: cause, in: query, schema: {$ref: '#/components/schemas/Cause'}}
       responses:
         '200':
           description: The page
@@ -1488,12 +1491,13 @@ paths:
   /api/v1/outbox/{source}/blocked:
     get:
       operationId: groupBlockedLanes
-      summary: Dead, failing and held lanes by destination and cause
+      summary: Dead, failing and held lanes by destination and code
       description: >-
         To list a group, pass its destination and code to the lanes route, with status DeadLettered or Failed unless the group is held.
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, or the only tenant of the token'}
+        - {name: by, in: query, schema: {enum: [cause]}, description: splits the dead and the failing groups by cause}
       responses:
         '200':
           description: At most 500 groups, dead ones first
@@ -1844,6 +1848,9 @@ components:
         criado_em: {$ref: '#/components/schemas/Time'}
         resolvido_em: {type: [string, 'null']}
         dismissal: {$ref: '#/components/schemas/Dismissal', description: 'only of a dismissed dead letter that is read by its id'}
+        cause: {$ref: '#/components/schemas/Cause'}
+        error_class: {type: string}
+        error_location: {type: string}
     DeadLetters:
       type: object
       required: [linhas, proximo]
@@ -1852,6 +1859,7 @@ components:
         linhas: {type: array, maxItems: 500, items: {$ref: '#/components/schemas/DeadLetter'}}
         proximo: {$ref: '#/components/schemas/Next'}
         dismissals: {type: array, items: {$ref: '#/components/schemas/Dismissal'}, description: 'of a search: the resolved rows that were dismissed'}
+        causes: {type: array, items: {$ref: '#/components/schemas/DeadLetterCause'}, description: 'of a search: the rows that have a cause'}
     Stats:
       type: object
       required: [pendentes_por_colonia, total_pendentes]
@@ -2211,6 +2219,9 @@ components:
         failed_at: {$ref: '#/components/schemas/MaybeTime'}
         held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: the reason why the lane is held}
         place: {$ref: '#/components/schemas/Sequence', description: pagination cursor; pass it as apos to get the lanes after this one}
+        cause: {$ref: '#/components/schemas/Cause'}
+        error_class: {type: string}
+        error_location: {type: string}
     OutboxLanes:
       type: object
       required: [linhas, proximo]
@@ -2234,9 +2245,10 @@ components:
         first_failed: {type: [string, 'null']}
         unreconciled: {type: integer, minimum: 0, description: 'of the dry run of a discard: heads that need a reconciliation or an override'}
         old: {type: integer, minimum: 1, description: 'of a retry: heads older than retry_days, which are selected only with allow_old'}
+        next: {type: string, description: 'pass it as after; absent on the last page'}
     OutboxRetryMany:
-      description: With code, before or both
-      anyOf: [{required: [code]}, {required: [before]}]
+      description: With cause, code or before
+      anyOf: [{required: [cause]}, {required: [code]}, {required: [before]}]
       type: object
       required: [destination, reason]
       additionalProperties: false
@@ -2249,9 +2261,11 @@ components:
         limit: {type: integer, minimum: 1}
         dry_run: {type: boolean, default: true}
         allow_old: {type: boolean, description: "also messages older than the source's retry_days, whose effects the receiver may repeat"}
+        cause: {$ref: '#/components/schemas/Cause'}
+        after: {type: string, pattern: '^[0-9]{1,18}$', description: 'to take a large selection once: 0, then next of the previous response'}
     OutboxDiscardMany:
-      description: With code, before or both
-      anyOf: [{required: [code]}, {required: [before]}]
+      description: With cause, code or before
+      anyOf: [{required: [cause]}, {required: [code]}, {required: [before]}]
       type: object
       required: [destination, reason]
       additionalProperties: false
@@ -2265,6 +2279,8 @@ components:
         dry_run: {type: boolean, default: true}
         reconciliation: {type: string, minLength: 1, maxLength: 2000}
         override: {type: boolean, default: false}
+        cause: {$ref: '#/components/schemas/Cause'}
+        after: {type: string, pattern: '^[0-9]{1,18}$', description: 'to take a large selection once: 0, then next of the previous response'}
     InboxEntry:
       type: object
       required: [tenant_id, consumer, message_id, payload_sha256, accepted_at, result_bytes, duplicates, conflicts, place]
@@ -2774,6 +2790,19 @@ components:
       additionalProperties: false
       properties:
         linhas: {type: array, items: {$ref: '#/components/schemas/Handler'}}
+    Cause:
+      description: The id of an exception's class (error_class) and the application's frame that threw it (error_location); none for failures without a class
+      type: string
+      pattern: '^([0-9a-f]{12}|none)$'
+    DeadLetterCause:
+      type: object
+      required: [id, cause, error_class]
+      additionalProperties: false
+      properties:
+        id: {$ref: '#/components/schemas/Sequence'}
+        cause: {$ref: '#/components/schemas/Cause'}
+        error_class: {type: string}
+        error_location: {type: string}
     DeadLetterGroup:
       type: object
       required: [colonia, error, count, failed_permanent, first_at, last_at, newest_id]
@@ -2786,6 +2815,9 @@ components:
         first_at: {$ref: '#/components/schemas/Time'}
         last_at: {$ref: '#/components/schemas/Time'}
         newest_id: {$ref: '#/components/schemas/Sequence'}
+        cause: {$ref: '#/components/schemas/Cause'}
+        error_class: {type: string}
+        error_location: {type: string}
     DeadLetterGroups:
       type: object
       required: [linhas]
@@ -2802,6 +2834,8 @@ components:
         error: {type: string, minLength: 1, maxLength: 200, description: 'the error of a group; default: the whole colony'}
         newest_id: {type: string, pattern: '^[1-9][0-9]{0,17}$', description: 'of a dry run: leaves newer dead letters open'}
         dry_run: {type: boolean, default: true}
+        cause: {$ref: '#/components/schemas/Cause'}
+        limit: {type: integer, minimum: 1, description: only the oldest so many}
     DeadLetterDismiss:
       type: object
       required: [reason]
@@ -2903,6 +2937,9 @@ components:
         reason: {type: string, minLength: 1, maxLength: 2000}
         error: {type: string, minLength: 1, maxLength: 200, description: 'the error of a group; default: the whole colony'}
         dry_run: {type: boolean, default: true}
+        cause: {$ref: '#/components/schemas/Cause'}
+        after: {type: string, pattern: '^[0-9]{1,18}$', description: 'to take a large selection once: 0, then next of the previous response'}
+        limit: {type: integer, minimum: 1, description: only the oldest so many}
     DeadLettersRetried:
       type: object
       required: [selected, more, succeeded, failed, reason, dry_run]
@@ -2914,6 +2951,7 @@ components:
         failed: {type: integer, minimum: 0}
         reason: {type: [string, 'null'], description: 'no live listener, nothing pending or not finished in time; otherwise null'}
         dry_run: {type: boolean}
+        next: {type: string, description: 'pass it as after; absent on the last page'}
     PauseChanged:
       type: object
       required: [name, paused, changed]
@@ -3027,6 +3065,9 @@ components:
         since: {$ref: '#/components/schemas/MaybeTime', description: 'the earliest last failure or due time of these lanes'}
         error_text: {type: [string, 'null'], description: 'of one of the lanes'}
         next_at: {$ref: '#/components/schemas/MaybeTime', description: the next try of failing lanes}
+        cause: {$ref: '#/components/schemas/Cause'}
+        error_class: {type: string}
+        error_location: {type: string}
     BlockedGroups:
       type: object
       required: [linhas]
@@ -3305,6 +3346,9 @@ components:
         worker: {type: [string, 'null']}
         error_code: {type: [string, 'null'], description: 'LEASE_EXPIRED if the worker reported no result'}
         error_text: {type: [string, 'null']}
+        cause: {$ref: '#/components/schemas/Cause'}
+        error_class: {type: string}
+        error_location: {type: string}
     OutboxAttempts:
       type: object
       required: [linhas]

@@ -35,6 +35,7 @@ if get_option('tests')
     ['retry', ['sqlite', 'postgresql'], ['node']],
     ['concurrency', ['sqlite', 'postgresql'], ['node']],
     ['drain', ['sqlite', 'postgresql'], ['node']],
+    ['causes', ['sqlite', 'postgresql'], ['node']],
     ['failures', ['sqlite', 'postgresql'], ['node']],
     ['limits', ['sqlite', 'postgresql'], ['node']],
     ['ignored', ['sqlite'], ['node']],

@@ -4,11 +4,10 @@
 #
 # Counted are the rows that PostgreSQL reads from the outbox's tables and indexes, and the bytes that the process reads on SQLite.
 import os
-import pathlib
-import re
 
 from outbox_history import add_history
-from support import postgres, tap, wait_until
+from reads import cost
+from support import tap
 from support.restores import BILLING, Scene
 
 FEW = int(os.environ.get("TRILHA_HISTORY", "2000"))
@@ -18,28 +17,6 @@ PERIODS = ("--messages", "30d", "--inbox", "60d", "--retry", "30d", "--restore",
 COMMANDS = {"purge run": ("purge", "run", *BILLING, *PERIODS, "--reason", "test"), "purge plan": ("purge", "plan", *BILLING, *PERIODS),
             "doctor": ("doctor",), "status": ("status",), "install": ("outbox", "install", *BILLING),
             "worker": ("worker", "run", *BILLING, "--destination", "erp", "--once", "--stdout")}
-
-
-def rows_read(database):
-    """A session reports its counts when it ends."""
-    postgres.disconnect(database.url)
-    wait_until(lambda: database.number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'") == 1,
-               "the end of the other sessions")
-    return database.number("SELECT (SELECT sum(seq_tup_read) FROM pg_stat_user_tables WHERE schemaname = 'billing')"
-                           " + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE schemaname = 'billing')")
-
-
-def bytes_read(_):
-    """Includes the children that have ended."""
-    return int(re.search(r"rchar: (\d+)", pathlib.Path("/proc/self/io").read_text(encoding="ascii"))[1])
-
-
-def cost(database, words):
-    counter = bytes_read if database.is_sqlite else rows_read
-    before = counter(database)
-    outcome = database.folder.run(*words, TRILHA_STORE=database.url)
-    assert outcome.status == 0 or (words[0] == "doctor" and outcome.status == 1), outcome
-    return counter(database) - before
 
 
 def costs_with(history):

@@ -11,6 +11,7 @@ import { Outbox, OutboxModule, transaction } from 'trilha/outbox/nestjs';
 const settings = JSON.parse(process.argv[2]), DAY_MS = 86_400_000;
 
 function bill({ payload: { key } }) {
+  if (key.startsWith('dead-period')) throw Object.assign(new Error('the period is closed'), { permanent: true });
   if (!existsSync(`fixed-${key}`)) throw Object.assign(new Error('the customer has no tax id'), { permanent: key.startsWith('dead') });
   writeFileSync(`billed-${key}`, '');
 }

@@ -187,6 +187,33 @@ export default {
     await until(async () => (await app.statusOf(id)) === 'Dispatched');
   },
 
+  async two_bugs_are_two_causes_and_a_bulk_action_takes_one() {
+    const app = await Application.start(new Database('sqlite'), { relay: true }), ids = [];
+    for (const key of ['dead-period-1', 'dead-period-2', 'dead-tax']) ids.push(await app.fail('acme', key));
+    await inPage(app, OPERATOR, async (page) => {
+      const causes = page.getByRole('row').filter({ has: button(page, 'Discard all') });
+      await causes.nth(1).waitFor();
+      for (const text of await causes.allInnerTexts()) assert.match(text, /(MessageRejectedException in Bill.HandleAsync|Error in \S*bill) \(\w+\.\w+:\d+/);
+      assert.doesNotMatch(await page.content(), /no tax id|period is closed/);
+      await save(page, 'causes');
+      assert.deepEqual(await violations(page), []);
+      await button(causes.first(), 'Discard all').click();
+      await see(page, 'Discard 2 messages');
+      await page.getByLabel('without checking').check();
+      await page.getByLabel('Reason').fill('booked by hand');
+      let held;
+      await page.route('**/discard', (route) => void (held = route), { times: 1 });
+      await button(page.locator('dialog'), 'Discard').click();
+      await see(page, '0 of 2 done');
+      await save(page, 'causes-progress');
+      assert.deepEqual(await violations(page), []);
+      await until(() => held);
+      await held.continue();
+      await see(page, 'Discarded: 2.');
+      assert.deepEqual(await Promise.all(ids.map((id) => app.statusOf(id))), ['Discarded', 'Discarded', 'DeadLettered']);
+    }, `${app.root}/console/#/lanes`);
+  },
+
   async the_editor_warns_of_a_payload_that_is_too_large_and_saves_a_shorter_one() {
     const app = await shop(), id = await app.fail('acme', 'dead-large', { note: 'x'.repeat(70_000) });
     await inPage(app, OPERATOR, async (page) => {

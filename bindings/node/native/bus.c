@@ -247,6 +247,8 @@ napi_value node_ack(napi_env env, napi_callback_info info) {
   const trilha_async_failure failure = {.size = sizeof failure,
                                         .message = node_text(&arguments, "message"),
                                         .stack = node_text(&arguments, "stack"),
+                                        .error_class = node_text(&arguments, "errorClass"),
+                                        .error_location = node_text(&arguments, "errorLocation"),
                                         .code = node_text(&arguments, "code"),
                                         .permanent = node_flag(&arguments, "permanent"),
                                         .retry_after_ms = node_integer(&arguments, "retryAfterMs"),

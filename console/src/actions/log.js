@@ -2,6 +2,7 @@
 /** @import { CursorMoved, DeadLettersRetried } from '../records.js' */
 /** @import { Action, Values } from '../core/dialog.js' */
 import { V1, post } from '../core/api.js';
+import { causeView } from '../core/cause.js';
 import { DRY_RUN } from '../core/dialog.js';
 import { parseBound } from '../core/time.js';
 import { code, e, facts } from '../core/view.js';
@@ -10,7 +11,23 @@ import { deadLetters, events, number, t } from '../core/words.js';
 /** @param {Values} v @param {string} verb */
 const consumer = (v, verb) => `${V1}/consumers/${encodeURIComponent(v.colonia)}/${verb}`;
 
-/** @param {DeadLettersRetried} result */
+/** A consumer must finish a page within one request, so pages follow its speed. */
+const FIRST_PAGE_ROWS = 10,
+  PAGE_ROWS_MAX = 2000,
+  PAGE_MS = 4000;
+
+/** @param {Values} v */
+export const groupSelection = ({ colonia, cause, error }) => ({ colonia, cause, error });
+/** @param {Values} v */
+export const groupFacts = (v) =>
+  facts(
+    [t('Colony', 'Colônia'), v.colonia],
+    [t('Cause', 'Causa'), causeView(v) || code(v.error || v.cause) || t('any', 'qualquer uma')],
+  );
+/** @param {Values} v @param {object} members @returns {Promise<DeadLettersRetried>} */
+const retryPage = (v, members) => post(`${V1}/dead-letters/retry`, { ...groupSelection(v), ...members });
+
+/** @param {Pick<DeadLettersRetried, 'succeeded' | 'failed' | 'reason'>} result */
 function retried({ succeeded, failed, reason }) {
   if (reason === 'no live listener')
     throw new Error(
@@ -41,34 +58,42 @@ export const logActions = {
   }),
   retryDeadLetters: (v) => ({
     title: t('Retry dead letters', 'Repetir dead letters'),
-    text: facts([t('Colony', 'Colônia'), v.colonia], [t('Error', 'Erro'), code(v.error) || t('any', 'qualquer um')]),
+    text: groupFacts(v),
     confirm: t('Retry', 'Repetir'),
-    async preview() {
-      /** @type {DeadLettersRetried} */
-      const { selected, more } = await post(`${V1}/dead-letters/retry`, {
-        colonia: v.colonia,
-        error: v.error,
-        ...DRY_RUN,
-      });
-      return {
-        possible: selected > 0,
-        body: [
-          t('This retries ', 'Isto repete '),
-          e('strong', deadLetters(selected)),
-          '.',
-          more && t(' There are more: repeat it for the rest.', ' Há mais: repita para as demais.'),
-        ],
-      };
+    async preview(progress) {
+      let total = 0;
+      for (let after = '0'; after && progress(total);) {
+        const page = await retryPage(v, { after, ...DRY_RUN });
+        total += page.selected;
+        after = page.next ?? '';
+      }
+      v.total = String(total);
+      return { possible: total > 0, body: [t('This retries ', 'Isto repete '), e('strong', deadLetters(total)), '.'] };
     },
-    run: async () =>
-      retried(
-        await post(`${V1}/dead-letters/retry`, {
-          colonia: v.colonia,
-          error: v.error,
+    async run(progress) {
+      /** @type {Parameters<typeof retried>[0]} */
+      const sum = { succeeded: 0, failed: 0, reason: null };
+      const total = Number(v.total);
+      for (let after = '0', done = 0, rows = FIRST_PAGE_ROWS; after && done < total && progress(done, total);) {
+        const begun = performance.now();
+        const page = await retryPage(v, {
+          after,
+          limit: Math.min(rows, total - done),
           reason: v.reason,
           dry_run: false,
-        }),
-      ),
+        });
+        if (done > 0 && page.selected === 0) break;
+        rows = Math.min(PAGE_ROWS_MAX, Math.ceil((rows * PAGE_MS) / (performance.now() - begun)));
+        done += page.selected;
+        sum.succeeded += page.succeeded;
+        sum.failed += page.failed;
+        sum.reason = page.reason;
+        after = page.next ?? '';
+        if (sum.reason && done < total)
+          return retried(sum) + t(` Not started: ${number(total - done)}.`, ` Não iniciadas: ${number(total - done)}.`);
+      }
+      return retried(sum);
+    },
   }),
   pauseConsumer: (v) => ({
     title: t(`Pause ${v.colonia}`, `Pausar ${v.colonia}`),

@@ -2,6 +2,7 @@
 /** @import { OutboxCorrected, OutboxMany } from '../records.js' */
 /** @import { Action, Field, Values } from '../core/dialog.js' */
 import { ApiError, outbox, post } from '../core/api.js';
+import { causeView } from '../core/cause.js';
 import { DRY_RUN } from '../core/dialog.js';
 import { compact, diffLines, indent } from '../core/json.js';
 import { has } from '../core/state.js';
@@ -21,6 +22,7 @@ const target = (v) =>
   facts(
     [t('Message', 'Mensagem'), code(v.id)],
     [t('Destination', 'Destino'), v.destination],
+    [t('Cause', 'Causa'), causeView(v)],
     [t('Error', 'Erro'), code(v.code)],
     ['Tenant', v.tenant],
   );
@@ -45,14 +47,14 @@ const discardFields = () => [
 /** @param {Values} v */
 const discardMembers = (v) => ({ reconciliation: v.reconciliation, override: v.override ? true : null });
 
-/** @param {number} unreconciled @param {boolean} all whether the preview counted every lane */
-const discardNeeds = (unreconciled, all) =>
+/** @param {number} unreconciled */
+const discardNeeds = (unreconciled) =>
   unreconciled > 0
     ? t(
         `The destination may already have ${number(unreconciled)} of these: enter what it has, or choose to discard without checking.`,
         `O destino pode já ter ${number(unreconciled)} destas: informe o que consta nele, ou escolha descartar sem conferir.`,
       )
-    : all && t('There is nothing to reconcile: only a reason is needed.', 'Não há nada a conciliar: basta um motivo.');
+    : t('There is nothing to reconcile: only a reason is needed.', 'Não há nada a conciliar: basta um motivo.');
 
 /** The consent to send old messages. It appears once the server has counted some in `v.old`.
  * @param {Values} v @returns {NonNullable<Action['fields']>} */
@@ -73,57 +75,76 @@ export const oldFields = (v) =>
 /** @param {Values} v */
 export const oldMembers = (v) => (v.allow_old ? { allow_old: true } : {});
 
-/** Retries or discards a group's heads: never more than the preview announced, and none that failed after it.
+/** @param {Values} v */
+const counted = (v) => Number(v.recent) + (v.allow_old ? Number(v.old) : 0);
+/** @param {Values} v */
+const groupSize = (v) => (counted(v) > 0 ? messages(counted(v)) : t('these messages', 'estas mensagens'));
+
+/** Retries or discards a group, page by page: never more than the preview announced, and none that failed after it.
  * @param {Values} v @param {'retry' | 'discard'} verb @returns {Pick<Action, 'preview' | 'run'>} */
 function bulk(v, verb) {
-  const selection = () => ({ destination: v.destination, code: v.code, tenant: v.tenant, before: v.before });
+  /** @param {object} members @returns {Promise<OutboxMany>} */
+  const send = (members) =>
+    post(outbox(v.source, verb), {
+      destination: v.destination,
+      code: v.code,
+      cause: v.cause,
+      tenant: v.tenant,
+      before: v.before,
+      ...members,
+    });
   return {
-    async preview() {
-      v.before = new Date(now()).toISOString();
-      /** @type {OutboxMany} */
-      const {
-        linhas,
-        unreconciled,
-        old = 0,
-      } = await post(outbox(v.source, verb), { ...selection(), limit: BULK_ROWS, ...DRY_RUN });
-      const all = linhas.length < BULK_ROWS,
-        total = all ? linhas.length : Math.max(BULK_ROWS, Number(v.lanes));
-      const behind = messages(linhas.reduce((sum, lane) => sum + lane.behind, 0));
-      v.old = String(old);
-      v.left = String(all ? total + old : total);
-      v.done = '0';
+    async preview(progress) {
+      // Messages without a route have not failed, so a time would select none.
+      v.before = v.code === 'ROUTE_REMOVED' ? '' : new Date(now()).toISOString();
+      const sum = { recent: 0, old: 0, behind: 0, unreconciled: 0 };
+      for (let after = '0'; after && progress(sum.recent + sum.old);) {
+        const page = await send({ after, limit: BULK_ROWS, ...DRY_RUN });
+        sum.recent += page.count;
+        sum.old += page.old ?? 0;
+        sum.unreconciled += page.unreconciled ?? 0;
+        for (const lane of page.linhas) sum.behind += lane.behind;
+        after = page.next ?? '';
+      }
+      Object.assign(v, { recent: String(sum.recent), old: String(sum.old), done: '0' });
       return {
-        possible: total + old > 0,
+        possible: sum.recent + sum.old > 0,
         body: [
-          t('This changes the head of ', 'Isto altera a primeira mensagem de '),
-          e('strong', lanes(total)),
+          verb === 'retry' ? t('This retries ', 'Isto repete ') : t('This discards ', 'Isto descarta '),
+          e('strong', messages(sum.recent)),
           '. ',
-          t(`Waiting behind: ${all ? '' : 'at least '}${behind}.`, `À espera: ${all ? '' : 'pelo menos '}${behind}.`),
-          verb === 'discard' && total > 0 && e('p', discardNeeds(unreconciled ?? 0, all)),
+          sum.behind > 0 &&
+            t(
+              `Waiting behind, and sent next: ${messages(sum.behind)}.`,
+              `À espera, e enviadas em seguida: ${messages(sum.behind)}.`,
+            ),
+          verb === 'discard' && sum.recent > 0 && e('p', discardNeeds(sum.unreconciled)),
         ],
       };
     },
-    async run() {
+    async run(progress) {
+      const total = counted(v),
+        members = { ...(verb === 'discard' ? discardMembers(v) : oldMembers(v)), reason: v.reason, dry_run: false };
+      if (total === 0)
+        throw new Error(
+          t(
+            'All of these are older than retry_days. Choose to include them.',
+            'Todas são mais antigas que retry_days. Escolha incluí-las.',
+          ),
+        );
       const tally = () =>
         (verb === 'retry' ? t('Retried', 'Repetidas') : t('Discarded', 'Descartadas')) + `: ${number(Number(v.done))}.`;
       try {
-        while (Number(v.left) > 0) {
-          const limit = Math.min(BULK_ROWS, Number(v.left));
-          /** @type {OutboxMany} */
-          const result = await post(outbox(v.source, verb), {
-            ...selection(),
-            ...(verb === 'discard' ? discardMembers(v) : oldMembers(v)),
-            limit,
-            reason: v.reason,
-            dry_run: false,
-          });
-          v.done = String(Number(v.done) + result.count);
-          v.left = String(result.linhas.length < limit ? 0 : Number(v.left) - limit);
+        // A page also holds the old messages that it passes over.
+        let left = Number(v.recent) + Number(v.old) - Number(v.done);
+        for (let after = '0'; after && left > 0 && progress(Number(v.done), total); left -= BULK_ROWS) {
+          const page = await send({ after, limit: Math.min(BULK_ROWS, left), ...members });
+          v.done = String(Number(v.done) + page.count);
+          after = page.next ?? '';
         }
       } catch (error) {
         if (error instanceof ApiError) {
           v.done = String(Number(v.done) + error.done);
-          v.left = String(Number(v.left) - error.done);
           error.message += ` (${tally()})`;
         }
         throw error;
@@ -257,8 +278,8 @@ export const outboxActions = {
     text: [
       target(v),
       t(
-        'This destination will never get it, and the lane moves on. This cannot be undone.',
-        'Este destino nunca a receberá, e a faixa segue. Não é possível desfazer.',
+        'This destination will never get it, and the messages behind it follow. This cannot be undone.',
+        'Este destino nunca a receberá, e as mensagens seguintes prosseguem. Não é possível desfazer.',
       ),
     ],
     fields: discardFields(),
@@ -270,14 +291,14 @@ export const outboxActions = {
       ),
   }),
   retryGroup: (v) => ({
-    title: t('Retry these lanes', 'Repetir estas faixas'),
+    title: t('Retry ', 'Repetir ') + groupSize(v),
     text: target(v),
     confirm: t('Retry', 'Repetir'),
     fields: oldFields(v),
     ...bulk(v, 'retry'),
   }),
   discardGroup: (v) => ({
-    title: t('Discard the heads of these lanes', 'Descartar a primeira mensagem destas faixas'),
+    title: t('Discard ', 'Descartar ') + groupSize(v),
     text: [target(v), t('This cannot be undone.', 'Não é possível desfazer.')],
     fields: discardFields(),
     confirm: t('Discard', 'Descartar'),
@@ -329,8 +350,8 @@ export const outboxActions = {
   correct: (v) => ({
     title: t('Correct the payload', 'Corrigir o payload'),
     text: t(
-      'Editing reveals the payload and the destinations’ answers, and that access is audited. You see the changes before they are saved.',
-      'Editar revela o payload e as respostas dos destinos, e esse acesso é auditado. Você confere as alterações antes de salvar.',
+      'Editing reveals the payload and the errors, and that access is audited. You see the changes before they are saved.',
+      'Editar revela o payload e os erros, e esse acesso é auditado. Você confere as alterações antes de salvar.',
     ),
     confirm: t('Open the editor', 'Abrir o editor'),
     run: async () => reveal({ ...v, answers: await revealAnswers(v) }, 'editPayload'),

@@ -7,7 +7,10 @@ import { localText } from '../core/texts.js';
 import { parseBound } from '../core/time.js';
 import { code, e, exactly, facts, h } from '../core/view.js';
 import { count, deadLetters, events, lanes, messages, number, t } from '../core/words.js';
+import { groupFacts, groupSelection } from './log.js';
 import { oldFields, oldMembers, outboxActions } from './outbox.js';
+
+const DISMISS_ROWS = 10_000;
 
 /** Reveals a message's error texts and answers, which is audited. Returns them as JSON text. @param {Values} v */
 export const revealAnswers = async (v) =>
@@ -27,7 +30,7 @@ export function answersView(json, all) {
   return [
     answers.map((answer) => [
       facts(
-        [t('Last answer of', 'Última resposta de'), [answer.destination, ' ', code(answer.error_code)]],
+        [t('Last error from', 'Último erro de'), [answer.destination, ' ', code(answer.error_code)]],
         [t('When', 'Quando'), exactly(answer.at)],
         [t('HTTP status', 'Status HTTP'), answer.status],
         [t('Duration', 'Duração'), answer.duration_ms === null ? null : `${number(answer.duration_ms)} ms`],
@@ -55,15 +58,22 @@ const dismissal = (v, path, selection) => ({
   async preview() {
     /** @type {Dismissed} */
     const { dismissed, newest_id: newest } = await post(path, { ...selection, ...DRY_RUN });
+    v.total = String(dismissed);
     if (!v.id) v.newest = newest; // none that fails after the count
     return {
       possible: dismissed > 0,
       body: [t('This dismisses ', 'Isto dispensa '), e('strong', deadLetters(dismissed)), '.'],
     };
   },
-  async run() {
-    /** @type {Dismissed} */
-    const { dismissed } = await post(path, { ...selection, newest_id: v.newest, reason: v.reason, dry_run: false });
+  async run(progress) {
+    let dismissed = 0;
+    for (const total = Number(v.total); dismissed < total && progress(dismissed, total);) {
+      const limit = v.id ? null : Math.min(DISMISS_ROWS, total - dismissed);
+      /** @type {Dismissed} */
+      const page = await post(path, { ...selection, newest_id: v.newest, limit, reason: v.reason, dry_run: false });
+      if (page.dismissed === 0) break;
+      dismissed += page.dismissed;
+    }
     return t(`Dismissed: ${number(dismissed)}.`, `Dispensadas: ${number(dismissed)}.`);
   },
 });
@@ -203,11 +213,8 @@ export const repairActions = {
   }),
   dismissDeadLetters: (v) => ({
     title: t('Dismiss dead letters', 'Dispensar dead letters'),
-    text: [
-      facts([t('Colony', 'Colônia'), v.colonia], [t('Error', 'Erro'), code(v.error) || t('any', 'qualquer um')]),
-      dismissText(),
-    ],
-    ...dismissal(v, `${V1}/dead-letters/dismiss`, { colonia: v.colonia, error: v.error }),
+    text: [groupFacts(v), dismissText()],
+    ...dismissal(v, `${V1}/dead-letters/dismiss`, groupSelection(v)),
   }),
   retireConsumer,
   resendMessage: (v) => ({
@@ -237,7 +244,7 @@ export const repairActions = {
     })),
   }),
   revealAnswers: (v) => ({
-    title: t('Reveal the answers and error texts', 'Revelar as respostas e os textos de erro'),
+    title: t('Show the errors', 'Ver os erros'),
     text: t(
       'They may hold personal data, so the access is audited.',
       'Eles podem conter dados pessoais, por isso o acesso é auditado.',
@@ -258,8 +265,5 @@ export const repairActions = {
       return { possible: true, body: [answersView(answers, false), e('small', audited)] };
     },
   }),
-  answers: (v) => ({
-    title: t('Answers and error texts', 'Respostas e textos de erro'),
-    text: answersView(v.answers, true),
-  }),
+  answers: (v) => ({ title: t('Errors', 'Erros'), text: answersView(v.answers, true) }),
 };

@@ -3,11 +3,12 @@
 import { ApiError, refreshAll } from './api.js';
 import { redraw, state, stored, toast } from './state.js';
 import { button, e, failure, h } from './view.js';
-import { t } from './words.js';
+import { number, t } from './words.js';
 
 /** The target of an action and what the user typed. @typedef {Record<string, string>} Values */
 /** @typedef {{ name: string, label: string, kind?: 'text' | 'code' | 'checkbox', options?: string[][], optional?: boolean, hint?: string }} Field */
 /** What a dry run found. Without `possible` the action cannot be confirmed. @typedef {{ body: Children, possible: boolean }} Preview */
+/** Shows how far a long action is. Returns false once the user has closed the dialog. @typedef {(done: number, total?: number) => boolean} Progress */
 /**
  * @typedef {object} Action
  * @property {string} title
@@ -15,11 +16,11 @@ import { t } from './words.js';
  * @property {string} [confirm] the button's label; without it the dialog only shows something
  * @property {boolean} [danger]
  * @property {Field[]} [fields]
- * @property {() => Promise<Preview>} [preview] runs at once, or after the fields are filled in if `previewsFields`
+ * @property {(progress: Progress) => Promise<Preview>} [preview] runs at once, or after the fields are filled in if `previewsFields`
  * @property {boolean} [previewsFields]
- * @property {() => Promise<string | { next: string, values: Values }>} [run] returns the result's text, or the dialog that follows
+ * @property {(progress: Progress) => Promise<string | { next: string, values: Values }>} [run] returns the result's text, or the dialog that follows
  */
-/** @typedef {{ name: string, values: Values, busy?: boolean, preview?: Preview, error?: ApiError }} Open */
+/** @typedef {{ name: string, values: Values, busy?: boolean, ran?: boolean, progress?: { done: number, total?: number }, preview?: Preview, error?: ApiError }} Open */
 
 /** @type {Map<string, (values: Values) => Action>} */
 const actions = new Map();
@@ -34,9 +35,31 @@ export const DRY_RUN = { reason: 'dry run', dry_run: true };
 /** In a long form, a result would otherwise appear behind the buttons. @param {Element | null} element */
 const scrollIntoView = (element) => element?.scrollIntoView({ block: 'nearest' });
 
+/** @param {Open} dialog @returns {Progress} */
+const progressOf = (dialog) => (done, total) => {
+  dialog.progress = { done, total };
+  redraw();
+  return open === dialog;
+};
+
+/** @param {NonNullable<Open['progress']>} progress */
+const progressView = ({ done, total }) =>
+  h(
+    'div',
+    { role: 'status', ref: scrollIntoView },
+    total
+      ? t(
+          `${number(done)} of ${number(total)} done. Keep this page open.`,
+          `${number(done)} de ${number(total)} concluídas. Mantenha esta página aberta.`,
+        )
+      : t(`Counting: ${number(done)}`, `Contando: ${number(done)}`),
+    h('progress', { 'aria-label': t('Progress', 'Progresso'), ...(total && { value: done, max: total }) }),
+  );
+
 /** @param {Open} dialog @param {() => Promise<void>} work */
 async function attempt(dialog, work) {
   dialog.busy = true;
+  dialog.ran = false;
   dialog.error = undefined;
   redraw();
   try {
@@ -46,6 +69,7 @@ async function attempt(dialog, work) {
       error instanceof ApiError ? error : new ApiError(400, '', error instanceof Error ? error.message : String(error));
   }
   dialog.busy = false;
+  dialog.progress = undefined;
   redraw();
 }
 
@@ -56,7 +80,7 @@ export function openDialog(name, values = {}) {
     action = actions.get(name)?.(dialog.values);
   open = action && dialog;
   if (action?.preview && !action.previewsFields)
-    attempt(dialog, async () => void (dialog.preview = await action.preview?.()));
+    attempt(dialog, async () => void (dialog.preview = await action.preview?.(progressOf(dialog))));
   redraw();
 }
 
@@ -85,9 +109,10 @@ export const actionButton = (label, name, values, kind) =>
 
 /** @param {Open} dialog @param {Action} action */
 async function submit(dialog, action) {
-  if (action.preview && !dialog.preview) return void (dialog.preview = await action.preview());
+  if (action.preview && !dialog.preview) return void (dialog.preview = await action.preview(progressOf(dialog)));
+  dialog.ran = true;
   try {
-    const result = (await action.run?.()) ?? '';
+    const result = (await action.run?.(progressOf(dialog))) ?? '';
     if (typeof result !== 'string') return open === dialog ? openDialog(result.next, result.values) : undefined;
     if (open === dialog) closeDialog();
     toast(result);
@@ -170,8 +195,10 @@ export function dialogView(loginNotice) {
       (action.fields ?? []).map((field) => control(dialog, action, field)),
       dialog.preview && h('div.preview', { role: 'status', ref: scrollIntoView }, dialog.preview.body),
       action.confirm && control(dialog, action, reason),
+      dialog.progress && progressView(dialog.progress),
       loginNotice || (dialog.error && h('div', { ref: scrollIntoView }, failure(dialog.error))),
-      dialog.error?.uncertain &&
+      dialog.ran &&
+        dialog.error?.uncertain &&
         e(
           'p.muted',
           t(
@@ -181,7 +208,10 @@ export function dialogView(loginNotice) {
         ),
       e(
         'div.tools',
-        button(action.confirm ? t('Cancel', 'Cancelar') : t('Close', 'Fechar'), closeDialog),
+        button(
+          dialog.progress?.total ? t('Stop', 'Parar') : action.confirm ? t('Cancel', 'Cancelar') : t('Close', 'Fechar'),
+          closeDialog,
+        ),
         action.confirm &&
           h(
             action.danger ? 'button.primary.danger' : 'button.primary',

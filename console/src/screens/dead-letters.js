@@ -2,6 +2,7 @@
 /** @import { DeadLetter, DeadLetterGroup, Page } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { V1, use, useSearch } from '../core/api.js';
+import { causeOrText, causeValues, causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
 import { href, pick, query } from '../core/state.js';
 import { localText } from '../core/texts.js';
@@ -60,7 +61,10 @@ export const deadLetterList = (page) =>
         title: t('Error', 'Erro'),
         kind: 'wide',
         value: (row) => row.mensagem_erro,
-        show: (row) => e('div.clamp', errorText(row.mensagem_erro)),
+        show: (row) => [
+          causeView(page.data?.causes?.find(({ id }) => id === row.id)),
+          e('div.clamp', errorText(row.mensagem_erro)),
+        ],
       },
       { title: t('Attempts', 'Tentativas'), kind: 'number', value: (row) => row.tentativas },
       timeColumn(t('Last attempt', 'Última tentativa'), (row) => row.ultima_tentativa),
@@ -70,6 +74,13 @@ export const deadLetterList = (page) =>
     (row) => row.id,
   );
 
+/** Dead letters without a class are grouped by their text. @param {DeadLetterGroup} group */
+const selectionOf = ({ colonia, cause = '', error_class, error }) => ({
+  colonia,
+  cause,
+  error: error_class ? '' : error,
+});
+
 /** @param {string} colonia @param {DeadLetterGroup[]} groups */
 const colonyCard = (colonia, groups) =>
   card(
@@ -78,13 +89,9 @@ const colonyCard = (colonia, groups) =>
       groups,
       [
         {
-          title: t('Error', 'Erro'),
+          title: t('Cause', 'Causa'),
           kind: 'wide',
-          show: (group) =>
-            link(
-              href('dead-letters', { colonia, error: group.error }),
-              e('div.clamp', group.error ? errorText(group.error) : '–'),
-            ),
+          show: (group) => link(href('dead-letters', selectionOf(group)), causeOrText(group, group.error || '–')),
         },
         { title: t('Count', 'Quantidade'), kind: 'number', value: (group) => group.count },
         timeColumn(t('First', 'Primeira'), (group) => group.first_at),
@@ -94,27 +101,30 @@ const colonyCard = (colonia, groups) =>
           kind: 'actions',
           show: (group) =>
             group.error && [
-              actionButton(t('Retry group', 'Repetir grupo'), 'retryDeadLetters', { colonia, error: group.error }),
+              actionButton(t('Retry group', 'Repetir grupo'), 'retryDeadLetters', {
+                ...causeValues(group),
+                ...selectionOf(group),
+              }),
               actionButton(
                 t('Dismiss group', 'Dispensar grupo'),
                 'dismissDeadLetters',
-                { colonia, error: group.error },
+                { ...causeValues(group), ...selectionOf(group) },
                 'danger',
               ),
             ],
         },
       ],
       '',
-      (group) => group.error,
+      (group) => `${group.cause} ${selectionOf(group).error}`,
     ),
     actionButton(t('Retry colony', 'Repetir colônia'), 'retryDeadLetters', { colonia }),
     actionButton(t('Dismiss all', 'Dispensar todas'), 'dismissDeadLetters', { colonia }, 'danger'),
   );
 
 export function deadLetters() {
-  const { error, status = 'unresolved' } = query();
+  const { cause, error, status = 'unresolved' } = query();
   /** @type {Resource<Page<DeadLetterGroup>>} */
-  const groups = use(`${V1}/dead-letters/groups`, pick('colonia'));
+  const groups = use(`${V1}/dead-letters/groups`, { ...pick('colonia'), by: 'cause' });
   return [
     heading(
       'Dead letters',
@@ -126,6 +136,7 @@ export function deadLetters() {
     filters(
       { name: 'colonia', label: t('Colony', 'Colônia') },
       { name: 'error', label: t('Exact error', 'Erro exato') },
+      { name: 'cause', label: t('Cause id', 'Id da causa') },
       {
         name: 'status',
         label: t('State', 'Estado'),
@@ -133,7 +144,7 @@ export function deadLetters() {
       },
     ),
     loaded(groups, ({ linhas }) => {
-      const shown = linhas.filter((group) => !error || group.error === error);
+      const shown = linhas.filter((group) => (!error || group.error === error) && (!cause || group.cause === cause));
       return [...new Set(shown.map((group) => group.colonia))].map((colonia) =>
         colonyCard(
           colonia,
@@ -143,7 +154,9 @@ export function deadLetters() {
     }),
     card(
       t('Newest first', 'Mais recentes primeiro'),
-      deadLetterList(useSearch(`${V1}/dead-letters/search`, { ...pick('colonia', 'error', 'apos'), status }, 5000)),
+      deadLetterList(
+        useSearch(`${V1}/dead-letters/search`, { ...pick('colonia', 'cause', 'error', 'apos'), status }, 5000),
+      ),
     ),
   ];
 }
@@ -161,6 +174,7 @@ export function deadLetter() {
           [t('State', 'Estado'), badge(stateOf(row))],
           [t('Colony', 'Colônia'), link(href('dead-letters', { colonia: row.colonia }), row.colonia)],
           ['Handler', code(row.handler_nome)],
+          [t('Cause', 'Causa'), causeView(row)],
           [t('Event', 'Evento'), link(href('event', { id: row.event_id }), `${row.tipo} #${row.sequence_number}`)],
           [t('Attempts', 'Tentativas'), row.tentativas],
           [t('First failure', 'Primeira falha'), exactly(row.criado_em)],

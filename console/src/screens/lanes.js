@@ -2,6 +2,7 @@
 /** @import { BlockedGroup, OutboxAttempt, OutboxLane, OutboxMessageSummary, Page } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, outbox, use } from '../core/api.js';
+import { causeOrText, causeValues, causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, href, pick, query, state } from '../core/state.js';
 import {
@@ -36,6 +37,7 @@ const groupHref = (source, group, tenant) =>
     tenant,
     destination: group.destination,
     code: group.code,
+    cause: group.cause,
     status: { dead: 'DeadLettered', failing: 'Failed', held: null }[group.state],
   });
 
@@ -49,7 +51,7 @@ function groupButtons(source, group) {
     destination: group.destination,
     code: group.code ?? '',
     tenant: currentTenant() ?? '',
-    lanes: String(group.lanes),
+    ...causeValues(group),
   };
   return [
     group.state === 'dead' && group.code && actionButton(t('Retry all', 'Repetir todas'), 'retryGroup', values),
@@ -67,7 +69,7 @@ function groupButtons(source, group) {
 function headButtons(source, lane) {
   // A message that keeps failing is often in its next attempt when the list is read.
   if (!lane.message_id || !(lane.failed_at || canRetry(lane))) return null;
-  const values = { source, id: lane.message_id, destination: lane.destination };
+  const values = { source, id: lane.message_id, destination: lane.destination, ...causeValues(lane) };
   return [
     actionButton(t('Show error', 'Ver erro'), 'errorAndRetry', values),
     canRetry(lane) && actionButton(t('Retry', 'Repetir'), 'retry', values),
@@ -80,15 +82,20 @@ export function laneList() {
     wanted = query(),
     paged = wanted.view === 'all';
   /** @type {Resource<Page<BlockedGroup>>} */
-  const groups = use(outbox(source, 'blocked'), { tenant }, 3000);
+  const groups = use(outbox(source, 'blocked'), { tenant, by: 'cause' }, 3000);
   // Listing all tenants' lanes writes an audit row, so it is repeated only when the dead lanes change.
   /** @type {Resource<Page<OutboxLane>>} */
   const page = use(
     outbox(source, 'lanes'),
-    { tenant, ...pick('destination', 'status', 'code'), apos: paged ? (wanted.apos ?? 0) : null, limite: PAGE_ROWS },
+    {
+      tenant,
+      ...pick('destination', 'status', 'code', 'cause'),
+      apos: paged ? (wanted.apos ?? 0) : null,
+      limite: PAGE_ROWS,
+    },
     tenant ? 3000 : ONCE,
     groups.data?.linhas
-      .map((group) => `${group.destination} ${group.code} ${group.state === 'dead' && group.lanes}`)
+      .map((group) => `${group.destination} ${group.code} ${group.cause} ${group.state === 'dead' && group.lanes}`)
       .join(),
   );
   return [
@@ -107,7 +114,8 @@ export function laneList() {
           linhas.filter(
             (group) =>
               (wanted.destination ?? group.destination) === group.destination &&
-              (wanted.code ?? group.code) === group.code,
+              (wanted.code ?? group.code) === group.code &&
+              (wanted.cause ?? group.cause) === group.cause,
           ),
           [
             stateColumn((group) => group.state),
@@ -116,20 +124,23 @@ export function laneList() {
               title: t('Cause', 'Causa'),
               kind: 'text',
               show: (group) => [
-                link(groupHref(source, group, tenant), code(group.code ?? '–')),
+                link(groupHref(source, group, tenant), causeView(group) ?? code(group.code ?? '–')),
                 note(
                   group.state === 'held'
                     ? heldReason(source, group.destination, group.code, tenant)
-                    : [e('div.clamp', errorText(group.error_text)), nextTry(group.next_at)],
+                    : [
+                        e('div.clamp', group.error_class ? code(group.code) : errorText(group.error_text)),
+                        nextTry(group.next_at),
+                      ],
                 ),
               ],
             },
-            { title: t('Lanes', 'Faixas'), kind: 'number', value: (group) => group.lanes },
+            { title: t('Messages', 'Mensagens'), kind: 'number', value: (group) => group.lanes },
             { title: t('For', 'Há'), kind: 'tight', value: (group) => age(group.since) },
             { title: '', kind: 'actions', show: (group) => groupButtons(source, group) },
           ],
           t('No lane is blocked.', 'Nenhuma faixa bloqueada.'),
-          (group) => `${group.destination} ${group.state} ${group.code}`,
+          (group) => `${group.destination} ${group.state} ${group.code} ${group.cause}`,
         ),
       ),
     ),
@@ -137,6 +148,7 @@ export function laneList() {
       ...tenantFilter(),
       { name: 'destination', label: t('Destination', 'Destino') },
       { name: 'code', label: t('Error code', 'Código do erro') },
+      { name: 'cause', label: t('Cause id', 'Id da causa') },
       {
         name: 'status',
         label: t('State', 'Estado'),
@@ -165,8 +177,8 @@ export function laneList() {
           {
             title: t('Error', 'Erro'),
             kind: 'wide',
-            value: (lane) => lane.held ?? lane.error_text,
-            show: (lane) => e('div.clamp', code(lane.held), ' ', errorText(lane.error_text) ?? (!lane.held && '–')),
+            value: (lane) => lane.held ?? lane.error_class ?? lane.error_text,
+            show: (lane) => [code(lane.held), ' ', causeOrText(lane, lane.error_text ?? (lane.held ? null : '–'))],
           },
           { title: t('Behind', 'À espera'), kind: 'number', value: (lane) => lane.behind },
           {
@@ -203,9 +215,8 @@ function laneCard(source, lane) {
   /** @type {Resource<Page<OutboxAttempt>> | null} */
   const history =
     id && lane.failed_at ? use(outbox(source, 'messages', id, 'attempts'), {}, ONCE, lane.failed_at) : null;
-  const failures = (history?.data?.linhas ?? [])
-    .filter((row) => row.destination === destination)
-    .map((row) => row.attempt);
+  const failures = (history?.data?.linhas ?? []).filter((row) => row.destination === destination);
+  const last = failures.filter((row) => row.error_code === lane.error_code).pop();
   return card(
     [`${t('Destination', 'Destino')} ${destination} `, badge(laneState(lane))],
     [
@@ -214,7 +225,9 @@ function laneCard(source, lane) {
           `div.callout.${lane.status === 'DeadLettered' ? 'bad' : 'warn'}`,
           code(lane.held ?? lane.error_code),
           ' ',
-          lane.held ? heldReason(source, destination, lane.held, tenant) : errorText(lane.error_text),
+          lane.held
+            ? heldReason(source, destination, lane.held, tenant)
+            : (causeView(last) ?? errorText(lane.error_text)),
         ),
       facts(
         [
@@ -222,7 +235,7 @@ function laneCard(source, lane) {
           id && link(href('message', { source, id }), `${lane.message_type} #${lane.head_sequence} `, shortId(id)),
         ],
         [t('Waiting for', 'Esperando há'), age(lane.head_at)],
-        [t('Attempts', 'Tentativas'), Math.max(lane.attempts, ...failures)],
+        [t('Attempts', 'Tentativas'), Math.max(lane.attempts, ...failures.map((row) => row.attempt))],
         [t('Last failure', 'Última falha'), lane.failed_at && when(lane.failed_at)],
         [t('Next attempt', 'Próxima tentativa'), laneState(lane) === 'Failed' && when(lane.due_at)],
         ['Worker', code(lane.owner)],
@@ -244,6 +257,7 @@ export function lane() {
     heading(
       `${type} / ${name}`,
       `${t('Source', 'Fonte')} ${source} · tenant ${key.tenant}`,
+      link(href('story', { source, ...key }), t('Its story', 'Sua história')),
       link(href('messages', { source, ...key }), t('All its messages', 'Todas as mensagens')),
     ),
     loaded(lanes, ({ linhas }) =>

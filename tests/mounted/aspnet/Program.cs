@@ -171,6 +171,8 @@ sealed class Bill : IMessageHandler<OrderPlaced>
 {
     public Task HandleAsync(OrderPlaced message, MessageContext context, CancellationToken cancellationToken)
     {
+        if (message.Key.StartsWith("dead-period"))
+            throw new MessageRejectedException("the period is closed");
         if (File.Exists($"fixed-{message.Key}"))
             return File.WriteAllTextAsync($"billed-{message.Key}", "", cancellationToken);
         throw message.Key.StartsWith("dead")

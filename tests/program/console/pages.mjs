@@ -160,13 +160,13 @@ const cases = {
     await until(async () => (await button(page, 'Refresh').click(), await page.locator('.badge.bad').count()) === 4);
     await show(page, 'lanes?tenant=acme');
     await button(page, 'Discard all').click();
-    await see(page, 'the head of 2 lanes');
+    await see(page, 'Discard 2 messages');
     await see(page, 'The destination may already have 2 of these');
     await page.getByLabel('without checking').check();
     await confirm(page, 'Discard', 'test data', 'Discarded: 2.');
     await show(page, 'lanes');
     await button(page, 'Retry all').click();
-    await see(page, 'the head of 1 lane');
+    await see(page, 'Retry 1 message');
     site.write('fixed', '');
     await confirm(page, 'Retry', 'receiver fixed', 'Retried: 1.');
     await until(() => site.read('erp.got').includes('refused'));
@@ -272,7 +272,7 @@ const cases = {
   async an_ended_login_keeps_the_page_and_what_was_typed(site, page) {
     await show(page, 'lanes?destination=erp');
     await button(page, 'Retry all').click();
-    await see(page, 'the head of');
+    await see(page, 'This retries');
     await page.getByLabel('Reason').fill('half a thought');
     assert.deepEqual(await violations(page), []);
     await page.evaluate(() => fetch('/console/logout', { method: 'POST' }).then(() => {}));
@@ -419,7 +419,7 @@ const cases = {
   async a_bulk_action_goes_on_past_the_limit_of_one_request(site, page) {
     await show(page, 'lanes?destination=crm');
     await button(page, 'Retry all').click();
-    await see(page, 'the head of 1,010 lanes');
+    await see(page, 'Retry 1,010 messages');
     await capture(page, 'bulk');
     await confirm(page, 'Retry', 'receiver fixed', 'Retried: 1,010.');
     await see(page, 'No lane is blocked.');
@@ -429,7 +429,7 @@ const cases = {
     site.blockLanes();
     await show(page, 'lanes?destination=crm');
     await button(page, 'Discard all').click();
-    await see(page, 'the head of 1,010 lanes');
+    await see(page, 'Discard 1,010 messages');
     await page.getByLabel('without checking').check();
     await confirm(page, 'Discard', 'test data', 'Discarded: 1,010.');
     await see(page, 'No lane is blocked.');

@@ -34,6 +34,8 @@ foreach store : ['sqlite', 'postgresql']
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve repairs ' + store, python, args : [files('test_repairs.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+  test('serve-causes-' + store, python, args : [files('test_causes.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve words ' + store, python, args : [files('test_words.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve callback ' + store, python, args : [files('test_callback.py'), exe_trilha], protocol : 'tap', suite : serve_suites,

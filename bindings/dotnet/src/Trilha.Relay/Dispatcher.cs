@@ -118,7 +118,10 @@ internal sealed class Dispatcher(
         }
         catch (Exception error)
         {
-            failure = Describe(error, message, call.Cancellation.IsCancellationRequested);
+            failure = Describe(error, message, call.Cancellation.IsCancellationRequested) with
+            {
+                Cause = FailureCause.Of(error, destination),
+            };
             if (failure.Code == "HANDLER_TIMED_OUT" && !stopping.IsCancellationRequested)
                 host.Logger.HandlerTimedOut(destination.Name, message.Name, message.MessageId, message.Origin);
         }

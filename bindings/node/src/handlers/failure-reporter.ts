@@ -1,8 +1,8 @@
 // Shows a handler's failure when it happens: the error goes to the hook, and its class and place to the log.
+import { classOf } from './cause.js';
 import { type Delivery, type HandlerErrorHook, outsideDelivery } from './delivery.js';
-import { TrilhaError } from '../foundation/errors.js';
+import type { TrilhaError } from '../foundation/errors.js';
 import type { Diagnostic } from '../options.js';
-import { sqlStateOf } from '../outbox/database-errors.js';
 import { now } from '../foundation/timers.js';
 
 /** The same failure of the same handler is logged once in this time. */
@@ -11,18 +11,6 @@ const REMEMBERED_MAX = 1000;
 const CAUSES_MAX = 4;
 const FRAMES_MAX = 30;
 const FRAME = /^ {4}at .*(:\d+:\d+\)?|<anonymous>\)?|\((native|index \d+)\))$/;
-
-/** A class, with the code of a system error, a database or Trilha. Another `code`, or a `name`, can be any value. */
-function classOf(thrown: unknown): string {
-  if (typeof thrown !== 'object' || thrown === null) return `a value of type ${typeof thrown}`;
-  const name = (Object.getPrototypeOf(thrown) as object | null)?.constructor?.name || 'Object';
-  if (thrown instanceof TrilhaError) return [name, thrown.code, thrown.sqlstate].filter(Boolean).join(' ');
-  const { code, syscall } = thrown as NodeJS.ErrnoException;
-  const sqlstate = sqlStateOf(thrown);
-  if (sqlstate !== undefined && /^[0-9A-Z]{5}$/.test(sqlstate)) return `${name} (SQLSTATE ${sqlstate})`;
-  if (typeof code === 'string' && /^SQLITE_[A-Z_]+$/.test(code)) return `${name} ${code}`;
-  return syscall !== undefined && /^E[A-Z_]+$/.test(String(code)) ? `${name} ${code}` : name;
-}
 
 /** A stack begins with the message, whose lines can look like frames. `[as key]` shows a computed property name. */
 function framesOf(thrown: unknown): string[] {

@@ -1,4 +1,5 @@
 // Turns what a handler threw into the texts of its dead letter.
+import { causeOf } from './cause.js';
 import { DeliveryError, OUTCOMES } from './delivery-error.js';
 import type { Arguments } from '../session/native.js';
 
@@ -39,8 +40,17 @@ function reasonOf(thrown: unknown, depth: number): string {
   return (text as string).includes(more) ? (text as string) : `${text}: ${more}`;
 }
 
+function describeCause(thrown: unknown): string[] {
+  try {
+    const { errorClass, location = '' } = causeOf(thrown);
+    return ['errorClass', errorClass, 'errorLocation', location];
+  } catch {
+    return []; // a getter threw
+  }
+}
+
 function describe(thrown: unknown): Arguments {
-  const failure = ['message', reasonOf(thrown, 0)];
+  const failure = ['message', reasonOf(thrown, 0), ...describeCause(thrown)];
   if (!isObject(thrown)) return failure;
   const { stack, code, permanent } = thrown;
   const stacks = typeof stack === 'string' ? [stack] : [];

@@ -1,4 +1,5 @@
 // Transactions that Trilha watches: they never report a commit that did not happen, and they run callbacks after it.
+import { withCauseOf } from '../handlers/cause.js';
 import { completeQueries, completionOf } from '../handlers/completion.js';
 import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
@@ -436,9 +437,12 @@ export async function withoutData<R>(running: Promise<R>): Promise<R> {
   } catch (error) {
     if (!isDatabaseError(error)) throw error;
     (currentDelivery() as RunningDelivery | undefined)?.reportFailure(error);
-    const safe = databaseError("the handler's transaction", error);
+    const safe = withCauseOf(databaseError("the handler's transaction", error), error);
     if (error instanceof DeliveryError)
-      throw new DeliveryError(safe.message, { outcome: error.outcome, retryAfterMs: error.retryAfterMs });
+      throw withCauseOf(
+        new DeliveryError(safe.message, { outcome: error.outcome, retryAfterMs: error.retryAfterMs }),
+        error,
+      );
     throw (error as { permanent?: unknown }).permanent === true ? Object.assign(safe, { permanent: true }) : safe;
   }
 }

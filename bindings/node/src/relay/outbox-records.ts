@@ -57,6 +57,10 @@ export interface MessageAttempt {
   worker: string | null;
   error_code: string | null;
   error_text: string | null;
+  /** From inspect(), if a handler threw: the id that `--cause` takes, the error's class, and where it was thrown. */
+  cause?: string;
+  error_class?: string;
+  error_location?: string;
 }
 
 export interface MessageRevision {

@@ -5,7 +5,7 @@
 #include "view/repair.h"
 
 /* clang-format off */
-#define SAY_SELECT    "give either dead letter ids, or --colony with an optional --error", "indique ids de dead letters, ou --colony com um --error opcional"
+#define SAY_SELECT    "give either dead letter ids, or --colony with an optional --cause or --error", "indique ids de dead letters, ou --colony com um --cause ou --error opcional"
 #define SAY_WOULD     "dead letters that would be dismissed: %lld\n", "dead letters que seriam dispensadas: %lld\n"
 #define SAY_DISMISSED "dead letters dismissed: %lld\n", "dead letters dispensadas: %lld\n"
 #define SAY_CONFIRM   "nothing was changed; add --reason and --yes to dismiss them", "nada mudou; acrescente --reason e --yes para dispensá-las"
@@ -60,9 +60,10 @@ static int run(trilha_cli *cli, const trilha_cli_args *args) {
   const trilha_dismiss_options options = {.size = sizeof options,
                                           .colonia = trilha_cli_text(args, "colony"),
                                           .error = group_of(trilha_cli_text(args, "error")),
+                                          .cause = trilha_cli_text(args, "cause"),
                                           .reason = trilha_cli_text(args, "reason"),
                                           .dry_run = cli->dry_run || (!by_id && !trilha_cli_has(args, "yes"))};
-  if (by_id == (options.colonia.size > 0) || (by_id && options.error.data != NULL))
+  if (by_id == (options.colonia.size > 0) || (by_id && (options.error.data != NULL || options.cause.data != NULL)))
     return trilha_cli_usage(cli, SAY_SELECT);
   for (size_t i = 0; i < (size_t)args->operand_count; i++) {
     int64_t id = 0;
@@ -85,6 +86,7 @@ static int run(trilha_cli *cli, const trilha_cli_args *args) {
 /* clang-format off */
 static const trilha_cli_option options[] = {
     {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"all open dead letters of this colony", "todas as dead letters abertas desta colônia"}},
+    {"cause", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"with --colony: only those of this cause, as `trilha dlq list --by-cause` lists it", "com --colony: só as desta causa, como `trilha dlq list --by-cause` a lista"}},
     {"error", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --colony: only those with this error text", "com --colony: só as que têm este texto de erro"}},
     {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail (required to dismiss)", "o motivo, para a trilha de auditoria (obrigatório para dispensar)"}},
     {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"with --colony: dismiss them; without it, only count", "com --colony: dispensá-las; sem esta opção, só contar"}},

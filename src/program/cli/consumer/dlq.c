@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "cli/consumer/causes.h"
 #include "cli/consumer/delivery_messages.h"
 #include "cli/consumer/dlq_internal.h"
 #include "cli/core/language.h"
@@ -103,6 +104,7 @@ static trilha_status show_listed(trilha_cli *cli, trilha *handle, const trilha_d
 }
 
 static int trilha_cli_run_dlq_list(trilha_cli *cli, const trilha_cli_args *args) {
+  if (trilha_cli_has(args, "by-cause")) return trilha_cli_list_dead_letter_causes(cli, args);
   trilha *handle = NULL;
   trilha_dead_letters *letters = NULL;
   trilha_error error = {0};
@@ -181,6 +183,13 @@ static void show_letter(trilha_cli *cli, const trilha_dead_letter *letter) {
   put_field(cli, "pilha_erro", letter->pilha_erro);
 }
 
+static trilha_status put_cause(void *cli, int64_t id, const trilha_cause *cause) {
+  put_field(cli, "cause", cause->id.data);
+  put_field(cli, "error_class", cause->error_class.data);
+  put_field(cli, "error_location", cause->location.data);
+  return TRILHA_OK;
+}
+
 static trilha_status put_dismissal(void *user, const trilha_dismissal *dismissal) {
   put_field(user, "dismissed_by", dismissal->user.data);
   put_field(user, "dismissed_because", dismissal->reason.data);
@@ -193,6 +202,7 @@ static int show_with_dismissal(trilha_cli *cli, trilha *handle, const trilha_dea
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_letter_with_dismissal, handle, letter, &error);
   } else {
     show_letter(cli, letter);
+    (void)!trilha_dead_letter_causes(handle, &letter->id, 1, put_cause, cli, &error);
     (void)!trilha_dead_letter_dismissals(handle, &letter->id, 1, put_dismissal, cli, &error);
   }
   return error.status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
@@ -290,6 +300,7 @@ const trilha_cli_verb trilha_cli_verb_dlq_stats =
    .run = trilha_cli_run_dlq_stats};
 
 static const trilha_cli_option dlq_list_options[] = {
+    {"by-cause", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one row for each cause: the exception's class and where it was thrown", "uma linha por causa: a classe da exceção e onde ela foi lançada"}},
     {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"of this colony", "desta colônia"}},
     {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"of events of this type", "de eventos deste tipo"}},
     {"status",

@@ -1,6 +1,7 @@
 /* cli/outbox/attempts: prints a message's failed attempts. */
 #include "cli/outbox/attempts.h"
 
+#include "base/cause.h"
 #include "base/error.h"
 #include "cli/core/record.h"
 #include "view/operator.h"
@@ -13,8 +14,10 @@ static trilha_status put_attempt(void *user, const trilha_outbox_attempt *attemp
     TRILHA_CLI_PUT_RECORD(rows->cli, trilha_view_attempt, attempt);
     return TRILHA_OK;
   }
+  TRILHA_BUFFER_SCOPED cause = {0};
+  trilha_cause_describe(&cause, attempt->cause);
   const trilha_text texts[] = {attempt->destination, attempt->at, attempt->worker, attempt->error_code,
-                               attempt->error_text};
+                               cause.size > 0 ? trilha_buffer_text(&cause) : attempt->error_text};
   trilha_cli_table_add_number(&rows->table, attempt->attempt);
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) trilha_cli_table_add(&rows->table, texts[i]);
   return TRILHA_OK;

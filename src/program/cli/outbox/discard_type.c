@@ -28,6 +28,7 @@ typedef struct counts {
 } counts;
 
 typedef struct sweep {
+  trilha_cli *cli;
   trilha_outbox *outbox;
   trilha_outbox_operation operation;
   trilha_text type, version;
@@ -165,6 +166,7 @@ static trilha_status discard_heads(sweep *s, trilha_error *error) {
     status = trilha_outbox_lanes(s->outbox, &filter, note_head, s, error);
     for (size_t i = 0; status == TRILHA_OK && i < s->count; i++) status = discard_head(s, &s->page[i], error);
     filter.after_place = s->place;
+    trilha_cli_progress_show(s->cli, s->discarded, (trilha_cli_words){"messages", "mensagens"});
   } while (status == TRILHA_OK && s->rows == PAGE_ROWS);
   return status;
 }
@@ -230,14 +232,17 @@ static trilha_status discard_all(sweep *s, trilha_error *error) {
 trilha_status trilha_cli_discard_type(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                       const trilha_outbox_operation *operation, trilha_error *error) {
   const bool dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
-  sweep s = {.outbox = outbox,
+  sweep s = {.cli = cli,
+             .outbox = outbox,
              .operation = *operation,
              .type = trilha_cli_text(args, "all-of-type"),
              .version = trilha_cli_text(args, "type-version"),
              .started_us = trilha_clock_wall_us()};
   trilha_status status = count_left(&s, true, error);
   if (status != TRILHA_OK) return status;
+  trilha_cli_progress_begin(cli);
   if (!dry_run) status = discard_all(&s, error);
+  trilha_cli_progress_hide(cli);
   print_result(cli, &s, dry_run);
   trilha_arena_done(&s.arena);
   return status;

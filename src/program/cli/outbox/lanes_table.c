@@ -22,13 +22,16 @@ static void add_word(trilha_buffer *out, const char *separator, trilha_text word
   trilha_buffer_add_text(out, word);
 }
 
-void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, const trilha_outbox_lane *lane) {
+void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, const trilha_outbox_lane *lane,
+                                const trilha_cause *thrown) {
   TRILHA_BUFFER_SCOPED aggregate = {0}, cause = {0};
   add_word(&aggregate, "", lane->aggregate_type);
   add_word(&aggregate, "/", lane->aggregate_key);
   if (lane->held.data != NULL) trilha_buffer_add_string(&cause, cli->portuguese ? "RETIDA" : "HELD");
   add_word(&cause, " ", lane->held);
   add_word(&cause, "; ", lane->error_code);
+  if (thrown != NULL) trilha_buffer_add_string(&cause, ": ");
+  trilha_cause_describe(&cause, thrown);
   if (lane->error_text.data != NULL) add_word(&cause, ": ", TRILHA_TEXT(""));
   trilha_cli_add_error_of(&cause, lane->message_id, lane->error_text);
   trilha_cli_table_add(table, lane->status);

@@ -44,9 +44,8 @@
 #define SAY_LANE_WOULD_NOT                                                \
   "%s for %s is %s: only a DeadLettered one can be retried or discarded", \
       "%s para %s está %s: só uma DeadLettered pode ser repetida ou descartada"
-#define SAY_LANES_WOULD                                              \
-  "%lld would be changed; add --yes to apply, at most 1000 at once", \
-      "%lld seriam alteradas; acrescente --yes para aplicar, no máximo 1000 por vez"
+#define SAY_LANES_WOULD \
+  "%lld would be changed; add --yes to apply", "%lld seriam alteradas; acrescente --yes para aplicar"
 #define SAY_LANES_CHANGED "%lld changed", "%lld alteradas"
 #define SAY_LANES_PASSED \
   "; %lld were changed by somebody else meanwhile", "; %lld foram alteradas por outra pessoa nesse meio-tempo"

@@ -73,13 +73,18 @@ static void dry_run_members(trilha_buffer *out, const trilha_outbox_operation *o
   trilha_view_bool(out, "would", would);
 }
 
-/* What a discard of these heads needs, unless the command already has it. */
-static trilha_status print_needs(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o,
-                                 const trilha_view_heads *heads, trilha_error *error) {
-  int64_t count = 0;
+/* Adds the heads whose discard needs a reconciliation to *count, unless the command already has one. */
+static trilha_status count_needs(const trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o,
+                                 const trilha_view_heads *heads, int64_t *count, trilha_error *error) {
+  int64_t more = 0;
   if (cli->json || o->reconciliation.size > 0 || o->override_reconciliation) return TRILHA_OK;
   trilha_status status =
-      trilha_outbox_count_unreconciled(outbox, o->destination, heads->ids, heads->count, &count, error);
+      trilha_outbox_count_unreconciled(outbox, o->destination, heads->ids, heads->count, &more, error);
+  *count += more;
+  return status;
+}
+
+static void print_needs(trilha_cli *cli, int64_t count) {
   if (count > 0)
     trilha_cli_tell(cli,
                     "The destination may already have %lld of these: ask it, and add --reconciliation with its answer, "
@@ -87,24 +92,16 @@ static trilha_status print_needs(trilha_cli *cli, trilha_outbox *outbox, const t
                     "O destino pode já ter %lld destas: consulte-o e acrescente --reconciliation com a resposta, ou "
                     "acrescente --override.\n",
                     (long long)count);
-  return status;
 }
 
-static trilha_status retry_recent(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
-                                  trilha_outbox_retry_options options, trilha_outbox_tally *ret_tally, int64_t *ret_old,
-                                  trilha_error *error) {
-  options.size = sizeof options;
-  options.retry_ms = trilha_cli_retry_ms(cli, args);
-  options.allow_old = trilha_cli_has(args, "allow-old");
-  const trilha_status status = trilha_outbox_retry_recent(outbox, &options, ret_tally, ret_old, error);
-  if (status == TRILHA_OK && *ret_old > 0 && !options.allow_old)
+static void print_old(trilha_cli *cli, const trilha_cli_args *args, int64_t old) {
+  if (old > 0 && !trilha_cli_has(args, "allow-old"))
     trilha_cli_say(cli,
                    "messages older than retry_days: %lld. They stay dead without --allow-old, because the receiver may "
                    "repeat their effects",
                    "mensagens mais antigas que retry_days: %lld. Continuam mortas sem --allow-old, pois o destino pode "
                    "repetir seus efeitos",
-                   (long long)*ret_old);
-  return status;
+                   (long long)old);
 }
 
 static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o, bool discard,
@@ -120,7 +117,7 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
     TRILHA_CLI_PUT_RECORD(cli, dry_run_members, o, s.status, s.would);
     return TRILHA_OK;
   }
-  if (too_old) return TRILHA_OK; /* retry_recent() has said so */
+  if (too_old) return TRILHA_OK; /* print_old() has said so */
   TRILHA_BUFFER_SCOPED state = {0};
   trilha_cli_add_state(cli, &state, trilha_text_of(s.status));
   if (s.status[0] == '\0')
@@ -131,14 +128,22 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
     trilha_cli_tell(cli, SAY_LANE_WOULD_NOT, id, destination, trilha_buffer_text(&state).data);
   trilha_cli_puts(&cli->out, "\n");
   const trilha_view_heads head = {.ids = {o->message_id}, .count = 1};
-  return discard && s.would ? print_needs(cli, outbox, o, &head, error) : TRILHA_OK;
+  int64_t unreconciled = 0;
+  if (discard && s.would) status = count_needs(cli, outbox, o, &head, &unreconciled, error);
+  print_needs(cli, unreconciled);
+  return status;
 }
 
 static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                  const trilha_outbox_operation *operation, bool discard, trilha_error *error) {
-  const trilha_outbox_retry_options one = {.operation = operation, .dry_run = cli->dry_run};
+  const trilha_outbox_retry_options one = {.size = sizeof one,
+                                           .operation = operation,
+                                           .retry_ms = discard ? 0 : trilha_cli_retry_ms(cli, args),
+                                           .allow_old = !discard && trilha_cli_has(args, "allow-old"),
+                                           .dry_run = cli->dry_run};
   int64_t old = 0;
-  trilha_status status = discard ? TRILHA_OK : retry_recent(cli, args, outbox, one, NULL, &old, error);
+  trilha_status status = discard ? TRILHA_OK : trilha_outbox_retry_recent(outbox, &one, NULL, &old, error);
+  if (status == TRILHA_OK) print_old(cli, args, old);
   if (status == TRILHA_OK && cli->dry_run)
     return foretell(cli, outbox, operation, discard, old > 0 && !trilha_cli_has(args, "allow-old"), error);
   if (discard) status = trilha_outbox_discard(outbox, operation, error);
@@ -158,6 +163,7 @@ static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, t
 typedef struct selection_printer {
   trilha_cli *cli;
   trilha_view_heads heads;
+  bool only_counts; /* a whole group is too long to list for people */
 } selection_printer;
 
 static trilha_status put_selected(void *user, const trilha_outbox_lane *lane) {
@@ -168,6 +174,7 @@ static trilha_status put_selected(void *user, const trilha_outbox_lane *lane) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_lane, lane);
     return TRILHA_OK;
   }
+  if (printer->only_counts) return TRILHA_OK;
   trilha_cli_put_safe(&cli->out, lane->message_id);
   trilha_cli_puts(&cli->out, " ");
   trilha_cli_put_safe(&cli->out, lane->error_code);
@@ -196,24 +203,60 @@ static void tell_tally(trilha_cli *cli, const trilha_outbox_tally *t, bool dry_r
   trilha_cli_puts(&cli->out, "\n");
 }
 
+static void add_tally(trilha_outbox_tally *sum, const trilha_outbox_tally *page) {
+  sum->selected += page->selected;
+  sum->done += page->done;
+  sum->passed += page->passed;
+  sum->failed += page->failed;
+  sum->untried += page->untried;
+  memcpy(sum->first_failed, page->first_failed, sizeof sum->first_failed); /* a failure ends the run */
+}
+
 /* Without --yes only what would be done. */
 static trilha_status operate_many(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                   const trilha_outbox_operation *operation, bool discard, trilha_error *error) {
-  const trilha_outbox_lanes_filter selection = {.destination = operation->destination,
-                                                .error_code = trilha_cli_text(args, "code"),
-                                                .failed_before = trilha_cli_text(args, "before")};
-  bool dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
+  const bool whole = trilha_cli_has(args, "cause") || trilha_cli_has(args, "all");
+  const bool dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
+  trilha_outbox_lanes_filter selection = {.destination = operation->destination,
+                                          .error_code = trilha_cli_text(args, "code"),
+                                          .failed_before = trilha_cli_text(args, "before"),
+                                          .by_place = whole};
+  selection_printer printer = {.cli = cli, .only_counts = whole};
+  const trilha_outbox_repair_options options = {.size = sizeof options,
+                                                .operation = operation,
+                                                .selection = &selection,
+                                                .cause = trilha_cli_text(args, "cause"),
+                                                .discard = discard,
+                                                .dry_run = dry_run,
+                                                .allow_old = !discard && trilha_cli_has(args, "allow-old"),
+                                                .retry_ms = discard ? 0 : trilha_cli_retry_ms(cli, args),
+                                                .visit = put_selected,
+                                                .user = &printer};
   trilha_outbox_tally tally = {0};
-  selection_printer printer = {.cli = cli};
-  const trilha_outbox_retry_options many = {
-      .operation = operation, .selection = &selection, .dry_run = dry_run, .visit = put_selected, .user = &printer};
-  int64_t old = 0;
-  trilha_status status =
-      discard ? trilha_outbox_discard_all(outbox, &selection, operation, dry_run, put_selected, &printer, &tally, error)
-              : retry_recent(cli, args, outbox, many, &tally, &old, error);
-  if (status == TRILHA_OK || tally.selected > 0) tell_tally(cli, &tally, dry_run, old);
-  if (status == TRILHA_OK && discard && dry_run) status = print_needs(cli, outbox, operation, &printer.heads, error);
-  return status;
+  int64_t old = 0, unreconciled = 0;
+  trilha_status status;
+  trilha_cli_progress_begin(cli);
+  do {
+    trilha_outbox_tally page = {0};
+    int64_t page_old = 0;
+    printer.heads.count = 0;
+    status = trilha_outbox_repair(outbox, &options, &page, &page_old, &selection.after_place, error);
+    add_tally(&tally, &page);
+    old += page_old;
+    if (status == TRILHA_OK && discard && dry_run)
+      status = count_needs(cli, outbox, operation, &printer.heads, &unreconciled, error);
+    if (whole && !cli->json) trilha_cli_progress_show(cli, tally.done, (trilha_cli_words){"messages", "mensagens"});
+  } while (status == TRILHA_OK && selection.after_place != 0);
+  trilha_cli_progress_hide(cli);
+  if (status == TRILHA_OK) print_old(cli, args, old);
+  if (status == TRILHA_OK || (tally.selected > 0 && !dry_run)) tell_tally(cli, &tally, dry_run, old);
+  if (status != TRILHA_OK) return status;
+  print_needs(cli, unreconciled);
+  trilha_cli_flush(&cli->out);
+  if (!whole && !cli->json && tally.selected + old >= TRILHA_OUTBOX_LANES_MAX)
+    trilha_cli_hint(cli, "there may be more; add --all to take them all",
+                    "pode haver mais; acrescente --all para incluir todas");
+  return TRILHA_OK;
 }
 
 static trilha_status operate(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, bool discard,
@@ -242,10 +285,12 @@ static trilha_status discard(trilha_cli *cli, const trilha_cli_args *args, trilh
 
 static int run_operation(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_outbox_work work) {
   static const char *const needed[] = {"destination", "reason"};
-  bool selects = trilha_cli_has(args, "code") || trilha_cli_has(args, "before");
+  bool selects = trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") || trilha_cli_has(args, "before");
   int status = check_needed(cli, args, needed, 2);
   if (status != TRILHA_EXIT_OK) return status;
-  if ((args->operand_count > 0) == selects) return trilha_cli_usage(cli, SAY_ONE_OR_MANY);
+  if ((args->operand_count > 0) == selects)
+    return trilha_cli_usage(cli, "name one message, or select dead ones by --cause, --code or --before",
+                            "indique uma mensagem, ou selecione dead letters com --cause, --code ou --before");
   return trilha_cli_with_outbox(cli, args, work);
 }
 
@@ -259,9 +304,10 @@ static int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args 
     return run_operation(cli, args, discard);
   const int status = check_needed(cli, args, needed, 2);
   if (status != TRILHA_EXIT_OK) return status;
-  if (args->operand_count > 0 || trilha_cli_has(args, "code") || trilha_cli_has(args, "before"))
-    return trilha_cli_usage(cli, "--all-of-type takes no message id, --code or --before",
-                            "--all-of-type não aceita id de mensagem, --code nem --before");
+  if (args->operand_count > 0 || trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") ||
+      trilha_cli_has(args, "before"))
+    return trilha_cli_usage(cli, "--all-of-type takes no message id, --cause, --code or --before",
+                            "--all-of-type não aceita id de mensagem, --cause, --code nem --before");
   return trilha_cli_with_outbox(cli, args, discard);
 }
 
@@ -387,7 +433,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_retry =
    .explains = {"Sends a lane's dead head again under the same id, with its attempts reset. A failed head that waits for its next attempt becomes due now. User and reason are audited.",
                 "Reenvia a dead letter do início de uma faixa com o mesmo id e as tentativas zeradas. Uma mensagem que falhou e espera a próxima tentativa fica pronta agora. "
                 "Usuário e motivo são auditados."},
-   .manual = "--code and --before select up to 1,000 dead heads of the destination.",
+   .manual = "--code and --before select up to 1,000 dead heads of the destination, or with --all every one. `trilha outbox lanes --by-cause` lists the causes.",
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,
@@ -420,7 +466,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_discard =
                 "para que as seguintes sejam entregues. Antes, confira o que o destino sabe da mensagem e "
                 "registre isso."},
    .manual = "If the message may have been sent, a discard needs a receipt from after the failure, --reconciliation or "
-             "--override. --code and --before select up to 1,000 dead heads. --code ROUTE_REMOVED selects the heads of "
+             "--override. --code and --before select up to 1,000 dead heads, or with --all every one. --code ROUTE_REMOVED selects the heads of "
              "a destination that has no route and no worker. --all-of-type discards a type's messages as they reach the heads "
              "of their lanes, and ends when none has come for five seconds. It needs a reconciliation only for a message whose "
              "last attempt failed in a handler or lost its worker. It cancels the delayed ones too, unless another destination gets them. "

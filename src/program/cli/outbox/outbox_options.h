@@ -26,12 +26,18 @@
     {"also messages older than the source's retry_days (default 30), whose effects the receiver may repeat", \
      "também mensagens mais antigas que o retry_days da fonte (padrão 30), cujos efeitos o destino pode repetir"}}
 #define REASON {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail (required)", "o motivo, para a trilha de auditoria (obrigatório)"}}
+#define WHOLE_GROUP                                                                                                \
+  {"cause", 0, TRILHA_CLI_TEXT, false, 0, "ID",                                                                    \
+   {"all dead letters of this cause, as --by-cause lists it; implies --all", "todas as dead letters desta causa, como --by-cause a lista; implica --all"}}, \
+  {"all", 0, TRILHA_CLI_FLAG, false, 0, NULL,                                                                      \
+   {"go on until the whole selection is done, and show the progress", "continuar até o fim da seleção, e mostrar o progresso"}}
 #define SELECTION                                                                                                  \
+  WHOLE_GROUP,                                                                                                     \
   {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE", {"all dead letters with this error code", "todas as dead letters com este código de erro"}}, \
   {"before", 0, TRILHA_CLI_TEXT, false, 0, "TIME",                                                                 \
    {"all dead letters from before this ISO-8601 time", "todas as dead letters anteriores a este horário ISO-8601"}},             \
   {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL,                                                                      \
-   {"with --code or --before: apply the change; without it, only list the messages", "com --code ou --before: aplicar a mudança; sem esta opção, só listar as mensagens"}}
+   {"with --cause, --code or --before: apply the change; without it, only list the messages", "com --cause, --code ou --before: aplicar a mudança; sem esta opção, só listar as mensagens"}}
 #define REVISION(en, pt) {"revision", 0, TRILHA_CLI_NUMBER, false, 1, "N", {en, pt}}
 #define STATED                                                                                                     \
   {"at", 0, TRILHA_CLI_TEXT, false, 0, "TIME", {"when it happened, ISO-8601; default now", "quando aconteceu, ISO-8601; padrão agora"}}, \

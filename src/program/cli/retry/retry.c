@@ -1,6 +1,7 @@
 /* cli/retry/retry: `trilha retry`: runs a failed message, a dead letter or a set-aside Kafka record again. */
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/position_name.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
@@ -17,7 +18,7 @@ typedef struct option_value {
 /* Runs another subcommand. `values` ends with a NULL name, and `operand` may be NULL. */
 static int delegate(trilha_cli *cli, const char *noun, const char *name, const char *operand,
                     const option_value *values) {
-  enum { OPTIONS_MAX = 8 };
+  enum { OPTIONS_MAX = 10 };
   const trilha_cli_verb *own = cli->verb, *other = trilha_cli_verb_find(noun, name);
   trilha_cli_given given[OPTIONS_MAX];
   trilha_cli_args args = {.given = given, .operands = &operand, .operand_count = operand != NULL};
@@ -46,6 +47,8 @@ static int retry_messages(trilha_cli *cli, const trilha_cli_args *args, const tr
                                  {"destination", destination},
                                  {"reason", reason == NULL ? "backoff ended" : reason}, /* a count stores none */
                                  {"code", trilha_cli_value(args, "code")},
+                                 {"cause", trilha_cli_value(args, "cause")},
+                                 {"all", trilha_cli_value(args, "all")},
                                  {"before", id == NULL ? "9999-01-01T00:00:00Z" : NULL},
                                  {"allow-old", trilha_cli_value(args, "allow-old")},
                                  {"yes", trilha_cli_value(args, "yes")},
@@ -82,8 +85,33 @@ static void report_dead_letters(trilha_cli *cli, const trilha_dead_letters_retri
   if (counted && !cli->dry_run && done->selected > 0)
     trilha_cli_hint(cli, "add --reason and --yes to retry them", "acrescente --reason e --yes para repeti-las");
   if (done->more)
-    trilha_cli_hint(cli, "there are more; run the command again for the next ones",
-                    "há mais; execute o comando de novo para as próximas");
+    trilha_cli_hint(cli, "there are more; run the command again, with --all for all of them",
+                    "há mais; execute o comando de novo, com --all para todas");
+}
+
+/* Pages follow the consumer's speed, because one that it does not finish in time ends the run. */
+static trilha_status retry_all_pages(trilha_cli *cli, trilha *log, trilha_dead_letters_retry_options options,
+                                     trilha_dead_letters_retried *sum, trilha_error *error) {
+  enum { FIRST_PAGE_ROWS = 10, PAGE_ROWS_MAX = 2000, PAGE_MS = 4000 };
+  trilha_dead_letters_retried page = {.size = sizeof page};
+  trilha_status status;
+  options.limit = options.dry_run ? 0 : FIRST_PAGE_ROWS;
+  trilha_cli_progress_begin(cli);
+  do {
+    const int64_t begun_ns = trilha_clock_monotonic_ns();
+    status = trilha_dead_letters_retry(log, &options, &page, error);
+    const int64_t rows = 1 + options.limit * PAGE_MS / (1 + (trilha_clock_monotonic_ns() - begun_ns) / 1000000);
+    if (!options.dry_run) options.limit = rows < PAGE_ROWS_MAX ? rows : PAGE_ROWS_MAX;
+    sum->selected += page.selected;
+    sum->succeeded += page.succeeded;
+    sum->failed += page.failed;
+    sum->reason = page.reason;
+    sum->more = page.more;
+    sum->last_id = options.after_id = page.last_id;
+    trilha_cli_progress_show(cli, sum->selected, (trilha_cli_words){"dead letters", "dead letters"});
+  } while (status == TRILHA_OK && page.more && page.reason == NULL);
+  trilha_cli_progress_hide(cli);
+  return status;
 }
 
 /* `number` 0: those of the colony. */
@@ -93,11 +121,15 @@ static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, tril
                                                      .id = number,
                                                      .colonia = trilha_text_of(colony),
                                                      .error = trilha_cli_text(args, "error"),
+                                                     .cause = trilha_cli_text(args, "cause"),
                                                      .reason = trilha_cli_text(args, "reason"),
                                                      .dry_run = number == 0 ? only_counts(cli, args) : cli->dry_run};
   trilha_dead_letters_retried done = {.size = sizeof done};
   trilha_error error = {0};
-  if (trilha_dead_letters_retry(log, &options, &done, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
+  const bool whole = options.cause.data != NULL || trilha_cli_has(args, "all");
+  const trilha_status status = whole ? retry_all_pages(cli, log, options, &done, &error)
+                                     : trilha_dead_letters_retry(log, &options, &done, &error);
+  if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
   report_dead_letters(cli, &done, options.dry_run);
   if (number != 0 && done.selected == 0) {
     trilha_cli_say(cli, "dead letter %lld is resolved, or its retry is running",
@@ -259,6 +291,7 @@ static int check_options(trilha_cli *cli, const trilha_cli_args *args, const cha
       return trilha_cli_usage(cli, SAY_NOT_TOGETHER, exclusive[i][0], exclusive[i][1]);
   for (size_t i = 0; of_kafka && i < sizeof not_for_kafka / sizeof not_for_kafka[0]; i++)
     if (trilha_cli_has(args, not_for_kafka[i])) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, not_for_kafka[i]);
+  if (id != NULL && trilha_cli_has(args, "cause")) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "cause");
   if (id != NULL && trilha_cli_has(args, "error")) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "error");
   if (!of_kafka && trilha_cli_has(args, "code") && (id != NULL || trilha_cli_has(args, "colony")))
     return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "code");
@@ -298,6 +331,7 @@ static const trilha_cli_option retry_options[] = {
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE", {"of many messages or Kafka records, those with this error code", "de várias mensagens ou registros do Kafka, os que têm este código de erro"}},
     {"error", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"of a colony's dead letters, those with this error text", "das dead letters de uma colônia, as que têm este texto de erro"}},
     {"yes", 'y', TRILHA_CLI_FLAG, false, 0, NULL, {"retry many; without it they are only counted", "repetir várias; sem esta opção, só contar"}},
+    WHOLE_GROUP,
     ALLOW_OLD,
     SCHEMA,
     TRILHA_CLI_OPTIONS_END};

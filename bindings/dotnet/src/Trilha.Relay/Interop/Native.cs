@@ -96,6 +96,8 @@ internal static unsafe partial class Native
         public byte permanent;
         public long retry_after_ms;
         public Outcome outcome;
+        public Text error_class,
+            error_location;
     }
 
     [StructLayout(LayoutKind.Sequential)]

@@ -12,7 +12,8 @@ internal sealed record Failure(
     string? Code = null,
     Native.Outcome Outcome = default,
     bool Permanent = false,
-    TimeSpan? RetryAfter = null
+    TimeSpan? RetryAfter = null,
+    FailureCause? Cause = null
 );
 
 /// <summary>What the C library reports.</summary>
@@ -174,10 +175,14 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         IfOpen(() =>
         {
             byte[] text = Encoding.UTF8.GetBytes(failure?.Text ?? ""),
-                code = Encoding.UTF8.GetBytes(failure?.Code ?? "");
+                code = Encoding.UTF8.GetBytes(failure?.Code ?? ""),
+                type = Encoding.UTF8.GetBytes(failure?.Cause?.Class ?? ""),
+                location = Encoding.UTF8.GetBytes(failure?.Cause?.Location ?? "");
             fixed (
                 byte* textData = text,
-                    codeData = code
+                    codeData = code,
+                    typeData = type,
+                    locationData = location
             )
             {
                 Native.AsyncFailure report = new()
@@ -188,6 +193,8 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
                     permanent = Convert.ToByte(failure?.Permanent == true),
                     retry_after_ms = Math.Max(0, (long?)failure?.RetryAfter?.TotalMilliseconds ?? 0),
                     outcome = failure?.Outcome ?? default,
+                    error_class = new() { data = typeData, size = type.Length },
+                    error_location = new() { data = locationData, size = location.Length },
                 };
                 _ = Native.trilha_async_ack(this, delivery, failure is null ? null : &report, null);
             }

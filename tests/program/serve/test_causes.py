@@ -1,0 +1,91 @@
+# serve: an outbox's failures are listed and repaired by cause, in the API and on the command line.
+from typing import Any
+
+from support import tap
+from support.dead_lanes import PERIOD, TAX, add_dead_lanes
+from support.lifecycle import Database
+from support.outboxes import Outbox
+from support.restores import BILLING, Scene, on_postgresql
+from support.server import Server
+from support.stores import parsed
+
+BASE = "/api/v1/outbox/billing"
+WHERE = (*BILLING, "--destination", "erp", "--reason", "test")
+
+
+def groups(database: Database) -> dict[str, int]:
+    return {row["cause"]: row["lanes"] for row in parsed(database.run("outbox", "lanes", *BILLING, "--by-cause", "--json").out)}
+
+
+def post(server: Server, verb: str, status: int = 200, **body: Any) -> Any:
+    answer = server.call("POST", f"{BASE}/{verb}", body={"destination": "erp", "reason": "test", **body})
+    assert answer.status == status, answer
+    return answer.json()
+
+
+def test_a_bulk_action_takes_exactly_the_group_and_codes_keep_their_meaning() -> None:
+    with Server() as server:
+        app = Database(server.store, Outbox(server).url)
+        for first, cause in enumerate((TAX, PERIOD, None), 1):
+            add_dead_lanes(app, range(first, 10, 3), cause)
+        assert [(row["lanes"], "cause" in row) for row in server.get(f"{BASE}/blocked").json()["linhas"]] == [(9, False)]
+        assert [(row["cause"], row.get("error_class")) for row in server.get(f"{BASE}/blocked?by=cause").json()["linhas"]] == [
+            (TAX, "Rejected"), (PERIOD, "Rejected"), ("none", None)]
+        lanes = server.get(f"{BASE}/lanes?cause={PERIOD}&limite=2").json()["linhas"]
+        assert [row["aggregate_key"] for row in lanes] == ["2", "5"]
+        assert server.get(f"{BASE}/messages/{lanes[0]['message_id']}/attempts").json()["linhas"][0]["cause"] == PERIOD
+        assert post(server, "discard", code="MESSAGE_REJECTED")["unreconciled"] == 9
+        assert post(server, "discard", cause=TAX, tenant="other")["count"] == 0
+        assert server.get(f"{BASE}/blocked?by=text").status == server.get(f"{BASE}/lanes?cause=Rejected").status == 400
+        first_page = post(server, "retry", cause=TAX, after="0", limit=2)
+        last_page = post(server, "retry", cause=TAX, after=first_page["next"], limit=2)
+        assert [row["aggregate_key"] for row in first_page["linhas"] + last_page["linhas"]] == ["1", "4", "7"] and "next" not in last_page
+        post(server, "discard", cause="none", override=True, dry_run=False)
+        app.run("outbox", "discard", *WHERE, "--cause", "", "--override", "--yes", status=2)
+        assert groups(app) == {TAX: 3, PERIOD: 3}
+        app.run("outbox", "discard", *WHERE, "--cause", TAX, "--override", "--yes")
+        assert groups(app) == {PERIOD: 3}
+        for words in (("lanes",), ("lanes", "--by-cause"), ("show", lanes[0]["message_id"])):
+            assert "Rejected in Bill.Handle" in app.run("outbox", *words, *BILLING).out, words
+
+
+def test_a_failure_without_a_class_ends_the_earlier_cause() -> None:
+    with Scene() as scene:
+        app = scene.app
+        app.install()
+        add_dead_lanes(app, range(1, 3), TAX)
+        app.run("retry", *WHERE, "--cause", TAX, "--yes")
+        assert "cause" not in app.run("outbox", "lanes", *BILLING, "--json").out
+        app.run("worker", "run", *BILLING, "--destination", "erp", "--once", "--exec", "sh", "-c", "exit 65")
+        assert groups(app) == {"none": 2}
+
+
+def test_a_group_is_taken_past_a_page_of_old_messages() -> None:
+    with Scene() as scene:
+        app = scene.app
+        app.install()
+        add_dead_lanes(app, range(1, 1003), TAX, days=40)
+        add_dead_lanes(app, range(1003, 1006), TAX)
+        by_code = ("outbox", "discard", *WHERE, "--code", "MESSAGE_REJECTED")
+        assert "add --all" in app.run(*by_code).err and "have 1005 of these" in app.run(*by_code, "--all").out
+        tally = parsed(app.run("retry", *WHERE, "--cause", TAX, "--yes", "--json").out)[-1]
+        assert (tally["done"], tally["old"]) == (3, 1002), tally
+
+
+@on_postgresql
+def test_a_read_that_loses_its_connection_reports_no_unknown_commit_and_a_write_does() -> None:
+    with Scene() as scene:
+        app = scene.app
+        app.install()
+        add_dead_lanes(app, range(1, 2), TAX)
+        discard = ("outbox", "discard", *WHERE, "--cause", TAX)
+        for routine, words in (("operate", (*discard, "--override", "--yes")), ("unreconciled", discard), ("status", ("outbox", "status", *BILLING))):
+            [(arguments, result)] = app.sql(f"SELECT pg_get_function_arguments(f), pg_get_function_result(f) FROM to_regproc('{{p}}outbox_{routine}') f")
+            app.sql(f"CREATE OR REPLACE FUNCTION {{p}}outbox_{routine}({arguments}) RETURNS {result} LANGUAGE plpgsql"
+                    " AS 'BEGIN PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60); END'")
+            outcome = app.folder.run(*words, TRILHA_STORE=app.url)
+            assert outcome.status != 0 and "[STORE_" in outcome.err and ("COMMIT_UNKNOWN" in outcome.err) == (routine == "operate"), outcome
+
+
+if __name__ == "__main__":
+    tap.run(globals())
