@@ -31,7 +31,7 @@ static trilha_status print_table(trilha_cli *cli, trilha *log, trilha_text colon
   trilha_cli_table_init(&table, headings, COLUMNS);
   table.firm[CAUSE] = table.right[COUNT] = true;
   const trilha_status status = trilha_dead_letter_groups_by_cause(log, colony, add_group, &table, error);
-  if (status == TRILHA_OK && table.added > 0) {
+  if (status == TRILHA_OK && table.added > COLUMNS) {
     trilha_cli_table_print_with_notes(cli, &table, cli->out.terminal ? cli->width : WIDTH);
   } else if (status == TRILHA_OK) {
     trilha_cli_tell(cli, "The log has no such open dead letter.\n", "O log não tem dead letter aberta assim.\n");

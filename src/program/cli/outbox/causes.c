@@ -46,7 +46,7 @@ static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   trilha_status status = trilha_cause_check_id(trilha_cli_text(args, "cause"), error);
   if (status == TRILHA_OK)
     status = trilha_outbox_blocked_by_cause(outbox, trilha_cli_text(args, "tenant"), put_group, &rows, error);
-  if (status == TRILHA_OK && rows.table.added > 0)
+  if (status == TRILHA_OK && rows.table.added > COLUMNS)
     trilha_cli_table_print_with_notes(cli, &rows.table, cli->out.terminal ? cli->width : WIDTH);
   else if (status == TRILHA_OK && !cli->json)
     trilha_cli_tell(cli, "No failed or held message matches.\n", "Nenhuma mensagem com falha ou retida corresponde.\n");

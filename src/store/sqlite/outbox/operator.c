@@ -238,7 +238,7 @@ static trilha_status find_head(trilha_sqlite_connection *c, const char *prefix, 
                                dead_head *ret, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *find = NULL;
   bool row = false;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_find, &find, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_find, &find, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(find, 1, trilha_text_of(id));
   sqlite3_bind_int64(find, 2, ret->destination);
@@ -269,7 +269,7 @@ static trilha_status find_head(trilha_sqlite_connection *c, const char *prefix, 
 static trilha_status park_discarded(trilha_sqlite_connection *c, const char *prefix, const dead_head *head,
                                     trilha_error *err) {
   TRILHA_SQLITE_SCOPED *park = NULL;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_park_discarded, &park, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_park_discarded, &park, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(park, 1, head->destination);
   sqlite3_bind_int64(park, 2, head->aggregate_id);
@@ -282,7 +282,7 @@ static trilha_status revive(trilha_sqlite_connection *c, const char *prefix, con
   TRILHA_SQLITE_SCOPED *revived = NULL;
   const char *sql =
       head->in_backoff && !discard ? trilha_sql_sqlite_outbox_end_backoff : trilha_sql_sqlite_outbox_revive;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, sql, &revived, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, sql, &revived, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(revived, 1, head->destination);
   sqlite3_bind_int64(revived, 2, head->aggregate_id);
@@ -294,7 +294,7 @@ static trilha_status revive(trilha_sqlite_connection *c, const char *prefix, con
 trilha_status trilha_sqlite_outbox_note(trilha_sqlite_connection *c, const char *prefix,
                                         const trilha_sqlite_trail *trail, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *insert = NULL;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_operation, &insert, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_operation, &insert, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(insert, 1, trail->now_us);
   trilha_sqlite_bind(insert, 2, trilha_text_of(trail->action));
@@ -317,7 +317,7 @@ static trilha_status reconciliation_of(trilha_sqlite_connection *c, const char *
   bool row = false;
   *ret = operation->reconciliation;
   if (ret->size > 0) return TRILHA_OK;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_said, &said, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_said, &said, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(said, 1, trilha_text_of(id));
   sqlite3_bind_int64(said, 2, head->destination);
