@@ -10,8 +10,9 @@ import { DeliveryError } from 'trilha';
 import { Consume, type Payload, Subscribe } from 'trilha/nestjs';
 import { startApplication } from './application.js';
 import { enqueue } from './enqueue.js';
-import { PACKAGE, freshBus, publish, range, scratch, settled, until } from './fixture.js';
+import { freshBus, publish, range, scratch, settled, until } from './fixture.js';
 
+const PROGRAM = join(process.env.TRILHA_NODE_ADDON as string, '../../../trilha');
 const IMITATION = 'no\n    at Mariana (/app/secret.js:1:1)';
 const AN_HOUR = { initialBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 };
 
@@ -34,9 +35,10 @@ function withMessage(error: Error, message: string): Error {
 }
 
 async function run(store: string, words: string): Promise<Record<string, string | number>[]> {
-  const command = [join(PACKAGE, 'bin/trilha'), ...words.split(' '), '--json', '--store', store];
+  const command = [...words.split(' '), '--json', '--store', store];
+  const env = { ...process.env, LD_PRELOAD: '' }; // a sanitized program refuses the runtime that Node preloads
   // A retry that fails again exits with 1.
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, command).catch((failure) => failure);
+  const { stdout, stderr } = await promisify(execFile)(PROGRAM, command, { env }).catch((failure) => failure);
   assert.ok(stdout, stderr);
   return String(stdout)
     .trim()
