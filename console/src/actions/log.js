@@ -87,7 +87,8 @@ export const logActions = {
         done += page.selected;
         sum.succeeded += page.succeeded;
         sum.failed += page.failed;
-        sum.reason = page.reason;
+        // A page may hold only types that no running process handles.
+        sum.reason = page.reason === 'nothing pending' ? null : page.reason;
         after = page.next ?? '';
         if (sum.reason && done < total)
           return retried(sum) + t(` Not started: ${number(total - done)}.`, ` Não iniciadas: ${number(total - done)}.`);

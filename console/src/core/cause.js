@@ -6,7 +6,11 @@ import { t } from './words.js';
 /** Null for a failure without a class. @param {Cause | undefined} row */
 export const causeView = (row) =>
   row?.error_class
-    ? e('span.cause', e('strong', row.error_class), row.error_location && [t(' in ', ' em '), code(row.error_location)])
+    ? e(
+        'span.thrown',
+        e('strong', row.error_class),
+        row.error_location && [t(' in ', ' em '), code(row.error_location)],
+      )
     : null;
 
 /** The cause, or without one the stored error. @param {Cause | undefined} row @param {string | null} text */

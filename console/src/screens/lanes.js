@@ -129,7 +129,10 @@ export function laneList() {
                   group.state === 'held'
                     ? heldReason(source, group.destination, group.code, tenant)
                     : [
-                        e('div.clamp', group.error_class ? code(group.code) : errorText(group.error_text)),
+                        e(
+                          'div.clamp',
+                          group.error_class ? code(`${group.code} · ${group.cause}`) : errorText(group.error_text),
+                        ),
                         nextTry(group.next_at),
                       ],
                 ),

@@ -109,7 +109,7 @@ static trilha_status retry_all_pages(trilha_cli *cli, trilha *log, trilha_dead_l
     sum->more = page.more;
     sum->last_id = options.after_id = page.last_id;
     trilha_cli_progress_show(cli, sum->selected, (trilha_cli_words){"dead letters", "dead letters"});
-  } while (status == TRILHA_OK && page.more && page.reason == NULL);
+  } while (status == TRILHA_OK && page.more && (page.reason == NULL || strcmp(page.reason, "nothing pending") == 0));
   trilha_cli_progress_hide(cli);
   return status;
 }
