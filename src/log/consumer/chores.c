@@ -48,8 +48,15 @@ trilha_status trilha_consumer_notice_pause(trilha_consumer *c, trilha_error *err
   return do_if_due(c, &c->chores.pause, trilha_consumer_check_pause, err);
 }
 
+/* The next page of a bulk retry follows at once, and must not wait for an idle poll. */
 trilha_status trilha_consumer_notice_requests(trilha_consumer *c, trilha_error *err) {
-  return do_if_due(c, &c->chores.requests, trilha_consumer_serve_requests, err);
+  trilha_watch *watch = &c->chores.requests;
+  if (!trilha_watch_is_due(watch)) return TRILHA_OK;
+  trilha_watch_disarm(watch);
+  bool served = false;
+  const trilha_status status = trilha_consumer_serve_requests(c, &served, err);
+  trilha_watch_arm(watch, c->lease.token, served && !c->options.once ? REQUESTS_MS : watch->interval_ms);
+  return status;
 }
 
 static trilha_status recover_dead_letters(trilha_consumer *c, trilha_error *err) {

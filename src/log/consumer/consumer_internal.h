@@ -201,7 +201,7 @@ int64_t trilha_consumer_note_scanned(trilha_consumer *c, const int64_t *scanned_
 /* CONFLICT (LEASE_LOST). */
 trilha_status trilha_consumer_lease_lost(trilha_error *err);
 /* Runs the dead letters again if an operator has asked for that. */
-trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *err);
+trilha_status trilha_consumer_serve_requests(trilha_consumer *c, bool *ret_served, trilha_error *err);
 /* The handler call under way, if it has lasted long enough to be shown. Any thread. */
 trilha_running trilha_consumer_running(const trilha_consumer *c);
 /* limit.c. Call it after each renewal: it writes once for each lease. */

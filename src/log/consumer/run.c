@@ -62,10 +62,11 @@ static trilha_status read_page(trilha_consumer *c, page *p, trilha_error *err) {
 
 /* --- reprocess requests (ruling R17) ------------------------------------------------------------------------------ */
 
-trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *err) {
+trilha_status trilha_consumer_serve_requests(trilha_consumer *c, bool *ret_served, trilha_error *err) {
   int64_t request;
   const trilha_delivery_operations *op = c->store->delivery;
   trilha_status status = op->request_take(c->store, &c->lease, soon(), &request, err);
+  *ret_served = status == TRILHA_OK;
   if (status == TRILHA_NOT_FOUND) return TRILHA_OK;
   if (status != TRILHA_OK) return status;
   trilha_reprocessor r = {c->bus, c->store, c->deadletter, &c->diagnostics};

@@ -102,6 +102,7 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
     trilha_reprocess_note_progress(s->r.store, &w->lease, &done);
     return status;
   }
+  trilha_watch_arm(&w->requests, w->lease.token, LOOK_MS); /* the next page of a bulk retry may follow */
   return op->request_settle(s->r.store, &w->lease, request, done.reprocessados, done.failed, soon(), err);
 }
 

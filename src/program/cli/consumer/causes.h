@@ -1,4 +1,4 @@
-/* cli/consumer/causes: `trilha dlq list --by-cause`. */
+/* cli/causes: `trilha dlq list --by-cause`. */
 #ifndef TRILHA_CLI_CONSUMER_CAUSES_H
 #define TRILHA_CLI_CONSUMER_CAUSES_H
 

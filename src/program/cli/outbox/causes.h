@@ -1,4 +1,4 @@
-/* cli/outbox/causes: `trilha outbox lanes --by-cause`. */
+/* cli/causes: `trilha outbox lanes --by-cause`. */
 #ifndef TRILHA_CLI_OUTBOX_CAUSES_H
 #define TRILHA_CLI_OUTBOX_CAUSES_H
 
