@@ -117,6 +117,11 @@ static unsigned count_open(const trilha_pg_pool *pool) {
   return count;
 }
 
+/* After an outage all stores start again together, on sessions that have no plans yet. */
+static bool is_starting(const trilha_pg_store *s) {
+  return s->uses <= FIRST_USES || s->starts != s->pool->starts;
+}
+
 static void add_pressure(trilha_pg_pool *pool, int64_t ns) {
   const int64_t sum = pool->pressure_ns + ns, most = 2 * NS_PER_MS * GROW_MS;
   pool->pressure_ns = sum < 0 ? 0 : sum < most ? sum : most;
@@ -127,7 +132,7 @@ static void update_pressure(trilha_pg_pool *pool, int64_t now_ns) {
   const int64_t elapsed_ns = now_ns - pool->pressure_at_ns;
   int64_t change_ns = -elapsed_ns / RELIEF_DIVISOR;
   for (const waiter *w = pool->queue; w != NULL && change_ns < elapsed_ns; w = w->next)
-    if (w->lacks_connection) change_ns = w->store->uses > FIRST_USES ? elapsed_ns : elapsed_ns / FIRST_DIVISOR;
+    if (w->lacks_connection) change_ns = is_starting(w->store) ? elapsed_ns / FIRST_DIVISOR : elapsed_ns;
   add_pressure(pool, change_ns);
   pool->pressure_at_ns = now_ns;
 }
@@ -157,7 +162,7 @@ static trilha_pg_slot *choose_slot(trilha_pg_pool *pool, waiter *w, int64_t prof
     pool->pressure_ns = 0;
     return closed;
   }
-  if (other != NULL && w->store->uses > FIRST_USES) add_pressure(pool, USE_MS_MIN * NS_PER_MS);
+  if (other != NULL && !is_starting(w->store)) add_pressure(pool, USE_MS_MIN * NS_PER_MS);
   w->lacks_connection = other == NULL;
   return other;
 }
@@ -249,7 +254,8 @@ static trilha_pg_slot *acquire(trilha_pg_store *s, trilha_pg_use use, uint64_t c
               .slow_at = {now_ns + SLOW_MS * NS_PER_MS},
               .urgent_at = {now_ns / 2 + deadline.monotonic_ns / 2},
               .err = err};
-  s->uses++;
+  s->uses = s->starts == pool->starts ? s->uses + 1 : 1;
+  s->starts = pool->starts;
   update_pressure(pool, now_ns);
   if (!admit(pool, &w, now_ns)) wait_in_queue(pool, &w, deadline);
   if (w.slot != NULL) {
@@ -316,6 +322,10 @@ static trilha_status connect_slot(trilha_pg_pool *pool, trilha_pg_slot *slot, tr
   if (!c->pooled) status = run_once(c, trilha_sql_postgres_session_search_path, deadline, err);
   if (status != TRILHA_OK) trilha_pg_disconnect(c);
   pthread_mutex_lock(&pool->lock);
+  if (status == TRILHA_OK && slot->use != TRILHA_PG_INSPECT && (slot->connected || !any_connected(pool))) {
+    pool->starts++;
+    pool->pressure_ns = 0;
+  }
   slot->connected = status == TRILHA_OK;
   if (slot->connected) set_starved(pool, false);
   pthread_mutex_unlock(&pool->lock);

@@ -56,6 +56,7 @@ struct trilha_pg_pool {
   unsigned demand;                /* the most connections that the members can use at once */
   uint64_t epoch;                 /* a connection of an earlier one is replaced before its next use */
   trilha_deadline full_until;     /* the server refused one more connection: none is tried until then */
+  uint64_t starts;                /* how often it has opened its only connection, or replaced one that had ended */
   int64_t pressure_ns;            /* how long callers have recently waited for the pool to grow */
   int64_t pressure_at_ns;         /* when that was last updated */
   trilha_deadline review_at;      /* when the connections that were hardly used are closed */

@@ -247,7 +247,7 @@ typedef struct trilha_pg_store {
       variant; /* for trilha_pg_step; TRILHA_PG_VARIANTS_MAX: the pool has too many schemas to prepare for this one */
   int64_t profile; /* not 0; equal for stores whose writers give a session the same settings */
   unsigned reader_count;
-  uint64_t uses; /* how often it has asked the pool for a connection; guarded by the pool's lock */
+  uint64_t uses, starts; /* its requests for a connection since the pool had so many starts; under the pool's lock */
   uint64_t generations[TRILHA_PG_POOL_SIZE]; /* of each connection at its last use; for the thread that holds it */
   int64_t lock_timeout_ms, migration_wait_ms, scan_interval_ms;
   bool durable;

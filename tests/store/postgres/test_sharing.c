@@ -233,6 +233,29 @@ static void await_review(trilha_pg_pool *pool) {
   while (trilha_pg_pool_shrink(pool).monotonic_ns == due_ns) trilha_clock_sleep_ms(20);
 }
 
+/* Steady work would get the fourth connection after 200 ms. A busy machine can only lengthen the wait. */
+static void after_an_outage_the_pool_grows_as_slowly_as_at_a_start(void **state) {
+  enum { BASE = 3, STEADY_USES = 40 };
+  fixture *f = *state;
+  trilha_pg_store *stores[BASE + 1];
+  trilha_pg_connection *held[BASE + 1];
+  open_outboxes(f, stores, BASE + 1);
+  for (int i = 0; i < STEADY_USES; i++) trilha_pg_give_back(stores[BASE], take(&stores[BASE]->port, TRILHA_PG_WRITE));
+  assert_int_equal(fixture_number(f->sql,
+                                  "SELECT count(pg_terminate_backend(pid, 60000)) FROM pg_stat_activity WHERE "
+                                  "datname = current_database() AND application_name = 'shared'"),
+                   1);
+  for (int i = 0; i < BASE; i++) {
+    held[i] = take(&stores[i]->port, TRILHA_PG_WRITE);
+    ((trilha_pg_slot *)(void *)held[i])->slow_at = TRILHA_NO_DEADLINE; /* as if many short statements took turns */
+  }
+  const trilha_deadline earliest = trilha_deadline_in_ms(2000);
+  assert_int_equal(trilha_pg_take_writer(stores[BASE], TRILHA_NO_DEADLINE, &held[BASE], NULL), TRILHA_OK);
+  assert_true(trilha_deadline_passed(earliest));
+  for (int i = 0; i <= BASE; i++) trilha_pg_give_back(stores[i], held[i]);
+  for (int i = 0; i <= BASE; i++) trilha_pg_close(stores[i]);
+}
+
 static void the_pool_grows_for_steady_work_keeps_its_connections_meanwhile_and_shrinks_by_itself(void **state) {
   enum { BASE = 3, BUSY = 6 };
   fixture *f = *state;
@@ -682,6 +705,7 @@ int main(void) {
 #define ON_MIGRATED(test) cmocka_unit_test_setup_teardown(test, fixture_migrated, fixture_teardown)
   const struct CMUnitTest tests[] = {
       ON_MIGRATED(a_hundred_stores_work_on_eleven_connections_and_the_last_closes_them),
+      ON_MIGRATED(after_an_outage_the_pool_grows_as_slowly_as_at_a_start),
       ON_MIGRATED(the_pool_grows_for_steady_work_keeps_its_connections_meanwhile_and_shrinks_by_itself),
       ON_MIGRATED(a_full_server_makes_callers_wait_for_the_connections_that_there_are),
       ON_MIGRATED(a_full_server_is_recognised_among_several_hosts),
