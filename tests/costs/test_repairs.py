@@ -37,5 +37,18 @@ def test_bulk_repairs_look_up_each_message_with_and_without_statistics() -> None
         assert not [name for name in few if many[name] > 6 * few[name]]
 
 
+def test_the_retry_of_one_of_the_logs_dead_letters_reads_no_others() -> None:
+    with Scene() as scene:
+        app = scene.app
+        app.install_log()
+        last = app.publish(30 * FEW)[-1]
+        app.sql("INSERT INTO core.dead_letter_queue (id, event_id, sequence_number, colonia, handler_nome, mensagem_erro, ultima_tentativa)"
+                " SELECT sequence_number, event_id, sequence_number, 'a', 'h', 'no', now() FROM core.event_log")
+        [(rows,)] = app.sql("SET LOCAL plan_cache_mode = force_generic_plan", "SET LOCAL enable_seqscan = off", "SET LOCAL enable_bitmapscan = off",
+                            f"DO $$ BEGIN ASSERT EXISTS (SELECT FROM core.dead_letters_take('a', '{{}}', '{{{last}}}', 1, 'test', 1000)); END $$",
+                            "SELECT sum(pg_stat_get_xact_tuples_returned(indexrelid)) FROM pg_index WHERE indrelid = 'core.dead_letter_queue'::regclass")
+        assert int(rows) < FEW, rows
+
+
 if __name__ == "__main__":
     tap.run(globals())

@@ -57,7 +57,7 @@ BEGIN
 END
 $$;
 
--- source: core/dead_letter_settle.sql 24ad004993166b760619ff1923367b4f3a263b0966d7b95197b9d5ff088895b0
+-- source: core/dead_letter_settle.sql f6c99fbc6e921221744d8d24a2f90e9b0dff4000ea3406ba736a54743af18ef0
 
 -- Records the result of a dead letter's retry.
 -- False: the row is not being retried under this token.
@@ -67,7 +67,7 @@ CREATE OR REPLACE FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, 
 DECLARE
     d core.dead_letter_queue%ROWTYPE;
 BEGIN
-    SELECT q.* INTO d FROM core.dead_letter_queue q WHERE q.id = p_id AND q.status = 'retrying' FOR UPDATE;
+    SELECT q.* INTO d FROM core.dead_letter_queue q WHERE q.id = p_id AND q.status || '' = 'retrying' FOR UPDATE;
     IF NOT FOUND THEN RETURN false; END IF;
     -- A statement of its own: joined above, a lease as it stood before the row's lock was waited for would pass.
     PERFORM 1 FROM core.dead_letter_lease l WHERE l.dead_letter_id = p_id AND l.token = p_token;
@@ -117,6 +117,45 @@ BEGIN
     INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
     VALUES ('dead-letter-queue', 'resolved', 'Deleted', 'trilha.dead-letter-queue.purged', p_user, jsonb_build_object('purged', cardinality(chosen), 'age_ms', p_age_ms));
     RETURN cardinality(chosen);
+END
+$$;
+
+-- source: core/dead_letters_take.sql 35bffc6b25e7703a7e99ac855fa44cba9f502dcd1eae2f1b00c6120c0ef9c678
+
+-- Leases dead letters for a retry.
+-- Conditional: SKIP LOCKED and the status in the condition, so that two runs never take one row. Returns ids, in order, and their token.
+CREATE OR REPLACE FUNCTION core.dead_letters_take(p_colonia text, p_types text[], p_ids bigint[], p_limit bigint, p_holder text, p_lease_ms bigint)
+    RETURNS TABLE (id bigint, token bigint, tentativas integer, ultima_tentativa timestamptz, status varchar)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    fresh bigint;
+    chosen bigint[];
+BEGIN
+    -- Two statements: one plan for both would walk all that is pending to find one id. The expressions keep the second on the primary key.
+    IF cardinality(p_ids) = 0 THEN
+        SELECT array_agg(c.id) INTO chosen FROM (
+            SELECT d.id FROM core.dead_letter_queue d
+            WHERE d.colonia = p_colonia AND d.status = 'pendente'
+                AND (cardinality(p_types) = 0
+                    OR (SELECT e.tipo FROM core.event_position_of(d.event_id) e) = ANY (p_types))
+            ORDER BY d.sequence_number LIMIT p_limit FOR UPDATE OF d SKIP LOCKED) c;
+    ELSE
+        SELECT array_agg(c.id) INTO chosen FROM (
+            SELECT d.id FROM core.dead_letter_queue d
+            WHERE d.id = ANY (p_ids) AND d.colonia || '' = p_colonia AND d.status || '' = 'pendente'
+                AND (cardinality(p_types) = 0
+                    OR (SELECT e.tipo FROM core.event_position_of(d.event_id) e) = ANY (p_types))
+            LIMIT p_limit FOR UPDATE OF d SKIP LOCKED) c;
+    END IF;
+    IF chosen IS NULL THEN RETURN; END IF;
+    fresh := core.fencing_token_next();
+    UPDATE core.dead_letter_queue d SET status = 'retrying', tentativas = d.tentativas + 1, ultima_tentativa = clock_timestamp()
+    WHERE d.id = ANY (chosen);
+    INSERT INTO core.dead_letter_lease (dead_letter_id, holder, token, expires_at)
+    SELECT c, p_holder, fresh, clock_timestamp() + p_lease_ms * interval '1 millisecond' FROM unnest(chosen) c
+    ON CONFLICT (dead_letter_id) DO UPDATE SET holder = excluded.holder, token = excluded.token, expires_at = excluded.expires_at, last_attempt = false;
+    -- The calling statement's snapshot has the rows as they were, so the changed columns are returned from here.
+    RETURN QUERY SELECT d.id, fresh, d.tentativas, d.ultima_tentativa, d.status FROM core.dead_letter_queue d WHERE d.id = ANY (chosen) ORDER BY d.sequence_number;
 END
 $$;
 

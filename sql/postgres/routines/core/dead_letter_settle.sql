@@ -6,7 +6,7 @@ CREATE OR REPLACE FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, 
 DECLARE
     d core.dead_letter_queue%ROWTYPE;
 BEGIN
-    SELECT q.* INTO d FROM core.dead_letter_queue q WHERE q.id = p_id AND q.status = 'retrying' FOR UPDATE;
+    SELECT q.* INTO d FROM core.dead_letter_queue q WHERE q.id = p_id AND q.status || '' = 'retrying' FOR UPDATE;
     IF NOT FOUND THEN RETURN false; END IF;
     -- A statement of its own: joined above, a lease as it stood before the row's lock was waited for would pass.
     PERFORM 1 FROM core.dead_letter_lease l WHERE l.dead_letter_id = p_id AND l.token = p_token;

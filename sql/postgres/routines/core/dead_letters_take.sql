@@ -7,7 +7,7 @@ DECLARE
     fresh bigint;
     chosen bigint[];
 BEGIN
-    -- Two statements: one plan for both would walk all that is pending to find one id.
+    -- Two statements: one plan for both would walk all that is pending to find one id. The expressions keep the second on the primary key.
     IF cardinality(p_ids) = 0 THEN
         SELECT array_agg(c.id) INTO chosen FROM (
             SELECT d.id FROM core.dead_letter_queue d
@@ -18,7 +18,7 @@ BEGIN
     ELSE
         SELECT array_agg(c.id) INTO chosen FROM (
             SELECT d.id FROM core.dead_letter_queue d
-            WHERE d.id = ANY (p_ids) AND d.colonia = p_colonia AND d.status = 'pendente'
+            WHERE d.id = ANY (p_ids) AND d.colonia || '' = p_colonia AND d.status || '' = 'pendente'
                 AND (cardinality(p_types) = 0
                     OR (SELECT e.tipo FROM core.event_position_of(d.event_id) e) = ANY (p_types))
             LIMIT p_limit FOR UPDATE OF d SKIP LOCKED) c;
