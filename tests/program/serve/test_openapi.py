@@ -30,7 +30,8 @@ def good_value(chance, name, schema, event_id):
         return chance.choice(schema["examples"])
     if schema.get("type") == "integer":
         return str(chance.randint(schema.get("minimum", 0), schema.get("minimum", 0) + 600))
-    known = {"tipo": ["pedido.criado", "nothing"], "origem": ["loja", "app"], "colonia": ["D-4", "D-9"], "correlacao_id": [CORRELATION],
+    known = {"cause": ["none", "0123456789ab"],
+             "tipo": ["pedido.criado", "nothing"], "origem": ["loja", "app"], "colonia": ["D-4", "D-9"], "correlacao_id": [CORRELATION],
              "correlacaoId": [CORRELATION], "eventId": [event_id, CORRELATION], "event_id": [event_id],
              "action": ["trilha.event-type.registered", "x"], "entity": ["event-type"], "entity_id": ["a"], "from": ["2026-01-01"],
              "source": ["billing", "nowhere"], "messageId": [event_id, CORRELATION], "message_id": [event_id], "worker": ["host:1:x"], "instance": ["host:1:x"],
@@ -60,7 +61,8 @@ def generated(chance, api, path, operation, event_id):
 def bodies(chance, api, operation, event_id):
     """A body by the document's schema, or one that is wrong."""
     schema = resolved(api, operation["requestBody"]["content"]["application/json"]["schema"])
-    known = {"colonia": ["D-4", "x" * 100], "destination": ["erp", "shop"], "reason": ["because", "por quê"], "tenant": ["acme"], "code": ["EXEC_REFUSED"],
+    known = {"cause": ["none", "0123456789ab"],
+             "colonia": ["D-4", "x" * 100], "destination": ["erp", "shop"], "reason": ["because", "por quê"], "tenant": ["acme"], "code": ["EXEC_REFUSED"],
              "before": ["2099-01-01T00:00:00Z"], "stated_at": ["2026-06-15T10:00:05-03:00"], "note": ["x"], "operation_id": ["op-7"],
              "tipo": ["pedido.criado"], "after": ["start", "3"], "error": ["x"], "where": [["pedido=P-1"], ["total=1", "cliente=x"]],
              "origem": ["loja"], "correlacao_id": [CORRELATION], "aggregate_type": ["invoice"], "aggregate_key": ["1"], "apos": ["7"],
