@@ -5,10 +5,11 @@ import { V1, outbox, use } from '../core/api.js';
 import { causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
 import { has, here, href, pick, query, seesLog } from '../core/state.js';
-import { badge, card, code, copyButton, e, empty, h, heading, link, loaded, note, when } from '../core/view.js';
+import { badge, card, code, copyButton, e, empty, h, heading, link, loaded, note, tabs, when } from '../core/view.js';
 import { count, heldBecause, number, t } from '../core/words.js';
 
 const INDENT_MAX = 8,
+  SCREEN_STEPS = 10,
   STORY_MS = 30_000,
   WATCH_MS = 3000;
 
@@ -89,6 +90,11 @@ function delivery(step, one, ids) {
 const stepHref = ({ kind, source, id, tenant_id: tenant, aggregate_key }) =>
   kind === 'delayed' ? href('delayed', { source, tenant, aggregate_key }) : href(kind, { source, id });
 
+/** @param {StoryStep} step */
+const isStuck = (step) => step.deliveries.some((one) => one.stuck);
+/** @param {Story} story */
+const offersFilter = ({ steps, stuck }) => stuck > 0 && steps.length > SCREEN_STEPS;
+
 /** @param {StoryStep[]} steps */
 function tree(steps) {
   const ids = new Set(steps.map(({ id }) => id)),
@@ -97,7 +103,7 @@ function tree(steps) {
     'ol.story',
     steps.map((step) =>
       h(
-        step.deliveries.some((one) => one.stuck) ? 'li.stuck' : 'li',
+        isStuck(step) ? 'li.stuck' : 'li',
         { key: `${step.kind} ${step.source} ${step.id}`, 'aria-level': step.depth + 1 },
         h(
           step.depth > 0 ? 'div.effect' : 'div',
@@ -196,6 +202,7 @@ function title(data) {
       ? [code(id), copyButton(id)]
       : t('Its messages, and all that followed from them.', 'Suas mensagens, e tudo o que decorreu delas.'),
     data && summary(data),
+    data && offersFilter(data) && tabs(['', t('All', 'Todos')], ['stuck', t('Only stuck', 'Só os travados')]),
     source &&
       aggregate_key &&
       h(
@@ -215,7 +222,7 @@ export function story() {
       loaded(resource, (data) => [
         gaps(data),
         data.steps.length > 0
-          ? tree(data.steps)
+          ? tree(offersFilter(data) && query().view === 'stuck' ? data.steps.filter(isStuck) : data.steps)
           : empty(
               t(
                 'No message or event was found. Delivered messages stay until they are purged.',
