@@ -3140,7 +3140,7 @@ components:
       required: [steps, stuck, waiting, gaps, scan, windows]
       additionalProperties: false
       properties:
-        steps: {type: array, items: {$ref: '#/components/schemas/StoryStep'}, description: 'each after its cause, and otherwise oldest first'}
+        steps: {type: array, items: {$ref: '#/components/schemas/StoryStep'}, description: 'each after its cause; the trees with a start first, and then the oldest'}
         stuck: {type: integer, description: steps with a stuck delivery}
         waiting: {type: integer, description: other steps that are not delivered yet}
         gaps:

@@ -1,30 +1,48 @@
 // The messages and events of an aggregate or a correlation id, from all sources, each below its cause.
 /** @import { OutboxMessage, Story, StoryDelivery, StoryGap, StoryStep } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
-import { V1, outbox, use } from '../core/api.js';
+import { ONCE, V1, get, outbox, use, useLoaded } from '../core/api.js';
 import { causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
-import { has, here, href, pick, query, seesLog } from '../core/state.js';
+import { has, here, href, pick, query, queryString, seesLog, state } from '../core/state.js';
 import { badge, card, code, copyButton, e, empty, h, heading, link, loaded, note, tabs, when } from '../core/view.js';
 import { count, heldBecause, number, t } from '../core/words.js';
 
 const INDENT_MAX = 8,
   SCREEN_STEPS = 10,
-  STORY_MS = 30_000,
   WATCH_MS = 3000;
 
 /** @param {string | null} source @param {Pick<StoryStep, 'tenant_id' | 'aggregate_type' | 'aggregate_key'>} row */
 export const storyHref = (source, { tenant_id, aggregate_type, aggregate_key }) =>
   href('story', { source, tenant: tenant_id, aggregate_type, aggregate_key });
 
-/** A story scans every source, so it is read rarely, and again when the message that should move next has moved.
+/** @typedef {Story & { confirmAt?: number }} Reading */
+
+/** @param {Story} [story] */
+const statesOf = (story) =>
+  JSON.stringify(story?.steps.map(({ id, deliveries }) => [id, deliveries.map((one) => one.status)]));
+
+/** The sources are not read in one snapshot, so a story that has changed may lack its newest step.
+ * @param {string} url @param {Reading} [last] @returns {Promise<Reading>} */
+async function read(url, last) {
+  const began = Date.now();
+  /** @type {Story} */
+  const fresh = await get(url);
+  if (statesOf(fresh) === statesOf(last)) return fresh;
+  return { ...fresh, confirmAt: Date.now() + Math.max(WATCH_MS, 10 * (Date.now() - began)) };
+}
+
+/** A story scans every source and may be audited, so it is not polled. The message that should move next is.
  * @returns {Resource<Story>} */
 function useStory() {
-  const path = `${V1}/outbox/story`,
-    parameters = pick('id', 'source', 'tenant', 'aggregate_type', 'aggregate_key', 'scan');
-  /** @type {Resource<Story>} */
-  const resource = use(path, parameters, STORY_MS);
-  if (!resource.data) return use(path, parameters, STORY_MS, '');
+  const url = `${V1}/outbox/story${queryString(pick('id', 'source', 'tenant', 'aggregate_type', 'aggregate_key', 'scan'))}`;
+  /** @param {string} [version] a new one reads the story again */
+  const reading = (version) =>
+    useLoaded(url, (/** @type {Reading | undefined} */ last) => read(url, last), ONCE, version);
+  const resource = reading();
+  if (!resource.data) return reading('');
+  const { confirmAt } = resource.data;
+  if (state.live && confirmAt && confirmAt <= Date.now()) return reading(String(confirmAt));
   const [next] = resource.data.steps
     .flatMap(({ kind, source, id, deliveries }) =>
       kind === 'message' && source ? deliveries.map((one) => ({ ...one, source, id })) : [],
@@ -36,7 +54,7 @@ function useStory() {
   const watched = use(outbox(next.source, 'messages', next.id), {}, WATCH_MS),
     current = watched.data?.deliveries.find(({ destination }) => destination === next.destination);
   return current && current.status !== next.status
-    ? use(path, parameters, STORY_MS, JSON.stringify([next.id, next.status, current]))
+    ? reading(JSON.stringify([next.id, next.status, current]))
     : resource;
 }
 
@@ -200,7 +218,10 @@ function title(data) {
     (names.join(' / ') || t('Story', 'História')) + (owner && owner !== 'default' ? ` · ${owner}` : ''),
     id
       ? [code(id), copyButton(id)]
-      : t('Its messages, and all that followed from them.', 'Suas mensagens, e tudo o que decorreu delas.'),
+      : t(
+          'Its messages, and all that shares their correlation ids.',
+          'Suas mensagens, e tudo o que tem os mesmos ids de correlação.',
+        ),
     data && summary(data),
     data && offersFilter(data) && tabs(['', t('All', 'Todos')], ['stuck', t('Only stuck', 'Só os travados')]),
     source &&

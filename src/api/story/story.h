@@ -86,7 +86,7 @@ typedef struct trilha_story_gap {
 } trilha_story_gap;
 
 typedef struct trilha_story {
-  trilha_story_step *steps;      /* each after its cause, and otherwise oldest first */
+  trilha_story_step *steps;      /* each after its cause; the trees with a start first, and then the oldest */
   trilha_story_gap *gaps;        /* by kind; NULL: the story is complete */
   int64_t count, stuck, waiting; /* steps; one that is stuck does not count as waiting */
   int64_t scan, windows;         /* the limit of the scans, and their statements */

@@ -95,6 +95,13 @@ trilha_status trilha_story_arrange(trilha_story *story, trilha_error *err) {
     one->parent->child = one;
   }
   trilha_story_step **end = &story->steps;
+  /* One request may have placed many orders. The one that was asked for comes first. */
+  for (size_t i = 0; i < count; i++) {
+    node *root = oldest_first[i];
+    if (!root->step->is_start || root->is_listed) continue;
+    for (size_t climbed = 0; root->parent != NULL && climbed < count; climbed++) root = root->parent;
+    if (root->parent == NULL) end = list_tree(root, end);
+  }
   for (size_t i = 0; i < count; i++)
     if (oldest_first[i]->parent == NULL) end = list_tree(oldest_first[i], end);
   for (size_t i = 0; i < count; i++) end = list_tree(oldest_first[i], end); /* the cycles */

@@ -120,6 +120,7 @@ def test_a_key_a_message_and_a_correlation_id_lead_to_one_chain() -> None:
         for query in ("aggregate_key=none", ORDER + "&source=billing", ORDER + "&aggregate_type=invoice", "id=none", f"id={uuid.uuid4()}"):
             assert (outline(story := shop.story(query)), story["gaps"]) == ([], []), query
         shop.enqueue("billing", "invoice.copied", "i-3", message_id="4713abce" + OTHER[8:])
+        assert outline(shop.story("aggregate_key=i-3")) == [(0, "invoice.copied", "mail Pending"), *CHAIN]
         for query, status in (("", 400), ("id=", 400), ("aggregate_key=%00", 400), (ORDER + "&scan=0", 400), (ORDER + "&source=none", 404), ("id=4713", 409)):
             shop.story(query, status=status)
         for line, status, text in (("4713 --story", 1, "found no message"), ("4711 --story --attempts", 2, "--attempts"),

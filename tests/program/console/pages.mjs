@@ -349,6 +349,7 @@ const cases = {
     await search(CORRELATION, 'Story');
     await see(page.locator('.story'), 'invoice / INV 7');
     for (const old of [`trace?id=${CORRELATION}`, `messages?source=billing&correlation_id=${CORRELATION}`]) {
+      await show(page, 'types');
       await show(page, old);
       assert.equal(new URL(page.url()).hash, `#/story?id=${CORRELATION}`);
     }

@@ -99,7 +99,7 @@ static void put_commands(const trilha_cli_targets *t, const trilha_story_step *s
     return;
   }
   if (one->error_code.data != NULL)
-    put_command(t->cli, &advice, "trilha outbox show %s --answers --reason diagnosis", id);
+    put_command(t->cli, &advice, "trilha outbox show %s --errors --reason diagnosis", id);
   if (one->held.data != NULL)
     put_command(t->cli, &advice, "trilha status");
   else if (one->can_retry)
