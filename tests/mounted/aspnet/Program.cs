@@ -24,13 +24,13 @@ services.AddTrilha<ShopDb>("shop", t =>
     if (settings.Log)
         t.WithAudit();
     if (settings.Billing is not null)
-        t.Handle<InvoiceIssued, Ship>();
+        t.Message<OrderPlaced>("shop.order.placed", to: "billing").Handle<InvoiceIssued, Ship>();
 });
 if (settings.Billing is not null)
 {
     services.AddDbContext<BillingDb>(o => o.UseNpgsql(database));
     services.AddTrilha<BillingDb>("billing", t =>
-        t.Message<InvoiceIssued>("billing.invoice.issued").Handle<OrderPlaced, Issue>()
+        t.Message<InvoiceIssued>("billing.invoice.issued", to: "shop").Handle<OrderPlaced, Issue>()
     );
 }
 if (settings.Relay)
