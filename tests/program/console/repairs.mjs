@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { Site, TIMEOUT_MS, launchBrowser, show, until } from './site.mjs';
+import { Site, TIMEOUT_MS, launchBrowser, show, until, violations } from './site.mjs';
 
 const site = new Site(process.argv[2]), browser = await launchBrowser();
 const page = await browser.newPage({ locale: 'en' }), dialog = page.locator('dialog'), errors = [];
@@ -118,6 +118,20 @@ const cases = {
     assert.deepEqual(open(), ['4']);
     await show(page, 'dead-letters?status=dismissed');
     assert.equal(await page.locator('.badge', { hasText: 'Dismissed' }).count(), 3);
+  },
+
+  async dead_letters_with_one_text_are_dismissed_by_their_cause() {
+    site.publish('{"note": "refused"}');
+    await until(() => rows('dlq list --status pendente').length === 2);
+    site.sql('', "INSERT INTO core_dead_letter_cause VALUES (5, 'aaaaaaaaaaaa', 'TypeError', 'Ledger.<b>book (ledger.js:7:3)')");
+    await reload('dead-letters');
+    const group = page.getByRole('row').filter({ hasText: 'TypeError in Ledger.<b>book' });
+    await button(group, 'Dismiss group').waitFor();
+    assert.deepEqual(await violations(page), []);
+    await button(group, 'Dismiss group').click();
+    await see(dialog, 'This dismisses 1 dead letter.');
+    await confirm('Dismiss');
+    assert.deepEqual(rows('dlq list --status pendente').map(({ id }) => id), ['4']);
   },
 
   async a_stopped_consumer_is_retired_after_a_count() {
