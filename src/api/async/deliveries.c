@@ -341,6 +341,7 @@ trilha_status trilha_async_begin(trilha_async *async, uint64_t delivery, int tim
   if (d != NULL && d->end_by_ns != 0 && d->timeout_ms > d->default_timeout_ms) d->timeout_ms = d->default_timeout_ms;
   const bool begins = d != NULL && !waited_too_long(d, d->timeout_ms);
   if (begins && !d->overdue) restart_clock(async, d);
+  if (begins && d->sending != NULL) trilha_sending_set_queued(d->sending, false);
   if (begins && ret_timeout_ms != NULL) *ret_timeout_ms = d->timeout_ms;
   if (!begins && d != NULL) trilha_async_abandon(async, d, TRILHA_ASYNC_CANCELLED, &ended);
   TRILHA_BUFFER_SCOPED extended = {0}; /* the colony, if a consumer's call may take longer than the colony's limit */

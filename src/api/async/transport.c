@@ -133,6 +133,7 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
     d->node.item.failed_before = trilha_sending_failed_before(sending);
     d->finish = finish;
     d->sending = sending;
+    trilha_sending_set_queued(sending, async->options.explicit_begin);
     trilha_async_offer(async, d);
     set_limits(to, d, envelope->timeout_ms);
   }

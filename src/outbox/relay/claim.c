@@ -110,6 +110,7 @@ static void plan_next(trilha_relay_round *round, bool found, trilha_text after) 
       .after = after, .found = found, .partial = round->floors.floored, .shut = round->gate.shut};
   const trilha_usual_plan plan =
       trilha_claim_schedule_note_usual(&round->schedule, &result, trilha_clock_monotonic_ns());
+  trilha_batching_note_claim(&round->batching);
   if (plan.action == TRILHA_PLAN_RESCAN) round->floors.all_first = true;
   if (plan.action != TRILHA_PLAN_WAIT) return;
   trilha_watch_arm(&round->watch, 0, plan.pause_ms);
@@ -279,6 +280,8 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
   size_t count = group->count;
   group->open = *ret_count = count;
   trilha_relay_window_note_claim(round, group);
+  if (trilha_relay_may_postpone(round))
+    for (size_t i = 0; i < count; i++) trilha_batching_note_tenant(&round->batching, group->leases[i].tenant_id);
   for (size_t i = 0; i < count; i++) enter(&group->lanes[i]);
   if (!trilha_relay_trusts_lease(round->worker, group->leases)) trilha_relay_give_back(round);
   /* Before the admitted suspect begins, or its crash would count against the postponed ones. */

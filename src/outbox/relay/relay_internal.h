@@ -10,6 +10,7 @@
 #include "base/owner_file.h"
 #include "base/suspects.h"
 #include "os/os.h"
+#include "policy/batching.h"
 #include "policy/policy.h"
 #include "policy/schedule.h"
 #include "relay/relay.h"
@@ -100,6 +101,7 @@ struct trilha_sending {
   bool lease_lost;                       /* a renewal during its call was refused */
   bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
   bool of_handler;                                /* likewise */
+  atomic_bool queued;                             /* likewise */
   int64_t overdue_since_ns; /* the start of a call that has passed its limit; 0: it has not. In in_flight.c's lock */
 };
 
@@ -206,6 +208,8 @@ struct trilha_relay_round {
   trilha_relay_worker *worker;
   const trilha_transport *transport;
   trilha_claim_schedule schedule;
+  trilha_batching batching;
+  trilha_postponed postponed; /* in its last turn */
   trilha_relay_queue waiting, finished;
   size_t open, sending;          /* lanes under lease; calls of the transport under way */
   size_t window;                 /* most lanes under lease at once, now: window.c */
@@ -425,6 +429,10 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
                                  trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_close_lane(trilha_sending *lane);
 void trilha_relay_free_cached_group(trilha_relay_round *round);
+
+/* postpone.c */
+bool trilha_relay_may_postpone(const trilha_relay_round *round);
+trilha_postponed trilha_relay_postponed(const trilha_relay_round *round);
 
 /* suspects.c. The first three take a lane that was just claimed. */
 void trilha_relay_shorten_suspect_run(trilha_sending *lane);

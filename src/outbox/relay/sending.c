@@ -39,6 +39,10 @@ void trilha_sending_defer(trilha_sending *sending, int64_t lasted_ms) {
   sending->lasted_ms = lasted_ms;
 }
 
+void trilha_sending_set_queued(trilha_sending *sending, bool queued) {
+  atomic_store_explicit(&sending->queued, queued, memory_order_relaxed);
+}
+
 void trilha_sending_set_crashed(trilha_sending *sending) {
   sending->crashed = true;
 }

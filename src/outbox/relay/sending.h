@@ -39,6 +39,8 @@ void trilha_sending_set_unreachable(trilha_sending *sending);
 void trilha_sending_set_handler_failed(trilha_sending *sending);
 /* Copies the cause of the failure that follows, which may be NULL. */
 void trilha_sending_set_cause(trilha_sending *sending, const trilha_cause *cause);
+/* Whether the message waits for a free handler. */
+void trilha_sending_set_queued(trilha_sending *sending, bool queued);
 /* The call that began at this monotonic time has passed its time limit, and still runs. */
 void trilha_sending_set_overdue(trilha_sending *sending, int64_t started_ns);
 /* The result's `held` and `retry_after_ms` hold the message's tenant, and not the whole destination. */

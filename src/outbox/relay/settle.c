@@ -159,6 +159,7 @@ static trilha_status write_down(trilha_relay_round *round, trilha_error *err) {
 static void close_settled(trilha_relay_round *round) {
   const int64_t now_ns = trilha_clock_monotonic_ns();
   round->settled_ms = now_ns / 1000000;
+  trilha_batching_note_settlement(&round->batching, now_ns);
   for (trilha_sending *lane = trilha_relay_take(&round->finished); lane != NULL;
        lane = trilha_relay_take(&round->finished)) {
     trilha_claim_schedule_note_settled(&round->schedule, lane->ticket.paid != TRILHA_PAID_NOTHING, lane->slow, now_ns);

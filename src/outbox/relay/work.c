@@ -32,6 +32,7 @@ static void collect(trilha_relay_worker *w) {
 
 /* Together with others that end soon: one transaction for many. */
 static bool is_time_to_settle(const trilha_relay_round *round) {
+  if (round->postponed != TRILHA_POSTPONE_NOTHING) return false;
   if (round->send_heads != NULL && round->finished.count >= TRILHA_RELAY_LANES_FIRST) return true; /* a whole batch */
   return round->finished.count > 0 &&
          (round->finished.count == round->open || 2 * round->finished.count >= round->window ||
@@ -44,6 +45,11 @@ static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
   if (status == TRILHA_OK) trilha_relay_store_answered(round->worker);
   if (status == TRILHA_OK) round->worker->restart_pause_ms = 0;
   return status;
+}
+
+static bool may_claim(const trilha_relay_round *round) {
+  return trilha_relay_takes_more(round->worker->relay) && !round->worker->erasures.due &&
+         round->postponed != TRILHA_POSTPONE_BOTH;
 }
 
 static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
@@ -65,8 +71,9 @@ static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   trilha_relay_renew_waiting(round);
   trilha_relay_renew_calls(round);
   trilha_relay_dispatch(round);
+  round->postponed = trilha_relay_postponed(round);
   if (is_time_to_settle(round)) status = settle(round, err);
-  if (status == TRILHA_OK && trilha_relay_takes_more(relay) && !round->worker->erasures.due) status = claim(round, err);
+  if (status == TRILHA_OK && may_claim(round)) status = claim(round, err);
   if (status == TRILHA_OK) trilha_relay_dispatch(round); /* before the next destination waits for the database */
   return status;
 }
@@ -106,11 +113,14 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
     const trilha_relay_round *round = &w->rounds[i];
     bool full = trilha_relay_window_room(round) == 0;
     if (may_begin(round) || is_time_to_settle(round)) return trilha_deadline_in_ms(0);
-    if (round->finished.count > 0) next = trilha_deadline_earlier(next, round->settle_by);
+    if (round->postponed != TRILHA_POSTPONE_NOTHING) /* a handler's start wakes nobody */
+      next = trilha_deadline_earlier(next, trilha_deadline_in_ms(TRILHA_RELAY_SETTLE_AFTER_MS));
+    else if (round->finished.count > 0)
+      next = trilha_deadline_earlier(next, round->settle_by);
     if (round->waiting.count > 0) next = trilha_deadline_earlier(next, round->renew_by);
     next = trilha_deadline_earlier(next, trilha_relay_next_renewal(round));
     next = trilha_deadline_earlier(next, trilha_relay_prefetch_expiry(round));
-    if (full || w->erasures.due || !trilha_relay_takes_more(w->relay)) continue;
+    if (full || !may_claim(round)) continue;
     next = trilha_deadline_earlier(
         next, (trilha_deadline){trilha_claim_schedule_due_ns(&round->schedule, round->gate.any_throttled)});
   }

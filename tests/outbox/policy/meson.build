@@ -8,3 +8,5 @@ foreach store : stores_of_tests
 endforeach
 test('policy-schedule', executable('test_schedule', 'test_schedule.c', dependencies : [dep_policy, dep_cmocka]),
   protocol : 'tap', suite : ['policy', 'plain'], env : ['CMOCKA_MESSAGE_OUTPUT=TAP'])
+test('policy-batching', executable('test_batching', 'test_batching.c', dependencies : [dep_policy, dep_cmocka]),
+  protocol : 'tap', suite : ['policy', 'plain'], env : ['CMOCKA_MESSAGE_OUTPUT=TAP'])
