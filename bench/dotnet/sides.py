@@ -55,16 +55,17 @@ class Gauge(ctypes.Structure):
 
 
 class Server(contextlib.ExitStack):
-    """A PostgreSQL of the profile "hosted" or "loopback"."""
+    """A PostgreSQL of the profile "hosted" or "loopback". The first has delays, which `stretch` multiplies."""
 
-    def __init__(self, build: pathlib.Path, profile: str) -> None:
+    def __init__(self, build: pathlib.Path, profile: str, stretch: int = 1) -> None:
         super().__init__()
         self.build, self.profile, self.hosted = build, profile, profile == "hosted"
+        self.stretch = stretch
         self.dotnet = subprocess.check_output([ROOT / "tools/install-dotnet"], text=True).strip() + "/dotnet"
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="trilha-bench-"))
         tool, options = ROOT / "tools/private-postgres", ["--owner", str(os.getpid())]
         if self.hosted:
-            Gauge.create(self.folder / "flushes", COMMIT_US)
+            Gauge.create(self.folder / "flushes", stretch * COMMIT_US)
             options += ["--preload", shutil.copy(build / "bench/slow_flush.so", str(self.folder))]  # the server's user may not reach the build
         self.url = urllib.parse.urlsplit(subprocess.check_output([tool, "start", self.folder, *options], text=True).strip())
         self.callback(lambda: subprocess.run([tool, "stop", self.folder], check=True))
@@ -81,7 +82,7 @@ class Side(contextlib.ExitStack):
         postgres.query(server.url.geturl(), f"CREATE DATABASE {name}")
         postgres.query(self.url, TABLES)
         self.callback(postgres.query, server.url.geturl(), f"DROP DATABASE {name} WITH (FORCE)")  # or autovacuum would run during later parts
-        self.trips = Gauge.create(server.folder / name, ROUND_TRIP_US)
+        self.trips = Gauge.create(server.folder / name, server.stretch * ROUND_TRIP_US)
         if server.hosted:
             port = int(read_number(self.spawn([server.build / "bench/hosted_proxy", str(port), server.folder / name], {})))
         self.login = f"Host=127.0.0.1;Port={port};Username={server.url.username};Password={server.url.password};Database={name}"
@@ -127,6 +128,10 @@ class Side(contextlib.ExitStack):
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):
                 times[pid] = int(pathlib.Path(f"/proc/{pid}/schedstat").read_text().split()[0]) / 1e9
         return times
+
+    def application_cpu_s(self) -> float:
+        user, system = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()[11:13]
+        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
     def resident_mib(self) -> float:
         return int(re.findall(r"VmRSS:\s+(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text())[0]) / 1024
