@@ -73,18 +73,21 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
     private WriteRequest RequestFor(Session session, Outgoing outgoing)
     {
         var messages = outgoing.Messages;
+        var immediate = messages.FindAll(message => message.Headers.DueAt is null);
+        var delayed = messages.FindAll(message => message.Headers.DueAt is not null);
         // An enqueue locks its aggregate, so a fixed order keeps two saves from deadlocking. The sort is stable.
-        List<OutgoingMessage> immediate =
-        [
-            .. messages
-                .Where(message => message.Headers.DueAt is null)
-                .OrderBy(message => message.Headers.TenantId, StringComparer.Ordinal)
-                .ThenBy(message => message.Aggregate.Type, StringComparer.Ordinal)
-                .ThenBy(message => message.Aggregate.Key, StringComparer.Ordinal),
-        ];
-        List<OutgoingMessage> delayed = [.. messages.Where(message => message.Headers.DueAt is not null)];
-
-        Module.Checks.ReportLosses(Host.Logger, messages.SelectMany(message => message.Losses));
+        if (immediate.Count > 1)
+        {
+            immediate =
+            [
+                .. immediate
+                    .OrderBy(message => message.Headers.TenantId, StringComparer.Ordinal)
+                    .ThenBy(message => message.Aggregate.Type, StringComparer.Ordinal)
+                    .ThenBy(message => message.Aggregate.Key, StringComparer.Ordinal),
+            ];
+        }
+        if (messages.Exists(message => message.Losses.Count > 0))
+            Module.Checks.ReportLosses(Host.Logger, messages.SelectMany(message => message.Losses));
         var routes = Module.Checks.RoutesToCheck(session.Connection, messages);
         return new(Module, routes, immediate, delayed, outgoing.Audit) { RootRows = outgoing.RootRows };
     }

@@ -11,9 +11,12 @@ internal sealed class ProducerChecks(ModuleDefinition module)
     // A route that has been seen can only become a removed one, so a later check only adds a warning.
     private const int RouteIntervalMs = 1000;
 
+    // For so long after that, one save's check stands for the others. If it fails, every save checks again.
+    private const int RecheckMs = 250;
+
     private readonly Sampler<Type> sampler = new();
     private readonly ConcurrentDictionary<string, bool> reportedLosses = new();
-    private readonly ConcurrentDictionary<(string Database, Route Route), (RouteState State, long NextAt)> routes =
+    private readonly ConcurrentDictionary<(string Database, Route Route), KnownRoute> routes =
         new();
 
     public IReadOnlyCollection<string> FindLosses(object message, Type declared, string payload) =>
@@ -29,13 +32,13 @@ internal sealed class ProducerChecks(ModuleDefinition module)
     public List<Route> RoutesToCheck(DbConnection connection, List<OutgoingMessage> messages)
     {
         var (database, now) = (DatabaseOf(connection), Environment.TickCount64);
-        var names = messages.Select(message => message.Definition.Name).ToHashSet();
-        return
-        [
-            .. module.Routes.Where(route =>
-                names.Contains(route.Message) && routes.GetValueOrDefault((database, route)).NextAt <= now
-            ),
-        ];
+        List<Route> due = [];
+        foreach (var route in module.Routes)
+        {
+            if (messages.Exists(message => message.Definition.Name == route.Message) && TakeCheck((database, route), now))
+                due.Add(route);
+        }
+        return due;
     }
 
     /// <summary>Remembers the routes that permit a save, and warns of each that has stopped being installed.</summary>
@@ -45,7 +48,7 @@ internal sealed class ProducerChecks(ModuleDefinition module)
         {
             var key = (DatabaseOf(connection), route);
             var isKnown = routes.TryGetValue(key, out var last) && last.State == state;
-            routes[key] = (state, Environment.TickCount64 + RouteIntervalMs);
+            routes[key] = new(state, Environment.TickCount64 + RouteIntervalMs);
             if (!isKnown && state == RouteState.Removed)
                 logger.RouteRemoved(module.Name, route.Message, route.Destination);
             if (!isKnown && state == RouteState.Unreadable)
@@ -54,4 +57,13 @@ internal sealed class ProducerChecks(ModuleDefinition module)
     }
 
     private static string DatabaseOf(DbConnection connection) => $"{connection.DataSource}/{connection.Database}";
+
+    private bool TakeCheck((string Database, Route Route) key, long now)
+    {
+        if (!routes.TryGetValue(key, out var known) || now >= known.NextAt + RecheckMs)
+            return true;
+        return now >= known.NextAt && !known.IsRechecked && routes.TryUpdate(key, known with { IsRechecked = true }, known);
+    }
+
+    private readonly record struct KnownRoute(RouteState State, long NextAt, bool IsRechecked = false);
 }

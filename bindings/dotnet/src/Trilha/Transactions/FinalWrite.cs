@@ -22,7 +22,11 @@ internal sealed class FinalWrite(
     public required Action<RouteState[]> RoutesChecked { get; init; }
 
     /// <summary>Passes on the result of the routes' check, which is empty if the answer was lost.</summary>
-    public void Committed() => RoutesChecked(routeStates);
+    public void Committed()
+    {
+        if (routeStates.Length > 0)
+            RoutesChecked(routeStates);
+    }
 
     public async Task SendAsync(Session session, string commitSql, ServerNotices notices)
     {
@@ -30,7 +34,8 @@ internal sealed class FinalWrite(
         List<string> statements = [.. write.Statements];
         if (report.HasStandby && cancellationToken.CanBeCanceled)
             statements.Add(TransactionReport.CallSql(schema));
-        statements.Add(commitSql);
+        // Any statement fails in an aborted transaction, so without a standby the write's own are enough.
+        statements.Add(report.HasStandby || statements.Count == 0 ? commitSql : "COMMIT");
 
         using var command = session.CreateCommand(string.Join(";\n", statements), write.Parameters);
         using CancellationTokenSource grace = new();
