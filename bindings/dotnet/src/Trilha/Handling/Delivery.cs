@@ -272,6 +272,8 @@ internal sealed class Delivery(
     private async Task<List<Subscription>> ClaimHandlersAsync(TransactionRecord? record)
     {
         var due = destination.HandlersOf(context).ToList();
+        if (due.TrueForAll(each => each.Handler.Destination == destination.Name))
+            return due;
         foreach (var other in due.Select(each => each.Handler.Destination).Except([destination.Name]).ToList())
         {
             // The InMemory provider has no inbox, and no backlog either.

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 
 namespace Trilha;
 
@@ -22,6 +23,8 @@ internal sealed class HandlerSlots(int count, bool holdsWriteLock = false, PoolS
 
     /// <summary>The tenant of each running handler.</summary>
     public IReadOnlyList<string> Running => running;
+
+    public int RunningOf(string tenant) => CollectionsMarshal.AsSpan(running).Count(tenant);
 
     /// <summary>Returns false if it was cancelled first. After true, call <see cref="LeaveAsync"/>.</summary>
     public async Task<bool> EnterAsync(string tenant, CancellationToken cancellationToken)
@@ -65,29 +68,38 @@ internal sealed class HandlerSlots(int count, bool holdsWriteLock = false, PoolS
     // A free slot goes to the destination that has the fewest running.
     private void Admit()
     {
-        IEnumerable<HandlerSlots> all = share?.Members ?? [this];
-        while (
-            all.Where(each => each.waiting.Count > 0).OrderBy(each => each.running.Count).Any(each => each.AdmitOne())
-        ) { }
+        List<HandlerSlots> all = share?.Members ?? [this];
+        for (var admitted = true; admitted; )
+        {
+            admitted = all.FindAll(each => each.waiting.Count > 0 && each.running.Count < each.Count) switch
+            {
+                [] => false,
+                [var only] => only.AdmitOne(),
+                var several => several.OrderBy(each => each.running.Count).Any(each => each.AdmitOne()),
+            };
+        }
     }
 
     private bool AdmitOne()
     {
-        if (running.Count == count)
-            return false;
-        var load = running.CountBy(tenant => tenant).ToDictionary();
-        var isWithinShare = share?.RuleFor(this) ?? (_ => true);
-        var allowed = waiting.Where(each =>
-            load.GetValueOrDefault(each.Tenant) < LimitOf(each.Tenant, count) && isWithinShare(each.Tenant)
-        );
-        var next = allowed.OrderBy(each => load.GetValueOrDefault(each.Tenant)).FirstOrDefault();
-        if (next.Admitted is null)
+        var (next, fewest, previous) = (-1, int.MaxValue, (string?)null);
+        for (var index = 0; index < waiting.Count && fewest > 0; index++)
+        {
+            var tenant = waiting[index].Tenant;
+            if (tenant == previous)
+                continue;
+            previous = tenant;
+            var own = RunningOf(tenant);
+            if (own < fewest && own < LimitOf(tenant, count) && share?.Allows(this, tenant) != false)
+                (next, fewest) = (index, own);
+        }
+        if (next < 0)
             return false;
         if (idle.Elapsed > Gap)
             busy.Restart();
-        waiting.Remove(next);
-        running.Add(next.Tenant);
-        next.Admitted.SetResult(true);
+        running.Add(waiting[next].Tenant);
+        waiting[next].Admitted.SetResult(true);
+        waiting.RemoveAt(next);
         return true;
     }
 }

@@ -16,27 +16,24 @@ internal sealed class PoolShare(int size, int destinations)
 
     private int EqualPart => Math.Max(1, size / destinations);
 
-    /// <summary>Returns a test of whether a tenant may start another handler at that destination now.</summary>
-    public Func<string, bool> RuleFor(HandlerSlots destination)
+    /// <summary>Whether the tenant may start another handler at that destination now.</summary>
+    public bool Allows(HandlerSlots destination, string tenant)
     {
         var (running, free) = (destination.Running, size - Members.Sum(member => member.Running.Count));
         if (running.Count == 0 || free <= 0)
-            return _ => running.Count == 0;
-        var here = running.CountBy(tenant => tenant).ToDictionary();
-        var everywhere = Members.SelectMany(member => member.Running).CountBy(tenant => tenant).ToDictionary();
-        return tenant =>
-        {
-            var own = here.GetValueOrDefault(tenant);
-            // One tenant may have taken all that the destination can get.
-            if (own == 0 && here.Count == 1)
-                return true;
-            return (running.Count < EqualPart || running.Count < free)
-                && (own == 0 || IsUnnamed(tenant) || everywhere[tenant] < free || IsWithinPart(tenant, own));
-        };
-
+            return running.Count == 0;
+        var own = destination.RunningOf(tenant);
+        // One tenant may have taken all that the destination can get.
+        if (own == 0 && destination.RunningOf(running[0]) == running.Count)
+            return true;
+        if (running.Count >= EqualPart && running.Count >= free)
+            return false;
+        if (own == 0 || IsUnnamed(tenant))
+            return true;
         // What a tenant has borrowed elsewhere counts, or its equal parts would take the slots that it has left.
-        bool IsWithinPart(string tenant, int own) =>
-            own < HandlerSlots.LimitOf(tenant, EqualPart) && everywhere[tenant] < HandlerSlots.LimitOf(tenant, size);
+        var everywhere = Members.Sum(member => member.RunningOf(tenant));
+        return everywhere < free
+            || (own < HandlerSlots.LimitOf(tenant, EqualPart) && everywhere < HandlerSlots.LimitOf(tenant, size));
     }
 
     private static bool IsUnnamed(string tenant) => tenant == MessageHeaders.DefaultTenant;
