@@ -37,7 +37,9 @@ internal sealed class DroppedEnqueues(TrackedEntities entities)
     /// <summary>Forgets those that these messages stand for. Only stored rows of one table can be told apart: a retry may give a new entity another key.</summary>
     public void ReplaceWith(IEnumerable<PendingMessage> stored)
     {
-        foreach (var group in stored.TakeWhile(_ => dropped.Count > 0).ToLookup(each => each.Value.GetType(), RowOf))
+        if (dropped.Count == 0)
+            return;
+        foreach (var group in stored.ToLookup(each => each.Value.GetType(), RowOf))
         {
             var (rows, tables) = (group.ToHashSet(), group.Select(row => row?.Type).ToHashSet());
             dropped.RemoveAll(each =>
@@ -61,6 +63,8 @@ internal sealed class DroppedEnqueues(TrackedEntities entities)
     public void Saved(SaveBatch batch)
     {
         bulkWrites.Clear();
+        if (batch.Actions.Count == 0)
+            return;
         Remember(batch.Actions.Where(each => each.Value == SaveAction.Drop).Select(each => each.Key));
         ReplaceWith(batch.Actions.Keys.Where(batch.Stores));
     }

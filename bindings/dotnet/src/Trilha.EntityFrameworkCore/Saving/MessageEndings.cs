@@ -9,6 +9,8 @@ internal sealed class MessageEndings(Producer producer)
 
     public void Saved(SaveBatch batch)
     {
+        if (batch.Actions.Count == 0)
+            return;
         foreach (var messages in batch.Actions.GroupBy(each => each.Value, each => each.Key))
         {
             End(
@@ -29,6 +31,8 @@ internal sealed class MessageEndings(Producer producer)
     public void Unsaved(IEnumerable<PendingMessage> messages, Func<PendingMessage, bool> isExpected)
     {
         var byWarning = messages.ToLookup(message => !message.IsGivenUp && !isExpected(message));
+        if (byWarning.Count == 0)
+            return;
         End(byWarning[false], Logger.MessagesDiscarded);
         End(byWarning[true].Where(message => message.Origin == MessageOrigin.Collected), Logger.EventsNotSaved);
         End(byWarning[true].Where(message => message.Origin != MessageOrigin.Collected), Logger.MessagesNotSaved);
@@ -36,6 +40,8 @@ internal sealed class MessageEndings(Producer producer)
 
     public void Log(IEnumerable<PendingMessage> messages, Action<IEnumerable<string>> log)
     {
+        if (messages is List<PendingMessage> { Count: 0 })
+            return;
         var types = messages.Select(message => message.Value.GetType()).Distinct().Where(IsTaken).ToList();
         if (types.Count > 0)
             log(types.ConvertAll(type => type.Name));
