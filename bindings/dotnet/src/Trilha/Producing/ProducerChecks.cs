@@ -16,8 +16,7 @@ internal sealed class ProducerChecks(ModuleDefinition module)
 
     private readonly Sampler<Type> sampler = new();
     private readonly ConcurrentDictionary<string, bool> reportedLosses = new();
-    private readonly ConcurrentDictionary<(string Database, Route Route), KnownRoute> routes =
-        new();
+    private readonly ConcurrentDictionary<(string Database, Route Route), KnownRoute> routes = new();
 
     public IReadOnlyCollection<string> FindLosses(object message, Type declared, string payload) =>
         sampler.Takes(message.GetType()) ? ReadBack.FindLosses(message, declared, payload, module.Json) : [];
@@ -35,7 +34,10 @@ internal sealed class ProducerChecks(ModuleDefinition module)
         List<Route> due = [];
         foreach (var route in module.Routes)
         {
-            if (messages.Exists(message => message.Definition.Name == route.Message) && TakeCheck((database, route), now))
+            if (
+                messages.Exists(message => message.Definition.Name == route.Message)
+                && TakeCheck((database, route), now)
+            )
                 due.Add(route);
         }
         return due;
@@ -62,7 +64,9 @@ internal sealed class ProducerChecks(ModuleDefinition module)
     {
         if (!routes.TryGetValue(key, out var known) || now >= known.NextAt + RecheckMs)
             return true;
-        return now >= known.NextAt && !known.IsRechecked && routes.TryUpdate(key, known with { IsRechecked = true }, known);
+        return now >= known.NextAt
+            && !known.IsRechecked
+            && routes.TryUpdate(key, known with { IsRechecked = true }, known);
     }
 
     private readonly record struct KnownRoute(RouteState State, long NextAt, bool IsRechecked = false);
