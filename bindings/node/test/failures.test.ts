@@ -1,12 +1,13 @@
 // How a handler's failure is found and repaired.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { Consume, type Payload, Subscribe } from 'trilha/nestjs';
 import { OnOutboxMessage } from 'trilha/outbox/nestjs';
 import { waitForOutbox } from 'trilha/testing';
 import { startApplication } from './application.js';
 import { enqueue } from './enqueue.js';
-import { PATIENCE_MS, freshBus, onPostgres, publish, range, settled, sql, until } from './fixture.js';
+import { PATIENCE_MS, PROGRAM, freshBus, onPostgres, publish, range, settled, sql, until } from './fixture.js';
 
 const nameOf = (payload: Payload): string => (payload.customer as { name: string }).name;
 
@@ -70,6 +71,32 @@ test('the log names each failing aggregate whose key looks generated, and health
   assert.deepEqual(keys.sort(), ['***', '4711', '4712']);
   assert.doesNotMatch(JSON.stringify([lines, named('relay.dead_letter')]), /ana@|52998224725/);
   assert.doesNotMatch(JSON.stringify(await bus.health(PATIENCE_MS)), /\/471|ana@|52998224725|RangeError/);
+});
+
+test('status shows two bugs apart, and the command of one retries only its messages', async (t) => {
+  let broken = true;
+  class Mail {
+    @OnOutboxMessage('mail')
+    send({ payload }: { payload: Payload }) {
+      const error = Number(payload.n) < 2 ? new RangeError('no tax id') : new TypeError('period is closed');
+      if (broken) throw Object.assign(error, { permanent: true });
+    }
+  }
+  const { bus, store } = await startApplication(t, [Mail], {}, { maxAttempts: 1 });
+  for (const n of [0, 1, 2, 3]) await enqueue(store, String(n), 'a', n);
+  await until(async () => (await bus.listDeadMessages()).length === 4);
+  const env = { PATH: process.env.PATH, TRILHA_STORE: store };
+  const run = (words: string): string =>
+    execFileSync('sh', ['-c', `"$0" ${words}`, PROGRAM], { env, encoding: 'utf8' });
+  const findings = run('status --errors').split(/^problem /m);
+  const [first, second] = ['no tax id', 'period is closed'].map(
+    (text) => findings.find((each) => each.includes(text)) ?? '',
+  );
+  assert.match(first, /2 messages .*\/[01] .*RangeError\s+in\s+Mail.send/s);
+  assert.match(second, /2 messages .*\/[23] .*TypeError\s+in\s+Mail.send/s);
+  broken = false;
+  run(/\$ trilha (.*)/.exec(first)?.[1] ?? '');
+  assert.deepEqual((await bus.listDeadMessages()).map(({ aggregate_key }) => aggregate_key).sort(), ['2', '3']);
 });
 
 test('the log has no value of an error, and a hook that fails changes nothing', async (t) => {
