@@ -140,6 +140,11 @@ static void advise_on_undeclared(const staffing *s, const stuck *to) {
   trilha_doctor_fix(d, lists(&s->routed, d->about.destination) ? "outbox routes" : "outbox lanes");
   trilha_doctor_evidence(d, "Start the application or worker that delivers to it. If that runs, read its log",
                          "Inicie a aplicação ou o worker que entrega para ele. Se já está em execução, leia o log");
+  if (d->options->quick) { /* the application may only be stopped, and this would be the report's only command */
+    trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS, "If it was renamed or retired, see `trilha doctor`",
+                        "Se ele foi renomeado ou desativado, veja `trilha doctor`");
+    return;
+  }
   for (size_t at = 0; at < s->routes.size;) {
     const char *name = s->routes.data + at, *pattern = name + strlen(name) + 1;
     at += strlen(name) + strlen(pattern) + 2;

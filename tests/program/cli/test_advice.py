@@ -213,7 +213,7 @@ def test_after_a_forgotten_migration_the_advice_is_to_apply_it():
 def test_the_logs_commands_lead_to_the_dead_letters_of_the_outbox():
     with application() as folder:
         add_dead_letter(folder)
-        for said in answers(folder, ("dlq list", "dlq stats", "events list", "consumers list"), "--store", folder.source):
+        for said in answers(folder, ("dlq list", "dlq stats", "events list", "consumers list", "registry list"), "--store", folder.source):
             assert "trilha status" in said and "STORE_NOT_INITIALIZED" in said, said
         assert "invoice/4711" in follow(folder, folder.run("dlq", "list", "--store", folder.source, TRILHA_COMMAND=PROGRAM).err, "status")
 

@@ -43,6 +43,8 @@ def test_every_state_that_is_shown_selects_its_rows():
         for locale in (ENGLISH, PORTUGUESE):
             for typed, expected in zip(ok(server, "outbox", "status", **locale).split()[1:6], ([ready], [], [], [], [dead]), strict=True):
                 check(typed, expected)
+        for earlier in ("em nova tentativa", "LEASED", "WAITING"):
+            check(earlier, [])
         ok(server, "outbox", "pause", "-d", "erp", "-r", "maintenance")
         check("held", [ready])
         check("ready", [])

@@ -68,10 +68,11 @@ static bool has_outbox(const trilha_cli *cli) {
 
 static bool wants_log(const trilha_cli *cli) {
   static const char *const about_failures[] = {"console", "dlq", "guarantees", "retry", NULL};
-  static const char *const reading[] = {"audit", "consumers", "events", "log", NULL};
+  static const char *const reading[] = {"archive", "audit", "consumers", "events", "log", NULL};
   const char *command = cli->verb->noun != NULL ? cli->verb->noun : cli->verb->name;
   if (is_among(command, about_failures)) return false;
-  return !is_among(command, reading) || (trilha_cli_host(cli) != TRILHA_HOST_DOTNET && !has_outbox(cli));
+  const bool reads = is_among(command, reading) || strcmp(cli->verb->name, "list") == 0;
+  return !reads || (trilha_cli_host(cli) != TRILHA_HOST_DOTNET && !has_outbox(cli));
 }
 
 static void report_log(trilha_cli *cli, const trilha_error *error) {
@@ -92,6 +93,10 @@ bool trilha_cli_report_absent(trilha_cli *cli, const trilha_error *error) {
   const bool of_log = trilha_advice_lacks_log(error) && !wants_log(cli);
   const bool of_file = strcmp(error->code, "STORE_FILE_MISSING") == 0;
   const char *fix = trilha_advice_fix_of_host(trilha_cli_host(cli), trilha_text_of(error->code), cli->portuguese);
+  if (trilha_advice_lacks_log(error) && trilha_cli_host(cli) == TRILHA_HOST_DOTNET && has_outbox(cli))
+    fix = trilha_cli_choose(
+        cli, (trilha_cli_words){"for this command, add .WithAudit() to AddTrilha and then a new migration",
+                                "para este comando, acrescente .WithAudit() a AddTrilha e crie uma migração"});
   if ((of_log || of_file) && trilha_cli_uses_default_store(cli) && access("trilha.db", F_OK) != 0) {
     ask_for_store(cli, error);
   } else if (of_log) {

@@ -78,6 +78,9 @@ void trilha_cli_add_error_of(trilha_buffer *out, trilha_text message_id, trilha_
 size_t trilha_cli_word_size(const char *text) {
   const size_t size = strcspn(text, " \n");
   const char *open = memchr(text, '`', size), *close = open == NULL ? NULL : strchr(open + 1, '`');
-  if (close == NULL || memmem(open, (size_t)(close - open), "trilha", strlen("trilha")) == NULL) return size;
+  if (close == NULL) return size;
+  if (memmem(open, (size_t)(close - open), "trilha", strlen("trilha")) == NULL &&
+      strncmp(open, "`dotnet ", strlen("`dotnet ")) != 0)
+    return size;
   return (size_t)(close - text) + strcspn(close, " \n");
 }

@@ -245,8 +245,7 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
   if (code != TRILHA_EXIT_OK) return code;
   if (t->first == NULL) {
     trilha_cli_say(cli, "no message or dead letter matches %s", "nenhuma mensagem ou dead letter corresponde a %s", id);
-    trilha_cli_hint(cli, "`trilha outbox lanes` and `trilha dlq list` show what has failed",
-                    "`trilha outbox lanes` e `trilha dlq list` mostram o que falhou");
+    trilha_cli_hint(cli, "`trilha status` shows what has failed", "`trilha status` mostra o que falhou");
     return TRILHA_EXIT_FAILED;
   }
   const trilha_cli_target *chosen = NULL;

@@ -190,7 +190,8 @@ static trilha_status explain(const trilha_error *cause, const char *outbox, tril
                             (int)role.size, role.data);
   if (strcmp(cause->sqlstate, "42883") == 0 && outbox == NULL)
     return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_OUTDATED",
-                            "this database has no log of this version: run `trilha init`");
+                            "this database has no event log of this version: for an outbox, use `trilha outbox grant`; "
+                            "for the log, run `trilha init`");
   trilha_error copy = *cause;
   if (outbox != NULL) trilha_pg_outbox_explain(copy.status, outbox, &copy);
   return trilha_error_copy(err, &copy);
