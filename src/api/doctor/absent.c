@@ -31,8 +31,8 @@ static void report_unnamed(trilha_doctor *d) {
 }
 
 static void report_empty(trilha_doctor *d, const trilha_error *error) {
-  const trilha_text fault = trilha_advice_fault_of(trilha_text_of(error->text));
-  if (d->options->may_name_places && strstr(error->text, " does not exist: ") != NULL) d->about.cause = fault;
+  if (d->options->may_name_places && strstr(error->text, " does not exist: ") != NULL)
+    d->about.cause = trilha_advice_fault_of(trilha_text_of(error->text));
   trilha_buffer_add_format(&d->fix, "trilha errors explain %s", error->code);
   if (d->options->advice.host == TRILHA_HOST_NODE)
     trilha_doctor_evidence(d, "Check --store. Then start the application, or apply your migrations",

@@ -1,4 +1,4 @@
-/* cli/core/absent: the error of a command whose log or outbox is missing.
+/* cli/absent: the error of a command whose log or outbox is missing.
  *
  * The library advises creating it. That is wrong for a reader who forgot --store, or whose application has only an
  * outbox: afterwards, every command would report on something empty. */
