@@ -245,8 +245,8 @@ export async function search(path, parameters) {
   for (let i = 1; i < SEARCH_WINDOWS && page.proximo && page.linhas.length === 0; i++) {
     /** @type {Page<Row>} */
     const next = await get(path, { limite: PAGE_ROWS, ...parameters, apos: page.proximo });
-    const { linhas, proximo, dismissals, failures } = next;
-    Object.assign(page, { linhas, proximo, dismissals, failures });
+    const { linhas, proximo, dismissals, causes, failures } = next;
+    Object.assign(page, { linhas, proximo, dismissals, causes, failures });
   }
   return page;
 }

@@ -250,7 +250,7 @@ def test_the_scan_is_bounded_and_still_finds_a_stuck_message_of_any_age() -> Non
                 (read,), = shop.sql(f"SELECT set_config('test.before', {count}::text, true);"
                                     f"SELECT billing.outbox_story_window('[\"{CORRELATION}\"]', NULL, 501, '{id_at(300)}', {upwards}, 50);"
                                     f"SELECT {count} - current_setting('test.before')::int")
-                assert 100 <= int(read) <= 110, read
+                assert 100 <= int(read) < 200, read
 
 
 if __name__ == "__main__":

@@ -353,7 +353,16 @@ const cases = {
       await show(page, old);
       assert.equal(new URL(page.url()).hash, `#/story?id=${CORRELATION}`);
     }
+    for (const key of ['INV 8', 'INV 9', 'INV 10', 'INV 11']) {
+      const further = site.enqueue('acme', key, '{}');
+      await until(() => site.read('erp.got').includes(further));
+    }
+    await show(page, `story?id=${id}&scan=1`);
+    await see(page.locator('.callout'), 'messages of billing may be missing');
+    assert.deepEqual(await violations(page), []);
     await capture(page, 'story');
+    await page.getByRole('link', { name: 'Search further' }).click();
+    await page.locator('main[aria-busy=false][data-route$="scan=10"] .story').waitFor();
     await search(' INV 7 ', 'Aggregate');
     await page.getByRole('link', { name: 'Its own messages' }).click();
     await see(page.locator('main tbody'), 'Delivered erp');
