@@ -13,7 +13,8 @@ COMMANDS = {"causes": ("outbox", "lanes", *BILLING, "--by-cause"),
             "count a retry": ("outbox", "retry", *WHERE, "--cause", PERIOD),
             "retry": ("outbox", "retry", *WHERE, "--cause", PERIOD, "--allow-old", "--yes"),
             "discard": ("outbox", "discard", *WHERE, "--cause", TAX, "--override", "--yes"),
-            "discard what the log refused": ("outbox", "discard", *WHERE, "--cause", "none", "--yes")}
+            "discard what the log refused": ("outbox", "discard", *WHERE, "--cause", "none", "--yes"),
+            "resend": ("outbox", "resend", *WHERE, "--since", "100d", "--allow-old", "--yes")}
 
 
 def costs_with(count: int, analyzed: bool) -> dict[str, int]:
@@ -26,7 +27,7 @@ def costs_with(count: int, analyzed: bool) -> dict[str, int]:
         if analyzed:
             app.sql("ANALYZE")
         costs = {name: cost(app, words) for name, words in COMMANDS.items()}
-        assert app.number("SELECT count(*) FROM {p}outbox_operation") == 3 * count
+        assert app.number("SELECT count(*) FROM {p}outbox_operation") == 2 * 3 * count  # each lane was repaired and resent
         return costs
 
 

@@ -144,13 +144,15 @@ function resend(v, selection) {
   const path = outbox(v.source, 'destinations', v.destination, 'resend');
   return {
     confirm: t('Send again', 'Enviar de novo'),
-    async preview() {
+    async preview(progress) {
+      progress(0);
       /** @type {OutboxResent} */
       const counts = await post(path, { ...selection(), ...DRY_RUN });
       v.old = String(counts.old ?? 0);
       return resendPreview(counts);
     },
-    async run() {
+    async run(progress) {
+      progress(0);
       /** @type {OutboxResent} */
       const result = await post(path, { ...selection(), ...oldMembers(v), reason: v.reason, dry_run: false });
       return t(

@@ -52,7 +52,7 @@ const progressView = ({ done, total }) =>
           `${number(done)} of ${number(total)} done. Keep this page open.`,
           `${number(done)} de ${number(total)} concluídas. Mantenha esta página aberta.`,
         )
-      : t(`Counting: ${number(done)}`, `Contando: ${number(done)}`),
+      : done > 0 && t(`Counting: ${number(done)}`, `Contando: ${number(done)}`),
     h('progress', { 'aria-label': t('Progress', 'Progresso'), ...(total && { value: done, max: total }) }),
   );
 
