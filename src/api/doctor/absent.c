@@ -57,7 +57,7 @@ static void report_outbox(trilha_doctor *d, const trilha_error *error) {
 }
 
 void trilha_doctor_report_absent(trilha_doctor *d, const trilha_error *error) {
-  d->about = (trilha_finding_about){.kind = "not_installed", .code = trilha_text_of(error->code)};
+  d->about = (trilha_finding_about){.kind = "not_installed", .code = {error->code, strlen(error->code)}};
   if (d->where != NULL) {
     report_outbox(d, error);
   } else if (!trilha_advice_lacks_log(error) || declares_log(d->options)) {

@@ -276,8 +276,9 @@ static const trilha_outbox_blocked_group *group_at(const survey *s, size_t index
   return index < s->groups.size / sizeof *groups ? &groups[index] : NULL;
 }
 
-/* Whether --code alone could select another cause's messages too. */
+/* Whether --code alone could select another cause's messages too, or only a part of these. */
 static bool needs_cause(const survey *s, const trilha_outbox_blocked_group *group) {
+  if (group->lanes > TRILHA_OUTBOX_LANES_MAX) return true;
   const trilha_outbox_blocked_group *other;
   for (size_t i = 0; (other = group_at(s, i)) != NULL; i++)
     if (other->cause->error_class.data != NULL && trilha_text_equal(other->destination, group->destination))
