@@ -38,8 +38,8 @@ def test_failed_attempts_are_kept_masked_bounded_and_purged_with_the_message():
         assert "LEASE_EXPIRED" in server.succeed("outbox", "show", message, *BILLING)
         assert "ATTEMPT " not in server.succeed("outbox", "show", good, *BILLING)
         sql(server, "INSERT INTO billing.outbox_attempt WITH RECURSIVE n (i) AS (SELECT 3 UNION ALL SELECT i + 1 FROM n WHERE i < 50) "
-                    f"SELECT aggregate_id, aggregate_sequence, destination, i, {'at' if KIND == 'postgresql' else 'at_us'}, worker, error_code, NULL "
-                    "FROM billing.outbox_attempt, n WHERE attempt = 2")
+                    f"SELECT aggregate_id, aggregate_sequence, destination, i, {'at' if KIND == 'postgresql' else 'at_us'}, worker, error_code, NULL, "
+                    "NULL, NULL, NULL FROM billing.outbox_attempt, n WHERE attempt = 2")
         server.ask(f"{BASE}/messages/{message}/retry", {"destination": "erp", **WHY})
         outbox.work(*REFUSE)
         assert [row["attempt"] for row in server.rows(attempts)] == [1, *range(3, 52)]
