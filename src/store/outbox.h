@@ -115,6 +115,15 @@ typedef struct trilha_outbox_row { /* one message of a leased lane */
 } trilha_outbox_row;
 typedef trilha_status (*trilha_outbox_row_visit)(void *user, const trilha_outbox_row *row, trilha_error *err);
 
+/* A lane that the producer of a message may have leased for a relay. */
+typedef struct trilha_saved_lane {
+  trilha_text destination, owner;
+  const unsigned char *message_id; /* 16 bytes */
+  int64_t lease_ms, run, run_bytes;
+  trilha_lane_lease *ret_lease;
+  bool is_free; /* out: no pause or breaker has begun since */
+} trilha_saved_lane;
+
 typedef struct trilha_service_answer {
   char credential[TRILHA_OUTBOX_CREDENTIAL_SIZE];
   bool proven, granted;
@@ -262,6 +271,9 @@ typedef struct trilha_outbox_operations {
   trilha_status (*fetch)(trilha_outbox_store *store, trilha_text destination, const trilha_lane_lease *leases,
                          size_t count, int64_t run, int64_t run_bytes, trilha_arena *arena,
                          trilha_outbox_row_visit visit, void *user, trilha_error *err);
+  /* Reads the lease, and then visits its messages as fetch does. Without such a lease it visits none. May be NULL. */
+  trilha_status (*read_saved_lane)(trilha_outbox_store *store, trilha_saved_lane *lane, trilha_arena *arena,
+                                   trilha_outbox_row_visit visit, void *user, trilha_error *err);
   /* CONFLICT (LEASE_LOST), and nothing changed, when the lease is somebody else's. */
   trilha_status (*renew)(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,
                          int64_t lease_ms, trilha_error *err);

@@ -2,7 +2,7 @@
  * below is walked by spin; README.md says what is proved and what each mutant takes away.
  *
  * One statement of SQL is one atomic step, as row locks and READ COMMITTED make it; a transaction is several steps, and what it
- * wrote is visible at its commit. Sources: sql/postgres/outbox (outbox_enqueue, outbox_claim_lanes, outbox_fetch,
+ * wrote is visible at its commit. Sources: sql/postgres/outbox (outbox_enqueue, outbox_try_lease, outbox_claim_lanes, outbox_fetch,
  * outbox_settle_lanes, outbox_count_crashes, outbox_operate), src/relay. Time appears as "the lease ran out", which may happen whenever it can matter. */
 
 #ifndef PRODUCERS
@@ -35,6 +35,9 @@
 #ifndef DISCARDS
 #define DISCARDS 0        /* heads that an operator discards although they are not dead */
 #endif
+#ifndef SAVES
+#define SAVES 0           /* transactions that try to lease their lane for relay 0 */
+#endif
 #define MESSAGES (PRODUCERS * EACH)
 #define NOBODY 255
 #define PRODUCER_ID(me) (100 + (me))
@@ -55,6 +58,8 @@ byte taken;               /* numbers given without the lock: only a mutant uses 
 bool current[2];
 bool expired;             /* the lease of the lane has run out */
 bool orphan;              /* its holder is gone */
+bool saved;               /* a producer took it, and relay 0 has not read it yet */
+byte reserved;            /* reservations that have ended, in relay 0's memory */
 
 /* --- what the world saw ---------------------------------------------------------------------------------------------- */
 byte reached;             /* sequences up to here were delivered or discarded */
@@ -63,7 +68,7 @@ byte effects[MESSAGES + 2];
 bool discarded[MESSAGES + 2];
 
 byte done;                /* producers that have ended */
-byte rollbacks, crashes, late, failures, discards;
+byte rollbacks, crashes, late, failures, discards, saves;
 #ifdef MUTANT_NO_SCAN
 bool hint;                /* a wake-up in flight; it may be lost */
 #endif
@@ -72,6 +77,21 @@ bool hint;                /* a wake-up in flight; it may be lost */
 #define all_delivered (done == PRODUCERS && reached == last && lane == none)
 
 /* --- producers ------------------------------------------------------------------------------------------------------- */
+/* outbox_try_lease, visible with the commit: only the lane that this transaction has created. */
+inline try_lease() {
+  saves++; reserved++;
+  if
+#ifdef MUTANT_LEASE_BUSY_LANE
+  :: lane_lock == NOBODY ->
+#else
+  :: wake ->
+#endif
+     assert(!current[0] && !current[1] && !saved);
+     lane = leased; saved = true; expired = false; orphan = false
+  :: else
+  fi
+}
+
 proctype producer(byte me) {
   byte left = EACH, mine;
   bool wake;
@@ -91,7 +111,7 @@ proctype producer(byte me) {
 #endif
      if
      :: rollbacks < ROLLBACKS ->
-        atomic { rollbacks++; aggregate_lock = NOBODY }
+        atomic { rollbacks++; aggregate_lock = NOBODY; if :: saves < SAVES -> saves++; reserved++ :: true fi }
      :: true ->
         atomic {                           /* COMMIT */
           if :: mine > last -> last = mine :: else fi;
@@ -100,6 +120,7 @@ proctype producer(byte me) {
           :: wake -> awake = true; if :: lane == none -> lane = ready; head = mine; attempts = 0 :: else fi
           :: else
           fi;
+          if :: saves < SAVES -> try_lease() :: true fi;
 #ifdef MUTANT_NO_SCAN
           hint = true;
 #endif
@@ -120,6 +141,7 @@ inline may_crash() {                       /* its session ends: locks and an ope
   :: crashes < CRASHES -> atomic {
        crashes++;
        if :: current[me] -> orphan = true; current[me] = false :: else fi;
+       if :: me == 0 -> reserved = 0; orphan = orphan || saved; saved = false :: else fi;
        if :: lane_lock == me -> lane_lock = NOBODY :: else fi;
        if :: aggregate_lock == me -> aggregate_lock = NOBODY :: else fi;
        goto again
@@ -178,6 +200,26 @@ again:
     forget();
     if
     :: all_delivered -> goto ended
+    :: me == 0 && reserved > 0 ->          /* outbox_saved_lease */
+       reserved--;
+       if
+#ifdef MUTANT_ADOPT_UNREAD
+       :: lane == leased ->
+#else
+       :: saved ->
+#endif
+          assert(!current[1]);
+          saved = false; current[0] = true; next = head;
+          if
+          :: goto holding
+#ifdef MUTANT_FORGET_UNCERTAIN
+          :: current[0] = false; goto again
+#else
+          :: goto settling                 /* an unconfirmed commit, a pause or a full window: it is given back */
+#endif
+          fi
+       :: else -> goto again
+       fi
 #ifdef MUTANT_NO_SCAN
     :: hint && claimable -> hint = false   /* asleep until a wake-up says so */
 #else
@@ -186,19 +228,21 @@ again:
     fi;
     if
     :: lane == leased ->                   /* outbox_count_crashes */
-       attempts++; lane = ready; expired = false; orphan = false;
+       attempts++; lane = ready; expired = false; orphan = false; saved = false;
        current[0] = false; current[1] = false;
        if
        :: goto again                       /* a transaction of its own: anybody may claim or discard next */
        :: skip                             /* within the claim, for a worker of an earlier release */
        fi
-    :: else -> assert(!current[0] && !current[1]) /* never a second holder beside one whose lease has not run out */
+    :: else -> assert(!current[0] && !current[1] && !saved) /* never a second holder beside one whose lease has not run out */
     fi;
     /* outbox_claim_lanes */
     lane = leased; expired = false; orphan = false;
     current[0] = false; current[1] = false; current[me] = true;
     next = head
   }
+holding:
+  skip;
   may_crash();
   atomic {                                 /* outbox_fetch: what is committed from the head on, at most RUN of it */
     upto = next;
@@ -219,6 +263,7 @@ again:
      may_crash()
   :: else -> break
   od;
+settling:
   atomic {                                 /* outbox_settle_lanes: the lane's row, if it is still ours */
     lane_lock == NOBODY;
     if
@@ -291,7 +336,7 @@ active proctype surroundings() {
   :: atomic { lane == dead && lane_lock == NOBODY -> lane = ready; attempts = 0 }
   :: atomic { lane == dead && lane_lock == NOBODY -> discard() }
   :: atomic { claimable && stored[head] && discards < DISCARDS ->
-       discards++; current[0] = false; current[1] = false; expired = false; orphan = false; discard() }
+       discards++; current[0] = false; current[1] = false; expired = false; orphan = false; saved = false; discard() }
 #ifdef MUTANT_NO_SCAN
   :: hint -> hint = false                  /* a wake-up may be lost on the way */
 #endif

@@ -15,6 +15,7 @@ HOLDS = {
     "four_messages_and_a_crash_and_a_rollback": dict(EACH=2, FAILURES=0, CRASHES=1, LATE=0, ROLLBACKS=1),
     "two_messages_and_all_that_can_go_wrong": dict(EACH=1, FAILURES=2, CRASHES=1, LATE=1, ROLLBACKS=0),
     "two_messages_and_a_waiting_head_that_is_discarded": dict(EACH=1, FAILURES=1, CRASHES=1, LATE=1, ROLLBACKS=0, DISCARDS=1),
+    "two_saves_that_lease_their_lane": dict(EACH=1, FAILURES=0, CRASHES=1, LATE=1, ROLLBACKS=1, SAVES=2),
 }
 SMALL = dict(EACH=1, FAILURES=1, CRASHES=1, LATE=1, ROLLBACKS=0)
 STUCK, BROKEN = "invalid end state", "assertion violated"
@@ -28,7 +29,11 @@ MUTANTS = {
     "NO_INBOX": BROKEN,              # what is sent again happens again
     "SPLIT_BATCH": BROKEN,           # the second part of a batch is stored although the first was refused
     "GO_ON_AFTER_FAILURE": BROKEN,   # the run goes on behind a message that failed
+    "LEASE_BUSY_LANE": BROKEN,       # a save leases a lane that it has not created
+    "ADOPT_UNREAD": BROKEN,          # the relay uses a save's lease without reading whether it still has it
+    "FORGET_UNCERTAIN": STUCK,       # the lease of an unconfirmed commit is not given back
 }
+OF_SAVES = ("LEASE_BUSY_LANE", "ADOPT_UNREAD", "FORGET_UNCERTAIN")
 
 
 def walk(bounds, mutant=None):
@@ -60,7 +65,7 @@ def holds(bounds):
 def fails(mutant, kind):
     if not shutil.which("spin"):
         tap.skip("spin is not installed")
-    right, said, _ = walk(SMALL, mutant)
+    right, said, _ = walk(SMALL | dict(SAVES=int(mutant in OF_SAVES)), mutant)
     assert not right, f"the mutant {mutant} was not found out:\n{said}"
     assert kind in said, f"the mutant {mutant} failed in another way than it should:\n{said}"
 

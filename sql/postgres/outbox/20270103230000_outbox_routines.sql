@@ -119,7 +119,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim_granted.sql 3ff3b48e544ba5727b2d2f7394d5ff56e806d6116d594255ae8a0599bc923e8e
+-- source: outbox/outbox_claim_granted.sql 27546333fe57c01a20c4fdc8c7256af9849779bced09c62bf1f3fe6b30aeebb6
 
 -- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects with the members read below.
 -- A tenant first gives lanes that were never tried, then up to `retries` others in the order of their due times. A probe reserves one lane for those, and
@@ -173,7 +173,7 @@ BEGIN
         IF NOT g.probe THEN
             UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun WHERE b.destination = p_destination AND b.tenant_id = g.tenant AND b.state <> 'held';
         END IF;
-        CONTINUE WHEN NOT FOUND OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination AND p.tenant_id = g.tenant);
+        CONTINUE WHEN NOT FOUND OR (SELECT s.tenant_paused FROM {{p}}outbox_lease_state(p_destination, g.tenant, begun) s);
         share := least(g.lanes, left_over, p_quota - (SELECT count(*) FROM {{p}}outbox_lane l
             WHERE p_quota IS NOT NULL AND l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at > begun));
         CONTINUE WHEN share <= 0;
@@ -239,7 +239,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim_lanes.sql 2b405c3a7eaa0a06407b5548f30b308f8d14923e8528dc4c14fcadc097e6d2a4
+-- source: outbox/outbox_claim_lanes.sql cbfc92e78bb51e327e627c541a12b1e597fea9be8e4c91ba924fac8a4dfcf464
 
 -- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after p_after: each gives up to its
 -- share, until there are p_limit. The claim obeys dispatch_held and the breaker.
@@ -298,7 +298,6 @@ DECLARE
     allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
     failing boolean;
     held boolean;
-    crash_paused boolean;
     next_probe timestamptz;
     open_since timestamptz;
     probe_end timestamptz;
@@ -306,15 +305,14 @@ DECLARE
     watched boolean := false; -- this one has a breaker
     passed_by boolean := false;
 BEGIN
-    SELECT b.dispatch_held, b.crash_pause_until > clock_timestamp(), b.failing_since IS NOT NULL, b.probe_at,
-        CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
-    INTO held, crash_paused, failing, next_probe, open_since FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
-    IF (held OR crash_paused) AND NOT p_ends_expired THEN -- counted only after the pause, an expired lease would begin another
-        begun := clock_timestamp();
+    begun := clock_timestamp();
+    SELECT s.paused, s.failing, s.probe_at, s.outage_since INTO held, failing, next_probe, open_since
+    FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
+    IF held AND NOT p_ends_expired THEN -- counted only after the pause, an expired lease would begin another
         PERFORM FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at <= begun LIMIT 1 FOR UPDATE SKIP LOCKED;
         any_expired := FOUND;
     END IF;
-    IF held OR crash_paused OR next_probe IS NOT NULL THEN
+    IF held OR next_probe IS NOT NULL THEN
         allowed := {{p}}outbox_claim_gate(p_destination, p_started);
         left_over := least(left_over, allowed);
         IF allowed = 0 AND p_started IS NULL THEN -- a worker of version 0.1.0 expects a row for each tenant that it named
@@ -363,10 +361,8 @@ BEGIN
                 OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
         END IF;
         IF any_state THEN -- older workers leave a throttled tenant alone while a newer worker attends to it
-            SELECT b.tenant_id IS NOT NULL, p.tenant_id IS NOT NULL
-                OR (b.throttled_until > begun AND (p_started IS NOT NULL OR b.retry_at > begun OR b.served_at > begun - interval '15 s'))
-            INTO watched, passed_by FROM (SELECT) one LEFT JOIN {{p}}outbox_tenant_breaker b ON b.destination = p_destination AND b.tenant_id = t
-            LEFT JOIN {{p}}outbox_tenant_pause p ON p.destination = p_destination AND p.tenant_id = t;
+            SELECT s.has_breaker, s.tenant_paused OR (s.throttled AND (p_started IS NOT NULL OR s.attended)) INTO watched, passed_by
+            FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
             IF passed_by THEN
                 tenant_id := t;
                 taken := 0;
@@ -662,6 +658,56 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_lease_new_lane.sql eae8bbe149179c990de3547f0b37888f8e39edc74273c90597d91afca26493b1
+
+-- The work of outbox_try_lease (docs/adr/0144). A lane is new if the message is its head, and it is due since that message's creation.
+-- The lease counts from the same moment, so that outbox_saved_lease can find it by the message alone.
+-- The owner's heartbeat proves that it reads this database, and has not stopped.
+-- Locks: no row that another transaction can see, and tables only if they are free. Indexes: one entry for the message, and one of outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_lease_new_lane(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    head record;
+BEGIN
+    -- A snapshot would miss a pause, or fail to serialize. Without the commit's flush, a crash could undo a message that was handled.
+    IF current_setting('transaction_isolation') <> 'read committed' OR current_setting('synchronous_commit') = 'off' THEN RETURN false; END IF;
+    LOCK TABLE {{p}}outbox_destination, {{p}}outbox_worker, {{p}}outbox_breaker, {{p}}outbox_tenant_breaker, {{p}}outbox_tenant_pause IN ACCESS SHARE MODE NOWAIT;
+    LOCK TABLE {{p}}outbox_lane IN ROW EXCLUSIVE MODE NOWAIT;
+    SELECT (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = p_destination) AS destination,
+        m.tenant_id, m.aggregate_id, m.aggregate_sequence, m.created_at
+    INTO head FROM {{p}}outbox_message m WHERE m.message_id = p_message;
+    UPDATE {{p}}outbox_lane l
+    SET state = 'L', lease_owner = p_owner, lease_token = nextval('{{p}}outbox_lease_token'), due_at = l.due_at + p_lease_ms * interval '1 ms'
+    WHERE l.destination = head.destination AND l.tenant_id = head.tenant_id AND l.due_at = head.created_at AND l.aggregate_id = head.aggregate_id
+        AND l.state <> 'X' AND l.state <> 'L' AND l.head_sequence = head.aggregate_sequence AND head.created_at BETWEEN transaction_timestamp() AND begun
+        AND (SELECT s.is_free FROM {{p}}outbox_lease_state(head.destination, head.tenant_id, begun) s)
+        AND EXISTS (SELECT FROM {{p}}outbox_worker w WHERE w.worker = p_owner AND w.drain_at IS NULL AND w.expected_by > begun);
+    RETURN FOUND;
+END
+$$;
+
+-- source: outbox/outbox_lease_state.sql d5f7c827ea8dde42ec8c04c1d418d50a6937fa0c908287b3c95cb7f0433a9565
+
+-- Everything in the outbox that restricts the leases of a destination and of one of its tenants, as one row. Claims and saves both decide by it.
+-- Without is_free, only a claim may lease a lane, because it alone probes and throttles.
+-- The planner inlines it, and reads no table whose columns the caller leaves unused. No locks. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_lease_state(p_destination smallint, p_tenant text, p_at timestamptz)
+    RETURNS TABLE (paused boolean, probe_at timestamptz, failing boolean, outage_since timestamptz,
+        tenant_paused boolean, has_breaker boolean, throttled boolean, attended boolean, is_free boolean)
+    LANGUAGE sql STABLE AS $$
+    SELECT s.*, NOT (s.paused OR s.probe_at IS NOT NULL OR s.failing OR s.tenant_paused OR s.has_breaker)
+    FROM (SELECT (d.dispatch_held OR d.crash_pause_until > p_at) IS TRUE AS paused, d.probe_at, d.failing_since IS NOT NULL AS failing,
+            CASE WHEN d.opened_at IS NOT NULL THEN d.failing_since END AS outage_since,
+            p.tenant_id IS NOT NULL AS tenant_paused, b.tenant_id IS NOT NULL AS has_breaker, b.throttled_until > p_at AS throttled,
+            b.retry_at > p_at OR b.served_at > p_at - interval '15 s' AS attended
+        FROM (SELECT) one
+        LEFT JOIN {{p}}outbox_breaker d ON d.destination = p_destination
+        LEFT JOIN {{p}}outbox_tenant_breaker b ON b.destination = p_destination AND b.tenant_id = p_tenant COLLATE "C"
+        LEFT JOIN {{p}}outbox_tenant_pause p ON p.destination = p_destination AND p.tenant_id = p_tenant COLLATE "C") s
+$$;
+
 -- source: outbox/outbox_only_refused.sql f17561b8cac25421d019c6f6ec2e9a920dd38a79384e80178532304ab810a2b2
 
 -- Those of these dead letters that cannot have had an effect: every attempt is recorded and was a refusal, and their aggregate was never resent. No locks.
@@ -755,6 +801,44 @@ $$;
 CREATE OR REPLACE FUNCTION {{p}}outbox_purge_periods(p_within_ms bigint) RETURNS text
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     SELECT s.settings FROM {{p}}outbox_purge_schedule s WHERE s.id = 1 AND s.at > now() - p_within_ms * interval '1 ms'
+$$;
+
+-- source: outbox/outbox_report_transaction.sql 381b8805ba0869f6ae0e83649ce948c290db03cf743acf4021960d4f7ee194c1
+
+-- Reports the caller's transaction in an INFO notice, for a client that cannot read a further result set.
+-- The notice has SQLSTATE TL900 and five words: the transaction's id, the server's start time, the backend's process id, whether a synchronous standby
+-- is configured, and whether the caller may lease its lanes with outbox_try_lease (each t or f).
+-- The server sends INFO at once, whatever client_min_messages says. No locks.
+CREATE OR REPLACE PROCEDURE {{p}}outbox_report_transaction() LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RAISE INFO SQLSTATE 'TL900' USING MESSAGE = concat_ws(' ', pg_current_xact_id(), extract(epoch FROM pg_postmaster_start_time()), pg_backend_pid(),
+        current_setting('synchronous_standby_names') <> '',
+        has_function_privilege('{{p}}outbox_try_lease(text, uuid, text, bigint)'::regprocedure, 'EXECUTE')
+            AND has_function_privilege('{{p}}outbox_lease_new_lane(text, uuid, text, bigint)'::regprocedure, 'EXECUTE'));
+END
+$$;
+
+-- source: outbox/outbox_saved_lease.sql 3a1d1244d6c115db92d7b7053a1458f7d1d2d2ad319eb0122158dcf90059ddd0
+
+-- The lease that outbox_try_lease took with these arguments, if it is committed and unchanged. The columns are those of outbox_claim_lanes.
+-- is_free is false if a pause or a breaker has begun since. No locks. Indexes: one entry for the message, and one of outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_saved_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint)
+    RETURNS TABLE (destination smallint, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint,
+        lease_token bigint, lease_until timestamptz, place tid, is_free boolean)
+    LANGUAGE plpgsql STABLE ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    head record;
+BEGIN
+    SELECT (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = p_destination) AS destination,
+        m.tenant_id, m.aggregate_id, m.aggregate_sequence, m.created_at + p_lease_ms * interval '1 ms' AS lease_end
+    INTO head FROM {{p}}outbox_message m WHERE m.message_id = p_message;
+    RETURN QUERY SELECT l.destination, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.lease_token, l.due_at, l.ctid,
+        (SELECT s.is_free FROM {{p}}outbox_lease_state(head.destination, head.tenant_id, statement_timestamp()) s)
+    FROM {{p}}outbox_lane l
+    WHERE l.destination = head.destination AND l.tenant_id = head.tenant_id AND l.due_at = head.lease_end AND l.aggregate_id = head.aggregate_id
+        AND l.state <> 'X' AND l.state <> 'R' AND l.lease_owner = p_owner AND l.head_sequence = head.aggregate_sequence;
+END
 $$;
 
 -- source: outbox/outbox_settle.sql d63147227729e871f26d7d0906df56f55d65a7e931734dbf1fddf456cb69c0d6
@@ -1136,6 +1220,20 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_backlogs(p_tenant text, p_limit bi
         FROM {{p}}outbox_lane l LEFT JOIN open a ON a.aggregate_id = l.aggregate_id
         WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C" GROUP BY l.tenant_id, l.destination) x
     JOIN {{p}}outbox_destination d ON d.destination = x.destination ORDER BY x.lanes DESC, x.tenant_id, d.name COLLATE "C" LIMIT p_limit
+$$;
+
+-- source: outbox/outbox_try_lease.sql 76ca952acdcc2bbe22844025c2fd2ade8dee3c63f7ca5ec44d0e6bc9cd7b8236
+
+-- Leases the lane that the caller's transaction has just created with a message, for a relay in the caller's process.
+-- The last two arguments come from trilha_async_reserve_lane(). It never waits or fails: after false, a claim takes the lane as usual.
+-- It runs with the caller's privileges, so only a producer that also has the duty relay gets a lease. It names nothing that a search path could change.
+CREATE OR REPLACE FUNCTION {{p}}outbox_try_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN {{p}}outbox_lease_new_lane(p_destination, p_message, p_owner, p_lease_ms);
+EXCEPTION WHEN OTHERS THEN
+    RETURN false;
+END
 $$;
 
 -- source: outbox/outbox_unreconciled.sql 306cbfa71970a6782c9ab8549ae1cece349b3e1a54fb7e3e462f5b18e65878f8

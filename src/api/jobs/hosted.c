@@ -133,6 +133,43 @@ void trilha_async_wake_relay(trilha_async *async, int64_t id) {
   trilha_async_visit(async, &trilha_hosted_work, wake, &id);
 }
 
+typedef struct reserving {
+  int64_t id, lease_ms;
+  const char *destination, *message_id;
+  char *owner;
+  size_t owner_size;
+  trilha_reservation_state next;
+} reserving;
+
+static void reserve(void *user, int64_t id, void *subject) {
+  reserving *r = user;
+  const trilha_hosted *h = subject;
+  if (id == r->id) r->lease_ms = trilha_relay_reserve(h->relay, r->destination, r->message_id, r->owner, r->owner_size);
+}
+
+int64_t trilha_async_reserve_lane(trilha_async *async, int64_t id, const char *destination, const char *message_id,
+                                  char *ret_owner, size_t owner_size) {
+  if (ret_owner == NULL || owner_size == 0) return 0;
+  ret_owner[0] = '\0';
+  reserving r = {
+      .id = id, .destination = destination, .message_id = message_id, .owner = ret_owner, .owner_size = owner_size};
+  trilha_async_visit(async, &trilha_hosted_work, reserve, &r);
+  return r.lease_ms;
+}
+
+static void end_reservation(void *user, int64_t id, void *subject) {
+  const reserving *r = user;
+  const trilha_hosted *h = subject;
+  if (id == r->id) trilha_relay_end_reservation(h->relay, r->destination, r->message_id, r->next);
+}
+
+void trilha_async_end_reservation(trilha_async *async, int64_t id, const char *destination, const char *message_id,
+                                  bool may_be_leased, bool committed) {
+  reserving r = {.id = id, .destination = destination, .message_id = message_id, .next = TRILHA_RESERVATION_FREE};
+  if (may_be_leased) r.next = committed ? TRILHA_RESERVATION_COMMITTED : TRILHA_RESERVATION_UNCERTAIN;
+  trilha_async_visit(async, &trilha_hosted_work, end_reservation, &r);
+}
+
 typedef struct checking {
   const trilha_doctor_options *options;
   const trilha_doctor_outbox *where;

@@ -66,6 +66,10 @@ bool trilha_claim_schedule_is_exhausted(const trilha_claim_schedule *s, bool any
   return s->usual_exhausted && (!any_throttled || s->throttled_exhausted);
 }
 
+bool trilha_claim_schedule_has_caught_up(const trilha_claim_schedule *s) {
+  return s->has_caught_up;
+}
+
 /* --- results of claims -------------------------------------------------------------------------------------------- */
 
 static void advance(trilha_claim_schedule *s, const trilha_usual_result *result, int64_t now_ns) {
@@ -104,6 +108,7 @@ trilha_usual_plan trilha_claim_schedule_note_usual(trilha_claim_schedule *s, con
     s->found_ns = now_ns;
   }
   s->usual_exhausted = false;
+  s->has_caught_up = !result->shut && has_come_round(s);
   s->usual_ns = now_ns;
   if (!result->shut && !has_come_round(s)) return (trilha_usual_plan){.action = TRILHA_PLAN_GO_ON};
   const bool partial = s->empty.partial && !result->shut;
@@ -127,6 +132,7 @@ void trilha_claim_schedule_note_idle(trilha_claim_schedule *s, bool found, int64
 
 void trilha_claim_schedule_note_blocked(trilha_claim_schedule *s, int64_t until_ns) {
   s->usual_exhausted = true;
+  s->has_caught_up = false;
   s->usual_ns = until_ns;
 }
 

@@ -45,7 +45,7 @@ typedef struct trilha_claim_schedule {
   int64_t found_ns, gap_ns;       /* when the usual claim last found lanes, and how long after the time before */
   int64_t healthy_first_until_ns; /* for a worker with a single lane */
   bool usual_exhausted, throttled_exhausted; /* that claim has nothing to give */
-  bool wants_idle_lanes;
+  bool wants_idle_lanes, has_caught_up;
 } trilha_claim_schedule;
 void trilha_claim_schedule_init(trilha_claim_schedule *schedule, trilha_claim_schedule_options options, int64_t now_ns);
 
@@ -80,6 +80,8 @@ trilha_claim_kind trilha_claim_schedule_next(trilha_claim_schedule *schedule, tr
 int64_t trilha_claim_schedule_due_ns(const trilha_claim_schedule *schedule, bool any_throttled);
 /* Whether the last claims have shown that nothing can be claimed now. */
 bool trilha_claim_schedule_is_exhausted(const trilha_claim_schedule *schedule, bool any_throttled);
+/* Whether a whole round was allowed lanes and found none, and no claim has found one since. */
+bool trilha_claim_schedule_has_caught_up(const trilha_claim_schedule *schedule);
 
 /* --- results of claims -------------------------------------------------------------------------------------------- */
 

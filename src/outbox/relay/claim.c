@@ -217,17 +217,26 @@ static trilha_status fill(trilha_relay_round *round, trilha_relay_group *group, 
 
 /* A lane is begun with its first message, or ended: what kills its workers is not tried for ever, and where there is
  * nothing (its producer has not committed) there is nothing to send. */
-static void enter(trilha_sending *lane) {
+static void enter(trilha_sending *lane, bool sends) {
   lane->outcome =
       (trilha_lane_outcome){.lease = lane->lease,
                             .next_sequence = lane->lease->head_sequence,
                             .kind = lane->count < lane->group->run ? TRILHA_LANE_DRAINED : TRILHA_LANE_RELEASED};
   lane->round->open++;
   trilha_relay_shorten_suspect_run(lane);
-  if (trilha_relay_fail_if_exhausted(lane) || lane->count == 0 || !trilha_relay_admit_suspect(lane))
+  if (!sends) lane->outcome.kind = TRILHA_LANE_RELEASED;
+  if (!sends || trilha_relay_fail_if_exhausted(lane) || lane->count == 0 || !trilha_relay_admit_suspect(lane))
     trilha_relay_finish(lane);
   else
     trilha_relay_await_turn(lane);
+}
+
+static void enter_group(trilha_relay_round *round, trilha_relay_group *group, bool sends) {
+  group->open = group->count;
+  trilha_relay_window_note_claim(round, group);
+  if (trilha_relay_may_postpone(round))
+    for (size_t i = 0; i < group->count; i++) trilha_batching_note_tenant(&round->batching, group->leases[i].tenant_id);
+  for (size_t i = 0; i < group->count; i++) enter(&group->lanes[i], sends);
 }
 
 static size_t room_in(trilha_relay_round *round) {
@@ -277,15 +286,55 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
     trilha_relay_free_cached_group(round);
     return status;
   }
-  size_t count = group->count;
-  group->open = *ret_count = count;
-  trilha_relay_window_note_claim(round, group);
-  if (trilha_relay_may_postpone(round))
-    for (size_t i = 0; i < count; i++) trilha_batching_note_tenant(&round->batching, group->leases[i].tenant_id);
-  for (size_t i = 0; i < count; i++) enter(&group->lanes[i]);
+  *ret_count = group->count;
+  enter_group(round, group, true);
   if (!trilha_relay_trusts_lease(round->worker, group->leases)) trilha_relay_give_back(round);
   /* Before the admitted suspect begins, or its crash would count against the postponed ones. */
   return group->has_postponed ? trilha_relay_settle(round, err) : TRILHA_OK;
+}
+
+static bool is_same_lease(const trilha_lane_lease *a, const trilha_lane_lease *b) {
+  return a->token == b->token && a->until_us == b->until_us;
+}
+
+/* A producer that repeats a message's id fails, and its reservation leads to the first message's lease. */
+static bool holds(const trilha_relay_round *round, const trilha_lane_lease *lease) {
+  bool found = false;
+  for (const trilha_sending *l = round->calls; l != NULL; l = l->older_call) found |= is_same_lease(l->lease, lease);
+  for (const trilha_sending *l = round->waiting.head; l != NULL; l = l->next) found |= is_same_lease(l->lease, lease);
+  for (const trilha_sending *l = round->finished.head; l != NULL; l = l->next) found |= is_same_lease(l->lease, lease);
+  return found;
+}
+
+trilha_status trilha_relay_take_saved_lane(trilha_relay_round *round, const trilha_relay_reservation *reservation,
+                                           bool sends, trilha_error *err) {
+  const trilha_relay *relay = round->worker->relay;
+  trilha_outbox_store *store = round->worker->store;
+  trilha_relay_group *group = make_group(round, 1);
+  if (group == NULL) return trilha_error_no_memory(err);
+  reading r = {.group = group, .lease_ms = relay->options.lease_ms};
+  group->count = 1;
+  group->run = relay->options.run;
+  group->begun_ns = reservation->begun_ns;
+  group->lanes[0] = (trilha_sending){
+      .round = round, .group = group, .lease = group->leases, .lease_end = {group->begun_ns + r.lease_ms * 1000000}};
+  trilha_saved_lane saved = {.destination = round->transport->destination,
+                             .owner = trilha_text_of(relay->owner),
+                             .message_id = reservation->message_id,
+                             .lease_ms = r.lease_ms,
+                             .run = (int64_t)group->run,
+                             .run_bytes = TRILHA_RELAY_RUN_BYTES_MAX,
+                             .ret_lease = group->leases};
+  trilha_status status = store->op->read_saved_lane(store, &saved, &group->arena, keep_message, &r, err);
+  const bool is_new = status == TRILHA_OK && group->lanes->count > 0 && !holds(round, group->leases);
+  if (is_new) status = charge(round, group, &(trilha_claim){0}, err);
+  if (is_new && status == TRILHA_OK) {
+    enter_group(round, group, sends && saved.is_free);
+  } else {
+    free_group(group);
+    trilha_relay_claim_soon(round);
+  }
+  return status;
 }
 
 void trilha_relay_claim_soon(trilha_relay_round *round) {

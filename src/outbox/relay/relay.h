@@ -37,6 +37,19 @@ typedef trilha_status (*trilha_relay_eraser)(const trilha_relay_ledger *ledger, 
 /* Before it runs. `apply` is then called before anything is sent from a database whose identity has changed. */
 void trilha_relay_set_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger, trilha_relay_eraser apply);
 
+/* reservations.c has the transitions. */
+typedef enum trilha_reservation_state {
+  TRILHA_RESERVATION_FREE,
+  TRILHA_RESERVATION_PENDING,
+  TRILHA_RESERVATION_COMMITTED,
+  TRILHA_RESERVATION_UNCERTAIN
+} trilha_reservation_state;
+/* From any thread: see trilha_async_reserve_lane(). `relay` may be NULL. */
+int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const char *message_id, char *ret_owner,
+                             size_t owner_size);
+void trilha_relay_end_reservation(trilha_relay *relay, const char *destination, const char *message_id,
+                                  trilha_reservation_state next);
+
 typedef struct trilha_relay_health {
   char code[TRILHA_ERROR_CODE_MAX];              /* of the error that a worker has not recovered from; "": none */
   bool transient;                                /* the worker only waits for its database */

@@ -41,6 +41,7 @@ enum {
   TRILHA_RELAY_PREFETCH_MS = 500,     /* the longest that a prefetched lane waits for a handler */
   TRILHA_RELAY_DEFER_MS_MAX = 30000,  /* between two tries of a deferred lane */
   TRILHA_RELAY_SUSPECT_RUNS = 256,    /* that a round remembers */
+  TRILHA_RELAY_RESERVATIONS = 8,      /* of all destinations together */
   TRILHA_RELAY_ERROR_TEXT_BYTES_MAX = 1000
 };
 
@@ -293,6 +294,14 @@ struct trilha_relay_worker {
   trilha_relay_queue arrived;
 };
 
+typedef struct trilha_relay_reservation { /* reservations.c */
+  trilha_reservation_state state;
+  size_t transport;
+  unsigned char message_id[16];
+  int64_t begun_ns;              /* before its lease began */
+  trilha_deadline awaited_until; /* by a relay that is ending */
+} trilha_relay_reservation;
+
 struct trilha_relay {
   trilha_relay_options options; /* with defaults filled in; url and schema are this object's own */
   trilha_policy policy;
@@ -306,10 +315,13 @@ struct trilha_relay {
   char owner[64];           /* host:pid:random, for operators */
   char *destinations;       /* their names, for operators */
 
-  pthread_mutex_t lock; /* guards workers, worker_count and first_error; never held across I/O */
+  pthread_mutex_t lock; /* guards workers, worker_count, first_error and reservations; never held across I/O */
   trilha_relay_worker *workers;
   unsigned worker_count;
   trilha_error first_error;
+  trilha_relay_reservation reservations[TRILHA_RELAY_RESERVATIONS];
+  atomic_int ended_reservations;                     /* those that wait for the worker */
+  atomic_int offers[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* the most reservations of each transport, now */
 
   trilha_relay_ledger ledger;
   trilha_relay_eraser apply_ledger; /* NULL: it has none */
@@ -349,6 +361,20 @@ static inline bool trilha_relay_stops(const trilha_relay *relay) {
 static inline bool trilha_relay_takes_more(const trilha_relay *relay) {
   return !trilha_relay_stops(relay) && !atomic_load(&relay->draining);
 }
+
+/* The most open lanes of a round. A reserved lane that finds the window full is open until it is given back. */
+static inline size_t trilha_relay_open_max(const trilha_relay *relay) {
+  return (size_t)relay->options.lanes + TRILHA_RELAY_RESERVATIONS;
+}
+
+/* reservations.c */
+/* Call it at the end of each turn. */
+void trilha_relay_update_offer(const trilha_relay_round *round);
+void trilha_relay_withdraw_offers(const trilha_relay_worker *worker);
+/* Takes the lanes of the reservations that have ended. */
+trilha_status trilha_relay_adopt(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+/* A worker that is ending waits until then for its producers, whose lanes would otherwise stay leased. */
+trilha_deadline trilha_relay_reservations_end(const trilha_relay_worker *worker);
 
 /* erasures.c */
 /* Whether what was read under this lease may be sent. If not, the worker's `erasures` are due. */
@@ -427,6 +453,9 @@ trilha_claim trilha_relay_claim_of(trilha_relay_round *round, int64_t lanes);
 /* Runs a claim, reads its messages and puts its lanes into `waiting`. */
 trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *claim, size_t *ret_count,
                                  trilha_error *err) TRILHA_MUST_USE;
+/* The same for the lane that a reservation has leased, if any. Unless it `sends`, the lane is given back. */
+trilha_status trilha_relay_take_saved_lane(trilha_relay_round *round, const trilha_relay_reservation *reservation,
+                                           bool sends, trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_close_lane(trilha_sending *lane);
 void trilha_relay_free_cached_group(trilha_relay_round *round);
 

@@ -63,18 +63,26 @@ static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
   return status;
 }
 
+static trilha_status adopt(trilha_relay_round *round, trilha_error *err) {
+  const trilha_status status = trilha_relay_adopt(round, err);
+  round->worker->claim_failed = status != TRILHA_OK;
+  return status;
+}
+
 static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   const trilha_relay *relay = round->worker->relay;
-  trilha_status status = TRILHA_OK;
   if (trilha_relay_stops(relay) || trilha_deadline_passed(trilha_relay_prefetch_expiry(round)))
     trilha_relay_give_back(round);
   trilha_relay_renew_waiting(round);
   trilha_relay_renew_calls(round);
   trilha_relay_dispatch(round);
+  trilha_status status = adopt(round, err);
   round->postponed = trilha_relay_postponed(round);
-  if (is_time_to_settle(round)) status = settle(round, err);
+  if (status == TRILHA_OK && is_time_to_settle(round)) status = settle(round, err);
+  if (status == TRILHA_OK) status = adopt(round, err); /* what was saved meanwhile need not wait for the claim too */
   if (status == TRILHA_OK && may_claim(round)) status = claim(round, err);
   if (status == TRILHA_OK) trilha_relay_dispatch(round); /* before the next destination waits for the database */
+  trilha_relay_update_offer(round);
   return status;
 }
 
@@ -103,11 +111,14 @@ static bool may_begin(const trilha_relay_round *round) {
 }
 
 static bool is_dry(const trilha_relay_worker *w);
+static size_t sum_of(const trilha_relay_worker *w, bool sending_only);
 
 /* When there is something to do without anything arriving. */
 static trilha_deadline next_turn(const trilha_relay_worker *w) {
   trilha_deadline next = trilha_deadline_earlier(trilha_relay_next_beat(w->relay), trilha_relay_next_promotion(w));
   next = trilha_deadline_earlier(next, trilha_relay_next_takeover(w));
+  if (!trilha_relay_takes_more(w->relay) && sum_of(w, false) == 0)
+    next = trilha_deadline_earlier(next, trilha_relay_reservations_end(w));
   if (w->outage.with_lanes && is_dry(w)) next = trilha_deadline_earlier(next, w->outage.lanes_due);
   for (size_t i = 0; i < rounds_of(w); i++) {
     const trilha_relay_round *round = &w->rounds[i];
@@ -161,8 +172,12 @@ static bool is_dry(const trilha_relay_worker *w) {
   return sum_of(w, false) == 0;
 }
 
+static bool may_hold_leases(const trilha_relay_worker *w) {
+  return sum_of(w, false) > 0 || !trilha_deadline_passed(trilha_relay_reservations_end(w));
+}
+
 static bool is_done(const trilha_relay_worker *w) {
-  bool drained = atomic_load(&w->relay->draining) && sum_of(w, false) == 0;
+  bool drained = atomic_load(&w->relay->draining) && !may_hold_leases(w);
   return drained || (w->relay->options.once && is_dry(w) && !w->erasures.due && !w->promotion.more);
 }
 
@@ -291,7 +306,7 @@ static bool may_apply_erasures(const trilha_relay_worker *w) {
 static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
   trilha_relay *relay = w->relay;
   w->erasures = (trilha_relay_erasures){.due = relay->apply_ledger != NULL};
-  while (!trilha_relay_stops(relay) || sum_of(w, false) > 0) {
+  while (!trilha_relay_stops(relay) || may_hold_leases(w)) {
     trilha_error own = {0};
     trilha_status status = w->store == NULL ? open_store(w, &own) : TRILHA_OK;
     if (status == TRILHA_OK) status = trilha_relay_check_version(w, &own);
@@ -303,6 +318,7 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
     if (status != TRILHA_OK) {
       const bool transient = passes_by_itself(relay, status, &own);
       trilha_relay_worker_failed(w, &own, transient);
+      trilha_relay_withdraw_offers(w);
       w->erasures.knows_server = false;
       const bool goes_on = (transient || postpones_restart(w, &own)) && !relay->options.once;
       abandon(w, goes_on);
@@ -312,7 +328,7 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
       return TRILHA_OK;
     } else if (may_apply_erasures(w)) {
       look_now(w);
-    } else if (!trilha_relay_stops(relay) || sum_of(w, false) > 0) { /* else the last lane was settled just now */
+    } else if (!trilha_relay_stops(relay) || may_hold_leases(w)) { /* else the last lane was settled just now */
       sleep_until(w, next_turn(w));
     }
   }
@@ -321,10 +337,11 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
 
 static bool make_room(trilha_relay_round *round) {
   const trilha_relay_options *o = &round->worker->relay->options;
-  round->outcomes = calloc(o->lanes, sizeof *round->outcomes);
-  round->asked = calloc(o->lanes, sizeof *round->asked);
-  round->answers = calloc(o->lanes, sizeof *round->answers);
-  round->shares = calloc(o->lanes + TRILHA_BUDGET_REMEMBERED, sizeof *round->shares);
+  const size_t open_max = trilha_relay_open_max(round->worker->relay);
+  round->outcomes = calloc(open_max, sizeof *round->outcomes);
+  round->asked = calloc(open_max, sizeof *round->asked);
+  round->answers = calloc(open_max, sizeof *round->answers);
+  round->shares = calloc(open_max + TRILHA_BUDGET_REMEMBERED, sizeof *round->shares);
   bool floors = trilha_relay_floors_init(&round->floors, o->lanes, o->scan_ms);
   return floors && round->shares != NULL && round->outcomes != NULL && round->asked != NULL && round->answers != NULL;
 }

@@ -116,13 +116,22 @@ internal sealed class RelayService(
 
     public void Wake(ModuleDefinition module, DbConnection connection)
     {
-        foreach (
-            var id in relaysOfProducers.GetOrAdd((module.Schema, connection.Database, connection.DataSource), _ =>
-                FindRelays(module, connection)
-            )
-        )
+        foreach (var id in RelaysOf(module, connection))
             started!.Handle.Wake(id);
     }
+
+    public LaneReservation? Reserve(
+        ModuleDefinition module,
+        DbConnection connection,
+        string destination,
+        Guid messageId
+    ) =>
+        RelaysOf(module, connection) is [var id]
+            ? started!.Handle.Reserve(id, destination, messageId.ToString())
+            : null;
+
+    public void EndReservation(LaneReservation lane, bool mayBeLeased, bool isCommitted) =>
+        started!.Handle.EndReservation(lane, mayBeLeased, isCommitted);
 
     public bool HasWebhook(string destination) => options.Value.Webhooks.ContainsKey(destination);
 
@@ -166,6 +175,11 @@ internal sealed class RelayService(
         started!.Handle.Shutdown(drain);
         stopping.Cancel();
     }
+
+    private long[] RelaysOf(ModuleDefinition module, DbConnection connection) =>
+        relaysOfProducers.GetOrAdd((module.Schema, connection.Database, connection.DataSource), _ =>
+            FindRelays(module, connection)
+        );
 
     private long[] FindRelays(ModuleDefinition module, DbConnection connection)
     {

@@ -45,7 +45,7 @@ public sealed record Node(
                         .Use(options)
                         .UseNpgsql(npgsql => npgsql.ExecutionStrategy(services => new Retries(services, record)));
                 if (Lifetime is not null)
-                    faults.AddTo(options, asInterceptor: HasRelay);
+                    faults.AddTo(options, asInterceptor: !HasRelay || Clients == 0); // else saves lease their lanes
             });
         builder.Services.AddTrilha<BankDb>(BankDb.Module, t =>
             t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events.Clear())

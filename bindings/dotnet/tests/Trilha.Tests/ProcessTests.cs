@@ -78,6 +78,19 @@ public class ProcessTests
     }
 
     [Fact]
+    public async Task A_kill_after_a_commit_with_a_lease_ends_as_one_after_a_claim()
+    {
+        await using App next = new(Store.Postgres);
+        next.Database.Query(SaveLeaseTests.RecordLeases);
+        using (Worker saver = new(next.Database, role: "saver"))
+            Assert.NotEqual(0, await saver.ExitCodeAsync());
+        await next.StartRelayAsync();
+        await next.DeliveredAsync();
+        Assert.Equal(next.Orders, next.Reservations);
+        Assert.Equal(2, Assert.Single(next.Calls).Context.Attempt);
+    }
+
+    [Fact]
     public async Task A_process_whose_thread_pool_is_blocked_leaves_its_messages_to_another()
     {
         await using App producer = new(Store.Postgres);
@@ -215,11 +228,16 @@ public class ProcessTests
     {
         private readonly Process process;
 
-        public Worker(TestDatabase database, string? passwordFile = null, string? authority = null)
+        public Worker(
+            TestDatabase database,
+            string? passwordFile = null,
+            string? authority = null,
+            string role = "worker"
+        )
         {
             ProcessStartInfo start = new(
                 Environment.ProcessPath!,
-                [typeof(Program).Assembly.Location, "worker", $"{database.Store}", database.ConnectionString]
+                [typeof(Program).Assembly.Location, role, $"{database.Store}", database.ConnectionString]
             )
             {
                 RedirectStandardOutput = true,

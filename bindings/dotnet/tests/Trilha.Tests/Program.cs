@@ -3,7 +3,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Trilha.Tests;
 
-/// <summary>With "worker STORE CONNECTION [PASSWORD_FILE]" it runs a relay; with "receiver BROKER CONNECTION" the guide's receiver; otherwise a small web application.</summary>
+/// <summary>With "worker STORE CONNECTION [PASSWORD_FILE]" it runs a relay, and with "saver" one that also saves; with "receiver BROKER CONNECTION" the guide's receiver; otherwise a small web application.</summary>
 public class Program
 {
     public static async Task Main(string[] args)
@@ -11,6 +11,11 @@ public class Program
         if (args is ["worker", var store, var connectionString, .. var rest])
         {
             await WorkAsync(new(Enum.Parse<Store>(store), connectionString), rest.FirstOrDefault());
+            return;
+        }
+        if (args is ["saver", _, var saved])
+        {
+            await SaveUntilLeasedAsync(new(Store.Postgres, saved));
             return;
         }
         if (args is ["receiver", var broker, var database])
@@ -73,6 +78,26 @@ public class Program
         );
         await app.Host.WaitForShutdownAsync();
         Console.WriteLine(string.Join('\n', app.Log));
+    }
+
+    // It kills itself after the first commit with a lease. That message's handler never ends.
+    private static async Task SaveUntilLeasedAsync(TestDatabase database)
+    {
+        App app = new(database)
+        {
+            Handle = call => HasLeased() ? Task.Delay(Timeout.Infinite) : Task.FromResult(call.Reserve()),
+        };
+        await app.StartRelayAsync(options => options.LeaseDuration = TimeSpan.FromHours(1));
+        await app.UntilAsync(async () =>
+        {
+            await app.Db().Save(Order.Approved($"{Guid.NewGuid()}"));
+            if (HasLeased())
+                System.Diagnostics.Process.GetCurrentProcess().Kill();
+            await app.DeliveredAsync();
+            return false;
+        });
+
+        bool HasLeased() => database.Query("SELECT key FROM saved_leases") is not [];
     }
 
     private static void StarveThreadPool()

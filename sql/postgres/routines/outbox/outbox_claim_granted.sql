@@ -50,7 +50,7 @@ BEGIN
         IF NOT g.probe THEN
             UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun WHERE b.destination = p_destination AND b.tenant_id = g.tenant AND b.state <> 'held';
         END IF;
-        CONTINUE WHEN NOT FOUND OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination AND p.tenant_id = g.tenant);
+        CONTINUE WHEN NOT FOUND OR (SELECT s.tenant_paused FROM {{p}}outbox_lease_state(p_destination, g.tenant, begun) s);
         share := least(g.lanes, left_over, p_quota - (SELECT count(*) FROM {{p}}outbox_lane l
             WHERE p_quota IS NOT NULL AND l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at > begun));
         CONTINUE WHEN share <= 0;

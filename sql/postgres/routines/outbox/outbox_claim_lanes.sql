@@ -55,7 +55,6 @@ DECLARE
     allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
     failing boolean;
     held boolean;
-    crash_paused boolean;
     next_probe timestamptz;
     open_since timestamptz;
     probe_end timestamptz;
@@ -63,15 +62,14 @@ DECLARE
     watched boolean := false; -- this one has a breaker
     passed_by boolean := false;
 BEGIN
-    SELECT b.dispatch_held, b.crash_pause_until > clock_timestamp(), b.failing_since IS NOT NULL, b.probe_at,
-        CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
-    INTO held, crash_paused, failing, next_probe, open_since FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
-    IF (held OR crash_paused) AND NOT p_ends_expired THEN -- counted only after the pause, an expired lease would begin another
-        begun := clock_timestamp();
+    begun := clock_timestamp();
+    SELECT s.paused, s.failing, s.probe_at, s.outage_since INTO held, failing, next_probe, open_since
+    FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
+    IF held AND NOT p_ends_expired THEN -- counted only after the pause, an expired lease would begin another
         PERFORM FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at <= begun LIMIT 1 FOR UPDATE SKIP LOCKED;
         any_expired := FOUND;
     END IF;
-    IF held OR crash_paused OR next_probe IS NOT NULL THEN
+    IF held OR next_probe IS NOT NULL THEN
         allowed := {{p}}outbox_claim_gate(p_destination, p_started);
         left_over := least(left_over, allowed);
         IF allowed = 0 AND p_started IS NULL THEN -- a worker of version 0.1.0 expects a row for each tenant that it named
@@ -120,10 +118,8 @@ BEGIN
                 OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
         END IF;
         IF any_state THEN -- older workers leave a throttled tenant alone while a newer worker attends to it
-            SELECT b.tenant_id IS NOT NULL, p.tenant_id IS NOT NULL
-                OR (b.throttled_until > begun AND (p_started IS NOT NULL OR b.retry_at > begun OR b.served_at > begun - interval '15 s'))
-            INTO watched, passed_by FROM (SELECT) one LEFT JOIN {{p}}outbox_tenant_breaker b ON b.destination = p_destination AND b.tenant_id = t
-            LEFT JOIN {{p}}outbox_tenant_pause p ON p.destination = p_destination AND p.tenant_id = t;
+            SELECT s.has_breaker, s.tenant_paused OR (s.throttled AND (p_started IS NOT NULL OR s.attended)) INTO watched, passed_by
+            FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
             IF passed_by THEN
                 tenant_id := t;
                 taken := 0;

@@ -191,6 +191,7 @@ static const trilha_outbox_operations operations = {.texts_are_utf8 = true, /* a
                                                     .routes = routes,
                                                     .claim = trilha_pg_outbox_claim,
                                                     .fetch = trilha_pg_outbox_fetch,
+                                                    .read_saved_lane = trilha_pg_outbox_read_saved_lane,
                                                     .renew = trilha_pg_outbox_renew,
                                                     .settle = trilha_pg_outbox_settle,
                                                     .breakers = trilha_pg_outbox_breakers,

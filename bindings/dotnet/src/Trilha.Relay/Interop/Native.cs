@@ -149,6 +149,26 @@ internal static unsafe partial class Native
     public static partial void trilha_async_wake_relay(RelayHandle handle, long id);
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial long trilha_async_reserve_lane(
+        RelayHandle handle,
+        long id,
+        string destination,
+        string messageId,
+        byte* owner,
+        nint ownerSize
+    );
+
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial void trilha_async_end_reservation(
+        RelayHandle handle,
+        long id,
+        string destination,
+        string messageId,
+        [MarshalAs(UnmanagedType.U1)] bool mayBeLeased,
+        [MarshalAs(UnmanagedType.U1)] bool committed
+    );
+
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
     public static partial int trilha_async_call(
         RelayHandle handle,
         string job,

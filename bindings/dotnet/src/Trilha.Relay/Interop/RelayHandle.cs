@@ -155,6 +155,32 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
 
     public void Wake(long relay) => IfOpen(() => Native.trilha_async_wake_relay(this, relay));
 
+    public LaneReservation? Reserve(long relay, string destination, string messageId)
+    {
+        const int OwnerSize = 64;
+        LaneReservation? lane = null;
+        IfOpen(() =>
+        {
+            var owner = stackalloc byte[OwnerSize];
+            var leaseMs = Native.trilha_async_reserve_lane(this, relay, destination, messageId, owner, OwnerSize);
+            if (leaseMs > 0)
+                lane = new(relay, destination, messageId, Marshal.PtrToStringUTF8((nint)owner)!, leaseMs);
+        });
+        return lane;
+    }
+
+    public void EndReservation(LaneReservation lane, bool mayBeLeased, bool isCommitted) =>
+        IfOpen(() =>
+            Native.trilha_async_end_reservation(
+                this,
+                lane.Relay,
+                lane.Destination,
+                lane.MessageId,
+                mayBeLeased,
+                isCommitted
+            )
+        );
+
     public void Shutdown(TimeSpan drain) =>
         IfOpen(() => Native.trilha_async_shutdown(this, (uint)drain.TotalMilliseconds));
 

@@ -15,6 +15,11 @@ internal interface IRelay
     /// <summary>Reports that the module's messages were committed on this connection.</summary>
     void Wake(ModuleDefinition module, DbConnection connection);
 
+    /// <summary>Returns null unless the save may lease this lane.</summary>
+    LaneReservation? Reserve(ModuleDefinition module, DbConnection connection, string destination, Guid messageId);
+
+    void EndReservation(LaneReservation lane, bool mayBeLeased, bool isCommitted);
+
     bool HasWebhook(string destination);
 }
 

@@ -62,6 +62,10 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         var request = RequestFor(session, outgoing);
         FinalWrite write = new(new(request, selectsState: false), Module.Schema, report, session.CancellationToken)
         {
+            Leases =
+                report.MayLease && request is { Immediate: [var only], Delayed: [] } && Host.Relay is { } relay
+                    ? new(relay, Module, only)
+                    : null,
             RoutesChecked = states =>
                 Module.Checks.NoteRoutes(Host.Logger, session.Connection, request.Routes.Zip(states)),
         };

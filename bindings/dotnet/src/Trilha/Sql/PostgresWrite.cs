@@ -57,6 +57,15 @@ internal sealed class PostgresWrite
 
     public bool FindsReportIn(List<object[]> rows) => request.ProbesReport && rows[^1] is [true];
 
+    /// <summary>Only for a write that is sent with COMMIT.</summary>
+    public void AddLease(LaneReservation lane) =>
+        Statements.Add(
+            $"SELECT {prefix}outbox_try_lease({Parameter(lane.Destination)}, {Parameter(lane.MessageId)}::uuid, {Parameter(lane.Owner)}, {Parameter(lane.LeaseMs)})"
+        );
+
+    public bool[] LeasesIn(List<object[]> rows, int count) =>
+        [.. rows.GetRange(routesRow + (request.Routes.Count > 0 ? 1 : 0), count).Select(row => row is [true])];
+
     private static string Cast(string text, Dialect.Column column) =>
         column.Type == "text" ? text : $"{text}::{column.Type}";
 

@@ -19,6 +19,8 @@ internal sealed class FinalWrite(
 
     public TransactionReport Report => report;
 
+    public SaveLeases? Leases { get; init; }
+
     public required Action<RouteState[]> RoutesChecked { get; init; }
 
     /// <summary>Passes on the result of the routes' check, which is empty if the answer was lost.</summary>
@@ -31,6 +33,7 @@ internal sealed class FinalWrite(
     public async Task SendAsync(Session session, string commitSql, ServerNotices notices)
     {
         cancellationToken.ThrowIfCancellationRequested();
+        Leases?.Reserve(session.Connection, write);
         List<string> statements = [.. write.Statements];
         if (report.HasStandby && cancellationToken.CanBeCanceled)
             statements.Add(TransactionReport.CallSql(schema));
@@ -43,7 +46,9 @@ internal sealed class FinalWrite(
         using var graceStart = cancellationToken.Register(() => grace.CancelAfter(CancelGrace));
         try
         {
-            routeStates = write.RouteStatesIn(await session.QueryAsync(command).ConfigureAwait(false));
+            var rows = await session.QueryAsync(command).ConfigureAwait(false);
+            routeStates = write.RouteStatesIn(rows);
+            Leases?.Read(write, rows);
         }
         catch (OperationCanceledException error) when (cancellationToken.IsCancellationRequested)
         {

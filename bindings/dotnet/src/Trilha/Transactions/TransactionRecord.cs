@@ -180,6 +180,7 @@ internal sealed class TransactionRecord
                 await dialect.CommitAsync(session, schema, state).ConfigureAwait(false);
             else
                 await PostgresCommit.RunAsync(session, schema, state, finalWrite).ConfigureAwait(false);
+            Status = TransactionStatus.Committed;
         }
         catch (TrilhaException error) when (error.Code == "COMMIT_UNKNOWN")
         {
@@ -191,11 +192,15 @@ internal sealed class TransactionRecord
             RolledBack();
             throw;
         }
-        Status = TransactionStatus.Committed;
+        finally
+        {
+            finalWrite?.Leases?.End(Status == TransactionStatus.Committed);
+        }
         foreach (var producer in enqueuers)
         {
             producer.Host.UsedDatabases.Note(producer.Module.Schema, connection);
-            producer.Host.Relay?.Wake(producer.Module, connection);
+            if (enqueuers.Count > 1 || finalWrite?.Leases?.CoverAll != true)
+                producer.Host.Relay?.Wake(producer.Module, connection);
         }
         finalWrite?.Committed();
         return due;

@@ -5,7 +5,7 @@ using System.Globalization;
 namespace Trilha;
 
 /// <summary>What outbox_report_transaction says of a transaction. With it, a lost answer to COMMIT can be resolved.</summary>
-internal sealed record TransactionReport(TransactionState State, int BackendId, bool HasStandby)
+internal sealed record TransactionReport(TransactionState State, int BackendId, bool HasStandby, bool MayLease)
 {
     public const string SqlState = "TL900";
     private const string Procedure = "outbox_report_transaction";
@@ -27,8 +27,13 @@ internal sealed record TransactionReport(TransactionState State, int BackendId, 
         $"SELECT pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('{Signature(schema)}'), 'EXECUTE')";
 
     public static TransactionReport? Parse(string notice) =>
-        notice.Split(' ') is [var id, var serverStart, var backendId, var hasStandby, ..]
-            ? new(new(Mark: 0, id, serverStart), int.Parse(backendId, CultureInfo.InvariantCulture), hasStandby == "t")
+        notice.Split(' ') is [var id, var serverStart, var backendId, var hasStandby, .. var later]
+            ? new(
+                new(Mark: 0, id, serverStart),
+                int.Parse(backendId, CultureInfo.InvariantCulture),
+                hasStandby == "t",
+                MayLease: later is ["t", ..]
+            ) // an outbox of 0.6.0 reports four words
             : null;
 
     /// <summary>Whether the procedure or its schema was missing or forbidden.</summary>

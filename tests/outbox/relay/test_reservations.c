@@ -1,0 +1,349 @@
+/* relay: lanes that a producer leases in its own transaction. PostgreSQL only. */
+#include "relay/handlers.h"
+
+#define FIRST "everything"
+
+typedef struct save {
+  trilha_enqueued message;
+  char owner[64];
+  int64_t lease_ms;
+} save;
+
+static void run(const handlers *h, const char *sql) {
+  trilha_producer_run(&h->producer, sql);
+}
+
+static void run_elsewhere(const handlers *h, const char *sql) {
+  trilha_producer other = trilha_producer_open(h->fixture, false);
+  trilha_producer_run(&other, sql);
+  trilha_producer_close(&other);
+}
+
+static bool reserves(const handlers *h, save *s, const char *to) {
+  s->lease_ms = trilha_relay_reserve(h->relay, to, s->message.message_id, s->owner, sizeof s->owner);
+  return s->lease_ms > 0;
+}
+
+/* Leaves its transaction open, with a message and a reservation. */
+static save begin(const handlers *h, const char *key) {
+  save s = {0};
+  const trilha_message message = trilha_producer_message("acme", key);
+  run(h, "BEGIN");
+  assert_int_equal(trilha_producer_enqueue(&h->producer, &message, &s.message, NULL), TRILHA_OK);
+  WAIT_UNTIL(reserves(h, &s, FIRST));
+  return s;
+}
+
+static bool leases(const handlers *h, const save *s, const char *to) {
+  char sql[256];
+  (void)snprintf(sql, sizeof sql, "SELECT {p}outbox_try_lease('%s', '%s', '%s', %lld)::int", to, s->message.message_id,
+                 s->owner, (long long)s->lease_ms);
+  return trilha_producer_count(&h->producer, sql) == 1;
+}
+
+static save commit_leased(const handlers *h, const char *key) {
+  const save s = begin(h, key);
+  assert_true(leases(h, &s, FIRST));
+  run(h, "COMMIT");
+  return s;
+}
+
+static void hand_over(const handlers *h, const save *s, trilha_reservation_state state) {
+  trilha_relay_end_reservation(h->relay, FIRST, s->message.message_id, state);
+}
+
+static void commit_refused(const handlers *h, const save *s) {
+  const bool leased = leases(h, s, FIRST);
+  run(h, "COMMIT");
+  hand_over(h, s, TRILHA_RESERVATION_FREE);
+  assert_false(leased);
+}
+
+static void expect_call(handlers *h, const save *s, int64_t attempt) {
+  const trilha_envelope *e = handlers_next(h);
+  assert_true(trilha_text_is(e->message_id, s->message.message_id));
+  assert_int_equal(e->attempt, attempt);
+  assert_int_equal(e->previous_sequence, e->aggregate_sequence - 1);
+  handlers_end(h, TRILHA_OK);
+}
+
+static void expect_delivery(handlers *h, const save *s) {
+  expect_call(h, s, 1);
+  WAIT_UNTIL(handlers_lanes(h, "true") == 0);
+}
+
+static handlers *started(void **state) {
+  handlers_start(*state);
+  return *state;
+}
+
+static void from_the_commit_to_the_handler_the_relay_reads_once_and_writes_nothing(void **state) {
+  static const char *const writer = "SELECT xmin::text::bigint FROM {p}outbox_lane WHERE xmax = 0";
+  handlers *h = started(state);
+  for (int saves = 1; saves <= 3; saves++) {
+    const save s = commit_leased(h, "1");
+    const int64_t producer = trilha_producer_count(&h->producer, writer);
+    hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+    assert_int_equal(handlers_next(h)->aggregate_sequence, saves);
+    assert_int_equal(trilha_producer_count(&h->producer, writer), producer);
+    assert_int_equal(h->saved_reads, saves);
+    assert_int_equal(h->claimed_lanes, 0);
+    expect_delivery(h, &s);
+  }
+}
+
+static void a_busy_lane_is_not_leased_again_and_keeps_its_order(void **state) {
+  handlers *h = started(state);
+  const save first = commit_leased(h, "1"), second = begin(h, "1");
+  commit_refused(h, &second);
+  hand_over(h, &first, TRILHA_RESERVATION_COMMITTED);
+  expect_call(h, &first, 1);
+  expect_delivery(h, &second);
+}
+
+#define IN_A_DAY "now() + interval '1 day'"
+/* How each begins and ends. */
+static const char *const PAUSES[][2] = {
+    {"SELECT {p}outbox_set_paused('everything', true, 'ana', 'test')",
+     "SELECT {p}outbox_set_paused('everything', false, 'ana', 'test')"},
+    {"SELECT {p}outbox_set_tenant_paused('acme', NULL, true, 'ana', 'test')",
+     "SELECT {p}outbox_set_tenant_paused('acme', NULL, false, 'ana', 'test')"},
+    {"UPDATE {p}outbox_state SET dispatch_held = true", "UPDATE {p}outbox_state SET dispatch_held = false"},
+    {"UPDATE {p}outbox_breaker SET crash_pause_until = " IN_A_DAY,
+     "UPDATE {p}outbox_breaker SET crash_pause_until = NULL"},
+    {"UPDATE {p}outbox_breaker SET failing_since = now(), opened_at = now(), probe_at = " IN_A_DAY,
+     "UPDATE {p}outbox_breaker SET failing_since = NULL, opened_at = NULL, probe_at = NULL"},
+    {"INSERT INTO {p}outbox_tenant_breaker (destination, tenant_id, changed_at, state, failing_since, failures, lanes, "
+     "probe_at, retry_at, throttled_until) "
+     "VALUES (0, 'acme', now(), 'held', now(), 9, 9, " IN_A_DAY ", " IN_A_DAY ", " IN_A_DAY ")",
+     "DELETE FROM {p}outbox_tenant_breaker"}};
+enum { PAUSE_KINDS = sizeof PAUSES / sizeof PAUSES[0] };
+
+static void no_lane_is_leased_during_a_pause_that_the_relay_has_not_noticed(void **state) {
+  handlers *h = started(state);
+  for (int i = 0; i < PAUSE_KINDS; i++) {
+    const save s = begin(h, "1");
+    run_elsewhere(h, PAUSES[i][0]);
+    commit_refused(h, &s);
+    run(h, PAUSES[i][1]);
+    expect_delivery(h, &s);
+  }
+}
+
+static void after_a_pause_that_follows_the_lease_only_a_claim_delivers(void **state) {
+  handlers *h = started(state);
+  for (int i = 0; i < PAUSE_KINDS; i++) {
+    const save s = commit_leased(h, "1");
+    run(h, PAUSES[i][0]);
+    hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+    WAIT_UNTIL(h->relay->ended_reservations == 0);
+    run(h, PAUSES[i][1]);
+    expect_delivery(h, &s);
+    assert_true(h->claimed_lanes > i);
+  }
+}
+
+static void each_destination_has_its_own_lease_and_pause(void **state) {
+  run(*state, "SELECT {p}outbox_route_add('*', 'second')");
+  handlers *h = started(state);
+  save s = begin(h, "1");
+  WAIT_UNTIL(reserves(h, &s, "second"));
+  run_elsewhere(h, PAUSES[0][0]);
+  assert_true(leases(h, &s, "second"));
+  commit_refused(h, &s);
+  trilha_relay_end_reservation(h->relay, "second", s.message.message_id, TRILHA_RESERVATION_COMMITTED);
+  assert_true(trilha_text_is(handlers_next(h)->destination, "second"));
+  expect_call(h, &s, 1);
+  run(h, PAUSES[0][1]);
+  expect_delivery(h, &s);
+  assert_int_equal(h->claimed_lanes, 1);
+}
+
+static void a_type_that_another_dispatcher_holds_is_not_sent(void **state) {
+  handlers *h = started(state);
+  const save s = commit_leased(h, "1");
+  run(h, "SELECT {p}outbox_path_hold('nota.emitida', 'legacy', 'ana', 'test')");
+  hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+  WAIT_UNTIL(handlers_lanes(h, "error_code = 'PATH_HELD'") == 1);
+  assert_int_equal(h->begun, 0);
+}
+
+static void a_service_without_a_grant_gets_nothing(void **state) {
+  handlers *h = started(state);
+  run(h,
+      "SELECT {p}outbox_service_set(true, current_user, 'everything', 'other', NULL, 'nota.emitida', 'ana', 'test')");
+  const save s = commit_leased(h, "1");
+  hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+  WAIT_UNTIL(handlers_lanes(h, "error_code = 'SERVICE_FORBIDDEN'") == 1);
+  assert_int_equal(h->begun, 0);
+}
+
+static void a_snapshot_or_a_commit_without_a_flush_leases_nothing(void **state) {
+  static const char *const settings[] = {"SET synchronous_commit = off",
+                                         "RESET ALL; SET default_transaction_isolation = 'repeatable read'"};
+  handlers *h = started(state);
+  for (int i = 0; i < 2; i++) {
+    run(h, settings[i]);
+    const save s = begin(h, "1");
+    commit_refused(h, &s);
+    expect_delivery(h, &s);
+  }
+}
+
+static void a_locked_table_neither_delays_nor_fails_the_save(void **state) {
+  handlers *h = started(state);
+  trilha_producer migration = trilha_producer_open(h->fixture, false);
+  const save s = begin(h, "1");
+  trilha_producer_run(&migration, "BEGIN; LOCK TABLE {p}outbox_tenant_pause");
+  commit_refused(h, &s);
+  trilha_producer_close(&migration);
+  expect_delivery(h, &s);
+}
+
+static void a_relay_that_does_not_read_this_database_gets_no_lease(void **state) {
+  handlers *h = started(state);
+  save s = begin(h, "1");
+  (void)snprintf(s.owner, sizeof s.owner, "elsewhere:1:0");
+  commit_refused(h, &s);
+  expect_delivery(h, &s);
+}
+
+static void a_rollback_sends_nothing_and_gives_its_room_back(void **state) {
+  handlers *h = started(state);
+  for (int i = 0; i < 2 * TRILHA_RELAY_RESERVATIONS; i++) {
+    const save s = begin(h, "1");
+    assert_true(leases(h, &s, FIRST));
+    run(h, "ROLLBACK");
+    hand_over(h, &s, i % 2 == 0 ? TRILHA_RESERVATION_UNCERTAIN : TRILHA_RESERVATION_COMMITTED);
+  }
+  WAIT_UNTIL(h->relay->ended_reservations == 0);
+  handlers_stop(h);
+  assert_int_equal(h->begun, 0);
+}
+
+static void an_unconfirmed_commit_is_delivered_by_a_claim_and_uses_no_attempt(void **state) {
+  handlers *h = started(state);
+  const save s = commit_leased(h, "1");
+  hand_over(h, &s, TRILHA_RESERVATION_UNCERTAIN);
+  expect_delivery(h, &s);
+  assert_int_equal(h->claimed_lanes, 1);
+}
+
+static void a_reservation_outlasts_an_outage(void **state) {
+  handlers *h = started(state);
+  const save s = commit_leased(h, "1");
+  h->failing_reads = 1;
+  hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+  expect_delivery(h, &s);
+  assert_int_equal(h->saved_reads, 2);
+}
+
+static void a_repeated_message_id_leaves_the_running_call_its_lease(void **state) {
+  handlers *h = started(state);
+  save s = commit_leased(h, "1");
+  assert_false(reserves(h, &s, FIRST));
+  hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+  WAIT_UNTIL(reserves(h, &s, FIRST));
+  hand_over(h, &s, TRILHA_RESERVATION_UNCERTAIN);
+  WAIT_UNTIL(h->relay->ended_reservations == 0);
+  expect_delivery(h, &s);
+  assert_int_equal(h->settled_lanes, 1);
+}
+
+static void a_reservation_keeps_no_room_from_a_claim_and_adds_no_call_beyond_the_limit(void **state) {
+  ((handlers *)*state)->options.lanes = 1;
+  handlers *h = started(state);
+  const save s = commit_leased(h, "1");
+  save claimed = {.message = trilha_producer_say(&h->producer, "other", "1")};
+  (void)handlers_next(h);
+  hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+  WAIT_UNTIL(handlers_lanes(h, "state = 'R'") == 1);
+  assert_int_equal(h->begun, 1);
+  assert_false(reserves(h, &claimed, FIRST));
+  expect_call(h, &claimed, 1);
+  expect_delivery(h, &s);
+}
+
+static void a_relay_with_a_quota_offers_nothing(void **state) {
+  ((handlers *)*state)->options.tenant_quota = 4;
+  handlers *h = started(state);
+  for (int i = 0; i < 3; i++) {
+    save s = {.message = trilha_producer_say(&h->producer, "acme", "1")};
+    assert_false(reserves(h, &s, FIRST));
+    expect_delivery(h, &s);
+  }
+}
+
+static void a_shutdown_waits_for_the_commit_and_gives_its_lane_back(void **state) {
+  handlers *h = started(state);
+  const save s = begin(h, "1");
+  assert_true(leases(h, &s, FIRST));
+  trilha_relay_stop(h->relay);
+  run(h, "COMMIT");
+  hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+  handlers_stop(h);
+  assert_int_equal(h->begun, 0);
+  assert_int_equal(handlers_lanes(h, "state = 'R' AND attempts = 0"), 1);
+}
+
+static void a_save_that_outlasts_the_shutdown_leases_nothing(void **state) {
+  ((handlers *)*state)->options.margin_ms = 100;
+  handlers *h = started(state);
+  const save s = begin(h, "1");
+  handlers_stop(h);
+  commit_refused(h, &s);
+}
+
+/* As after a kill. The claim is the overload that a worker of 0.6.0 calls. */
+static void a_lease_that_nobody_takes_up_expires_like_any_other_also_for_an_older_worker(void **state) {
+  static const char *const older_claim =
+      "SELECT count(*) FROM {p}outbox_claim_lanes(0::smallint, 'older', '', 16, NULL, 0, NULL, NULL, NULL, NULL, "
+      "now(), NULL, 8, NULL, NULL) WHERE kind = 'lease' AND attempts = 1";
+  ((handlers *)*state)->options.margin_ms = 100;
+  handlers *h = started(state);
+  (void)commit_leased(h, "1");
+  handlers_stop(h);
+  assert_int_equal(trilha_producer_count(&h->producer, older_claim), 0);
+  assert_int_equal(handlers_lanes(h, "lease_owner <> 'older'"), 1);
+  run(h, "UPDATE {p}outbox_lane SET due_at = now()");
+  assert_int_equal(trilha_producer_count(&h->producer, older_claim), 1);
+}
+
+static void a_lease_that_expired_before_its_hand_over_is_not_used(void **state) {
+  handlers *h = started(state);
+  const save s = commit_leased(h, "1");
+  run(h, "UPDATE {p}outbox_lane SET due_at = now()");
+  (void)handlers_next(h);
+  hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+  WAIT_UNTIL(h->relay->ended_reservations == 0);
+  expect_call(h, &s, 2);
+  handlers_stop(h);
+  assert_int_equal(h->settled_lanes, 1);
+}
+
+int main(void) {
+  if (trilha_fixture_skips()) return 0;
+  const struct CMUnitTest tests[] = {
+      HANDLERS_TEST(from_the_commit_to_the_handler_the_relay_reads_once_and_writes_nothing),
+      HANDLERS_TEST(a_busy_lane_is_not_leased_again_and_keeps_its_order),
+      HANDLERS_TEST(no_lane_is_leased_during_a_pause_that_the_relay_has_not_noticed),
+      HANDLERS_TEST(after_a_pause_that_follows_the_lease_only_a_claim_delivers),
+      HANDLERS_TEST(each_destination_has_its_own_lease_and_pause),
+      HANDLERS_TEST(a_type_that_another_dispatcher_holds_is_not_sent),
+      HANDLERS_TEST(a_service_without_a_grant_gets_nothing),
+      HANDLERS_TEST(a_snapshot_or_a_commit_without_a_flush_leases_nothing),
+      HANDLERS_TEST(a_locked_table_neither_delays_nor_fails_the_save),
+      HANDLERS_TEST(a_relay_that_does_not_read_this_database_gets_no_lease),
+      HANDLERS_TEST(a_rollback_sends_nothing_and_gives_its_room_back),
+      HANDLERS_TEST(an_unconfirmed_commit_is_delivered_by_a_claim_and_uses_no_attempt),
+      HANDLERS_TEST(a_reservation_outlasts_an_outage),
+      HANDLERS_TEST(a_repeated_message_id_leaves_the_running_call_its_lease),
+      HANDLERS_TEST(a_reservation_keeps_no_room_from_a_claim_and_adds_no_call_beyond_the_limit),
+      HANDLERS_TEST(a_relay_with_a_quota_offers_nothing),
+      HANDLERS_TEST(a_shutdown_waits_for_the_commit_and_gives_its_lane_back),
+      HANDLERS_TEST(a_save_that_outlasts_the_shutdown_leases_nothing),
+      HANDLERS_TEST(a_lease_that_nobody_takes_up_expires_like_any_other_also_for_an_older_worker),
+      HANDLERS_TEST(a_lease_that_expired_before_its_hand_over_is_not_used),
+  };
+  return cmocka_run_group_tests_name("relay reservations", tests, NULL, NULL);
+}
