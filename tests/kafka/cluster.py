@@ -19,7 +19,7 @@ import sys
 import tempfile
 import uuid
 
-from kafka import mock_broker
+from kafka import mock_broker, wire
 from support import tap, wait_until
 from support.postgres import query
 from support.postgres_store import Database
@@ -129,6 +129,11 @@ class Topic:
         headers = [word for name, given in attributes.items() if given is not None for word in ("-H", f"ce_{name}={given}")]
         self.kcat("-P", "-p", str(partition), *headers, stdin=(value if isinstance(value, str) else json.dumps(value)) + "\n")
         return attributes["id"]
+
+    def write_batch(self, batch: bytes) -> None:
+        """To partition 0. kcat cannot set a record's timestamp."""
+        body = struct.pack(">hhi", -1, -1, 30000) + self.one + struct.pack(">ii", 1, 0) + wire.blob(batch)
+        until(lambda: request(wire.PRODUCE, 7, body)[len(self.one) + 8:].startswith(wire.NO_ERROR), "the write")
 
     def configure(self, name, value):
         request(44, 0, struct.pack(">ib", 1, 2) + text(self.name) + struct.pack(">i", 1) + text(name) + b"\0" + text(str(value)) + b"\0")

@@ -8,17 +8,18 @@ import uuid
 
 from cluster import SCHEMA, TYPE, Service, Topic, consume, on_both_stores, run, until
 from deploys import Shop
-from kafka.wire import OFFSET_FETCH
+from kafka.wire import OFFSET_FETCH, batch_of_one
 from positions import ONCE, SHORT_SESSION, forget_group, move, names, recreate, stored, suspended, write
 from produce_proxy import ProduceProxy
 from support.program import TIMEOUT_S
 
 UNVERIFIED = "kafka.position_unverified"
+AHEAD_S = 1800  # a producer's clock; Kafka 4 refuses more than an hour
 
 
-def write_keyed(topic, key, order, kind=TYPE):
+def write_keyed(topic, key, order, kind=TYPE, ahead_s=0):
     event = {"specversion": "1.0", "id": order, "source": "kcat", "type": kind, "payloadstate": "redigido", "data": {"pedido": order}}
-    topic.kcat("-P", "-K", "\t", "-H", "content-type=application/cloudevents+json", stdin=f"{key}\t{json.dumps(event)}\n")
+    topic.write_batch(batch_of_one(key, json.dumps(event), {"content-type": "application/cloudevents+json"}, int((time.time() + ahead_s) * 1000)))
 
 
 def compact_eagerly(topic):
@@ -34,9 +35,9 @@ def await_compaction(topic, offset):
     until(is_gone, "the compaction")
 
 
-def write_abc(topic, prefix):
+def write_abc(topic, prefix, ahead_s=0):
     for key in "abc":
-        write_keyed(topic, key, prefix + key)
+        write_keyed(topic, key, prefix + key, ahead_s=ahead_s)
     return [prefix + key for key in "abc"]
 
 
@@ -49,9 +50,9 @@ def recreate_without_offset_2(topic, s):
     return [*orders[:2], "last"]
 
 
-def handle_old_records(topic, s):
+def handle_old_records(topic, s, ahead_s=0):
     """The second run leaves both anchors at offset 2."""
-    orders = write_abc(topic, "old")
+    orders = write_abc(topic, "old", ahead_s)
     s.ok(*ONCE)
     s.ok(*ONCE)
     return orders
@@ -189,11 +190,11 @@ def test_a_topic_that_is_recreated_during_a_call_is_read_whole_although_the_coor
         assert s.orders() == [*orders, "newest"], (s.orders(), read_by_gate(s), s.log())
 
 
-def test_a_compacted_anchor_and_a_silent_coordinator_neither_hold_up_nor_repeat_records():
+def test_a_compacted_anchor_and_a_silent_coordinator_neither_hold_up_nor_repeat_records_of_a_clock_that_is_ahead():
     topic = Topic(1)
     with Service(topic.settings(consume={"deduplicate_s": 0})) as s, silent_coordinator(s) as silent:
         compact_eagerly(topic)
-        orders = handle_old_records(topic, s)
+        orders = handle_old_records(topic, s, AHEAD_S)
         consumer = s.spawn(*consume("--verbose"))
         until(lambda: "kafka.assigned" in s.log(), s.log)
         with suspended(consumer):
@@ -242,6 +243,28 @@ def test_a_topic_that_is_recreated_and_compacted_during_a_call_is_read_whole_aft
             s.spawn(*consume(*words))
             until(lambda s=s: "newest" in s.orders(), s.log)
             assert s.orders() == ["newb", "last", "newest"], (words, s.orders(), s.log())
+
+
+@on_both_stores
+def test_retention_and_expired_offsets_neither_stop_nor_repeat_records_of_a_clock_that_is_ahead(postgres):
+    for words in ((), ("--concurrency", "2"), ("--group", "renamed")):
+        topic = Topic(1)
+        with Service(topic.settings(consume={"deduplicate_s": 0}), postgres) as s:
+            orders = handle_old_records(topic, s) + write_abc(topic, "ahead", AHEAD_S)
+            s.ok(*consume("--once", *(words if "--concurrency" in words else ())))
+            topic.delete_before(4)  # the older anchor
+            forget_group(topic)
+            write_keyed(topic, "d", "last")
+            s.ok(*consume("--once", *words))
+            assert sorted(s.orders()) == sorted([*orders, "last"]), (words, s.orders())
+
+
+def test_a_recreated_topic_is_read_whole_although_the_old_one_had_a_clock_that_is_ahead():
+    topic = Topic(1)
+    with Service(topic.settings(consume={})) as s:
+        orders = handle_old_records(topic, s, AHEAD_S) + recreate_without_offset_2(topic, s)
+        s.ok(*ONCE)
+        assert s.orders() == orders, s.orders()
 
 
 def test_the_times_of_anchors_do_not_count_after_an_earlier_release_has_moved_the_position():

@@ -55,6 +55,31 @@ def array(items: Iterable[bytes]) -> bytes:
     return struct.pack(">i", len(items)) + b"".join(items)
 
 
+def varint(value: int) -> bytes:
+    """Of a number that is not negative."""
+    rest, written = value << 1, b""
+    while rest >= 0x80:
+        rest, written = rest >> 7, written + bytes([rest & 0x7f | 0x80])
+    return written + bytes([rest])
+
+
+def crc32c(data: bytes) -> int:
+    crc = 0xffffffff
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+    return crc ^ 0xffffffff
+
+
+def batch_of_one(key: str, value: str, headers: dict[str, str], time_ms: int) -> bytes:
+    def sized(*texts: str) -> bytes:
+        return b"".join(varint(len(text.encode())) + text.encode() for text in texts)
+    record = bytes(3) + sized(key, value) + varint(len(headers)) + b"".join(sized(*header) for header in headers.items())
+    checked = struct.pack(">hiqqqhii", 0, 0, time_ms, time_ms, -1, -1, -1, 1) + varint(len(record)) + record
+    return bytes(8) + blob(struct.pack(">ibI", -1, 2, crc32c(checked)) + checked)
+
+
 def address(port: int) -> bytes:
     return string(HOST.encode()) + struct.pack(">i", port)
 

@@ -88,22 +88,26 @@ static bool contradicts(const trilha_kafka_probed *record, trilha_kafka_anchor a
   return anchor.seen_us != 0 && record->next_offset <= anchor.offset && record->written_ms > anchor.seen_us / 1000;
 }
 
-/* The oldest record is the least likely to look new only because its producer's clock is ahead. */
+/* The oldest record is the least likely to look new only because its producer's clock is ahead. If the last
+ * anchor is still there, all records before it existed when it was read, whatever their timestamps say. */
 trilha_status trilha_kafka_is_rewritten(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
-                                        int64_t passed, int64_t moved_us, bool *ret_rewritten, trilha_error *err) {
+                                        int64_t passed, int64_t moved_us, trilha_kafka_evidence last,
+                                        bool *ret_rewritten, trilha_error *err) {
   const trilha_kafka_anchor position = {.offset = passed - 1, .seen_us = moved_us};
   trilha_kafka_probed oldest = {0};
   const trilha_status status =
       first < passed ? trilha_kafka_probe_record(f, a, first, TRILHA_KAFKA_REQUEST_MS, &oldest, err) : TRILHA_OK;
-  *ret_rewritten = contradicts(&oldest, position) || contradicts(&oldest, a->at.anchors.checked) ||
-                   contradicts(&oldest, a->at.anchors.last);
+  *ret_rewritten =
+      contradicts(&oldest, a->at.anchors.checked) ||
+      (last != TRILHA_KAFKA_SAME && (contradicts(&oldest, a->at.anchors.last) || contradicts(&oldest, position)));
   return status;
 }
 
 void trilha_kafka_note_checked(trilha_kafka_assigned *a) {
   a->unstored |=
       a->at.anchors.checked.offset != a->at.anchors.last.offset || a->at.anchors.checked_end != a->at.end_offset;
-  a->at.anchors.last.seen_us = trilha_clock_wall_us();
+  const int64_t now_us = trilha_clock_wall_us();
+  if (now_us > a->at.anchors.last.seen_us) a->at.anchors.last.seen_us = now_us;
   a->at.anchors.checked = a->at.anchors.last;
   a->at.anchors.checked_end = a->at.end_offset;
   a->logged_unavailable = false;
@@ -179,8 +183,8 @@ static trilha_status compare_briefly(trilha_kafka_feed *f, const trilha_kafka_as
 
 /* For a position that neither its older anchor nor the group's offset confirms. A finding goes into the anchors, where
  * the next claim finds it. */
-static trilha_status find_rewrite(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool *ret_rewritten,
-                                  trilha_error *err) {
+static trilha_status find_rewrite(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_kafka_evidence last,
+                                  bool *ret_rewritten, trilha_error *err) {
   trilha_kafka_anchors *anchors = &a->at.anchors;
   int64_t first = 0;
   if (anchors->checked.offset < 0) { /* so that a record of the new topic does not become the only anchor */
@@ -191,7 +195,7 @@ static trilha_status find_rewrite(trilha_kafka_feed *f, trilha_kafka_assigned *a
   trilha_status status =
       trilha_kafka_probe_offset(f, &a->at.partition, RD_KAFKA_OFFSET_BEGINNING, CHECK_TIMEOUT_MS, &first, err);
   if (status == TRILHA_OK)
-    status = trilha_kafka_is_rewritten(f, a, first, anchors->last.offset + 1, 0, ret_rewritten, err);
+    status = trilha_kafka_is_rewritten(f, a, first, anchors->last.offset + 1, 0, last, ret_rewritten, err);
   if (*ret_rewritten) anchors->checked = (trilha_kafka_anchor){.offset = first, .hash = TRILHA_KAFKA_REPLACED_RECORD};
   return status;
 }
@@ -210,7 +214,7 @@ void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool bef
   bool differs = found.both == TRILHA_KAFKA_DIFFERENT, is_confirmed = true;
   if (status == TRILHA_OK && !differs && found.older == TRILHA_KAFKA_UNKNOWN)
     is_confirmed = !a->offset_vanished && trilha_kafka_check_offsets(f, a, 1) && !a->offset_vanished;
-  if (!is_confirmed) status = find_rewrite(f, a, &differs, &error);
+  if (!is_confirmed) status = find_rewrite(f, a, found.last, &differs, &error);
   if (status != TRILHA_OK && !before_delivery)
     trilha_kafka_log_unavailable(f, a, &error);
   else if (status != TRILHA_OK || a->state == TRILHA_KAFKA_UNAVAILABLE || differs || a->offset_vanished)

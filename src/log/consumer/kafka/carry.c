@@ -113,7 +113,8 @@ static trilha_status is_replaced(const progress *p, trilha_text grupo, const tri
     bool has_offset = false; /* it would have vanished with its topic */
     status = trilha_kafka_probe_group_offset(p->feed, &a.at.partition, &has_offset, err);
     if (status != TRILHA_OK || has_offset) return status;
-    status = trilha_kafka_is_rewritten(p->feed, &a, p->first[o->partition], passed, o->moved_us, ret_replaced, err);
+    status = trilha_kafka_is_rewritten(p->feed, &a, p->first[o->partition], passed, o->moved_us, found.last,
+                                       ret_replaced, err);
   }
   if (status == TRILHA_OK && !*ret_replaced && o->active && p->warns)
     trilha_kafka_log_unverified(p->feed, &a.at.partition, o->next,

@@ -28,9 +28,10 @@ static const trilha_kafka_item *item_of(const trilha_call *call, size_t index) {
 
 trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_assigned *a, const trilha_kafka_item *item) {
   trilha_kafka_step step = {item->next_offset, item->record_us, {.offset = -1}};
+  /* The producer's clock may be ahead of ours, and then its earlier records must not look as if they came later. */
+  const int64_t seen_us = item->record_us > a->run_began_us ? item->record_us : a->run_began_us;
   if (item->message != NULL)
-    step.record =
-        (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers), a->run_began_us};
+    step.record = (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers), seen_us};
   return step;
 }
 

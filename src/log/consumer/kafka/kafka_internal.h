@@ -298,9 +298,11 @@ typedef struct trilha_kafka_comparison {
 trilha_status trilha_kafka_compare_anchors(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int timeout_ms,
                                            trilha_kafka_comparison *ret_found, trilha_error *err);
 /* Whether the oldest record, at `first` or later, was written after its offset had been read. The anchors' times show
- * that, and so does `moved_us` (0: unknown), at which the position reached `passed`. */
+ * that, and so does `moved_us` (0: unknown), at which the position reached `passed`. `last` is what the comparison of
+ * the last anchor found. */
 trilha_status trilha_kafka_is_rewritten(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
-                                        int64_t passed, int64_t moved_us, bool *ret_rewritten, trilha_error *err);
+                                        int64_t passed, int64_t moved_us, trilha_kafka_evidence last,
+                                        bool *ret_rewritten, trilha_error *err);
 /* If it is time, compares the partition's anchors with the broker's records. Sets must_retake if they may differ, or if
  * an unavailable partition answers again. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery);

@@ -87,15 +87,15 @@ static trilha_status adopt_anchor(resumption *r, trilha_error *err) {
 
 /* For a position without an anchor to compare, whose offset in Kafka has vanished. Deleting a topic does that, but
  * offsets also expire. The anchors keep a finding, because the next commit removes this evidence. */
-static trilha_status find_replacement(resumption *r, trilha_kafka_evidence *evidence, trilha_error *err) {
+static trilha_status find_replacement(resumption *r, trilha_kafka_comparison *found, trilha_error *err) {
   const trilha_kafka_state *stored = r->stored;
   trilha_kafka_move *at = &r->a->at;
   bool replaced = stored->end_offset > at->end_offset;
   const trilha_status status = replaced ? TRILHA_OK
                                         : trilha_kafka_is_rewritten(r->feed, r->a, r->first, stored->next_offset,
-                                                                    stored->moved_us, &replaced, err);
+                                                                    stored->moved_us, found->last, &replaced, err);
   if (status != TRILHA_OK || !replaced) return status;
-  *evidence = TRILHA_KAFKA_DIFFERENT;
+  found->both = TRILHA_KAFKA_DIFFERENT;
   at->anchors.checked = at->anchors.last =
       (trilha_kafka_anchor){.offset = r->first, .hash = TRILHA_KAFKA_REPLACED_RECORD};
   return TRILHA_OK;
@@ -151,7 +151,7 @@ static trilha_status identify(resumption *r, trilha_error *err) {
   trilha_status status = trilha_kafka_compare_anchors(r->feed, r->a, TRILHA_KAFKA_REQUEST_MS, &found, err);
   const bool vanished = !other_cluster && stored->in_kafka && r->a->committed < 0;
   const bool in_doubt = vanished && found.both != TRILHA_KAFKA_DIFFERENT && found.older == TRILHA_KAFKA_UNKNOWN;
-  if (status == TRILHA_OK && in_doubt && !moved) status = find_replacement(r, &found.both, err);
+  if (status == TRILHA_OK && in_doubt && !moved) status = find_replacement(r, &found, err);
   if (status == TRILHA_OK && at->anchors.last.offset < 0 && !other_cluster && !moved) status = adopt_anchor(r, err);
   if (status != TRILHA_OK) return status;
   /* After a move back, only the anchor shows how long the partition was. */
