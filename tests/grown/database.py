@@ -80,7 +80,8 @@ class Database(contextlib.ExitStack):
         """Ends the application's connections, and accepts no new one."""
         postgres.query(self.server, f"ALTER DATABASE {self.name} ALLOW_CONNECTIONS false")
         try:
-            postgres.query(self.server, f"SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '{self.name}'")
+            while postgres.query(self.server, f"SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '{self.name}'"):
+                pass  # a login may have been under way
             yield
         finally:
             postgres.query(self.server, f"ALTER DATABASE {self.name} ALLOW_CONNECTIONS true")

@@ -159,7 +159,7 @@ def test_the_bundle_of_webpack_works() -> None:
 QUERY_FUNCTION = """
 const { Pool } = require('pg'), { Outbox } = require('trilha/outbox');
 process.on('warning', (warning) => console.log(warning.message));
-const pool = new Pool({ connectionString: process.argv[2], query_timeout: 1500 });
+const pool = new Pool({ connectionString: process.argv[2], query_timeout: 180000 });
 const message = { tenant_id: 't', aggregate_type: 'order', aggregate_key: '1', message_type: 'order.placed', payload: {} };
 async function transaction(work) {
   const client = await pool.connect();
@@ -169,14 +169,18 @@ async function transaction(work) {
     await work(client);
     await client.query('COMMIT');
   } catch {
-    await client.query('ROLLBACK').catch(() => undefined);
+    await client.query({ text: 'ROLLBACK', query_timeout: 50 }).catch(() => undefined);
   } finally {
     client.release();
   }
 }
 (async () => {
-  await transaction((client) => client.query('SELECT pg_sleep(4)'));
+  const blocker = await pool.connect();
+  await blocker.query('SELECT pg_advisory_lock(1)');
+  await transaction((client) => client.query({ text: 'SELECT pg_advisory_xact_lock(1)', query_timeout: 50 }));
+  await blocker.query('SELECT pg_advisory_unlock(1)');
   await transaction(() => undefined);
+  blocker.release();
   await pool.end();
 })();
 """
