@@ -8,7 +8,6 @@
 #include <signal.h>
 #include <stdint.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/text.h"
@@ -61,7 +60,8 @@ static bool act(trilha_text action) {
   if (trilha_text_is(action, "fail")) return true;
   bool kills = trilha_text_is(action, "kill");
   TRILHA_ASSERT(kills || trilha_text_is(action, "pause"));
-  kill(getpid(), kills ? SIGKILL : SIGSTOP);
+  /* After kill(), this thread would run on until the main thread takes the SIGSTOP. */
+  (void)raise(kills ? SIGKILL : SIGSTOP);
   return false;
 }
 
