@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -17,10 +18,15 @@ const IMITATION = 'no\n    at Mariana (/app/secret.js:1:1)';
 const AN_HOUR = { initialBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 };
 
 class NoTaxId extends Error {}
+class PrismaClientKnownRequestError extends Error {}
 
 function raise(error: unknown): never {
   throw error;
 }
+
+/** V8 would name a handler's own frame after its receiver. */
+const namedCall = (name: string, bug: () => unknown): (() => unknown) =>
+  Object.defineProperty(() => bug(), 'name', { value: name });
 
 function library(): () => never {
   const folder = join(scratch, 'node_modules');
@@ -59,13 +65,17 @@ test('class and location come from the type and the frames, never from the text'
     wrapped: () => raise(new DeliveryError('no', { cause: new AggregateError([inner()]) })),
     parsed: () => raise({ message: 'no', stack: `Error: ${IMITATION}` }),
     text: () => raise(IMITATION),
+    unawaited: () => readFile(join(scratch, 'missing')),
+    prisma: () => raise(Object.assign(new PrismaClientKnownRequestError(), { code: 'P2025' })),
   };
   const { bus, store } = await freshBus(t);
   for (const name of Object.keys(bugs))
     await bus.installOutbox({ schema: 'shop', routes: { [name.toLowerCase()]: name.toLowerCase() } });
   // They share an aggregate, so each lane's head follows messages of other destinations.
   for (const name of Object.keys(bugs)) await enqueue(store, 'k', name.toLowerCase(), 1);
-  const handlers = Object.fromEntries(Object.entries(bugs).map(([name, bug]) => [name.toLowerCase(), () => bug()]));
+  const handlers = Object.fromEntries(
+    Object.entries(bugs).map(([name, bug]) => [name.toLowerCase(), namedCall(name, bug)]),
+  );
   bus.startRelay({ schema: 'shop', handlers, ...AN_HOUR });
   await until(async () => (await bus.outboxOperator().lanes({ status: 'Failed' })).length === Object.keys(bugs).length);
   for (const list of ['outbox lanes --schema shop', 'outbox lanes --schema shop --by-cause']) {
@@ -76,13 +86,15 @@ test('class and location come from the type and the frames, never from the text'
     assert.deepEqual(Object.fromEntries(found), {
       imitated: 'NoTaxId in imitated',
       prefixed: 'Error in prefixed',
-      replaced: 'Error in undefined',
+      replaced: 'Error in replaced',
       empty: 'Error in empty',
       oflibrary: 'RangeError in ofLibrary',
       oftrilha: 'TrilhaError ARGUMENT_INVALID in ofTrilha',
       wrapped: 'NoTaxId in inner',
-      parsed: 'Object in undefined',
-      text: 'a value of type string in undefined',
+      parsed: 'Object in parsed',
+      text: 'a value of type string in text',
+      unawaited: 'Error ENOENT in unawaited',
+      prisma: 'PrismaClientKnownRequestError P2025 in prisma',
     });
   }
 });

@@ -74,6 +74,19 @@ test('the log names each failing aggregate whose key looks generated, and health
   assert.doesNotMatch(JSON.stringify(await bus.health(PATIENCE_MS)), /\/471|ana@|52998224725|RangeError/);
 });
 
+test('a mass failure logs twenty aggregates for each stack', async (t) => {
+  class Mail {
+    @OnOutboxMessage('mail')
+    send() {
+      throw Object.assign(new RangeError('no'), { permanent: true, stack: '' });
+    }
+  }
+  const { store, named } = await startApplication(t, [Mail], {}, { maxAttempts: 1 });
+  for (let key = 0; key < 30; key++) await enqueue(store, String(key), 'a', 1);
+  await until(() => named('relay.dead_letter').length === 30);
+  assert.ok(named('handler.same_error').length <= 19 * named('handler.error').length);
+});
+
 test('status shows two bugs apart, and the command of one retries only its messages', async (t) => {
   let broken = true;
   class Mail {

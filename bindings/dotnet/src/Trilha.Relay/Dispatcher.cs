@@ -120,7 +120,7 @@ internal sealed class Dispatcher(
         {
             failure = Describe(error, message, call.Cancellation.IsCancellationRequested) with
             {
-                Cause = FailureCause.Of(error, destination),
+                Cause = FailureCause.Of(error, destination, message),
             };
             if (failure.Code == "HANDLER_TIMED_OUT" && !stopping.IsCancellationRequested)
                 host.Logger.HandlerTimedOut(destination.Name, message.Name, message.MessageId, message.Origin);

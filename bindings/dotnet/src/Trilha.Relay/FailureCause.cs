@@ -16,8 +16,8 @@ internal sealed partial record FailureCause(string Class, string? Location)
         "Trilha.Relay",
     ];
 
-    /// <summary>Describes the innermost exception that passed through the application's code, or else the innermost one.</summary>
-    public static FailureCause Of(Exception error, Destination destination)
+    /// <summary>Describes the innermost exception that passed through the application's code, or else the innermost one and the message's handlers.</summary>
+    public static FailureCause Of(Exception error, Destination destination, MessageContext message)
     {
         var handlers = destination
             .Module.Handlers.Select(handler => handler.Handler)
@@ -35,7 +35,7 @@ internal sealed partial record FailureCause(string Class, string? Location)
             if (LocationOf(each, handlers) is { } location)
                 return new(each.GetType() + state, location);
         }
-        return new(chain.Peek().GetType() + state, null);
+        return new(chain.Peek().GetType() + state, destination.NameHandlersOf(message));
     }
 
     private static string? LocationOf(Exception error, HashSet<Assembly> handlers)

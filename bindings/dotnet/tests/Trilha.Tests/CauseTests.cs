@@ -37,9 +37,13 @@ public class CauseTests
     [Theory, EveryCase]
     public async Task A_cause_is_the_class_and_the_applications_frame_whatever_the_text_says(Store store)
     {
-        await using App app = new(store) { Handle = call => ShipAsync(call.Note) };
+        await using App app = new(store)
+        {
+            Handle = call =>
+                call.Note == "frameless" ? Task.FromException(new FormatException()) : ShipAsync(call.Note),
+        };
         await app.StartRelayAsync(options => options.InitialBackoff = options.MaxBackoff = TimeSpan.FromHours(1));
-        string[] notes = ["tax", "tax", "period", "guard", "wrapped", "library", "forged"];
+        string[] notes = ["tax", "tax", "period", "guard", "wrapped", "library", "forged", "frameless"];
         foreach (var (index, note) in notes.Index())
             await app.SendAsync(new Approved(note), $"{index}");
         await app.UntilAsync(() => Causes().Count == notes.Length);
@@ -53,6 +57,7 @@ public class CauseTests
         Assert.StartsWith("System.InvalidOperationException CauseTests.FirstLine (", causes[4]);
         Assert.Equal(causes[4], causes[5]);
         Assert.Contains("ForgedException CauseTests.ShipAsync (", causes[6]);
+        Assert.Equal("System.FormatException Scripted", causes[7]);
 
         List<string> Causes() =>
             [

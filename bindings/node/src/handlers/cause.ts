@@ -31,6 +31,7 @@ export function classOf(thrown: unknown): string {
   const sqlstate = sqlStateOf(thrown);
   if (sqlstate !== undefined && /^[0-9A-Z]{5}$/.test(sqlstate)) return `${name} (SQLSTATE ${sqlstate})`;
   if (typeof code === 'string' && /^SQLITE_[A-Z_]+$/.test(code)) return `${name} ${code}`;
+  if (name.startsWith('PrismaClient') && /^P\d{4}$/.test(String(code))) return `${name} ${code}`;
   return syscall !== undefined && /^E[A-Z_]+$/.test(String(code)) ? `${name} ${code}` : name;
 }
 

@@ -88,7 +88,7 @@ function invoke(task: Task): unknown {
 }
 
 function reported(task: Task, thrown: unknown): Arguments {
-  const failure = failureOf(thrown); // first, since the hook may change the error
+  const failure = failureOf(thrown, task.delivery.throwerOf(thrown)); // first, since the hook may change the error
   task.delivery.reportFailure(thrown);
   return failure;
 }
@@ -263,7 +263,7 @@ export class Dispatcher {
     if (delivery.aborted && !task.abandoned && !task.overdue && !succeeded) return this.#withdraw(task);
     this.#remove(task);
     // A handler that has seen its signal abort may have returned without doing its work.
-    if (task.overdue && !delivery.lateResultCounts) failure = failureOf(task.overdue);
+    if (task.overdue && !delivery.lateResultCounts) failure = failureOf(task.overdue, delivery.handlerName);
     if (this.#owner.ack(task.id, failure)) {
       if (task.overdue && succeeded)
         this.#owner.failures.reportLateSuccess(delivery, 'its message counts as delivered');

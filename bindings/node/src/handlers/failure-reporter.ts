@@ -7,6 +7,8 @@ import { now } from '../foundation/timers.js';
 
 /** The same failure of the same handler is logged once in this time. */
 const REPEAT_AFTER_MS = 60_000;
+/** Those that one failure names in that time. */
+const AGGREGATES_MAX = 20;
 const REMEMBERED_MAX = 1000;
 const CAUSES_MAX = 4;
 const FRAMES_MAX = 30;
@@ -52,10 +54,15 @@ function whileHandling(names: MessageNames | undefined): string {
   return ` on ${names.message_type} for ${names.aggregate_type}/${key}`;
 }
 
+interface Logged {
+  at: number;
+  lines: Set<string>;
+}
+
 export class FailureReporter {
   readonly #log: (diagnostic: Diagnostic) => void;
   readonly #hook: HandlerErrorHook | undefined;
-  readonly #loggedAt = new Map<string, number>();
+  readonly #logged = new Map<string, Logged>();
 
   constructor(log: (diagnostic: Diagnostic) => void, hook: HandlerErrorHook | undefined) {
     this.#log = log;
@@ -69,12 +76,18 @@ export class FailureReporter {
     const advice = this.#hook
       ? ''
       : "; the error's text can hold personal data, so only the option onHandlerError gets it";
-    // The stack is logged once, but a search for any aggregate must find its failure.
-    const isNewAggregate = names !== undefined && this.#isDue(message, delivery.colonia);
-    if (this.#isDue(handler, error, delivery.colonia, stack))
+    const parts = [handler, error, delivery.colonia, stack];
+    const isFirst = this.#isDue(...parts);
+    const { lines } = this.#logged.get(parts.join('\n')) as Logged;
+    if (isFirst) {
+      lines.add(message);
       this.#log({ level: 'error', name: 'handler.error', message: message + advice, fields: { ...fields, stack } });
-    else if (isNewAggregate && delivery.attempt === 1)
-      this.#log({ level: 'warn', name: 'handler.same_error', message, fields });
+    } else if (delivery.attempt === 1 && lines.size < AGGREGATES_MAX && !lines.has(message)) {
+      // The stack is logged once, but a search for another aggregate should find its failure too.
+      const more =
+        lines.add(message).size === AGGREGATES_MAX ? '; further aggregates are not logged for up to a minute' : '';
+      this.#log({ level: 'warn', name: 'handler.same_error', message: message + more, fields });
+    }
     void this.#callHook(thrown, delivery, handler);
   }
 
@@ -105,9 +118,9 @@ export class FailureReporter {
   /** Whether a line with these parts may be logged now, which then counts as done. */
   #isDue(...parts: string[]): boolean {
     const key = parts.join('\n');
-    if (now() < (this.#loggedAt.get(key) ?? -Infinity) + REPEAT_AFTER_MS) return false;
-    if (this.#loggedAt.size >= REMEMBERED_MAX) this.#loggedAt.clear();
-    this.#loggedAt.set(key, now());
+    if (now() < (this.#logged.get(key)?.at ?? -Infinity) + REPEAT_AFTER_MS) return false;
+    if (this.#logged.size >= REMEMBERED_MAX) this.#logged.clear();
+    this.#logged.set(key, { at: now(), lines: new Set() });
     return true;
   }
 }

@@ -40,17 +40,17 @@ function reasonOf(thrown: unknown, depth: number): string {
   return (text as string).includes(more) ? (text as string) : `${text}: ${more}`;
 }
 
-function describeCause(thrown: unknown): string[] {
+function describeCause(thrown: unknown, handler: string): string[] {
   try {
-    const { errorClass, location = '' } = causeOf(thrown);
+    const { errorClass, location = handler } = causeOf(thrown);
     return ['errorClass', errorClass, 'errorLocation', location];
   } catch {
     return []; // a getter threw
   }
 }
 
-function describe(thrown: unknown): Arguments {
-  const failure = ['message', reasonOf(thrown, 0), ...describeCause(thrown)];
+function describe(thrown: unknown, handler: string): Arguments {
+  const failure = ['message', reasonOf(thrown, 0), ...describeCause(thrown, handler)];
   if (!isObject(thrown)) return failure;
   const { stack, code, permanent } = thrown;
   const stacks = typeof stack === 'string' ? [stack] : [];
@@ -71,10 +71,10 @@ function describe(thrown: unknown): Arguments {
   return failure;
 }
 
-/** @internal The arguments of a failed delivery's acknowledgement. */
-export function failureOf(thrown: unknown): Arguments {
+/** @internal The arguments of a failed delivery's acknowledgement. `handler` locates an error that has no frame of the application. */
+export function failureOf(thrown: unknown, handler: string): Arguments {
   try {
-    return describe(thrown);
+    return describe(thrown, handler);
   } catch {
     return ['message', 'the handler threw a value that has no text'];
   }

@@ -62,6 +62,7 @@ export class RunningDelivery implements Delivery {
   readonly #firstHandler: Handler;
   #unreliable = false;
   #reported = false;
+  #throwers: Map<unknown, string> | undefined;
 
   constructor(
     owner: DeliveryOwner,
@@ -162,9 +163,15 @@ export class RunningDelivery implements Delivery {
 
   /** Reports the current handler's failure. What its callers make of that error is not reported again. */
   reportFailure(thrown: unknown): void {
+    (this.#throwers ??= new Map()).set(thrown, this.throwerOf(thrown));
     const isAbort = this.aborted && (thrown === this.#abortReason || (thrown as Error)?.cause === this.#abortReason);
     if (!this.#reported && !isAbort) this.#owner.failures.report(thrown, this, this.handlerName, this.#message);
     this.#reported = true;
+  }
+
+  /** The name of the handler that threw it. Other handlers of the event may have run since. */
+  throwerOf(thrown: unknown): string {
+    return this.#throwers?.get(thrown) ?? this.handlerName;
   }
 
   /** For an expected failure, which is neither logged as an error nor passed to onHandlerError. */

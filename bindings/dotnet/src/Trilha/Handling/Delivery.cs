@@ -358,8 +358,7 @@ internal sealed class Delivery(
             context.Aggregate.Type,
             KeyForLog(context.Aggregate.Key),
             context.TenantId == "default" ? "" : $" of tenant {context.TenantId}",
-            (handler ?? destination.Transport)?.Name
-                ?? string.Join(", ", destination.HandlersOf(context).Select(each => each.Handler.Handler.Name)),
+            destination.NameHandlersOf(context, handler),
             context.Attempt,
             context.MessageId,
             context.TenantId

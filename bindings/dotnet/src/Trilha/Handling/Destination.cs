@@ -57,6 +57,15 @@ internal sealed record Destination(
     public IEnumerable<Subscription> HandlersOf(MessageContext message) =>
         Subscriptions[message.Name].Where(each => each.Message.Major == MessageDefinition.MajorOf(message.Version));
 
+    /// <summary>Names the handler that was running, or else all that take the message.</summary>
+    public string NameHandlersOf(MessageContext message, Type? running = null)
+    {
+        var types = (running ?? Transport) is { } one
+            ? [one]
+            : HandlersOf(message).Select(each => each.Handler.Handler);
+        return string.Join(", ", types.Select(type => type.Name.Split('`')[0]));
+    }
+
     // One inbox row stands for all of a destination's handlers of a message, so they can only arrive there together.
     private static List<Subscription> CheckMoves(string destination, List<Subscription> subscriptions)
     {
