@@ -1,6 +1,7 @@
 """test_grown.py BUILD dotnet|nestjs PROXY [ADDON]: twenty modules on three replicas in containers. See README.md."""
 import contextlib
 import functools
+import json
 import os
 import pathlib
 import re
@@ -10,6 +11,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from typing import Any
 
 from grown import applications, container
 from grown.applications import STEPS, Application
@@ -24,6 +26,7 @@ BUILD, LANGUAGE, PROXY = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2], pathl
 MODULES = int(os.environ.get("TRILHA_TEST_MODULES", "20"))
 CONNECTION_LIMIT = 90
 REQUESTS_A_SECOND = 2  # each causes STEPS messages
+UNBOOKABLE = 999998  # see nest/bugs.cjs
 IDLE_CONNECTIONS = 4  # of one replica's relays
 MIGRATION_LOCK = 7526741208934106114  # of outboxes
 SCRATCH = tempfile.TemporaryDirectory(prefix="trilha-grown-")
@@ -307,6 +310,43 @@ def test_a_deployment_during_a_long_call_keeps_the_order_uses_no_attempt_and_nam
     assert [number for number, _ in sorted(mails, key=lambda mail: int(mail[1]))] == ["1", "2"], mails
     assert any("async.call_abandoned" in line and message in line for line in old.log_lines()), old.containers[-1].log()[-4000:]
     assert attempts(system, range(slow, slow + 1)) == {1}
+
+
+def test_two_bugs_are_found_and_repaired_through_the_console() -> None:
+    system = running()
+    first = new_accounts(system)[0]
+    entries = [(first + index * MODULES, number) for index, number in enumerate((1, 1, 1, 2, 2))]  # of one module
+
+    def console(path: str, **body: Any) -> Any:
+        return json.loads(request(system.serving[0].port, "POST" if body else "GET", f"/trilha/api/v1/{path}", json.dumps(body) if body else None))
+
+    def await_findings(*counts: int) -> list[Any]:
+        found: list[Any] = []
+
+        def have_come() -> bool:
+            found[:] = sorted((each for each in console("overview")["findings"] if each["kind"] == "lanes_dead"), key=lambda each: each["count"])
+            return tuple(each["count"] for each in found) == counts
+
+        wait_until(have_come, lambda: f"the findings count {counts}: {found}", 180, pause_s=1)
+        return found
+
+    with bug(system, "tax"), bug(system, "period"):
+        for account, number in entries:
+            request(system.serving[-1].port, "POST", f"/entries/{account}/{number}?workMs={UNBOOKABLE}")
+        period, tax = await_findings(2, 3)
+    for finding, text in ((period, "period is closed"), (tax, "no tax id")):
+        assert re.fullmatch(r"(?i).*book.* \(bugs\.\w+:[\d:]+\)", finding["error_location"]) and text not in str(finding), finding
+        assert text in str(console(f"outbox/{finding['source']}/messages/{finding['message_id']}/attempts/reveal", reason="test"))
+
+    console(f"outbox/{tax['source']}/retry", destination=tax["destination"], cause=tax["cause_id"], reason="fixed", dry_run=False)
+    assert await_findings(2)[0]["cause_id"] == period["cause_id"]
+    home = ("" if LANGUAGE == "dotnet" else "outbox_") + application().modules[first % MODULES]
+    for account, _ in entries[3:]:
+        _, stuck = console(f"outbox/story?source={home}&aggregate_key={account}")["steps"]
+        assert (stuck["source"], stuck["depth"], stuck["deliveries"][0]["error_location"]) == (period["source"], 1, period["error_location"]), stuck
+        console(f"outbox/{stuck['source']}/messages/{stuck['id']}/retry", destination=period["destination"], reason="fixed")
+    wait_until(lambda: system.database.undelivered() == 0, "every message is delivered", 180, pause_s=0.5)
+    assert not system.database.faults(entries)
 
 
 def test_the_oracle_finds_a_lost_a_repeated_a_reordered_and_a_misplaced_effect() -> None:

@@ -15,11 +15,12 @@ class Replica(Protocol):
     port: int
 
 
-def request(port: int, method: str, path: str) -> str:
+def request(port: int, method: str, path: str, json_body: str | None = None) -> str:
     """Returns the body. Every failure, and every status but 200, is an OSError."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)) as connection:
         try:
-            connection.request(method, path, headers={"Connection": "close"})
+            as_page = {"Content-Type": "application/json", "Sec-Fetch-Site": "same-origin"} if json_body else {}
+            connection.request(method, path, json_body, {"Connection": "close", **as_page})
             response = connection.getresponse()
             body = response.read().decode()
         except http.client.HTTPException as failure:

@@ -38,9 +38,11 @@ sealed class Handler<TDb, TMessage>(TDb db) : IMessageHandler<TMessage>
         var (step, work) = message;
         if (work.WorkMs < 0)
             throw new MessageRejectedException("The test asked for a dead letter.");
-        if (work.WorkMs != Bugs.Marked)
+        if (work.WorkMs == Bugs.Unbookable && step == 2)
+            await Bugs.BookAsync(db, work);
+        if (work.WorkMs < Bugs.Unbookable)
             await Task.Delay(work.WorkMs, cancellationToken);
-        else if (step == 1)
+        else if (work.WorkMs == Bugs.Marked && step == 1)
             await Bugs.MailAsync(db, work);
         db.Add(new Effect(0, work.Account, step, work.Number, context.Attempt, Environment.MachineName));
         db.Send(step + 1, work);

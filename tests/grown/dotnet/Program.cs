@@ -8,6 +8,7 @@ builder.Logging.AddSimpleConsole(o => o.SingleLine = true);
 Modules.Add(builder.Services, builder.Configuration);
 builder.Services.AddTrilhaRelay();
 builder.Services.AddHealthChecks().AddTrilha();
+builder.Services.AddAuthorizationBuilder().AddPolicy("staff", policy => policy.RequireAssertion(_ => true));
 var exportsMetrics = builder.Configuration["METRICS"] is not null;
 if (exportsMetrics)
     builder.Services.AddOpenTelemetry().WithMetrics(o => o.AddMeter("Trilha").AddPrometheusExporter());
@@ -21,6 +22,7 @@ if (args is ["install"])
 
 if (exportsMetrics)
     app.MapPrometheusScrapingEndpoint();
+app.MapTrilhaConsole("/trilha", "staff", _ => ConsoleAccess.ForAllTenants(ConsoleRole.Operator, "ana"));
 app.MapHealthChecks("/ready", new() { Predicate = check => check.Tags.Contains("ready") });
 app.MapHealthChecks("/delivery", new() { Predicate = check => check.Tags.Contains("delivery") });
 

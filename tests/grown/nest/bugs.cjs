@@ -2,6 +2,13 @@
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const MARKED = 999999; // as an entry's workMs
+const UNBOOKABLE = 999998; // likewise: its second handler has one of two bugs, by the entry's number
+
+async function book(db, { number }) {
+  const names = (await db.query('SELECT name FROM public.bugs')).map(({ name }) => name);
+  if (number === 1 && names.includes('tax')) throw Object.assign(new Error('no tax id'), { permanent: true });
+  if (number === 2 && names.includes('period')) throw Object.assign(new Error('period is closed'), { permanent: true });
+}
 
 async function mail(db, { account, number }) {
   const [{ name } = {}] = await db.query('SELECT name FROM public.bugs');
@@ -11,4 +18,4 @@ async function mail(db, { account, number }) {
   console.log(`mailed: ${account} ${number} at ${Date.now()}`);
 }
 
-module.exports = { MARKED, mail };
+module.exports = { MARKED, UNBOOKABLE, book, mail };

@@ -3,7 +3,7 @@ const { Controller, Dependencies, Get, HttpCode, Module, Param, Post, Query } = 
 const { Header, ServiceUnavailableException } = require('@nestjs/common');
 const { ModuleRef, NestFactory } = require('@nestjs/core');
 const { TypeOrmModule } = require('@nestjs/typeorm');
-const { EventBusModule, EventBusService } = require('trilha/nestjs');
+const { EventBusModule, EventBusService, TrilhaConsoleModule } = require('trilha/nestjs');
 const { decorate } = require('./module.cjs');
 const modules = require('./modules.cjs');
 
@@ -37,12 +37,19 @@ decorate(Api, 'post', Post('entries/:account/:number'), HttpCode(200));
 [Param(), Query()].forEach((parameter, index) => parameter(Api.prototype, 'post', index));
 Reflect.decorate([Controller(), Dependencies(ModuleRef, EventBusService)], Api);
 
+class Staff {
+  canActivate() {
+    return true;
+  }
+}
+
 class AppModule {}
 const url = process.env.DATABASE;
 Module({
   imports: [
     TypeOrmModule.forRoot({ type: 'postgres', url }),
     EventBusModule.forRoot(process.env.EVENT_LOG ? { store: url, migrate: true } : { store: url, eventLog: false }),
+    TrilhaConsoleModule.register({ guards: [Staff], access: () => ({ user: 'ana', role: 'operator', allTenants: true }) }),
     ...modules.map(({ Feature }) => Feature),
   ],
   controllers: [Api],

@@ -5,7 +5,7 @@ const { setTimeout: sleep } = require('node:timers/promises');
 const { Dependencies, Injectable, Module } = require('@nestjs/common');
 const { Inbox, OnOutboxMessage, Outbox, OutboxModule, transaction } = require('trilha/outbox/nestjs');
 const { DataSource } = require('typeorm');
-const { MARKED, mail } = require('./bugs.cjs');
+const { MARKED, UNBOOKABLE, book, mail } = require('./bugs.cjs');
 
 function decorate({ prototype }, method, ...decorators) {
   Reflect.decorate(decorators, prototype, method, Object.getOwnPropertyDescriptor(prototype, method));
@@ -40,7 +40,8 @@ function feature({ name, previous, next, steps }) {
       if (payload.work.workMs === MARKED && payload.step === 1) await mail(this.db, payload.work);
       this.once ??= this.inbox.handler(async (tx, { payload: { step, work } }, { attempt }) => {
         if (work.workMs < 0) throw new Error('the test asked for a dead letter');
-        if (work.workMs !== MARKED) await sleep(work.workMs);
+        if (work.workMs === UNBOOKABLE && step === 2) await book(tx, work);
+        if (work.workMs < UNBOOKABLE) await sleep(work.workMs);
         const sql = `INSERT INTO ${name}.effects VALUES (DEFAULT, $1, $2, $3, $4, $5)`;
         await tx.query(sql, [work.account, step, work.number, attempt, hostname()]);
         if (step < steps) await this.send(tx, step + 1, work);
