@@ -2889,6 +2889,7 @@ components:
         message_id: {$ref: '#/components/schemas/AnyId'}
         since: {type: string, minLength: 1, maxLength: 64, description: 'delivered from this time on'}
         lost: {type: boolean, description: 'those that a reconciliation did not find'}
+        after: {type: string, pattern: '^[0-9]{1,18}$', description: 'to work in pages: 0, then next of the previous response. Each page checks its own ages.'}
         tenant: {type: string, minLength: 1, maxLength: 300}
         abandon_purged: {type: boolean}
         dry_run: {type: boolean, default: true}
@@ -2909,6 +2910,8 @@ components:
         purged: {type: integer, minimum: 0, description: 'aggregates with selected messages that were purged'}
         incomplete: {type: boolean, description: 'present if since reaches back to deleted aggregates, which purged cannot count'}
         old: {type: integer, minimum: 1, description: 'older than retry_days and not known to be lost; they need allow_old'}
+        next: {type: string, description: 'pass it as after; absent on the last page'}
+        since: {type: string, description: 'with next: the exact time, to pass instead of a relative one'}
         erased: {type: integer, minimum: 1, description: 'of the corrected ones: erased, so a conflict counts as a delivery'}
     OutboxAnswer:
       type: object

@@ -194,6 +194,8 @@ export interface Retired {
   paused: boolean;
 }
 export interface OutboxResent {
+  next?: string;
+  since?: string;
   old?: number;
   erased?: number;
   selected: number;

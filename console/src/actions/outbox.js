@@ -80,6 +80,15 @@ const counted = (v) => Number(v.recent) + (v.allow_old ? Number(v.old) : 0);
 /** @param {Values} v */
 const groupSize = (v) => (counted(v) > 0 ? messages(counted(v)) : t('these messages', 'estas mensagens'));
 
+/** @param {Values} v @param {string} amount */
+const waitingBehind = (v, amount) =>
+  v.code === 'ROUTE_REMOVED'
+    ? t(
+        `Waiting behind, and held until you repeat this: ${amount}.`,
+        `À espera, e retidas até você repetir isto: ${amount}.`,
+      )
+    : t(`Waiting behind, and sent next: ${amount}.`, `À espera, e enviadas em seguida: ${amount}.`);
+
 /** Retries or discards a group, page by page: never more than the preview announced, and none that failed after it.
  * @param {Values} v @param {'retry' | 'discard'} verb @returns {Pick<Action, 'preview' | 'run'>} */
 function bulk(v, verb) {
@@ -113,11 +122,7 @@ function bulk(v, verb) {
           verb === 'retry' ? t('This retries ', 'Isto repete ') : t('This discards ', 'Isto descarta '),
           e('strong', messages(sum.recent)),
           '. ',
-          sum.behind > 0 &&
-            t(
-              `Waiting behind, and sent next: ${messages(sum.behind)}.`,
-              `À espera, e enviadas em seguida: ${messages(sum.behind)}.`,
-            ),
+          sum.behind > 0 && waitingBehind(v, messages(sum.behind)),
           verb === 'discard' && sum.recent > 0 && e('p', discardNeeds(sum.unreconciled)),
         ],
       };

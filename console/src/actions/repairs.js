@@ -11,6 +11,17 @@ import { groupFacts, groupSelection } from './log.js';
 import { oldFields, oldMembers, outboxActions } from './outbox.js';
 
 const DISMISS_ROWS = 10_000;
+const RESEND_COUNTS = /** @type {const} */ ([
+  'selected',
+  'messages',
+  'lanes',
+  'corrected',
+  'dead',
+  'leased',
+  'purged',
+  'old',
+  'erased',
+]);
 
 /** Reveals a message's error texts and answers, which is audited. Returns them as JSON text. @param {Values} v */
 export const revealAnswers = async (v) =>
@@ -142,23 +153,46 @@ function resendPreview(r) {
 /** @param {Values} v @param {() => Record<string, string>} selection @returns {Omit<Action, 'title' | 'text'>} */
 function resend(v, selection) {
   const path = outbox(v.source, 'destinations', v.destination, 'resend');
+  /** @param {object} members @returns {Promise<OutboxResent>} */
+  const send = (members) => post(path, { ...selection(), ...(v.exactSince && { since: v.exactSince }), ...members });
+  const tally = () => t('Queued again: ', 'De novo à espera de envio: ') + `${messages(Number(v.done))}.`;
   return {
     confirm: t('Send again', 'Enviar de novo'),
     async preview(progress) {
       progress(0);
-      /** @type {OutboxResent} */
-      const counts = await post(path, { ...selection(), ...DRY_RUN });
-      v.old = String(counts.old ?? 0);
-      return resendPreview(counts);
+      v.exactSince = '';
+      const sum = await send({ after: '0', ...DRY_RUN });
+      v.exactSince = sum.since ?? '';
+      for (let after = sum.next; after && progress(sum.messages);) {
+        const page = await send({ after, ...DRY_RUN });
+        for (const name of RESEND_COUNTS) sum[name] = (sum[name] ?? 0) + (page[name] ?? 0);
+        after = page.next;
+      }
+      Object.assign(v, { old: String(sum.old ?? 0), total: String(sum.messages), done: '0', after: '0' });
+      return resendPreview(sum);
     },
     async run(progress) {
-      progress(0);
-      /** @type {OutboxResent} */
-      const result = await post(path, { ...selection(), ...oldMembers(v), reason: v.reason, dry_run: false });
-      return t(
-        `Queued again: ${messages(result.messages)}.`,
-        `De novo à espera de envio: ${messages(result.messages)}.`,
-      );
+      // The server would refuse only at the first page that has one.
+      if (Number(v.old) > 0 && !v.allow_old)
+        throw new Error(
+          t(
+            'Some of these are older than retry_days. Choose to include them.',
+            'Algumas são mais antigas que retry_days. Escolha incluí-las.',
+          ),
+        );
+      try {
+        // After a failure, the button continues at the page that failed.
+        while (v.after && progress(Number(v.done), Number(v.total))) {
+          const page = await send({ after: v.after, ...oldMembers(v), reason: v.reason, dry_run: false });
+          v.exactSince ||= page.since ?? '';
+          v.done = String(Number(v.done) + page.messages);
+          v.after = page.next ?? '';
+        }
+      } catch (error) {
+        if (error instanceof Error && Number(v.done) > 0) error.message += ` (${tally()})`;
+        throw error;
+      }
+      return tally();
     },
   };
 }

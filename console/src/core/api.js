@@ -18,6 +18,7 @@ const RETRY_MS = 3000,
   TIMEOUT_MS = 90_000,
   OVERVIEW_TIMEOUT_MS = 20_000,
   ARCHIVE_TIMEOUT_MS = 3_600_000,
+  LIMITED_TRIES = 5,
   SEARCH_WINDOWS = 3;
 
 /** What is out of order, by the code of a server error. @param {string} code */
@@ -190,8 +191,8 @@ function isFromTrilha(url, response, body) {
   return isJson(response) && (has('service') || response.headers.has('Trilha-Console'));
 }
 
-/** @template T @param {string} url @param {RequestInit} [options] @returns {Promise<T>} */
-async function request(url, options) {
+/** @template T @param {string} url @param {RequestInit} [options] @param {number} [tries] @returns {Promise<T>} */
+async function request(url, options, tries = LIMITED_TRIES) {
   let response, text;
   try {
     response = await fetch(ROOT + url, {
@@ -208,6 +209,16 @@ async function request(url, options) {
     text = await response.text();
   } catch {
     throw new ApiError(0);
+  }
+  // The pages of a bulk action can use up the rate limit. A refused request has changed nothing.
+  if (
+    response.status === 429 &&
+    options?.method === 'POST' &&
+    response.headers.get('Retry-After') === '1' &&
+    tries > 1
+  ) {
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+    return request(url, options, tries - 1);
   }
   const skewMs = Date.parse(response.headers.get('Date') ?? '') + 500 - Date.now();
   state.skewMs = Math.abs(skewMs) > 5000 ? skewMs : 0;

@@ -2,6 +2,7 @@
 /** @import { Finding, Overview } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { V1, use } from '../core/api.js';
+import { causeValues } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
 import { has, href, state } from '../core/state.js';
 import { badge, code, e, errorText, h, link, note, prose } from '../core/view.js';
@@ -45,15 +46,9 @@ function subjectOf({ subject, source, destination, tenant, colonia, part }) {
 function remedy(finding, name) {
   const { source, destination, tenant, colonia, instance, part, code: cause } = finding;
   const to = { source: source ?? '', destination: destination ?? '' },
-    lanes = {
-      ...to,
-      code: cause ?? '',
-      cause: finding.cause_id ?? '',
-      error_class: finding.error_class ?? '',
-      error_location: finding.error_location ?? '',
-      tenant: tenant ?? '',
-      lanes: String(finding.count ?? 0),
-    },
+    // Without an id, the class is only the most frequent one.
+    thrown = causeValues(finding.cause_id ? { ...finding, cause: finding.cause_id } : {}),
+    lanes = { ...to, ...thrown, code: cause ?? '', tenant: tenant ?? '' },
     colony = { colonia: colonia ?? '' },
     where = { instance: instance ?? '', part: part ?? '' };
   switch (name) {
@@ -73,9 +68,14 @@ function remedy(finding, name) {
     case 'resume_consumer':
       return actionButton(t('Resume', 'Retomar'), 'resumeConsumer', colony);
     case 'retry_dead_letters':
-      return actionButton(t('Retry all', 'Repetir todas'), 'retryDeadLetters', colony);
+      return actionButton(t('Retry all', 'Repetir todas'), 'retryDeadLetters', { ...colony, ...thrown });
     case 'dismiss_dead_letters':
-      return actionButton(t('Dismiss all', 'Dispensar todas'), 'dismissDeadLetters', colony, 'danger');
+      return actionButton(
+        t('Dismiss all', 'Dispensar todas'),
+        'dismissDeadLetters',
+        { ...colony, ...thrown },
+        'danger',
+      );
     case 'retire_consumer':
       return actionButton(t('Retire', 'Aposentar'), 'retireConsumer', colony, 'danger');
     case 'start_part':

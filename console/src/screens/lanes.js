@@ -44,6 +44,9 @@ const groupHref = (source, group, tenant) =>
 /** @param {OutboxLane} lane */
 const laneState = (lane) => (lane.held && lane.status !== 'DeadLettered' ? 'held' : lane.status);
 
+/** A pause or a removed route also holds messages that never met the exception. @param {BlockedGroup} group */
+const sharedCause = (group) => (group.state !== 'held' || group.code === 'BREAKER_OPEN' ? group : {});
+
 /** @param {string} source @param {BlockedGroup} group */
 function groupButtons(source, group) {
   const values = {
@@ -51,7 +54,7 @@ function groupButtons(source, group) {
     destination: group.destination,
     code: group.code ?? '',
     tenant: currentTenant() ?? '',
-    ...causeValues(group),
+    ...causeValues(sharedCause(group)),
   };
   return [
     group.state === 'dead' && group.code && actionButton(t('Retry all', 'Repetir todas'), 'retryGroup', values),
@@ -124,7 +127,7 @@ export function laneList() {
               title: t('Cause', 'Causa'),
               kind: 'text',
               show: (group) => [
-                link(groupHref(source, group, tenant), causeView(group) ?? code(group.code ?? '–')),
+                link(groupHref(source, group, tenant), causeView(sharedCause(group)) ?? code(group.code ?? '–')),
                 note(
                   group.state === 'held'
                     ? heldReason(source, group.destination, group.code, tenant)
@@ -142,7 +145,12 @@ export function laneList() {
             { title: t('For', 'Há'), kind: 'tight', value: (group) => age(group.since) },
             { title: '', kind: 'actions', show: (group) => groupButtons(source, group) },
           ],
-          t('No lane is blocked.', 'Nenhuma faixa bloqueada.'),
+          linhas.length > 0
+            ? t(
+                'No lane is blocked within these filters, but others are.',
+                'Nenhuma faixa bloqueada atende a estes filtros, mas há outras.',
+              )
+            : t(`No lane is blocked in ${source}.`, `Nenhuma faixa bloqueada em ${source}.`),
           (group) => `${group.destination} ${group.state} ${group.code} ${group.cause}`,
         ),
       ),

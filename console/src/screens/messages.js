@@ -46,7 +46,13 @@ export function scope() {
         {
           value: current[name],
           onChange: (/** @type {{ currentTarget: HTMLSelectElement }} */ event) =>
-            (location.hash = here({ ...current, destination: null, code: null, [name]: event.currentTarget.value })),
+            (location.hash = here({
+              ...current,
+              destination: null,
+              code: null,
+              cause: null,
+              [name]: event.currentTarget.value,
+            })),
         },
         options.map((value) => h('option', { value }, value)),
       ),

@@ -77,6 +77,7 @@ static void describe(trilha_doctor *d, const char *kind, const colony *one, cons
   d->about = (trilha_finding_about){.kind = kind,
                                     .colonia = trilha_text_of(one->name),
                                     .cause = s->error,
+                                    .cause_id = one->has_several_causes ? (trilha_text){0} : one->first_cause,
                                     .error_class = s->error_class,
                                     .error_location = s->location,
                                     .since = s->since,

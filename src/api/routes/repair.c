@@ -116,8 +116,18 @@ enum {
   RESEND_TENANT,
   RESEND_ABANDON,
   RESEND_ALLOW_OLD,
+  RESEND_AFTER,
   RESEND_MEMBERS
 };
+
+enum { RESEND_PAGE_MESSAGES = 20000, RESEND_PAGE_MS = 3000 };
+
+static bool is_page_full(void *context, int64_t messages, bool checking) {
+  trilha_deadline *ends = context;
+  const bool is_full = messages >= RESEND_PAGE_MESSAGES || trilha_deadline_passed(*ends);
+  if (is_full && checking) *ends = trilha_deadline_in_ms(RESEND_PAGE_MS);
+  return is_full;
+}
 
 static trilha_status resend(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
   const trilha_member *m = user;
@@ -127,20 +137,24 @@ static trilha_status resend(trilha_call *call, trilha_outbox *outbox, void *user
     return trilha_error_set(error, TRILHA_USAGE, "RESEND_OPTIONS", "since must be %s",
                             trilha_moment_expected(m[RESEND_SINCE].text));
   trilha_timestamp_format(since_us < 0 ? 0 : since_us, since);
-  const trilha_outbox_resend_options options = {.size = sizeof options,
-                                                .destination = call->operands[1],
-                                                .message_id = m[RESEND_MESSAGE].text,
-                                                .since = trilha_text_of(m[RESEND_SINCE].given ? since : NULL),
-                                                .lost = m[RESEND_LOST].truth,
-                                                .tenant_id = m[RESEND_TENANT].text,
-                                                .abandon_purged = m[RESEND_ABANDON].truth,
-                                                .retry_ms = trilha_api_source_named(call, call->operands[0]).retry_ms,
-                                                .allow_old = m[RESEND_ALLOW_OLD].truth,
-                                                .dry_run = trilha_api_is_dry_run(&m[RESEND_DRY_RUN]),
-                                                .user = subject_of(call),
-                                                .reason = m[RESEND_REASON].text};
+  trilha_deadline page_ends = trilha_deadline_in_ms(RESEND_PAGE_MS);
+  trilha_outbox_resend_options options = {.size = sizeof options,
+                                          .destination = call->operands[1],
+                                          .message_id = m[RESEND_MESSAGE].text,
+                                          .since = trilha_text_of(m[RESEND_SINCE].given ? since : NULL),
+                                          .lost = m[RESEND_LOST].truth,
+                                          .tenant_id = m[RESEND_TENANT].text,
+                                          .abandon_purged = m[RESEND_ABANDON].truth,
+                                          .retry_ms = trilha_api_source_named(call, call->operands[0]).retry_ms,
+                                          .allow_old = m[RESEND_ALLOW_OLD].truth,
+                                          .dry_run = trilha_api_is_dry_run(&m[RESEND_DRY_RUN]),
+                                          .user = subject_of(call),
+                                          .reason = m[RESEND_REASON].text,
+                                          .should_stop = m[RESEND_AFTER].given ? is_page_full : NULL,
+                                          .context = &page_ends};
   trilha_outbox_resend_counts counts = {.size = sizeof counts};
-  trilha_status status = trilha_outbox_resend(outbox, &options, &counts, error);
+  trilha_status status = trilha_api_read_after(m[RESEND_AFTER].text, &options.after, error);
+  if (status == TRILHA_OK) status = trilha_outbox_resend(outbox, &options, &counts, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_resend, &options, &counts);
   return status;
 }
@@ -150,6 +164,7 @@ void trilha_api_outbox_resend(trilha_call *call) {
                                      [RESEND_DRY_RUN] = DRY_RUN,
                                      [RESEND_MESSAGE] = {.name = "message_id", .chars_max = SHORT_CHARS},
                                      [RESEND_SINCE] = {.name = "since", .chars_max = SHORT_CHARS},
+                                     [RESEND_AFTER] = {.name = "after"},
                                      [RESEND_LOST] = {.name = "lost", .kind = TRILHA_MEMBER_BOOLEAN},
                                      [RESEND_TENANT] = {.name = "tenant", .chars_max = NAME_CHARS},
                                      [RESEND_ALLOW_OLD] = {.name = "allow_old", .kind = TRILHA_MEMBER_BOOLEAN},

@@ -15,6 +15,10 @@ void trilha_view_resend(trilha_buffer *out, const trilha_outbox_resend_options *
   if (counts->old != 0) trilha_view_number(out, "old", counts->old);
   if (counts->erased != 0) trilha_view_number(out, "erased", counts->erased);
   if (counts->incomplete) trilha_view_bool(out, "incomplete", true);
+  if (counts->next == 0) return;
+  trilha_view_sequence(out, "next", counts->next);
+  /* A relative time would move between pages, and leave out messages. */
+  if (options->since.data != NULL) trilha_view_text(out, "since", options->since);
 }
 
 static bool starts_with(trilha_text text, const char *start) {

@@ -69,6 +69,7 @@ typedef struct resend {
   trilha_outbox_resend_counts counts;
   trilha_aggregate_range range;
   int64_t since_us, now_us;
+  int64_t last_checked; /* the aggregate at which the check of ages was stopped; 0: it was not */
   planned_lane lanes[TRILHA_RESEND_AGGREGATES];
   size_t count;
 } resend;
@@ -251,7 +252,7 @@ static trilha_status read_options(resend *r, const trilha_outbox_resend_options 
   if ((o->message_id.data != NULL) == (o->since.data != NULL || o->lost))
     return trilha_error_set(err, TRILHA_USAGE, "RESEND_OPTIONS",
                             "select either one message, or the lost messages or those since a time");
-  r->range = (trilha_aggregate_range){.destination = o->destination, .lost = o->lost};
+  r->range = (trilha_aggregate_range){.destination = o->destination, .lost = o->lost, .high = o->after};
   if (o->since.data != NULL) return trilha_resend_read_since(o->since, &r->since_us, err);
   if (o->lost) return TRILHA_OK;
   status = trilha_outbox_read_id(o->message_id, bytes, err);
@@ -284,14 +285,24 @@ static trilha_status check_complete(resend *r, trilha_error *err) {
   return trilha_statement_on_outbox(r->outbox->store, call, err);
 }
 
+static bool should_stop(const resend *r, int64_t messages, bool checking) {
+  return r->options.should_stop != NULL && r->options.should_stop(r->options.context, messages, checking);
+}
+
 /* Reads every range before the first one is changed. */
 static trilha_status check_age(resend *r, trilha_error *err) {
   if (r->options.dry_run || r->options.allow_old || r->options.retry_ms <= 0) return TRILHA_OK;
   const trilha_aggregate_range start = r->range;
+  int64_t messages = 0;
   trilha_status status = trilha_aggregate_range_next(r->outbox, &r->range, err);
   while (status == TRILHA_OK && !r->range.ended) {
     status = plan(r, err);
     if (status == TRILHA_OK && r->count != 0) status = count_risks(r, err);
+    for (size_t i = 0; i < r->count; i++) messages += r->lanes[i].messages;
+    if (should_stop(r, messages, true)) {
+      r->last_checked = r->range.high;
+      break;
+    }
     if (status == TRILHA_OK) status = trilha_aggregate_range_next(r->outbox, &r->range, err);
   }
   r->range = start;
@@ -302,9 +313,14 @@ static trilha_status check_age(resend *r, trilha_error *err) {
 
 static trilha_status run(resend *r, trilha_error *err) {
   trilha_status status = trilha_aggregate_range_next(r->outbox, &r->range, err);
-  while (status == TRILHA_OK && !r->range.ended) {
+  while (status == TRILHA_OK && !r->range.ended && r->counts.next == 0) {
+    if (r->last_checked != 0 && r->range.high > r->last_checked) r->range.high = r->last_checked;
     status = resend_range(r, err);
+    const int64_t reached = r->range.high;
     if (status == TRILHA_OK) status = trilha_aggregate_range_next(r->outbox, &r->range, err);
+    if (status == TRILHA_OK && !r->range.ended &&
+        (reached == r->last_checked || should_stop(r, r->counts.messages, false)))
+      r->counts.next = reached;
   }
   if (status == TRILHA_OK) status = check_complete(r, err);
   if (status != TRILHA_OK) return status;

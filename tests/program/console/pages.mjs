@@ -432,7 +432,7 @@ const cases = {
     await see(page, 'Retry 1,010 messages');
     await capture(page, 'bulk');
     await confirm(page, 'Retry', 'receiver fixed', 'Retried: 1,010.');
-    await see(page, 'No lane is blocked.');
+    await see(page, 'No lane is blocked');
     await show(page, 'audit');
     assert.equal((await turnPage(page, 'Next page')).length, 50);
     if (!process.env.TRILHA_ALL_CASES) return;
@@ -442,7 +442,7 @@ const cases = {
     await see(page, 'Discard 1,010 messages');
     await page.getByLabel('without checking').check();
     await confirm(page, 'Discard', 'test data', 'Discarded: 1,010.');
-    await see(page, 'No lane is blocked.');
+    await see(page, 'No lane is blocked');
   },
 
   async a_jump_of_the_sequence_is_no_traffic(_, page) {

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { Site, TIMEOUT_MS, launchBrowser, show, until, violations } from './site.mjs';
+import { CORRELATION, Site, TIMEOUT_MS, launchBrowser, show, until, violations } from './site.mjs';
 
 const site = new Site(process.argv[2]), browser = await launchBrowser();
 const page = await browser.newPage({ locale: 'en' }), dialog = page.locator('dialog'), errors = [];
@@ -134,6 +134,22 @@ const cases = {
     assert.deepEqual(rows('dlq list --status pendente').map(({ id }) => id), ['4']);
   },
 
+  async a_finding_dismisses_no_cause_that_came_after_it() {
+    await reload('?all=1');
+    const finding = page.locator('li.issue', { hasText: 'ledger failed to handle 1 event' });
+    let held;
+    await page.route('**/dismiss', (route) => void (held = route), { times: 1 });
+    await button(finding, 'Dismiss all').click();
+    await until(() => held);
+    site.publish('{"note": "refused"}');
+    await until(() => rows('dlq list --status pendente').length === 2);
+    site.sql('', "INSERT INTO core_dead_letter_cause VALUES (6, 'bbbbbbbbbbbb', 'RangeError', NULL)");
+    await held.continue();
+    await see(dialog, 'This dismisses 1 dead letter.');
+    await button(dialog, 'Cancel').click();
+    assert.equal(rows('dlq dismiss --colony ledger --cause bbbbbbbbbbbb --reason test --yes')[0].dismissed, 1);
+  },
+
   async a_stopped_consumer_is_retired_after_a_count() {
     site.run('consume -c mailer -t invoice.issued --once --each --exec true'.split(' '));
     site.publish('{"n": 1}');
@@ -178,6 +194,45 @@ const cases = {
     await button(page.locator('li.issue', { hasText: 'tenant zeta is paused at erp' }), 'Resume').click();
     await confirm('Resume');
     await until(() => delivered().includes(77));
+  },
+
+  async the_messages_of_a_removed_route_are_discarded_past_a_rate_limit() {
+    site.run('outbox route invoice.* fax'.split(' '));
+    for (const key of ['a', 'a', 'b']) site.enqueue('acme', key, '{"n": 5}');
+    site.run('outbox route invoice.* fax --remove'.split(' '));
+    await reload('lanes?cause=aaaaaaaaaaaa');
+    await see(page, 'within these filters, but others are');
+    await page.locator('main label.inline select').selectOption('billing');
+    await until(() => !page.url().includes('cause'));
+    await reload('lanes?destination=fax');
+    await page.route('**/discard', (route) => route.fulfill({ status: 429, headers: { 'Retry-After': '1' } }), { times: 1 });
+    for (const text of ['This discards 2 messages. Waiting behind, and held until you repeat this: 1 message.', 'This discards 1 message.']) {
+      await button(page, 'Discard all').click();
+      await see(dialog, text);
+      await confirm('Discard');
+    }
+    assert.deepEqual(rows('outbox lanes -d fax'), []);
+  },
+
+  async many_messages_are_sent_again_in_pages_from_one_instant() {
+    site.run('outbox route order.* bi'.split(' '));
+    site.sql('', `BEGIN IMMEDIATE; WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 21999)
+      INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id)
+      SELECT 'bulk', 'order', '' || (i / 44), 'order.placed', '1.0.0', '{}', 'shop', '${CORRELATION}' FROM n;
+      INSERT INTO billing_outbox_delivery SELECT aggregate_id, destination, 1, 44, unixepoch() * 1000000 FROM billing_outbox_lane WHERE tenant_id = 'bulk';
+      DELETE FROM billing_outbox_lane WHERE tenant_id = 'bulk'; COMMIT`);
+    const times = [];
+    page.on('request', (request) => request.url().endsWith('/resend') && times.push(request.postDataJSON().since));
+    await reload('workers');
+    await button(page.getByRole('row', { name: /^bi\b/ }), 'Send again').click();
+    await page.getByLabel('Delivered since').fill('1h');
+    await page.getByLabel('Reason').fill('ticket 12');
+    await button(dialog, 'Preview').click();
+    await see(dialog, 'This sends again 22,000 messages');
+    await confirm('Send again');
+    await see(page, 'Queued again: 22,000 messages.');
+    assert.deepEqual([times.length, new Set(times.slice(1)).size, times[1].at(-1)], [4, 1, 'Z']);
+    await show(page, '?all=1');
   },
 
   async an_instance_that_cannot_verify_the_login_does_not_end_it() {

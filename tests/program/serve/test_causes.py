@@ -72,6 +72,24 @@ def test_a_group_is_taken_past_a_page_of_old_messages() -> None:
         assert (tally["done"], tally["old"]) == (3, 1002), tally
 
 
+def test_a_paged_resend_takes_each_message_once_and_no_old_one_without_consent() -> None:
+    with Server() as server:
+        app = Database(server.store, Outbox(server).url)
+        add_dead_lanes(app, range(1, 501), TAX, delivered=40)
+        add_dead_lanes(app, range(501, 503), TAX, days=40)
+
+        def resend(**body: Any) -> Any:
+            return server.call("POST", f"{BASE}/destinations/erp/resend", body={"since": "100d", "reason": "test", "dry_run": False, **body}).json()
+
+        assert resend(dry_run=True)["messages"] == 20_002 and resend()["code"] == "MESSAGE_TOO_OLD"
+        first = resend(after="0")
+        rest = {"after": first["next"], "since": first["since"]}
+        assert first["messages"] == 20_000 and first["since"].endswith("Z") and resend(**rest)["code"] == "MESSAGE_TOO_OLD"
+        last = resend(**rest, allow_old=True)
+        assert last["messages"] == 2 and "next" not in last
+        assert app.number("SELECT count(*) FROM {p}outbox_operation") == 502
+
+
 @on_postgresql
 def test_a_read_that_loses_its_connection_reports_no_unknown_commit_and_a_write_does() -> None:
     with Scene() as scene:

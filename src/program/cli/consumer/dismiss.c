@@ -41,6 +41,27 @@ static trilha_status dismiss_ids(const trilha_cli_args *args, trilha *handle, tr
   return status;
 }
 
+/* Counts first, so that no batch takes a dead letter that came after the command began. */
+static trilha_status dismiss_group(trilha_cli *cli, trilha *handle, trilha_dismiss_options options,
+                                   trilha_dismiss_counts *total, trilha_error *error) {
+  trilha_dismiss_options counting = options;
+  counting.dry_run = true;
+  trilha_cli_progress_begin(cli);
+  trilha_status status = trilha_dead_letters_dismiss(handle, &counting, total, error);
+  if (status != TRILHA_OK || options.dry_run) return status;
+  options.newest_id = total->newest_id;
+  options.limit = TRILHA_DISMISS_BATCH;
+  total->dismissed = 0;
+  trilha_dismiss_counts batch = {.size = sizeof batch};
+  do {
+    status = trilha_dead_letters_dismiss(handle, &options, &batch, error);
+    total->dismissed += batch.dismissed;
+    trilha_cli_progress_show(cli, total->dismissed, (trilha_cli_words){"dead letters", "dead letters"});
+  } while (status == TRILHA_OK && batch.dismissed > 0 && batch.newest_id < options.newest_id);
+  trilha_cli_progress_hide(cli);
+  return status;
+}
+
 static void print_counts(trilha_cli *cli, const trilha_dismiss_options *o, const trilha_dismiss_counts *counts) {
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_dismissed, counts, o->dry_run);
@@ -77,7 +98,7 @@ static int run(trilha_cli *cli, const trilha_cli_args *args) {
   int exit_status = trilha_cli_open(cli, &handle);
   if (exit_status != TRILHA_EXIT_OK) return exit_status;
   trilha_status status = by_id ? dismiss_ids(args, handle, options, &counts, &error)
-                               : trilha_dead_letters_dismiss(handle, &options, &counts, &error);
+                               : dismiss_group(cli, handle, options, &counts, &error);
   trilha_close(handle);
   if (status == TRILHA_OK || (!options.dry_run && counts.dismissed > 0)) print_counts(cli, &options, &counts);
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);

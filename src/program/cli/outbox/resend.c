@@ -49,6 +49,13 @@ static void print_counts(trilha_cli *cli, const trilha_outbox_resend_options *o,
   if (o->dry_run && c->messages > 0) trilha_cli_tell(cli, SAY_INBOX);
 }
 
+static bool show_progress(void *cli, int64_t messages, bool checking) {
+  static const trilha_cli_words checked = {"messages checked", "mensagens conferidas"},
+                                done = {"messages", "mensagens"};
+  trilha_cli_progress_show(cli, messages, checking ? checked : done);
+  return false;
+}
+
 static trilha_status resend(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   char name[256];
   const trilha_outbox_resend_options options = {
@@ -63,9 +70,13 @@ static trilha_status resend(trilha_cli *cli, const trilha_cli_args *args, trilha
       .allow_old = trilha_cli_has(args, "allow-old"),
       .dry_run = !trilha_cli_has(args, "yes"),
       .user = trilha_cli_user(name, sizeof name),
-      .reason = trilha_cli_text(args, "reason")};
+      .reason = trilha_cli_text(args, "reason"),
+      .should_stop = show_progress,
+      .context = cli};
   trilha_outbox_resend_counts counts = {.size = sizeof counts};
+  trilha_cli_progress_begin(cli);
   trilha_status status = trilha_outbox_resend(outbox, &options, &counts, error);
+  trilha_cli_progress_hide(cli);
   if (status != TRILHA_OK && (options.dry_run || counts.lanes == 0)) return status;
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_resend, &options, &counts);
