@@ -235,6 +235,7 @@ struct trilha_relay_round {
   trilha_claim_gate gate;             /* as last known; while it is shut, only a probe is sent */
   bool wide;                          /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
   bool in_process;                    /* the transport is a hosted relay's handlers */
+  bool has_unread_lease;              /* a save's lease could not be read, so saves get no more */
   bool extends;                       /* the transport takes several messages of a lane in one sending */
   unsigned max_in_flight;             /* of all workers; 0: no limit */
   trilha_relay_send_heads send_heads; /* may be NULL */
@@ -299,7 +300,7 @@ typedef struct trilha_relay_reservation { /* reservations.c */
   size_t transport;
   unsigned char message_id[16];
   int64_t begun_ns;              /* before its lease began */
-  trilha_deadline awaited_until; /* by a relay that is ending */
+  trilha_deadline awaited_until; /* by a relay that is ending; zero before that */
 } trilha_relay_reservation;
 
 struct trilha_relay {
@@ -373,7 +374,8 @@ void trilha_relay_update_offer(const trilha_relay_round *round);
 void trilha_relay_withdraw_offers(const trilha_relay_worker *worker);
 /* Takes the lanes of the reservations that have ended. */
 trilha_status trilha_relay_adopt(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
-/* A worker that is ending waits until then for its producers, whose lanes would otherwise stay leased. */
+/* A worker that is ending waits until then for its producers, whose lanes would otherwise stay leased.
+ * The first call begins that wait. */
 trilha_deadline trilha_relay_reservations_end(const trilha_relay_worker *worker);
 
 /* erasures.c */

@@ -42,10 +42,6 @@ static trilha_relay_reservation *find(trilha_relay *relay, const trilha_relay_re
   return NULL;
 }
 
-static trilha_deadline shutdown_patience(const trilha_relay *relay) {
-  return trilha_deadline_in_ms(relay->options.margin_ms / 2);
-}
-
 int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const char *message_id, char *ret_owner,
                              size_t owner_size) {
   trilha_relay_reservation wanted = {.state = TRILHA_RESERVATION_PENDING}, *unused = NULL;
@@ -53,7 +49,6 @@ int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const
   int left = atomic_load(&relay->offers[wanted.transport]);
   if (left <= 0) return 0;
   wanted.begun_ns = trilha_clock_monotonic_ns();
-  wanted.awaited_until = shutdown_patience(relay);
   pthread_mutex_lock(&relay->lock);
   for (trilha_relay_reservation *r = relay->reservations; r < relay->reservations + TRILHA_RELAY_RESERVATIONS; r++) {
     if (r->state == TRILHA_RESERVATION_FREE) unused = r;
@@ -75,7 +70,6 @@ void trilha_relay_end_reservation(trilha_relay *relay, const char *destination, 
   trilha_relay_reservation *r = find(relay, &wanted);
   if (r != NULL && r->state == TRILHA_RESERVATION_PENDING) {
     r->state = next;
-    r->awaited_until = shutdown_patience(relay);
     if (next != TRILHA_RESERVATION_FREE) atomic_fetch_add(&relay->ended_reservations, 1);
     if (relay->worker_count > 0) trilha_relay_wake_worker(relay->workers);
   }
@@ -102,7 +96,7 @@ static bool may_offer(const trilha_relay_round *round) {
   const trilha_relay *relay = round->worker->relay;
   return round->worker->store->op->read_saved_lane != NULL && relay->quota_grows && round->max_in_flight == 0 &&
          relay->apply_ledger == NULL && !relay->options.once && trilha_claim_schedule_has_caught_up(&round->schedule) &&
-         !round->gate.failing && !round->gate.any_throttled &&
+         !round->gate.failing && !round->gate.any_throttled && !round->has_unread_lease &&
          round->budget.wary_until_ms <= trilha_clock_monotonic_ns() / 1000000;
 }
 
@@ -118,7 +112,20 @@ void trilha_relay_withdraw_offers(const trilha_relay_worker *worker) {
     atomic_store(&worker->relay->offers[i], 0);
 }
 
-/* A transient error keeps the reservation for the next turn. The claim reports any other. */
+/* Claims may still work, and then nothing else would say why every saved lane waits for its lease's end. */
+static void stop_offering(trilha_relay_round *round, const trilha_error *why) {
+  trilha_fields fields = {0};
+  round->has_unread_lease = true;
+  trilha_relay_update_offer(round);
+  trilha_fields_text(&fields, "destination", round->transport->destination);
+  trilha_fields_error(&fields, why);
+  trilha_emit(&round->worker->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.lease_unread",
+              "the relay cannot read a save's lease: that message waits until the lease expires, and later ones are "
+              "claimed as usual",
+              &fields);
+}
+
+/* A transient error keeps the reservation for the next turn. */
 static trilha_status adopt(trilha_relay_round *round, trilha_relay_reservation *r, trilha_error *err) {
   trilha_relay *relay = round->worker->relay;
   trilha_error own = {0};
@@ -127,6 +134,7 @@ static trilha_status adopt(trilha_relay_round *round, trilha_relay_reservation *
   const bool has_expired = trilha_clock_monotonic_ns() - r->begun_ns > relay->options.lease_ms * INT64_C(1000000);
   const bool transient = status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
   if (transient && !has_expired) return trilha_error_copy(err, &own);
+  if (status != TRILHA_OK && !transient) stop_offering(round, &own);
   pthread_mutex_lock(&relay->lock);
   r->state = TRILHA_RESERVATION_FREE;
   atomic_fetch_sub(&relay->ended_reservations, 1);
@@ -155,9 +163,14 @@ trilha_deadline trilha_relay_reservations_end(const trilha_relay_worker *worker)
   trilha_deadline last = {0};
   if (!serves(worker) || worker->failure[0] != '\0') return last;
   pthread_mutex_lock(&relay->lock);
-  for (trilha_relay_reservation *r = relay->reservations; r < relay->reservations + TRILHA_RELAY_RESERVATIONS; r++)
-    if (r->state != TRILHA_RESERVATION_FREE && r->awaited_until.monotonic_ns > last.monotonic_ns)
-      last = r->awaited_until;
+  for (trilha_relay_reservation *r = relay->reservations; r < relay->reservations + TRILHA_RELAY_RESERVATIONS; r++) {
+    if (r->state == TRILHA_RESERVATION_FREE) continue;
+    if (r->state != TRILHA_RESERVATION_PENDING)
+      r->awaited_until = TRILHA_NO_DEADLINE; /* the worker is woken, and its next turn takes the lane or fails */
+    else if (r->awaited_until.monotonic_ns == 0)
+      r->awaited_until = trilha_deadline_in_ms(relay->options.margin_ms / 2);
+    if (r->awaited_until.monotonic_ns > last.monotonic_ns) last = r->awaited_until;
+  }
   pthread_mutex_unlock(&relay->lock);
   return last;
 }

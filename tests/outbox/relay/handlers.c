@@ -47,6 +47,7 @@ static size_t capacity(void *user, int64_t *ret_again_ms) {
     if (h->real->read_saved_lane != NULL) h->counted.read_saved_lane = read_saved_lane;
     worker->store->op = &h->counted;
   }
+  for (; h->stalls; trilha_clock_sleep_ms(2)) h->has_stalled = true;
   worker->rounds->batching.until_ns = INT64_MAX;
   *ret_again_ms = 0;
   return TRILHA_RELAY_HANDLER_CLAIM;
@@ -111,6 +112,7 @@ static bool end_open_calls(handlers *h) {
 
 void handlers_stop(handlers *h) {
   trilha_relay_stop(h->relay);
+  h->stalls = false;
   WAIT_UNTIL(end_open_calls(h));
   pthread_join(h->thread, NULL);
   trilha_relay_free(h->relay);

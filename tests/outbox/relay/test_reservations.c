@@ -286,6 +286,55 @@ static void a_shutdown_waits_for_the_commit_and_gives_its_lane_back(void **state
   assert_int_equal(handlers_lanes(h, "state = 'R' AND attempts = 0"), 1);
 }
 
+/* Stalls the worker for longer than a shutdown waits. */
+static void stall(handlers *h) {
+  h->stalls = true;
+  WAIT_UNTIL(h->has_stalled);
+  trilha_clock_sleep_ms(h->options.margin_ms);
+}
+
+static void a_slow_worker_that_stops_leaves_no_lease_behind(void **state) {
+  ((handlers *)*state)->options.margin_ms = 100;
+  handlers *h = started(state);
+  const save s = commit_leased(h, "1");
+  stall(h);
+  hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
+  stall(h);
+  handlers_stop(h);
+  assert_int_equal(handlers_lanes(h, "state = 'R' AND attempts = 0"), 1);
+}
+
+static void a_save_that_was_slow_before_the_shutdown_is_not_left_behind(void **state) {
+  ((handlers *)*state)->options.margin_ms = 100;
+  handlers *h = started(state);
+  (void)commit_leased(h, "1");
+  stall(h);
+  const int64_t stopped_ns = trilha_clock_monotonic_ns();
+  trilha_relay_stop(h->relay);
+  assert_true(trilha_relay_reservations_end(h->relay->workers).monotonic_ns > stopped_ns);
+}
+
+static void note_unread_lease(void *count, const trilha_diagnostic *diagnostic) {
+  *(atomic_int *)count += strcmp(diagnostic->name, "relay.lease_unread") == 0;
+}
+
+static void a_relay_that_cannot_read_a_lease_warns_and_leaves_no_more_behind(void **state) {
+  static atomic_int warnings;
+  ((handlers *)*state)->options.outbox.diagnostics = (trilha_diagnostics){note_unread_lease, &warnings};
+  run(*state, "DROP FUNCTION {p}outbox_saved_lease");
+  handlers *h = started(state);
+  const save unread = commit_leased(h, "1");
+  hand_over(h, &unread, TRILHA_RESERVATION_COMMITTED);
+  WAIT_UNTIL(h->relay->ended_reservations == 0);
+  assert_int_equal(warnings, 1);
+  for (int i = 0; i < 3; i++) {
+    save s = {.message = trilha_producer_say(&h->producer, "acme", "2")};
+    expect_call(h, &s, 1);
+    WAIT_UNTIL(handlers_lanes(h, "true") == 1);
+    assert_false(reserves(h, &s, FIRST));
+  }
+}
+
 static void a_save_that_outlasts_the_shutdown_leases_nothing(void **state) {
   ((handlers *)*state)->options.margin_ms = 100;
   handlers *h = started(state);
@@ -341,6 +390,9 @@ int main(void) {
       HANDLERS_TEST(a_reservation_keeps_no_room_from_a_claim_and_adds_no_call_beyond_the_limit),
       HANDLERS_TEST(a_relay_with_a_quota_offers_nothing),
       HANDLERS_TEST(a_shutdown_waits_for_the_commit_and_gives_its_lane_back),
+      HANDLERS_TEST(a_slow_worker_that_stops_leaves_no_lease_behind),
+      HANDLERS_TEST(a_save_that_was_slow_before_the_shutdown_is_not_left_behind),
+      HANDLERS_TEST(a_relay_that_cannot_read_a_lease_warns_and_leaves_no_more_behind),
       HANDLERS_TEST(a_save_that_outlasts_the_shutdown_leases_nothing),
       HANDLERS_TEST(a_lease_that_nobody_takes_up_expires_like_any_other_also_for_an_older_worker),
       HANDLERS_TEST(a_lease_that_expired_before_its_hand_over_is_not_used),
