@@ -115,7 +115,7 @@ public class ReadinessTests
         await AssertHealthAsync(
             app,
             HealthStatus.Degraded,
-            "outbox_delivery_due .* outbox install .* --schema outbox_budget"
+            "outbox_delivery_due .* outbox install --schema outbox_budget --store "
         );
         TestDatabase.Run(
             $"{TestDatabase.Folder("Build")}/trilha",
