@@ -12,8 +12,8 @@ import { Consume, type Payload, Subscribe } from 'trilha/nestjs';
 import { startApplication } from './application.js';
 import { enqueue } from './enqueue.js';
 import { freshBus, publish, range, scratch, settled, until } from './fixture.js';
+import { PROGRAM } from './program.js';
 
-const PROGRAM = join(process.env.TRILHA_NODE_ADDON as string, '../../../trilha');
 const IMITATION = 'no\n    at Mariana (/app/secret.js:1:1)';
 const AN_HOUR = { initialBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 };
 

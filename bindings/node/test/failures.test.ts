@@ -1,7 +1,6 @@
 // How a handler's failure is found and repaired.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { Consume, type Payload, Subscribe } from 'trilha/nestjs';
 import { OnOutboxMessage } from 'trilha/outbox/nestjs';
@@ -9,6 +8,7 @@ import { waitForOutbox } from 'trilha/testing';
 import { startApplication } from './application.js';
 import { enqueue } from './enqueue.js';
 import { PATIENCE_MS, freshBus, onPostgres, publish, range, settled, sql, until } from './fixture.js';
+import { PROGRAM } from './program.js';
 
 const nameOf = (payload: Payload): string => (payload.customer as { name: string }).name;
 
@@ -99,10 +99,9 @@ test('status shows two bugs apart, and the command of one retries only its messa
   const { bus, store } = await startApplication(t, [Mail], {}, { maxAttempts: 1 });
   for (const n of [0, 1, 2, 3]) await enqueue(store, String(n), 'a', n);
   await until(async () => (await bus.listDeadMessages()).length === 4);
-  const program = join(process.env.TRILHA_NODE_ADDON as string, '../../../trilha');
   const env = { PATH: process.env.PATH, TRILHA_STORE: store };
   const run = (words: string): string =>
-    execFileSync('sh', ['-c', `"$0" ${words}`, program], { env, encoding: 'utf8' });
+    execFileSync('sh', ['-c', `"$0" ${words}`, PROGRAM], { env, encoding: 'utf8' });
   const findings = run('status --errors').split(/^problem /m);
   const [first, second] = ['no tax id', 'period is closed'].map(
     (text) => findings.find((each) => each.includes(text)) ?? '',

@@ -2,13 +2,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Health, openBus } from 'trilha';
 import { emptyStore, until } from './fixture.js';
+import { PROGRAM } from './program.js';
 import type { Release, Report, Request } from './replica.js';
-
-const PROGRAM = join(dirname(process.env.TRILHA_NODE_ADDON as string), '../../trilha');
 
 async function start(t: TestContext, store: string, methods: Release['methods'], options: Partial<Release> = {}) {
   const release = JSON.stringify({ store, methods, ...options });

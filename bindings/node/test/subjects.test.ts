@@ -4,13 +4,10 @@ import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { SubjectIncompleteError, openBus } from 'trilha';
-import { prebuilt } from '../src/platform.js';
 import { enqueue } from './enqueue.js';
 import { KEYS, freshBus, scratch } from './fixture.js';
+import { PROGRAM } from './program.js';
 
-const addon = process.env.TRILHA_NODE_ADDON; // unset where a packed build is tested
-const name = process.platform === 'win32' ? 'trilha.exe' : 'trilha';
-const program = addon === undefined ? prebuilt(name) : join(addon, '../../..', name);
 const sealed = { 'x-redacao': { selar: { titular: '/who' } } };
 const schema = { type: 'object', properties: { who: sealed, text: sealed, topic: { 'x-redacao': 'manter' } } };
 
@@ -98,7 +95,7 @@ for (const given of ['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as 
     await bus.installOutbox({ url, schema: 'shop', routes: { a: 'mail' } });
     for (const n of [4711, 4712]) await enqueue(url, 'k', 'a', n);
     // A sanitized program has its own runtime, and refuses the one that Node preloads.
-    execFileSync(program, ['backup', copy, '--store', url], { stdio: 'pipe', env: { ...process.env, LD_PRELOAD: '' } });
+    execFileSync(PROGRAM, ['backup', copy, '--store', url], { stdio: 'pipe', env: { ...process.env, LD_PRELOAD: '' } });
     await bus.eraseSubject({
       subject: 4711,
       tenantId: 'default',
