@@ -190,6 +190,28 @@ def test_a_topic_that_is_recreated_during_a_call_is_read_whole_although_the_coor
         assert s.orders() == [*orders, "newest"], (s.orders(), read_by_gate(s), s.log())
 
 
+def test_records_that_were_fetched_ahead_do_not_hide_a_recreated_topic_while_the_coordinator_is_silent():
+    topic = Topic(1)
+    with Service(topic.settings(consume={}, properties=["session.timeout.ms=6000"])) as s, silent_coordinator(s) as silent:
+        compact_eagerly(topic)
+        write_keyed(topic, "a", "gated")
+        consumer = spawn_gated(s, "gated")
+        write_keyed(topic, "b", "ahead")
+        time.sleep(1.5)  # its client fetches that record, and the call is long enough for a check
+        with suspended(consumer):
+            recreate(topic, s)
+            compact_eagerly(topic)
+            write_abc(topic, "new")
+            write_keyed(topic, "a", "last")
+            await_compaction(topic, 0)
+        silent.set()
+        (s.path / "called").unlink()
+        until(lambda: "kafka.coordinator_unavailable" in s.log(), s.log)
+        silent.clear()
+        until(lambda: "last" in read_by_gate(s), s.log)
+        assert read_by_gate(s) == ["gated", "newb", "newc", "last"], (read_by_gate(s), s.log())
+
+
 def test_a_compacted_anchor_and_a_silent_coordinator_neither_hold_up_nor_repeat_records_of_a_clock_that_is_ahead():
     topic = Topic(1)
     with Service(topic.settings(consume={"deduplicate_s": 0})) as s, silent_coordinator(s) as silent:

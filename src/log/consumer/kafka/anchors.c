@@ -200,6 +200,22 @@ static trilha_status find_rewrite(trilha_kafka_feed *f, trilha_kafka_assigned *a
   return status;
 }
 
+/* The client fetches ahead, so the next record may be of a deleted topic. Passing it would skip the new topic's record
+ * at that offset. */
+static trilha_status find_stale_record(trilha_kafka_feed *f, const trilha_kafka_assigned *a, bool *ret_stale,
+                                       trilha_error *err) {
+  for (const trilha_kafka_held *h = f->held; h < f->held + f->held_count; h++) {
+    if (h->from != a || h->message->err != RD_KAFKA_RESP_ERR_NO_ERROR) continue;
+    trilha_kafka_probed found = {0};
+    const trilha_status status =
+        trilha_kafka_probe_record(f, a, h->message->offset, TRILHA_KAFKA_REQUEST_MS, &found, err);
+    *ret_stale =
+        found.hash == TRILHA_KAFKA_NO_RECORD || found.written_ms != rd_kafka_message_timestamp(h->message, NULL);
+    return status;
+  }
+  return TRILHA_OK;
+}
+
 /* Without an answer nothing is delivered: the partition is claimed again, which repeats the check or reports the error.
  * A periodic check only tries later, so that one unreachable leader does not hold up the other partitions. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery) {
@@ -215,6 +231,9 @@ void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool bef
   if (status == TRILHA_OK && !differs && found.older == TRILHA_KAFKA_UNKNOWN)
     is_confirmed = !a->offset_vanished && trilha_kafka_check_offsets(f, a, 1) && !a->offset_vanished;
   if (!is_confirmed) status = find_rewrite(f, a, found.last, &differs, &error);
+  if (status == TRILHA_OK && !is_confirmed && !differs && before_delivery && found.last != TRILHA_KAFKA_SAME &&
+      is_compacted(f, a))
+    status = find_stale_record(f, a, &differs, &error);
   if (status != TRILHA_OK && !before_delivery)
     trilha_kafka_log_unavailable(f, a, &error);
   else if (status != TRILHA_OK || a->state == TRILHA_KAFKA_UNAVAILABLE || differs || a->offset_vanished)
