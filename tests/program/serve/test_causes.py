@@ -91,6 +91,19 @@ def test_a_paged_resend_takes_each_message_once_and_no_old_one_without_consent()
 
 
 @on_postgresql
+def test_a_dismissal_goes_on_after_its_first_batch() -> None:
+    with Scene() as scene:
+        app = scene.app
+        app.install_log()
+        app.sql("INSERT INTO core.event_log (event_id, tipo, origem, correlacao_id, payload)"
+                " SELECT gen_random_uuid(), 'a.b', 'o', gen_random_uuid(), '{}' FROM generate_series(1, 20001)",
+                "INSERT INTO core.dead_letter_queue (event_id, sequence_number, colonia, handler_nome, mensagem_erro)"
+                " SELECT event_id, sequence_number, 'a', 'h', 'no' FROM core.event_log")
+        for count in (20_001, 0):
+            assert parsed(app.run("dlq", "dismiss", "--colony", "a", "--reason", "test", "--yes", "--json").out)[0]["dismissed"] == count
+
+
+@on_postgresql
 def test_a_read_that_loses_its_connection_reports_no_unknown_commit_and_a_write_does() -> None:
     with Scene() as scene:
         app = scene.app
