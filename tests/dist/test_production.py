@@ -18,7 +18,7 @@ from images import Image
 from support import postgres, tap, wait_until
 
 STEPS = (ROOT / "README.md").read_text().split("## From NestJS")[1].split("\n## ")[0]
-BUS_STEPS = (ROOT / "docs/guide/nestjs-bus.md").read_text().split("## First event")[1].split("\n## ")[0]
+BUS_STEPS = (ROOT / "docs/event-log/nestjs-bus.md").read_text().split("## First event")[1].split("\n## ")[0]
 TARBALL = pathlib.Path(sys.argv[-1], "trilha-node.tgz").resolve()
 
 

@@ -99,7 +99,7 @@ def run_page(page, change=lambda text: text, node_path=None):
 
 def test_pages_with_commands_are_found():
     found = {page: len(pages.units_of(page)) for page in pages.names()}
-    assert found["README.md"] >= 2 and found["LEIA-ME.md"] >= 2 and found["docs/guide/events.md"] >= 6 and sum(found.values()) >= 50, found
+    assert found["README.md"] >= 2 and found["LEIA-ME.md"] >= 2 and found["docs/event-log/events.md"] >= 6 and sum(found.values()) >= 50, found
 
 
 def test_ids_and_times_may_differ_and_nothing_else():

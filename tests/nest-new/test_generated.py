@@ -23,7 +23,7 @@ HERE = Path(__file__).resolve().parent
 MODULES, NODE = HERE / "node_modules", ROOT / "build-tools/node-24/bin"
 SCRATCH = tempfile.TemporaryDirectory()
 STEPS = (ROOT / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
-BUS_STEPS = (ROOT / "docs/guide/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
+BUS_STEPS = (ROOT / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
 
 
 class Collector(http.server.BaseHTTPRequestHandler):

@@ -13,7 +13,7 @@ from machine import DRIVE, HOME, NPM, NPX, ROOT, Program, check_out_with_crlf, e
 from support import tap
 
 TARBALL = pathlib.Path(shutil.copy(pathlib.Path(sys.argv[1], "trilha-node.tgz"), HOME))
-STEPS = (ROOT / "docs/guide/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
+STEPS = (ROOT / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
 PREBUILT = "node_modules/trilha/prebuilds/win-x64"
 OPEN = "require('trilha').openBus({store: process.argv[1], migrate: true}).then((bus) => bus.close().then(() => 'opened'), String).then(console.log)"
 TYPES = "const types = [{tipo: 'a', versao: '1.0.0', schema: {type: 'object', 'x-redacao': 'manter'}}];"

@@ -11,7 +11,7 @@ enum {
   TRILHA_EXPLAIN_REPEATS_MAX = 500 /* fields beyond two for each subschema; past it each definition is explained once */
 };
 
-/* One thing that can happen to a field. docs/guide/types.md lists the values of `stored` and `reason`. */
+/* One thing that can happen to a field. docs/event-log/types.md lists the values of `stored` and `reason`. */
 typedef struct trilha_outcome {
   struct trilha_outcome *next;
   const char *stored, *reason;

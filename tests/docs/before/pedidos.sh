@@ -1,4 +1,4 @@
-# What docs/guide/consumers.md and docs/guide/types.md take for granted: a store, two types in a folder, and three orders.
+# What docs/event-log/consumers.md and docs/event-log/types.md take for granted: a store, two types in a folder, and three orders.
 {
   mkdir types
   cp "$SOURCE"/examples/types/demanda.recebida-*.json types

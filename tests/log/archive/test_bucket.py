@@ -138,7 +138,7 @@ def test_the_query_of_the_manual_counts_an_event_in_two_files_once():
         import duckdb
     except ImportError:
         tap.skip("DuckDB is not installed: run tools/install-tools test")
-    query = (program.ROOT / "docs/operating/archive.md").read_text().split("```duckdb")[1].split("```")[0]
+    query = (program.ROOT / "docs/event-log/archive.md").read_text().split("```duckdb")[1].split("```")[0]
     with Scene((10,)) as s:
         s.log.archive("--before", "2024-01-15T10:00:00.05Z")
         s.log.run("archive", "restore", "--all", "--yes")

@@ -249,7 +249,7 @@ def test_the_manuals_recipes_fetch_the_credentials_of_ecs_and_eks():
             self.wfile.write(json.dumps({"AccessKeyId": "role", "SecretAccessKey": SECRET, "Token": "token/1==", "AccountId": "1",
                                          "Expiration": "2099-01-01T00:00:00Z"}).encode())
 
-    manual = (pathlib.Path(__file__).parents[3] / "docs/operating/archive.md").read_text()
+    manual = (pathlib.Path(__file__).parents[3] / "docs/event-log/archive.md").read_text()
     ecs, eks = re.findall(r"`\[sh, -c, '(curl .*)'\]`", manual)
     with Scene((2,)) as s, Bucket() as bucket, http.server.HTTPServer(("127.0.0.1", 0), Platform) as platform:
         threading.Thread(target=platform.serve_forever, daemon=True).start()

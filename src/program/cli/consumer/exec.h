@@ -1,4 +1,4 @@
-/* cli/exec: a handler that is another program. Room: cli. One thread. docs/guide/consumers.md has the protocol. */
+/* cli/exec: a handler that is another program. Room: cli. One thread. docs/event-log/consumers.md has the protocol. */
 #ifndef TRILHA_CLI_CONSUMER_EXEC_H
 #define TRILHA_CLI_CONSUMER_EXEC_H
 
