@@ -15,7 +15,7 @@ Exception_ = collections.namedtuple("Exception_", "kind status page start reason
 
 def names():
     """Every page that a reader may follow, by its path from the root."""
-    found = [ROOT / "README.md", ROOT / "LEIA-ME.md", ROOT / "UPGRADING.md", *sorted((ROOT / "docs").rglob("*.md"))]
+    found = [ROOT / "README.md", ROOT / "LEIA-ME.md", ROOT / "UPGRADING.md", ROOT / "examples/first-effect/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
     return [path.relative_to(ROOT).as_posix() for path in found]
 
 

@@ -19,7 +19,7 @@ PRINTED_URL = "postgresql://app@localhost/app"  # what the pages call the reader
 PAGE_SECONDS = 600
 MARK = "\x1e"
 TOOLS = ("jq", "curl", "sqlite3", "psql", "pg_dump")
-FIRST_EFFECT = "docs/guide/first-effect.md"
+FIRST_EFFECT = "examples/first-effect/README.md"
 IN_NODE = 'shop="node node/shop.js" erp="node node/erp.js"'  # as that page prints it
 
 
@@ -100,6 +100,7 @@ def run_page(page, change=lambda text: text, node_path=None):
 def test_pages_with_commands_are_found():
     found = {page: len(pages.units_of(page)) for page in pages.names()}
     assert found["README.md"] >= 2 and found["LEIA-ME.md"] >= 2 and found["docs/event-log/events.md"] >= 6 and sum(found.values()) >= 50, found
+    assert found[FIRST_EFFECT] >= 10, found
 
 
 def test_ids_and_times_may_differ_and_nothing_else():
