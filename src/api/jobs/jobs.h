@@ -1,6 +1,6 @@
 /* jobs: the named calls behind trilha_async_call(), which take and return JSON. Module header.
  *
- * Names, arguments and results are a public interface: docs/guide/bindings.md lists them. */
+ * Names, arguments and results are a public interface: src/api/jobs/README.md lists them. */
 #ifndef TRILHA_JOBS_JOBS_H
 #define TRILHA_JOBS_JOBS_H
 

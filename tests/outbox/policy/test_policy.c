@@ -1,4 +1,4 @@
-/* policy: the promises of docs/guide/handler-failures.md, with default settings, on a virtual clock. */
+/* policy: the promises of src/outbox/policy/README.md, with default settings, on a virtual clock. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

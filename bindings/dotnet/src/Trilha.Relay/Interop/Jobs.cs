@@ -1,6 +1,6 @@
 namespace Trilha;
 
-// The JSON arguments and results of the C library, as docs/guide/bindings.md lists them.
+// The JSON arguments and results of the C library, as src/api/jobs/README.md lists them.
 internal sealed record Retention(
     long? MessagesMs,
     long? InboxMs,
