@@ -1,5 +1,5 @@
 /* costs: what a batch of the relay touches, counted by the server for this session alone, and what crosses the wire
- * for it. Nothing is timed. docs/performance.md says what follows from the counts. */
+ * for it. Nothing is timed. bench/README.md says what follows from the counts. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
