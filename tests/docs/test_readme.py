@@ -8,6 +8,9 @@ import tempfile
 import pages
 from pages import ROOT
 from support import tap
+from tidy_rules.documents import anchors_of
+
+EXCERPTS = slice(1, 3)  # of a README's blocks: .NET and NestJS, after the two commands
 
 
 def test_both_readmes_lead_through_the_same_steps():
@@ -22,7 +25,22 @@ def test_both_readmes_lead_through_the_same_steps():
 def test_both_readmes_print_the_tested_first_use_of_the_dotnet_packages():
     tested = pages.blocks_of("bindings/dotnet/README.md")[:4]
     for page in ("README.md", "LEIA-ME.md"):
-        assert pages.blocks_of(page)[1:5] == tested, f"{page} differs from bindings/dotnet/README.md"
+        assert pages.blocks_of(page)[EXCERPTS.stop:][:4] == tested, f"{page} differs from bindings/dotnet/README.md"
+
+
+def test_both_readmes_open_with_the_two_commands_and_excerpts_of_the_tested_programs():
+    """tests/dotnet and tests/orm build and run the whole programs. Each paragraph of an excerpt is a run of their lines."""
+    def unindented(code):
+        return "".join(f"\n{line.strip()}" for line in code.splitlines()) + "\n"
+
+    programs = dict(pages.blocks_of("README.md")[EXCERPTS.stop:])
+    for page in ("README.md", "LEIA-ME.md"):
+        text, excerpts = pages.read(page), pages.blocks_of(page)[EXCERPTS]
+        assert re.findall(r"^make (\w+)", "\n".join(text.splitlines()[:20]), re.M) == ["demo", "test"], page
+        assert [kind for kind, _ in excerpts] == ["csharp", "ts"], page
+        for kind, excerpt in excerpts:
+            assert len(text[:text.index(excerpt)].split()) < 200 and len(excerpt.splitlines()) <= 12, (page, kind)
+            assert [part for part in excerpt.split("\n\n") if unindented(part) not in unindented(programs[kind])] == [], page
 
 
 def test_every_printed_c_sample_compiles_without_a_warning():
@@ -62,8 +80,29 @@ def test_the_index_lists_every_page_and_both_readmes_lead_to_it():
     assert all("](docs/README.md)" in pages.read(readme) for readme in ("README.md", "LEIA-ME.md"))
 
 
-def test_the_page_on_performance_shows_the_stored_results():
-    for page in ("docs/performance.md", "README.md", "LEIA-ME.md"):
+def test_every_link_that_a_release_prints_leads_somewhere():
+    """A forwarding page answers for an anchor with a link to the section of that name."""
+    printed = pages.printed_links()
+    assert len(printed) >= 40 and [path for path, _ in printed if not (ROOT / path).exists()] == []
+    for path, anchor in printed:
+        if anchor:
+            known = {each for _, each in pages.links_of(path)} if pages.forwards(path) else anchors_of(pages.read(path))
+            assert anchor in known, f"a release prints {path}#{anchor}: keep that heading, or add <a id=\"{anchor}\"></a>"
+
+
+def test_a_forwarding_page_is_printed_by_a_release_and_leads_straight_to_the_manual():
+    forwarding = {page for page in (path.relative_to(ROOT).as_posix() for path in ROOT.glob("docs/**/*.md")) if pages.forwards(page)}
+    assert forwarding and forwarding <= {path for path, _ in pages.printed_links()}, forwarding
+    current = manual()
+    for page in forwarding:
+        assert len(pages.read(page).splitlines()) <= 2 and pages.links_of(page), page
+        for path, anchor in pages.links_of(page):
+            assert path in current and (not anchor or anchor in anchors_of(pages.read(path))), (page, path, anchor)
+    assert [(page, path) for page in pages.names() for path, _ in pages.links_of(page) if path in forwarding] == []
+
+
+def test_the_pages_with_figures_show_the_stored_results():
+    for page in ("docs/performance.md", "bench/README.md", "README.md", "LEIA-ME.md"):
         done = subprocess.run([ROOT / "bench/figures", "--check", ROOT / page], stderr=subprocess.PIPE, text=True, check=False)
         assert done.returncode == 0, done.stderr
 
