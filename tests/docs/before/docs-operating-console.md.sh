@@ -1,0 +1,3 @@
+# An order whose first message was refused.
+# shellcheck source=tests/docs/before/failures.sh
+. "$SOURCE/tests/docs/before/failures.sh"
