@@ -58,6 +58,7 @@ if get_option('tests')
     ['password', ['postgresql'], ['node']],
     ['signals', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['tls', ['postgresql'], ['node', 'processes']],
+    ['declarations', ['sqlite'], ['node', 'processes']],
     ['package', ['sqlite'], ['node', 'processes']],
   ]
     foreach store : program[1]

@@ -68,8 +68,9 @@ import { RunningWorker, type Worker } from './session/worker.js';
 
 /** Who acts and why, for the audit trail. */
 export interface Audited {
-  /** Default: the bus's `user`. */
+  /** Who acts. Default: the bus's `user`. */
   user?: string;
+  /** Why. The audit trail keeps this text, so leave personal data out of it. */
   reason: string;
 }
 
@@ -84,21 +85,30 @@ export interface SubscribeOptions {
    * never inherits the publisher's context. Default: false, and true for the decorator.
    */
   retry?: boolean | RetryOptions;
-  /** The time limit of each call; 0: none. Default: the colony's, or the bus's `handlerTimeoutMs`. */
+  /** The time limit of each call, as for a consumer; 0: none. Default: the colony's, or the bus's `handlerTimeoutMs`. */
   timeoutMs?: number;
 }
 
 export interface Health {
+  /** 'down' if this process cannot do its work. A stuck message or event leaves it 'up', and appears in `findings`. */
   status: 'up' | 'down';
   /** Why it is down, or what was lost. */
   message?: string;
+  /** The publishes of this bus that have not finished. */
   pendingPublishes?: number;
+  /** The deliveries of this bus that have not finished. */
   pendingDeliveries?: number;
+  /** The event log's pending dead letters. Those of outboxes are in `deadMessages`. */
   pendingDeadLetters?: number;
   /** This bus's consumers and subscribing colonies that are retrying an event; absent when none is. The status stays 'up'. */
   retrying?: number;
   /** Events that this bus acknowledged and that a failover or restore has lost. The bus works, so the status stays 'up'. */
-  lostEvents?: { firstSequence: string; lastSequence: string };
+  lostEvents?: {
+    /** The first lost sequence number. */
+    firstSequence: string;
+    /** The last lost sequence number. */
+    lastSequence: string;
+  };
   /**
    * The problems that `trilha status` finds in the log and in the outboxes that this bus installs or relays, and the checks
    * that could not run; absent when there are none. The log's pending dead letters are only counted.
@@ -379,6 +389,7 @@ export class EventBus {
     return searchEvents(this.#session, options);
   }
 
+  /** Returns the stored event with this `event_id`, or null if there is none. */
   async obterEventoPorId(eventId: string): Promise<EventoConsultado | null> {
     const event = await this.#session.job('getEvent', { event_id: eventId });
     return event === null ? null : reviveEvent(event);
@@ -389,7 +400,10 @@ export class EventBus {
   async replayDeSequence<T extends string = string>(
     deSequence: number | bigint,
     tipos?: readonly T[],
-    options?: { colonia?: string },
+    options?: {
+      /** Opens the sealed fields that this colony has a grant for. Default: they stay sealed. */
+      colonia?: string;
+    },
   ): Promise<StoredEvent<T>[]> {
     if (deSequence === undefined || deSequence === null)
       throw invalidArgument('deSequence is required; 0 replays from the start');
@@ -449,6 +463,7 @@ export class EventBus {
     return BigInt((await this.#session.job('lastSequence')) as string);
   }
 
+  /** Returns the `event_id` of the log's last event, or null for an empty log. */
   async obterUltimoEventId(): Promise<string | null> {
     return (await this.#session.job('lastEventId')) as string | null;
   }
@@ -482,7 +497,15 @@ export class EventBus {
    *
    * If the colony has no handler on this bus, the process that has one runs them. `by` goes to the audit trail.
    */
-  async reprocessarPendentesDLQ(colonia: string, by: { user?: string; address?: string } = {}): Promise<Reprocessed> {
+  async reprocessarPendentesDLQ(
+    colonia: string,
+    by: {
+      /** Who asks, for the audit trail. */
+      user?: string;
+      /** The caller's network address, for the audit trail. */
+      address?: string;
+    } = {},
+  ): Promise<Reprocessed> {
     requireText('colonia', colonia);
     this.#session.warnOfUnknownMembers('reprocessarPendentesDLQ', by, { user: true, address: true });
     if (this.#draining) return { reprocessados: 0, motivo: 'not finished in time' };
@@ -742,6 +765,9 @@ export class EventBus {
    * After `timeoutMs` (default: `shutdownTimeoutMs`) queued publishes reject, unfinished deliveries to subscribers
    * become dead letters, and those to consumers and relays are left to the next process. A handler that still runs
    * then is logged as `async.call_abandoned`. End the process afterwards, or that handler can finish out of order.
+   *
+   * Each worker thread opens its own bus. Terminating the thread, or process.exit(), cancels its deliveries and
+   * releases its leases.
    */
   async close(timeoutMs?: number): Promise<void> {
     await this.#session.close(timeoutMs);

@@ -10,10 +10,13 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 /** One log record. It never contains a value of a payload. */
 export interface Diagnostic {
+  /** The record's severity. */
   level: LogLevel;
   /** A stable name, such as 'event.handler_failed'. */
   name: string;
+  /** A sentence for people. Match on `name`, not on this text. */
   message: string;
+  /** Details by name, such as `colonia` or `event_id`. */
   fields: Record<string, string | null>;
 }
 
@@ -26,10 +29,13 @@ export interface ArchiveOptions {
   location?: string;
   /** Of an S3-compatible server, such as 'https://minio.example:9000'. Default: Amazon S3. */
   endpoint?: string;
-  /** Default: 'us-east-1'. */
+  /** The bucket's region. Default: 'us-east-1'. */
   region?: string;
+  /** The id of the key that signs requests to the bucket. */
   accessKeyId?: string;
+  /** That key's secret. */
   secretAccessKey?: string;
+  /** The token that comes with a temporary key. */
   sessionToken?: string;
   /** Instead of a key: a private file with the JSON of AWS's `credential_process`. It is read before every request. */
   credentialsFile?: string;
@@ -61,7 +67,10 @@ export const ARCHIVE_OPTIONS: OptionNames<ArchiveOptions> = {
 export interface BusOptions {
   /** 'sqlite:PATH' or 'postgresql://…'. Default: 'sqlite:trilha.db'. A member that is present but undefined is refused. */
   store?: string;
-  /** The PostgreSQL password, or a function that returns the current one. It also serves outboxes with the store's login. */
+  /**
+   * The PostgreSQL password, or a function that returns the current one. It also serves outboxes with the store's user,
+   * host, port and database. For an outbox with another login, open a second bus with `eventLog: false`.
+   */
   password?: string | PasswordProvider;
   /** False: the application has only outboxes, and `store` is their default database. Calls on the log fail with LOG_NOT_OPEN. */
   eventLog?: boolean;
@@ -75,7 +84,14 @@ export interface BusOptions {
   migrate?: boolean;
   /** The time limit of each call of a handler that has no `timeoutMs`; 0: none. Default: 30,000. It never shortens a relay's. */
   handlerTimeoutMs?: number;
-  /** How long close() waits for handlers and queued publishes. Default: 10,000. */
+  /**
+   * How long close() waits for handlers and queued publishes, in milliseconds. Default: 10,000.
+   *
+   * In NestJS, consumers and relays get the first half, before any onModuleDestroy(), and their signals abort shortly
+   * before it ends. That wait includes the events that their handlers publish in their own asynchronous context.
+   * Subscribers run until the HTTP server has closed. onApplicationShutdown() then records their waiting events as dead
+   * letters, which can take 10 s more on a slow store.
+   */
   shutdownTimeoutMs?: number;
   /** Attempts before a dead letter becomes 'failed_permanent'. Default: 5. */
   maxAttempts?: number;

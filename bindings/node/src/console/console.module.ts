@@ -82,6 +82,13 @@ export class TrilhaConsoleModule implements NestModule {
     if (host.httpAdapter) this.startScreening();
   }
 
+  /**
+   * Serves the console at `options.path`, behind the guards. It throws if `guards` or `access` is missing. It also shows
+   * the event log, if the bus has one.
+   *
+   * A process runs eight of the console's requests at once, and answers 503 if too many wait. An open overview runs the
+   * health checks every 15 s.
+   */
   static register<Request>(options: ConsoleOptions<Request>): DynamicModule {
     const own = options as ConsoleOptions;
     checkOptions(own);

@@ -9,7 +9,19 @@ export type ConsoleAccess = {
   user: string;
   /** A viewer changes and reveals nothing. */
   role: 'viewer' | 'operator';
-} & ({ allTenants: true; tenants?: undefined } | { tenants: readonly string[]; allTenants?: false });
+} & (
+  | {
+      /** The user sees every tenant's messages. */
+      allTenants: true;
+      tenants?: undefined;
+    }
+  | {
+      /** The tenants whose messages the user sees. */
+      tenants: readonly string[];
+      /** Leave it out, or false, beside `tenants`. */
+      allTenants?: false;
+    }
+);
 
 type Granted = ConsoleAccess | undefined | null | false;
 

@@ -6,6 +6,7 @@ import type { Session } from '../session/session.js';
 export interface ConsoleOutbox {
   /** Default: the bus's store. On PostgreSQL its login needs the duty reader, and operator for repairs. */
   url?: string;
+  /** The outbox's PostgreSQL schema; on SQLite its tables' prefix. */
   schema?: string;
   /** The tenants whose users see it. Without it, one of several databases with the same schema is shown only to users of all tenants. */
   tenants?: readonly string[];

@@ -14,6 +14,7 @@ export interface DeliveryErrorOptions {
   outcome?: 'failed' | 'destination down' | 'given back' | 'no handler';
   /** For at most a day, holds the tenant ('failed'), the destination ('destination down') or the aggregate ('given back'). */
   retryAfterMs?: number;
+  /** The error that led to this one. */
   cause?: unknown;
 }
 
@@ -25,6 +26,7 @@ export const OUTCOMES = ['failed', 'destination down', 'given back', 'no handler
 
 /** For the handlers of an outbox. From a subscriber or a consumer it is an ordinary failure. */
 export class DeliveryError extends Error {
+  /** How the relay treats the failure; see DeliveryErrorOptions. */
   readonly outcome: NonNullable<DeliveryErrorOptions['outcome']>;
   /** 0: the relay decides. */
   readonly retryAfterMs: number;

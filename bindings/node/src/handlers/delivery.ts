@@ -6,15 +6,17 @@ export type Query = (sql: string, values: string[]) => PromiseLike<unknown>;
 
 /** One call of a handler. */
 export interface Delivery {
-  /** Of an outbox message: its destination. */
+  /** The handler's colony; for an outbox message, its destination. */
   readonly colonia: string;
-  /** Of an outbox message: its id. Null in a batch of several events. */
+  /** The id of the event or outbox message. Null in a batch of several events. */
   readonly event_id: string | null;
+  /** The correlation id of the event or message. What the handler publishes or enqueues inherits it. */
   readonly correlacao_id: string | null;
   /** Of the event or message, or of all events of a batch. What the handler publishes or enqueues inherits it. */
   readonly tenant_id?: string;
-  /** From 1. */
+  /** The number of this attempt, from 1. */
   readonly attempt: number;
+  /** The W3C Trace Context of the publish or enqueue, if it had one. */
   readonly traceparent: string | undefined;
   /**
    * Aborted at the time limit, and when a shutdown stops waiting. A handler that has read `signal` is then taken to have
@@ -36,7 +38,15 @@ export type ManipuladorEvento<P = Payload> = (evento: EventoConsultado<P>, deliv
 export type AroundDelivery = (delivery: Delivery, next: () => Promise<void>) => unknown;
 
 /** Gets what a handler threw, or the TrilhaError of its time limit. `handler` is a name such as 'Billing.bill'. */
-export type HandlerErrorHook = (error: unknown, context: { handler: string; delivery: Delivery }) => unknown;
+export type HandlerErrorHook = (
+  error: unknown,
+  context: {
+    /** The handler's name, such as 'Billing.bill'. */
+    handler: string;
+    /** The call that failed. */
+    delivery: Delivery;
+  },
+) => unknown;
 
 /** @internal */
 export const deliveries = new AsyncLocalStorage<Delivery | undefined>();

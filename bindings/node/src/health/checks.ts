@@ -7,10 +7,15 @@ import { FEW, HANGS_MS, Samples } from './samples.js';
 
 /** A check that found a problem or could not run. `trilha doctor` shows its cause and its remedy. */
 export interface HealthFinding {
+  /** 'broken': the check found a problem. 'unknown': it could not run. */
   state: 'broken' | 'unknown';
+  /** The check's name. 'application' reports a fault of your code or set-up. */
   check: string;
+  /** A stable name for the problem, such as 'relay_failing', if it has one. */
   kind: string | null;
+  /** The code of the error behind it, if any. */
   code: string | null;
+  /** What is wrong, in a sentence for people. */
   text: string;
   /** 'log', or 'outbox' and its schema. */
   subject?: string;

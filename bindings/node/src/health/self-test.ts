@@ -7,8 +7,11 @@ import { type EventBus, openBus } from '../bus.js';
 
 /** One result of selfTest(). */
 export interface SelfTestFinding {
+  /** What was tried. */
   check: 'system' | 'locks' | 'wake_ups' | 'killed_writer';
+  /** How it went. */
   level: 'ok' | 'warning' | 'problem';
+  /** The result, in a sentence for people. */
   text: string;
 }
 

@@ -13,6 +13,7 @@ import { sleep } from '../foundation/timers.js';
 import { RunningWorker } from '../session/worker.js';
 
 export interface ConsumerOptions<T extends string = string> extends ConcurrencyOptions {
+  /** The receiver's name, such as 'billing'. Its cursors are stored under this name, so do not change it. */
   colonia: string;
   /** 1 to 64 event types. Their events arrive in sequence order (per key with `concurrency`), redacted except for the sealed fields that the colony may open. */
   tipos: readonly T[];
@@ -42,7 +43,14 @@ export interface ConsumerOptions<T extends string = string> extends ConcurrencyO
    * while the consumer stops is left to the next process. Default: false.
    */
   retry?: boolean | RetryOptions;
-  /** The time limit of each call; 0: none. Default: the colony's, or the bus's `handlerTimeoutMs`. */
+  /**
+   * The time limit of each call, in milliseconds; 0: none. Default: the colony's, or the bus's `handlerTimeoutMs`.
+   *
+   * The attempt fails at the limit, and its retry waits for the late call. If that call succeeds, so does the retry,
+   * without calling the handler. The handler is called again if the late call throws, has read `signal`, or tries to
+   * publish or confirm, which is refused; and beside the late call after five times the limit. A last attempt that
+   * passes its limit leaves a dead letter even if it succeeds later.
+   */
   timeoutMs?: number;
   /** Attempts of a dead letter, by reprocessing, before it is 'failed_permanent'. Default: the bus's `maxAttempts`. */
   maxAttempts?: number;

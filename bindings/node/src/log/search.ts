@@ -10,22 +10,28 @@ export interface SearchOptions extends Omit<ConsultarEventosDto, 'deslocamento'>
   /** Fields and their values, which must all match. `'a.b'` is a nested field; in an array any item may match.
    * With `tenant_id` it may be empty, to list that tenant's events. */
   where: Record<string, SearchValue>;
+  /** Only this tenant's events. */
   tenant_id?: string;
+  /** Only events about this kind of aggregate. */
   aggregate_type?: string;
+  /** Only events with this aggregate key. */
   aggregate_key?: string;
   /** For the next page: `proximo` of this one. */
   apos?: bigint | number | null;
+  /** Searches from the end of the log. Default: false. */
   newestFirst?: boolean;
-  /** Default: 10,000. */
+  /** The time limit of one page, in milliseconds. Default: 10,000. */
   timeoutMs?: number;
   /** Allows the clear value of a hashed field. Set it only for an operator; each call is audited and rate-limited. */
   allowHashed?: boolean;
   /** For the audit trail and the rate limit. Default: the bus's `user`. */
   user?: string;
+  /** Why you search, for the audit trail. */
   reason?: string;
 }
 
 export interface SearchPage {
+  /** The matching events of this page. */
   linhas: EventoConsultado[];
   /** null: there are no more matches. */
   proximo: bigint | null;

@@ -5,8 +5,11 @@ import type { Session } from '../session/session.js';
 
 /** An outbox and its inbox. Those in the log's own database are found without being named. */
 export interface SubjectSource {
+  /** Your name for it, which appears as the `source` of its records. */
   name: string;
+  /** Its database: 'sqlite:PATH' or 'postgresql://…'. */
   store: string;
+  /** Its PostgreSQL schema; on SQLite its tables' prefix. */
   schema?: string;
 }
 
@@ -59,45 +62,66 @@ export type SubjectRecordState =
   'readable' | 'sealed' | 'expired' | 'erased' | 'unreadable' | 'tombstone' | 'mentioned' | 'not_covered' | 'unreached';
 
 export interface SubjectDeadLetter {
+  /** The dead letter's id. */
   id: string;
+  /** The colony whose handler failed. */
   colonia: string;
+  /** Its status, such as 'pendente' or 'resolved'. */
   status: string;
   /** Of its error text. */
   state: 'readable' | 'sealed' | 'erased';
-  /** In an export, unless they may quote another person's values. */
+  /** The error's message. It is present in an export, unless it may quote another person's values. */
   mensagem_erro?: string;
+  /** The error's stack, under the same condition. */
   pilha_erro?: string;
 }
 
 /** One thing that is held about a person; of an erasure, a count of such things. Its kind decides which members it has. */
 export interface SubjectRecord {
+  /** What is held, such as an 'event' or a 'message'; or what was not searched, such as an 'outbox'. */
   kind: SubjectRecordKind;
+  /**
+   * Whether it can be read. 'mentioned': a payload has the subject's value, but no rule says whose data it is.
+   * 'not_covered': it is outside this request. 'unreached': the request failed there.
+   */
   state: SubjectRecordState;
+  /** The name of the outbox, tenant or categoria. */
   source?: string;
+  /** The type of the event or message. */
   tipo?: string;
   /** The pointers of the person's values. */
   fields?: string[];
+  /** The event itself, in a record of the kind 'event'. */
   event?: EventoConsultado;
   /** Of an event that has some. */
   dead_letters?: SubjectDeadLetter[];
+  /** The id of the outbox message that the record belongs to. */
   message_id?: string;
+  /** When that message was enqueued, in ISO 8601. */
   enqueued_at?: string;
+  /** The revision of its payload; 1 is the enqueued one. */
   revision?: number;
   /** A message's status at each destination. */
   destinations?: Record<string, string>;
+  /** The destination of an attempt or a receipt, or the one that holds a copy. */
   destination?: string;
+  /** The consumer of an inbox's row. */
   consumer?: string;
   /** In an export: the payload of a message that is only about this person; else `values` has theirs, by pointer. */
   payload?: unknown;
+  /** In an export: this person's values, by JSON Pointer. */
   values?: Record<string, unknown>;
-  /** In an export, unless they may quote another person's values. */
+  /** In an export: the text of an attempt or a receipt, unless it may quote another person's values. */
   text?: string;
+  /** In an export: the result that an inbox stored, under the same condition. */
   result?: string;
   /** Of an erasure. */
   count?: number;
+  /** The tenant that the record belongs to. */
   tenant_id?: string;
   /** Why something is 'unreached' or 'not_covered'. */
   code?: string;
+  /** A short description, such as what is left to do. */
   detail?: string;
 }
 
@@ -105,18 +129,22 @@ export interface SubjectReport {
   /** False on a SubjectIncompleteError, and with a record of the kind 'outbox', 'tenant' or 'file'. Its `detail` says
    * what is left. */
   complete: boolean;
+  /** Everything that was found, and everything that could not be searched. */
   records: SubjectRecord[];
 }
 
 export interface SubjectErasure extends SubjectReport {
+  /** The id by which a tombstone names this person. */
   titular_id: string;
   /** Nothing was left to do. */
   already_erased: boolean;
+  /** True if the call only counted. */
   dry_run: boolean;
 }
 
 /** Some records are 'unreached'. Everything else was done: fix the cause and call again. */
 export class SubjectIncompleteError extends TrilhaError {
+  /** The report of everything that was done. It is not enumerable, so logging the error does not print it. */
   declare readonly result: SubjectReport | SubjectErasure;
 
   constructor(details: ErrorDetails, result: SubjectReport) {

@@ -55,6 +55,7 @@ export class EventBusController {
 
   constructor(private readonly eventBus: EventBusService) {}
 
+  /** GET events: returns a page of events, by the filters of queryEvents(). */
   @Get()
   async consultarEventos(@Query() filtros: ConsultarEventosDto): Promise<object> {
     const repeated = Object.entries(filtros).find(([, value]) => typeof value !== 'string');
@@ -62,11 +63,13 @@ export class EventBusController {
     return await this.page(filtros);
   }
 
+  /** GET events/trace/:correlacaoId: returns up to 500 events of one correlation id. */
   @Get('trace/:correlacaoId')
   obterTrace(@Param('correlacaoId') correlacaoId: string): Promise<object> {
     return this.page({ correlacao_id: correlacaoId, limite: TRACE_EVENTS_MAX });
   }
 
+  /** GET events/:eventId: returns one event, or 404. */
   @Get(':eventId')
   async obterEvento(@Param('eventId') eventId: string): Promise<object> {
     const evento = await withHttpErrors(this.eventBus.obterEventoPorId(eventId));
@@ -74,6 +77,7 @@ export class EventBusController {
     return toJson(evento);
   }
 
+  /** POST events/dlq/reprocessar: runs a colony's pending dead letters again. Each address may ask once a minute. */
   @Post('dlq/reprocessar')
   @HttpCode(200)
   async reprocessar(

@@ -7,6 +7,7 @@ import { EventBusService } from './event-bus.service.js';
 export class EventBusHealthIndicator {
   constructor(private readonly eventBus: EventBusService) {}
 
+  /** Returns the bus's health() under `key`, and never rejects. The store has `timeoutMs` to answer; default: 2,000. */
   async isHealthy<Key extends string = 'eventBus'>(
     key = 'eventBus' as Key,
     timeoutMs?: number,

@@ -12,6 +12,7 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
   .setFactoryMethodName('createEventBusOptions')
   .build();
 // Annotated, because TypeScript before 5.3 cannot parse the type that would be inferred.
+/** Provides forRoot() and forRootAsync(). */
 const Base: ConfigurableModuleCls<BusOptions, 'forRoot', 'createEventBusOptions'> = ConfigurableModuleClass;
 
 /** The token of the options, for `overrideProvider(EVENT_BUS_OPTIONS).useValue(testBusOptions(…))` in tests. */

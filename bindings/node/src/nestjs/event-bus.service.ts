@@ -157,6 +157,7 @@ export class EventBusService
     this.#budgetMs = Math.max(0, Math.floor(this.#budgetMs - (now() - began)));
   }
 
+  /** Stops consumers and relays, and waits for the deliveries in progress. Publishing keeps working. */
   onModuleDestroy(): Promise<void> {
     return this.drain('destroy');
   }
@@ -166,6 +167,7 @@ export class EventBusService
     return this.drain('beforeShutdown');
   }
 
+  /** Closes the bus, within what is left of `shutdownTimeoutMs`. */
   onApplicationShutdown(): Promise<void> {
     return this.close(this.#budgetMs);
   }

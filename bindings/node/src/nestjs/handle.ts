@@ -9,7 +9,10 @@ import { declaring } from './decorators.js';
 export interface HandleOptions {
   /** False: the method runs without a transaction or an inbox, so it can get a message twice. For work outside the database. Default: true. */
   transaction?: boolean;
-  /** Removes the route at the start, and handles the messages that still wait. Delete the method in the next release. Default: false. */
+  /**
+   * Removes the route at the start, and handles the messages that still wait. Delete the method in a later release, when
+   * none waits. An older replica that restarts adds the route again, until a retired one starts. Default: false.
+   */
   retired?: boolean;
   /** The time limit of each call, and of its transaction on Prisma. Default: the relay's, which is 30,000. */
   timeoutMs?: number;
@@ -20,7 +23,10 @@ export interface HandleOptions {
 }
 
 /** A class that extends Message(). */
-export type HandledClass = (new (...values: never[]) => object) & { readonly type: string };
+export type HandledClass = (new (...values: never[]) => object) & {
+  /** The `message_type` of its instances. */
+  readonly type: string;
+};
 
 /** It compiles only on a method that accepts these arguments. */
 export type HandleDecorator<Arguments extends unknown[]> = <Method extends (...values: Arguments) => unknown>(
@@ -76,7 +82,10 @@ function takesTx(target: object, name: string | symbol, method: unknown): boolea
 export function Handle<Class extends HandledClass>(
   message: Class | readonly Class[],
   name: string,
-  options: HandleOptions & { transaction: false },
+  options: HandleOptions & {
+    /** The method runs without a transaction or an inbox. */
+    transaction: false;
+  },
 ): HandleDecorator<[InstanceType<Class>, Delivery]>;
 /**
  * Routes messages to a provider's method, which gets `(message, tx, delivery)`. What it writes through `tx` commits once.
@@ -86,7 +95,10 @@ export function Handle<Class extends HandledClass>(
 export function Handle<Class extends HandledClass>(
   message: Class | readonly Class[],
   name: string,
-  options?: HandleOptions & { transaction?: true },
+  options?: HandleOptions & {
+    /** The default: the method runs in a transaction, with an inbox. */
+    transaction?: true;
+  },
 ): HandleDecorator<[InstanceType<Class>, never, Delivery]>;
 export function Handle(messages: unknown, destination: string, options: HandleOptions = {}): HandleDecorator<never> {
   const classes = [...new Set([messages].flat())] as MessageDeclaration['message'][];

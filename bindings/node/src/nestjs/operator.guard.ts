@@ -18,9 +18,18 @@ import { type HttpResponse, RateLimit } from './rate-limit.js';
 export interface OperatorRequest {
   /** Follows the HTTP adapter's own setting for trusted proxies. */
   ip?: string;
-  headers: { authorization?: string };
+  /** The request's headers. */
+  headers: {
+    /** 'Bearer ' and the token. */
+    authorization?: string;
+  };
   /** Set by the guard. */
-  operator?: { user: string | undefined; address: string };
+  operator?: {
+    /** The token's claim `sub`. */
+    user: string | undefined;
+    /** The client's address. */
+    address: string;
+  };
 }
 
 type Claims = Record<string, unknown>;
@@ -132,6 +141,7 @@ export class PapelOperadorGuard implements CanActivate, OnModuleInit {
     await (this.#verifier ??= verifierOf(this.#jwt));
   }
 
+  /** Checks the address (403), the rate limit (429), the token (401) and its role (403), in that order. */
   async canActivate(context: ExecutionContext): Promise<boolean> {
     const request = context.switchToHttp().getRequest<OperatorRequest>();
     const response = context.switchToHttp().getResponse<HttpResponse>();

@@ -15,13 +15,14 @@ export interface OperatorJwtOptions {
   audience?: string;
   /** The claim with the role or roles: a name, or a JSON Pointer such as '/realm_access/roles'. Default: 'role'. */
   roleClaim?: string;
-  /** Default: 'admin'. */
+  /** The role that a token must have. Default: 'admin'. */
   role?: string;
 }
 
 export interface OperatorOptions {
   /** The addresses and networks (CIDR) that may call. An empty list allows nobody. */
   allow: readonly string[];
+  /** How the bearer tokens are verified, and which role they need. */
   jwt: OperatorJwtOptions;
   /** The limit of each client address, over all four routes. Default: 600. */
   requestsPerMinute?: number;
@@ -35,6 +36,7 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
   .build();
 
 // Annotated, because TypeScript before 5.3 cannot parse the type that would be inferred.
+/** Provides forRoot() and forRootAsync(). */
 export const OperatorModuleBase: ConfigurableModuleCls<OperatorOptions, 'forRoot', 'createOperatorOptions'> =
   ConfigurableModuleClass;
 export const OPERATOR_OPTIONS = MODULE_OPTIONS_TOKEN;

@@ -5,6 +5,7 @@ const CLIENTS_MAX = 10_000;
 
 /** What the responses of Express and Fastify have in common. */
 export interface HttpResponse {
+  /** Sets a header of the response. */
   header(name: string, value: string): unknown;
 }
 

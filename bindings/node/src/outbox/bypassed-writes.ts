@@ -213,6 +213,9 @@ export async function warnOfBypassedWrites<R>(
 /**
  * Marks writes that go around the open transaction on purpose, such as a record of each attempt, so that they get no
  * warning. It does not change where they commit: on SQLite, and in an ambient transaction, they may still join it.
+ *
+ * The warning misses a second transaction of Prisma 8, a query function, a pool's callbacks, and a write inside a
+ * function that a SELECT calls.
  */
 export function allowSeparateCommit<R>(work: () => R | PromiseLike<R>): Promise<R> {
   return scopes.run(undefined, async () => await work());

@@ -38,9 +38,12 @@ export type TransactionOf<D> = D extends { $connect: unknown }
 export type QueryFunction = (sql: string, values: (string | null)[]) => PromiseLike<unknown>;
 
 export interface TransactionOptions {
-  /** SQLite is always serializable. */
+  /** The transaction's isolation level. Default: the client's. SQLite is always serializable. */
   isolationLevel?: 'read committed' | 'repeatable read' | 'serializable';
-  /** Prisma only: its `timeout`. Default: the client's, or in a handler that handler's time limit if it is longer. */
+  /**
+   * Prisma only: its `timeout`. Default: the client's, or in a handler that handler's time limit if it is longer.
+   * Prisma 8 keeps its client's setting, and has no limit by default.
+   */
   timeoutMs?: number;
   /** Only before Prisma 8: its `maxWait`. */
   maxWaitMs?: number;

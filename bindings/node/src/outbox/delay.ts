@@ -3,7 +3,11 @@ import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 
 /** When a message is due: `delayMs` from now by the database's clock, or at `dueAt`. */
 export type Delay = (
-  | { delayMs: number; dueAt?: undefined }
+  | {
+      /** The milliseconds from now, by the database's clock. */
+      delayMs: number;
+      dueAt?: undefined;
+    }
   | {
       /** A Date, or ISO 8601 with Z or an offset. A time in the past is due at once. */
       dueAt: Date | string;
@@ -15,7 +19,9 @@ export type Delay = (
 };
 
 export interface DelayedEnqueued {
+  /** The message's UUID. */
   message_id: string;
+  /** When it becomes due. */
   due_at: Date;
   /** A message with the same key was still waiting, and will never be sent. */
   replaced: boolean;

@@ -49,21 +49,43 @@ export interface InboxOptions extends WatchedTransactionOptions {
 export interface InboxMessage {
   /** A UUID, or any other id of the sender. That is stored as its UUID version 5 in the URL namespace. */
   message_id: string;
-  /** Default: 'default'. */
+  /** The message's tenant. Default: 'default'. */
   tenant_id?: string;
+  /** The payload's SHA-256, in hexadecimal. The same id with another hash is a 'conflict'. */
   payload_sha256?: string;
   /** In place of `payload_sha256`: the payload's bytes as they were received. */
   body?: string | Uint8Array;
-  /** These four are required by an ordered inbox. */
+  /** The kind of thing that the message is about. An ordered inbox requires this member and the next three. */
   aggregate_type?: string;
+  /** The key of that thing. */
   aggregate_key?: string;
+  /** The message's position among those of its aggregate. */
   aggregate_sequence?: bigint | number;
+  /** The position of the message that was sent here before it; 0: none. */
   previous_sequence?: bigint | number;
 }
 
 /** A duplicate has the effect's first result, parsed from JSON. After 'conflict' and 'held' the effect has not run. */
 export type InboxResult<R> =
-  { outcome: 'new'; result: R } | { outcome: 'duplicate'; result: unknown } | { outcome: 'conflict' | 'held' };
+  | {
+      /** The message is new, and the effect has run. */
+      outcome: 'new';
+      /** What the effect returned. */
+      result: R;
+    }
+  | {
+      /** The inbox has accepted this message before, so the effect has not run again. */
+      outcome: 'duplicate';
+      /** What the effect returned the first time, parsed from JSON. */
+      result: unknown;
+    }
+  | {
+      /**
+       * The effect has not run. 'conflict': the id is known with another payload. 'held': an ordered inbox lacks the
+       * previous message.
+       */
+      outcome: 'conflict' | 'held';
+    };
 
 const OPTIONS: OptionNames<InboxOptions> = {
   schema: true,
@@ -210,9 +232,11 @@ export class Inbox<D extends object> {
 
   /**
    * Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried.
-   * After a serialization failure or a deadlock, the transaction is repeated at once.
+   * After a serialization failure or a deadlock, the transaction is repeated at once: up to 50 times, or five times if
+   * those took over 5 s together. The inbox adds two round trips with `pg` itself, and four with an ORM.
    *
-   * Together, such handlers leave one connection of a `pg` pool to the rest of the application.
+   * Together, such handlers leave one connection of a `pg` pool to the rest of the application. Further calls wait
+   * within their time limit, and the tenant with the fewest running calls goes first.
    */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
     const conflicts = new ConflictQueue();

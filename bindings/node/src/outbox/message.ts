@@ -7,14 +7,44 @@ import type { OutboxEnvelope } from '../relay/relay.js';
 import { refuseUnknownOptions } from '../session/native.js';
 import type { OutboxMessage } from './outbox.js';
 
-type Issue = { readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined };
-type Result<Out> = { readonly value: Out; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+type Issue = {
+  /** Where the invalid value is. */
+  readonly path?:
+    | readonly (
+        | PropertyKey
+        | {
+            /** A member's name or an array's index. */
+            readonly key: PropertyKey;
+          }
+      )[]
+    | undefined;
+};
+type Result<Out> =
+  | {
+      /** The valid value, after the schema's conversions. */
+      readonly value: Out;
+      readonly issues?: undefined;
+    }
+  | {
+      /** Why the value is invalid. */
+      readonly issues: readonly Issue[];
+    };
 
 /** A synchronous Standard Schema, such as one of Zod, Valibot or ArkType. */
 export interface MessageSchema<In, Out> {
+  /** The member that the Standard Schema specification defines. */
   readonly '~standard': {
+    /** Checks and converts a value. Message() refuses a schema that returns a promise. */
     readonly validate: (value: unknown) => Result<Out> | Promise<Result<Out>>;
-    readonly types?: { readonly input: In; readonly output: Out } | undefined;
+    /** Exists only for the compiler. */
+    readonly types?:
+      | {
+          /** The type that the schema accepts. */
+          readonly input: In;
+          /** The type that it returns. */
+          readonly output: Out;
+        }
+      | undefined;
   };
 }
 
@@ -44,9 +74,13 @@ export interface MessageOptions<In, Out> {
 
 /** In a handler it also has `message_id`, `tenant_id`, `correlation_id` and `occurred_at`. */
 export interface TypedMessage<Type extends string, Payload> extends OtherMembers {
+  /** The type that was given to Message(). It alone decides which handlers get the message. */
   readonly message_type: Type;
+  /** The option `aggregate` of Message(). */
   readonly aggregate_type: string;
+  /** The value of the payload's member that the option `key` names. */
   readonly aggregate_key: string;
+  /** The message's data. With a schema, it has only what the schema keeps. */
   readonly payload: Payload;
 }
 

@@ -62,6 +62,7 @@ const OPTIONS: OptionNames<OutboxModuleOptions> = {
 };
 
 export interface OnOutboxMessageOptions {
+  /** With several outboxes, the schema of the one whose destination this is. */
   schema?: string;
   /** The time limit of each call. Default: the relay's. */
   timeoutMs?: number;
@@ -90,8 +91,16 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
   .setExtras({ isGlobal: false }, (definition, { isGlobal }) => ({ ...definition, global: isGlobal }))
   .build();
 // Annotated, because TypeScript before 5.3 cannot parse the type that would be inferred.
-const Base: ConfigurableModuleCls<OutboxModuleOptions, 'register', 'createOutboxOptions', { isGlobal: boolean }> =
-  ConfigurableModuleClass;
+/** Provides register() and registerAsync(). */
+const Base: ConfigurableModuleCls<
+  OutboxModuleOptions,
+  'register',
+  'createOutboxOptions',
+  {
+    /** Lets every module inject this Outbox without importing its module. Default: false. */
+    isGlobal: boolean;
+  }
+> = ConfigurableModuleClass;
 
 /** Keeps the difference between a `url` that is absent and one that is undefined. */
 function locationOf(options: OutboxModuleOptions): Pick<OutboxLocation, 'url'> {
@@ -251,7 +260,13 @@ class RelayStarter implements OnApplicationBootstrap {
   exports: [Outbox],
 })
 export class OutboxModule extends Base {
-  /** Installs the outbox, and adds the routes of the @Handle() methods. Every module can then inject Outbox and EventBusService. */
+  /**
+   * Installs the outbox, and adds the routes of the @Handle() methods. Every module can then inject Outbox,
+   * EventBusService and EventBusHealthIndicator. It never changes the routes of other names.
+   *
+   * In a module of `@nestjs/testing`, a message class without a method or a route goes to 'unhandled-in-test', which
+   * drops its messages. Closing the module removes those routes, and after a killed test the next start does.
+   */
   static forRoot(options: OutboxRootOptions): DynamicModule {
     return this.forRootAsync({ useFactory: () => options });
   }

@@ -37,15 +37,24 @@ export interface OutboxOptions {
 }
 
 export interface OutboxMessage<T extends string = string, V extends string = string> {
+  /** The message's type, such as 'order.placed'. Without a route for it, the enqueue fails with NO_ROUTE. */
   message_type: T;
-  /** Messages of one aggregate are delivered in commit order. */
+  /** The kind of thing that the message is about, such as 'order'. */
   aggregate_type: string;
+  /** Identifies that thing, in 1 to 255 characters. Messages of one aggregate are delivered in commit order. */
   aggregate_key: string;
+  /** The message's data: an object of at most 1 MiB as JSON. */
   payload: PublishedPayloadOf<T, V>;
-  /** Default: '1.0.0'. */
+  /** The semantic version of the payload. Default: '1.0.0'. */
   version?: V;
+  /**
+   * The message's tenant. Default: the outbox's `tenant_id`; in a handler that of its event or message; otherwise
+   * 'default'.
+   */
   tenant_id?: string;
+  /** A subdivision of the tenant. Default: none. */
   company_id?: string;
+  /** The producer's name. Default: the outbox's `origin`. */
   origin?: string;
   /** A UUID; default: a new one. */
   message_id?: string;
@@ -60,7 +69,9 @@ export interface OutboxMessage<T extends string = string, V extends string = str
 }
 
 export interface Enqueued {
+  /** The message's UUID. */
   message_id: string;
+  /** Its position among the messages of its aggregate. */
   aggregate_sequence: bigint;
 }
 
@@ -234,7 +245,17 @@ export class Outbox {
    * Resolves to true if the message will never be sent, and to false if none was waiting: it became due, was cancelled
    * before, or never existed.
    */
-  cancelDelayed(tx: QueryFunction | object, key: string, options: { tenant_id?: string } = {}): Promise<boolean> {
+  cancelDelayed(
+    tx: QueryFunction | object,
+    key: string,
+    options: {
+      /**
+       * The tenant whose key it is. A request does not know a handler's tenant, so name it here and in
+       * enqueueDelayed().
+       */
+      tenant_id?: string;
+    } = {},
+  ): Promise<boolean> {
     const values = (): Values => {
       refuseUnknownOptions('cancelDelayed', options, { tenant_id: true });
       const both = [textValue('tenant_id', this.#tenant(options.tenant_id)), textValue('key', key)];

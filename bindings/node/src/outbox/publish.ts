@@ -18,7 +18,9 @@ export type OutboxEvent<T extends string = string, V extends string = string> = 
 
 /** The event has no sequence number until the relay has published it. */
 export interface EnqueuedEvent {
+  /** The UUID that the event will have in the log. */
   event_id: string;
+  /** Its position among the messages of its aggregate. */
   aggregate_sequence: bigint;
 }
 

@@ -257,6 +257,8 @@ export function wakeAfterCommit(connection: Connection, wake: () => void): boole
  * Calls `callback` after the commit of a transaction(), and never after a rollback, also not of a savepoint.
  *
  * Callbacks run in order, before transaction() resolves. A crash loses them: use the outbox for what must happen.
+ * Their errors do not undo the commit. In an ambient transaction, transaction() must have begun the outermost one.
+ * With Prisma 8, pass the outermost `tx`. A query function has no afterCommit().
  */
 export async function afterCommit(tx: object, callback: () => unknown): Promise<void> {
   if (typeof callback !== 'function') throw invalidArgument('afterCommit takes a function');

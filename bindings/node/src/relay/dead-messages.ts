@@ -8,35 +8,49 @@ import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
 
 /** Needed only if this bus knows several outboxes, or none. */
 export interface WhichOutbox {
+  /** The outbox's schema. It is needed only if this bus knows several outboxes, or none. */
   schema?: string;
+  /** The outbox's database. Default: that of the outbox which this bus knows, or the bus's store. */
   url?: string;
 }
 
 export interface DeadMessageFilter extends WhichOutbox {
+  /** Only this destination's messages. */
   destination?: string;
+  /** Only this tenant's messages. */
   tenant_id?: string;
+  /** Only messages whose last failure has this code. */
   error_code?: string;
   /** For the next page: the `place` of this page's last message. */
   after?: string;
-  /** From 1 to 1,000. Default: 100. */
+  /** The size of a page, from 1 to 1,000. Default: 100. */
   limit?: number;
 }
 
 export interface DeadMessageId extends WhichOutbox {
+  /** The message's UUID. */
   message_id: string;
+  /** The destination at which it failed. */
   destination: string;
 }
 
 /** It blocks the later messages of its aggregate for its destination. */
 export interface DeadMessage extends Omit<DeadMessageId, 'url'> {
+  /** The message's type. */
   message_type: string;
+  /** Its tenant. */
   tenant_id: string;
+  /** The kind of thing that it is about. */
   aggregate_type: string;
+  /** The key of that thing. */
   aggregate_key: string;
+  /** Its failed attempts, including those whose lease ran out. */
   attempts: number;
+  /** The code of its last failure. */
   error_code: string | null;
-  /** The part that cannot quote the payload. */
+  /** The part of that failure's text that cannot quote the payload. revealErrors() returns all of it. */
   error_text: string | null;
+  /** When it failed last, in RFC 3339. */
   failed_at: string | null;
   /** The messages that wait behind it, counted up to 1,000. */
   behind: number;

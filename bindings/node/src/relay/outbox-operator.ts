@@ -29,24 +29,34 @@ import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
 
 /** A lane, a dead message and an envelope all have these. */
 export interface MessageAtDestination {
+  /** The message's UUID. */
   message_id: string;
+  /** One of its destinations. */
   destination: string;
 }
 
 export interface LaneFilter {
+  /** Only this destination's lanes. */
   destination?: string;
+  /** Only this tenant's lanes. */
   tenant_id?: string;
+  /**
+   * Only lanes whose first message has this status. Or those that are 'ready' for a worker, 'waiting' for their next
+   * attempt, or 'held'.
+   */
   status?: Exclude<MessageStatus, 'Dispatched' | 'Discarded'> | 'ready' | 'waiting' | 'held';
+  /** Only lanes whose last failure has this code. */
   error_code?: string;
   /** For the next page: the `place` of this page's last lane. */
   after?: string;
-  /** At most 1,000. Default: 100. */
+  /** The size of a page, at most 1,000. Default: 100. */
   limit?: number;
 }
 
 export interface CorrectOptions extends Audited {
   /** The revision that you read. The call fails if somebody has corrected it since. */
   revision?: number;
+  /** Returns the differences, and changes nothing. Default: false. */
   dryRun?: boolean;
 }
 
@@ -59,26 +69,41 @@ export interface DiscardOptions extends Audited {
 
 /** Select by `message_id`, or by the time `since` which they were delivered. */
 export interface ResendOptions extends RetryDeadMessageOptions {
+  /** The destination that gets the messages again. */
   destination: string;
+  /** Selects this message. The delivered ones after it in its lane are sent again too. */
   message_id?: string;
+  /** Selects the messages that the destination acknowledged from this time on: a Date, or ISO 8601. */
   since?: string | Date;
+  /** Only this tenant's messages. Default: those of all tenants. */
   tenant_id?: string;
+  /** Only counts. Default: false. */
   dryRun?: boolean;
 }
 
 /** A destination, a tenant at every destination, or a tenant at one. */
 export interface PauseOptions extends Audited {
+  /** The destination. Default: all destinations of `tenant_id`. */
   destination?: string;
+  /** The tenant. Default: all tenants at `destination`. */
   tenant_id?: string;
 }
 
 export interface ReceiptOptions {
+  /**
+   * What the destination says. 'Unknown': it does not know the message. 'Conflict': it has other content under this
+   * id.
+   */
   fact: ReceiptFact;
+  /** The revision that it speaks of. Default: the one that it acknowledged, or else the last. */
   revision?: number;
   /** The destination's own name for what it did. */
   operation_id?: string;
+  /** Since when the fact holds, according to the destination. Default: now. */
   stated_at?: string | Date;
+  /** A remark for other operators. */
   note?: string;
+  /** Who records it. Default: the bus's `user`. */
   user?: string;
 }
 
@@ -90,11 +115,27 @@ const idOf = (message: MessageAtDestination): MessageAtDestination => ({
 /** On PostgreSQL, metrics(), lanes() and inspect() need the reader duty. The others need the operator duty, and are audited. */
 export interface OutboxOperator {
   /** Reads the outbox, so every replica returns the same values. `tenants` adds the metrics that name tenants. */
-  metrics(options?: { tenants?: boolean }): Promise<OutboxMetric[]>;
+  metrics(options?: {
+    /** Adds the metrics that name tenants. Default: false. */
+    tenants?: boolean;
+  }): Promise<OutboxMetric[]>;
+  /** Returns a page of the lanes that have unfinished messages. */
   lanes(filter?: LaneFilter): Promise<OutboxLane[]>;
   /** Returns a message's history, without its payload. */
   inspect(messageId: string): Promise<InspectedMessage>;
-  reveal(messageId: string, options: Audited & { revision?: number }): Promise<{ revision: number; payload: Payload }>;
+  /** Returns a message's payload. The call is audited. */
+  reveal(
+    messageId: string,
+    options: Audited & {
+      /** The revision to read; 1 is the enqueued one. Default: the last. */
+      revision?: number;
+    },
+  ): Promise<{
+    /** The revision that was read. */
+    revision: number;
+    /** Its content. */
+    payload: Payload;
+  }>;
   /** Returns the error texts that lanes() and inspect() hide. */
   revealErrors(messageId: string, options: Audited): Promise<RevealedErrors>;
   /** Makes a dead message due again, or ends the backoff of a failed one. */
@@ -106,14 +147,43 @@ export interface OutboxOperator {
   /** Sends delivered messages again. */
   resend(options: ResendOptions): Promise<ResentMessages>;
   /** Holds delivery in every process. `known` is false for a tenant that the outbox has never seen. */
-  pause(options: PauseOptions): Promise<{ changed: boolean; known?: boolean }>;
-  resume(options: PauseOptions): Promise<{ changed: boolean; known?: boolean }>;
+  pause(options: PauseOptions): Promise<{
+    /** False if it was paused already. */
+    changed: boolean;
+    /** False for a tenant that the outbox has never seen. */
+    known?: boolean;
+  }>;
+  /** Ends the pause that has the same destination and tenant. */
+  resume(options: PauseOptions): Promise<{
+    /** False if there was no such pause. */
+    changed: boolean;
+    /** False for a tenant that the outbox has never seen. */
+    known?: boolean;
+  }>;
   /** Tries a failing destination now. `asked` is false if nothing fails. */
-  probe(destination: string, options?: Partial<Audited>): Promise<{ asked: boolean }>;
+  probe(
+    destination: string,
+    options?: Partial<Audited>,
+  ): Promise<{
+    /** False if nothing fails at that destination. */
+    asked: boolean;
+  }>;
   /** Records what the destination says about a message. `recorded` is false if that was known. */
-  recordReceipt(message: MessageAtDestination, receipt: ReceiptOptions): Promise<{ recorded: boolean }>;
+  recordReceipt(
+    message: MessageAtDestination,
+    receipt: ReceiptOptions,
+  ): Promise<{
+    /** False if the fact was known. */
+    recorded: boolean;
+  }>;
   /** Purges once. The relay's option `retention` does it on a schedule. */
-  purge(retention: true | RetentionPeriods, options: Audited & { dryRun?: boolean }): Promise<PurgedRows>;
+  purge(
+    retention: true | RetentionPeriods,
+    options: Audited & {
+      /** Only counts. Default: false. */
+      dryRun?: boolean;
+    },
+  ): Promise<PurgedRows>;
 }
 
 /** @internal Each call locates the outbox, because its relay may start after this. */

@@ -13,26 +13,43 @@ import { RunningWorker, type Worker } from '../session/worker.js';
 
 /** One outbox message on its way to one destination. */
 export interface OutboxEnvelope<P = Payload> {
+  /** The message's UUID. It is the same in every attempt, so it serves as an idempotency key. */
   message_id: string;
+  /** The destination that gets it. */
   destination: string;
+  /** Its tenant; 'default' in an application without tenants. */
   tenant_id: string;
+  /** A subdivision of the tenant. */
   company_id?: string;
+  /** The kind of thing that the message is about, such as 'order'. */
   aggregate_type: string;
+  /** The key of that thing. One aggregate's messages arrive one at a time, in commit order. */
   aggregate_key: string;
+  /** The message's position among those of its aggregate. A destination can see gaps. */
   aggregate_sequence: bigint;
   /** Of the message that this destination received before this one; 0n: none. */
   previous_sequence: bigint;
+  /** The message's type, such as 'order.placed'. */
   message_type: string;
+  /** The semantic version of its payload. */
   version: string;
+  /** The producer's name. */
   origin: string;
+  /** The UUID that links the messages of one flow. */
   correlation_id: string;
+  /** The id of the message or event whose handler enqueued this one. */
   causation_id?: string;
+  /** The W3C Trace Context of the enqueue. */
   traceparent?: string;
+  /** When it happened, according to the producer, in ISO 8601. */
   occurred_at: string;
+  /** The payload's revision; 1 until an operator corrects it. */
   revision: number;
+  /** The number of this attempt, from 1. */
   attempt: number;
   /** Of the payload's stored bytes, as an inbox needs it. */
   payload_sha256: string;
+  /** The message's data, parsed from JSON. */
   payload: P;
 }
 
@@ -44,6 +61,7 @@ export interface OutboxLocation {
   url?: string;
   /** Required on PostgreSQL; on SQLite an optional prefix of the tables. */
   schema?: string;
+  /** How long a write waits for a lock of the outbox, in milliseconds. Default: 30,000. */
   lockTimeoutMs?: number;
 }
 
@@ -65,13 +83,22 @@ export interface RelayOptions extends OutboxLocation {
   workers?: number;
   /** Aggregates in flight for each worker and destination. Default: 16, and up to 256 during a backlog, when very quick handlers also get more prefetched. */
   maxLanes?: number;
-  /** Counts all workers. Default: half of each worker's own lanes, and at least 8. */
+  /**
+   * One tenant's aggregates in flight, counting all workers. Default: half of each worker's own lanes, and at least
+   * 8.
+   */
   maxLanesPerTenant?: number;
   /** The most handler calls at once for single destinations, counting the relays of all processes. Default: no limit. */
   maxInFlight?: Record<string, number>;
-  /** Default: 16. */
+  /** The most messages of one aggregate that a worker takes with one lease. Default: 16. */
   messagesPerLease?: number;
-  /** The time limit of one call of a handler. Default: 30,000, or a longer `handlerTimeoutMs` under 15 minutes. */
+  /**
+   * The time limit of one call of a handler. Default: 30,000, or a longer `handlerTimeoutMs` under 15 minutes.
+   *
+   * At the limit `signal` aborts, and the message stays leased until the call ends, or for five times the limit. If the
+   * call succeeds even later, this process acknowledges the message's retry without calling the handler, for 15 minutes.
+   * A resend always calls the handler.
+   */
   timeoutMs?: number;
   /** The time limits of single destinations, in place of `timeoutMs`. */
   timeoutsMs?: Record<string, number>;
@@ -79,7 +106,7 @@ export interface RelayOptions extends OutboxLocation {
   leaseMs?: number;
   /** The longest first pause after a failure; it doubles with each attempt. Default: 1,000. */
   initialBackoffMs?: number;
-  /** Default: 300,000. */
+  /** The longest pause between two attempts, in milliseconds. Default: 300,000. */
   maxBackoffMs?: number;
   /** Attempts before a message becomes a dead letter and blocks its aggregate. Default: as many as fit in a day; 10 if a backoff is set. */
   maxAttempts?: number;
