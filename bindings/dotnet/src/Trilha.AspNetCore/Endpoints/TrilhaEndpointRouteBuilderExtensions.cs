@@ -11,6 +11,11 @@ namespace Microsoft.AspNetCore.Builder;
 public static class TrilhaEndpointRouteBuilderExtensions
 {
     /// <summary>Takes the signed webhooks of a Trilha outbox into a module's inbox and handlers. It needs no relay and no native code.</summary>
+    /// <remarks>
+    /// It runs 16 messages at once, or one on SQLite. A request that has waited 3 seconds for its turn gets 429, and the <c>RetryAfter</c> of a
+    /// <c>DestinationUnavailableException</c> is passed on. It refuses an oversized body, and a request that is unsigned or more than five minutes old. A
+    /// sender other than .NET needs <c>structured: true</c>. To purge the inbox, add a relay with <c>Retention</c>.
+    /// </remarks>
     /// <param name="endpoints">The application.</param>
     /// <param name="pattern">The route.</param>
     /// <param name="module">The module whose handlers run, or a destination of <c>HandleAt</c>.</param>
@@ -71,6 +76,10 @@ public static class TrilhaEndpointRouteBuilderExtensions
     }
 
     /// <summary>Lets callers query their own tenant's audit rows, as in <c>?action=purchasing.approval.granted&amp;from=2026-09-01</c>.</summary>
+    /// <remarks>
+    /// The other parameters are <c>to</c>, <c>entity</c>, <c>entityId</c>, <c>user</c>, <c>limit</c>, and <c>before</c>, which takes the previous page's
+    /// <c>next</c>. A date means its midnight in UTC, also as <c>to</c>. The repairs of <c>TrilhaOperator</c> are not listed.
+    /// </remarks>
     /// <param name="endpoints">The application.</param>
     /// <param name="policy">The name of a registered authorization policy. It applies even in a group that allows anonymous callers.</param>
     /// <param name="tenant">Returns the caller's tenant, from a claim or another verified source. Null refuses the request. Without tenants, return <c>default</c>.</param>
@@ -96,6 +105,11 @@ public static class TrilhaEndpointRouteBuilderExtensions
     }
 
     /// <summary>Serves the web console, in which operators find and repair failed messages. It needs <c>AddTrilhaRelay</c> or <c>AddTrilhaOperator</c>.</summary>
+    /// <remarks>
+    /// Log in starts the policy's challenge. A process runs eight of the console's requests at once, and answers 503 if too many wait. An open overview
+    /// runs the health checks every 15 seconds, on eight sources at once, and reports as unknown those that it has not begun within 5 seconds. The
+    /// console asks no database while nobody has it open.
+    /// </remarks>
     /// <param name="endpoints">The application.</param>
     /// <param name="pattern">The route, such as <c>/trilha</c>.</param>
     /// <param name="policy">The name of a registered authorization policy. It guards all data, even in a group that allows anonymous callers. The static files are anonymous.</param>

@@ -22,15 +22,25 @@ public sealed class RelayOptions : DeliveryOptions
     public TimeSpan ShutdownTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The most handlers of one destination that run at once. The default is 16, within half of the connection pool. A SQLite file always runs one.</summary>
+    /// <remarks>
+    /// Destinations with one connection string share that half, and each can always run one handler. One named tenant gets at most three quarters of the
+    /// handlers. A value of your own applies whatever the size of the pool.
+    /// </remarks>
     public int? MaxConcurrency { get; set; }
 
     /// <summary>Outboxes of other processes, or one for each tenant's database. Sources with a module's schema replace the connection string of its context.</summary>
+    /// <remarks>
+    /// The list is read once, at the start. Health names a database that it lacks only in a process that has saved a message there, through Entity
+    /// Framework or a handler. Without the duty reader, that process must also relay the same schema.
+    /// </remarks>
     public IList<RelaySource> Sources { get; } = [];
 
     /// <summary>Supplies a password or token for the relay's own PostgreSQL connections, in place of that of the connection string or <c>NpgsqlDataSource</c>. It is called at the start, every minute, and after a refused login.</summary>
+    /// <remarks>Of a data source, the relay takes only the connection string and the password, so name certificates in the string.</remarks>
     public Func<RelaySource, CancellationToken, ValueTask<string>>? PasswordProvider { get; set; }
 
     /// <summary>The keys with which the relay repeats erasures that a failover has lost: <c>file:PATH</c>, <c>env:NAME</c> or <c>credential:NAME</c>. The default is the variable <c>TRILHA_KEYRING</c>.</summary>
+    /// <remarks>The relay reads the erasures in the database of the outbox, or else in that of the only module with <c>WithAudit()</c>.</remarks>
     public string? Keyring { get; set; } = Environment.GetEnvironmentVariable("TRILHA_KEYRING");
 
     /// <summary>The path or database URL of the erasure ledger. The default is the variable <c>TRILHA_ERASURE_LEDGER</c>, or else the file beside the keyring's.</summary>

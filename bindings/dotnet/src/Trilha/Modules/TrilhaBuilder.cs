@@ -59,6 +59,7 @@ public sealed class TrilhaBuilder<TContext>
     }
 
     /// <summary>Turns an event into messages. It runs after the rows are written, so entities have their generated keys, and may run again in a retry.</summary>
+    /// <remarks>It adds messages: an event that is itself a <c>Message</c> is sent too. It cannot lazy-load rows that the save has deleted.</remarks>
     /// <param name="map">Returns a declared message, a sequence of them, or null. It must not change entities.</param>
     public TrilhaBuilder<TContext> Map<TEvent>(Func<TEvent, object?> map)
         where TEvent : notnull
@@ -86,6 +87,11 @@ public sealed class TrilhaBuilder<TContext>
         where THandler : class, IMessageHandler<TMessage> => HandleAt<TMessage, THandler>(module.Name, name, version);
 
     /// <summary>Handles a message at a destination of its own, which commits, fails and retries apart from the module's other handlers. Route the message there with <see cref="Message"/>.</summary>
+    /// <remarks>
+    /// A relay reports a move with a step left out, if the producing module is in the same application and its outbox was upgraded to 0.7.0 before the
+    /// start. It does not check the databases of <c>Sources</c>, or notice a replica from before <c>movingFrom</c> that still runs when the route is
+    /// added. It takes a handler for new if the full name of its class has changed, if the last start lacked it, or if it last ran on an earlier release.
+    /// </remarks>
     /// <param name="destination">A name that no other module uses. It is stored, so do not change it later.</param>
     /// <param name="name">The stored name; needed only if no module of this process declares the type.</param>
     /// <param name="version">With a name, the version whose major number this handler takes.</param>
@@ -193,6 +199,10 @@ public sealed class TrilhaBuilder<TContext>
     }
 
     /// <summary>Changes how this module's messages are written and read. The defaults are those of ASP.NET Core, with public fields.</summary>
+    /// <remarks>
+    /// Public properties arrive, also get-only ones and those with a private or protected setter. Mark a member that handlers do not need with
+    /// <c>[JsonIgnore]</c>. The first 32 messages of each type, and then one a second, are read back and compared.
+    /// </remarks>
     public TrilhaBuilder<TContext> UseJson(Action<JsonSerializerOptions> configure)
     {
         ArgumentNullException.ThrowIfNull(configure);
