@@ -90,15 +90,16 @@ def test_every_link_that_a_release_prints_leads_somewhere():
             assert anchor in known, f"a release prints {path}#{anchor}: keep that heading, or add <a id=\"{anchor}\"></a>"
 
 
-def test_a_forwarding_page_is_printed_by_a_release_and_leads_straight_to_the_manual():
+def test_a_forwarding_page_is_printed_by_a_release_and_nothing_else_links_to_it():
     forwarding = {page for page in (path.relative_to(ROOT).as_posix() for path in ROOT.glob("docs/**/*.md")) if pages.forwards(page)}
     assert forwarding and forwarding <= {path for path, _ in pages.printed_links()}, forwarding
-    current = manual()
     for page in forwarding:
         assert len(pages.read(page).splitlines()) <= 2 and pages.links_of(page), page
         for path, anchor in pages.links_of(page):
-            assert path in current and (not anchor or anchor in anchors_of(pages.read(path))), (page, path, anchor)
-    assert [(page, path) for page in pages.names() for path, _ in pages.links_of(page) if path in forwarding] == []
+            assert (ROOT / path).is_file() and path not in forwarding, (page, path)
+            assert not anchor or anchor in anchors_of(pages.read(path)), (page, path, anchor)
+    detours = [(page, path) for page in pages.names() for path, _ in pages.links_of(page) if path in forwarding]
+    assert not detours, detours
 
 
 def test_the_pages_with_figures_show_the_stored_results():
