@@ -95,9 +95,9 @@ export interface RelayOptions extends OutboxLocation {
   /**
    * The time limit of one call of a handler. Default: 30,000, or a longer `handlerTimeoutMs` under 15 minutes.
    *
-   * At the limit `signal` aborts, and the message stays leased until the call ends, or for five times the limit. If the
-   * call succeeds even later, this process acknowledges the message's retry without calling the handler, for 15 minutes.
-   * A resend always calls the handler.
+   * At the limit `signal` aborts, and the message stays leased until the call ends, or for five times the limit. A late
+   * success counts only if the handler has not read `signal`. If it comes after five times the limit, this process
+   * acknowledges the message's retry without calling the handler, for 15 minutes. A resend always calls the handler.
    */
   timeoutMs?: number;
   /** The time limits of single destinations, in place of `timeoutMs`. */
