@@ -537,13 +537,15 @@ CREATE FUNCTION billing.outbox_last_purged(p_destination smallint, p_aggregate b
     LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_lease_expired(p_destination smallint, p_aggregate bigint, p_head bigint, p_at timestamp with time zone, p_worker text, p_attempts integer) RETURNS integer
     LANGUAGE plpgsql;
-CREATE FUNCTION billing.outbox_lease_new_lane(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS boolean
+CREATE FUNCTION billing.outbox_lease_new_lane(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_lease_report(p_destination smallint, p_tenant text, p_aggregate bigint, p_type text, p_key text, p_head bigint, p_token bigint, p_until timestamp with time zone, p_place tid, p_is_free boolean, p_bytes bigint) RETURNS text
+    LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_lease_state(p_destination smallint, p_tenant text, p_at timestamp with time zone) RETURNS TABLE(paused boolean, probe_at timestamp with time zone, failing boolean, outage_since timestamp with time zone, tenant_paused boolean, has_breaker boolean, throttled boolean, attended boolean, is_free boolean)
     LANGUAGE sql STABLE;
 CREATE FUNCTION billing.outbox_losses() RETURNS TABLE(destination text, messages bigint, purged_aggregates bigint)
@@ -891,6 +893,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_claim_probed(smallint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_claim_room(smallint, bigint, boolean)', '', 'EXECUTE', ''),
     ('function', 'outbox_lease_state(smallint, text, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_lease_report(smallint, text, bigint, text, text, bigint, bigint, timestamptz, tid, boolean, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_lease_new_lane(text, uuid, text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_saved_lease(text, uuid, text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_lanes(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
@@ -1322,8 +1325,8 @@ CREATE FUNCTION billing.outbox_routes() RETURNS TABLE(type_pattern text, destina
 CREATE FUNCTION billing.outbox_routing_renew() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_saved_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS TABLE(destination smallint, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, lease_token bigint, lease_until timestamp with time zone, place tid, is_free boolean)
-    LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 1
+CREATE FUNCTION billing.outbox_saved_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
@@ -1499,7 +1502,7 @@ CREATE FUNCTION billing.outbox_trail(p_operation bigint, p_upkeep bigint, p_limi
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_custom_plan';
-CREATE FUNCTION billing.outbox_try_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS boolean
+CREATE FUNCTION billing.outbox_try_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_unreconciled(p_destination text, p_messages jsonb, OUT unknown bigint, OUT refused bigint) RETURNS record
     LANGUAGE sql STABLE SECURITY DEFINER

@@ -119,9 +119,12 @@ typedef trilha_status (*trilha_outbox_row_visit)(void *user, const trilha_outbox
 typedef struct trilha_saved_lane {
   trilha_text destination, owner;
   const unsigned char *message_id; /* 16 bytes */
-  int64_t lease_ms, run, run_bytes;
+  int64_t lease_ms;
+  trilha_text report; /* what the producer got with the lease, if that can still be trusted */
   trilha_lane_lease *ret_lease;
-  bool is_free; /* out: no pause or breaker has begun since */
+  bool is_found;          /* out: otherwise the other results mean nothing */
+  bool is_free;           /* out: no pause or breaker has begun since */
+  trilha_outbox_row head; /* out */
 } trilha_saved_lane;
 
 typedef struct trilha_service_answer {
@@ -271,9 +274,10 @@ typedef struct trilha_outbox_operations {
   trilha_status (*fetch)(trilha_outbox_store *store, trilha_text destination, const trilha_lane_lease *leases,
                          size_t count, int64_t run, int64_t run_bytes, trilha_arena *arena,
                          trilha_outbox_row_visit visit, void *user, trilha_error *err);
-  /* Reads the lease, and then visits its messages as fetch does. Without such a lease it visits none. May be NULL. */
+  /* Reads the lease and its lane's head, from the lane's report if that has both. Texts live in `arena`. May be NULL.
+   */
   trilha_status (*read_saved_lane)(trilha_outbox_store *store, trilha_saved_lane *lane, trilha_arena *arena,
-                                   trilha_outbox_row_visit visit, void *user, trilha_error *err);
+                                   trilha_error *err);
   /* CONFLICT (LEASE_LOST), and nothing changed, when the lease is somebody else's. */
   trilha_status (*renew)(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,
                          int64_t lease_ms, trilha_error *err);

@@ -60,6 +60,7 @@ bool expired;             /* the lease of the lane has run out */
 bool orphan;              /* its holder is gone */
 bool saved;               /* a producer took it, and relay 0 has not read it yet */
 byte reserved;            /* reservations that have ended, in relay 0's memory */
+byte reported;            /* the message of the newest report that a producer has passed on, also there; 0: none */
 
 /* --- what the world saw ---------------------------------------------------------------------------------------------- */
 byte reached;             /* sequences up to here were delivered or discarded */
@@ -87,7 +88,7 @@ inline try_lease() {
   :: wake ->
 #endif
      assert(!current[0] && !current[1] && !saved);
-     lane = leased; saved = true; expired = false; orphan = false
+     lane = leased; saved = true; reported = mine; expired = false; orphan = false
   :: else
   fi
 }
@@ -111,7 +112,11 @@ proctype producer(byte me) {
 #endif
      if
      :: rollbacks < ROLLBACKS ->
-        atomic { rollbacks++; aggregate_lock = NOBODY; if :: saves < SAVES -> saves++; reserved++ :: true fi }
+        atomic { rollbacks++; aggregate_lock = NOBODY; if :: saves < SAVES -> saves++; reserved++ :: true fi;
+#ifdef MUTANT_TRUST_UNCONFIRMED
+          if :: reserved > 0 -> reported = mine :: else fi
+#endif
+        }
      :: true ->
         atomic {                           /* COMMIT */
           if :: mine > last -> last = mine :: else fi;
@@ -141,7 +146,7 @@ inline may_crash() {                       /* its session ends: locks and an ope
   :: crashes < CRASHES -> atomic {
        crashes++;
        if :: current[me] -> orphan = true; current[me] = false :: else fi;
-       if :: me == 0 -> reserved = 0; orphan = orphan || saved; saved = false :: else fi;
+       if :: me == 0 -> reserved = 0; reported = 0; orphan = orphan || saved; saved = false :: else fi;
        if :: lane_lock == me -> lane_lock = NOBODY :: else fi;
        if :: aggregate_lock == me -> aggregate_lock = NOBODY :: else fi;
        goto again
@@ -200,8 +205,12 @@ again:
     forget();
     if
     :: all_delivered -> goto ended
-    :: me == 0 && reserved > 0 ->          /* outbox_saved_lease */
-       reserved--;
+    :: me == 0 && reported > 0 ->          /* the save's own report, whose lease may be lost by now */
+       reserved--; next = reported; upto = next + 1; drained = (RUN > 1); reported = 0;
+       if :: saved && head == next -> saved = false; current[0] = true :: else fi;
+       goto sending
+    :: me == 0 && reserved > 0 ->          /* outbox_saved_lease, which an old report needs too */
+       reserved--; reported = 0;
        if
 #ifdef MUTANT_ADOPT_UNREAD
        :: lane == leased ->
@@ -252,6 +261,8 @@ holding:
     od;
     drained = (upto < next + RUN)
   }
+sending:
+  skip;
   do
   :: next < upto && !failed ->
      atomic {

@@ -30,10 +30,11 @@ MUTANTS = {
     "SPLIT_BATCH": BROKEN,           # the second part of a batch is stored although the first was refused
     "GO_ON_AFTER_FAILURE": BROKEN,   # the run goes on behind a message that failed
     "LEASE_BUSY_LANE": BROKEN,       # a save leases a lane that it has not created
-    "ADOPT_UNREAD": BROKEN,          # the relay uses a save's lease without reading whether it still has it
+    "ADOPT_UNREAD": BROKEN,          # without a report, the relay takes any lease of the lane for its own
+    "TRUST_UNCONFIRMED": BROKEN,     # the relay sends from the report of a save that may have rolled back
     "FORGET_UNCERTAIN": STUCK,       # the lease of an unconfirmed commit is not given back
 }
-OF_SAVES = ("LEASE_BUSY_LANE", "ADOPT_UNREAD", "FORGET_UNCERTAIN")
+OF_SAVES = ("LEASE_BUSY_LANE", "ADOPT_UNREAD", "TRUST_UNCONFIRMED", "FORGET_UNCERTAIN")
 
 
 def walk(bounds, mutant=None):
@@ -65,7 +66,7 @@ def holds(bounds):
 def fails(mutant, kind):
     if not shutil.which("spin"):
         tap.skip("spin is not installed")
-    right, said, _ = walk(SMALL | dict(SAVES=int(mutant in OF_SAVES)), mutant)
+    right, said, _ = walk(SMALL | dict(SAVES=int(mutant in OF_SAVES), ROLLBACKS=int(mutant == "TRUST_UNCONFIRMED")), mutant)
     assert not right, f"the mutant {mutant} was not found out:\n{said}"
     assert kind in said, f"the mutant {mutant} failed in another way than it should:\n{said}"
 

@@ -658,22 +658,25 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_lease_new_lane.sql eae8bbe149179c990de3547f0b37888f8e39edc74273c90597d91afca26493b1
+-- source: outbox/outbox_lease_new_lane.sql 1923b3d299f45b0d33035dbc4f5de238734906178304ba4871a3be0216b15982
 
 -- The work of outbox_try_lease (docs/adr/0144). A lane is new if the message is its head, and it is due since that message's creation.
 -- The lease counts from the same moment, so that outbox_saved_lease can find it by the message alone.
 -- The owner's heartbeat proves that it reads this database, and has not stopped.
 -- Locks: no row that another transaction can see, and tables only if they are free. Indexes: one entry for the message, and one of outbox_lane_due.
-CREATE OR REPLACE FUNCTION {{p}}outbox_lease_new_lane(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS boolean
+CREATE OR REPLACE FUNCTION {{p}}outbox_lease_new_lane(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
     SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
     begun constant timestamptz := clock_timestamp();
     head record;
+    report text;
 BEGIN
     -- A snapshot would miss a pause, or fail to serialize. Without the commit's flush, a crash could undo a message that was handled.
-    IF current_setting('transaction_isolation') <> 'read committed' OR current_setting('synchronous_commit') = 'off' THEN RETURN false; END IF;
-    LOCK TABLE {{p}}outbox_destination, {{p}}outbox_worker, {{p}}outbox_breaker, {{p}}outbox_tenant_breaker, {{p}}outbox_tenant_pause IN ACCESS SHARE MODE NOWAIT;
+    IF current_setting('transaction_isolation') <> 'read committed' OR current_setting('synchronous_commit') = 'off' THEN RETURN NULL; END IF;
+    LOCK TABLE {{p}}outbox_destination, {{p}}outbox_worker, {{p}}outbox_breaker, {{p}}outbox_tenant_breaker, {{p}}outbox_tenant_pause,
+        {{p}}outbox_state, {{p}}outbox_renumbered, {{p}}outbox_revision, {{p}}outbox_path, {{p}}outbox_service_change, {{p}}outbox_operation,
+        {{p}}outbox_purged IN ACCESS SHARE MODE NOWAIT;
     LOCK TABLE {{p}}outbox_lane IN ROW EXCLUSIVE MODE NOWAIT;
     SELECT (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = p_destination) AS destination,
         m.tenant_id, m.aggregate_id, m.aggregate_sequence, m.created_at
@@ -683,8 +686,41 @@ BEGIN
     WHERE l.destination = head.destination AND l.tenant_id = head.tenant_id AND l.due_at = head.created_at AND l.aggregate_id = head.aggregate_id
         AND l.state <> 'X' AND l.state <> 'L' AND l.head_sequence = head.aggregate_sequence AND head.created_at BETWEEN transaction_timestamp() AND begun
         AND (SELECT s.is_free FROM {{p}}outbox_lease_state(head.destination, head.tenant_id, begun) s)
-        AND EXISTS (SELECT FROM {{p}}outbox_worker w WHERE w.worker = p_owner AND w.drain_at IS NULL AND w.expected_by > begun);
-    RETURN FOUND;
+        AND EXISTS (SELECT FROM {{p}}outbox_worker w WHERE w.worker = p_owner AND w.drain_at IS NULL AND w.expected_by > begun)
+    RETURNING {{p}}outbox_lease_report(l.destination, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+        l.lease_token, l.due_at, l.ctid, true, 16384) -- the relay reads a larger payload itself, which keeps the save short
+    INTO report;
+    RETURN CASE WHEN FOUND THEN coalesce(report, '{}') END;
+END
+$$;
+
+-- source: outbox/outbox_lease_report.sql c68b1cf9670a8b7988b83defc5dfacd810be73f30431e5fd2dbba8bc4ef41032
+
+-- A lease that a save took, with its lane's head, as a JSON object that only the relay reads (src/store/postgres/outbox/saved_lane.c).
+-- Relays of earlier releases read it too, so members may only be added. Times are microseconds since 1970. A payload of more than p_bytes is null.
+-- No locks. Indexes: those of outbox_fetch. The caller has set the search path and the planner's settings.
+CREATE OR REPLACE FUNCTION {{p}}outbox_lease_report(p_destination smallint, p_tenant text, p_aggregate bigint, p_type text, p_key text, p_head bigint,
+    p_token bigint, p_until timestamptz, p_place tid, p_is_free boolean, p_bytes bigint) RETURNS text
+    LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    numbering constant bigint := {{p}}outbox_numbering(ARRAY[p_aggregate]);
+BEGIN
+    RETURN (SELECT json_build_object(
+            'tenant_id', p_tenant, 'aggregate_id', p_aggregate, 'aggregate_type', p_type, 'aggregate_key', p_key,
+            'token', p_token, 'place', p_place, 'is_free', p_is_free,
+            'until', extract(epoch FROM p_until) * 1000000,
+            'server', extract(epoch FROM pg_postmaster_start_time()) * 1000000,
+            'outbox_id', abs(numbering), 'sequence', f.aggregate_sequence, 'previous', f.previous_sequence,
+            'sent_sequence', CASE WHEN numbering < 0 THEN {{p}}outbox_sent_sequence(p_destination, p_aggregate, f.aggregate_sequence) END,
+            'sent_previous', CASE WHEN numbering < 0 THEN {{p}}outbox_sent_sequence(p_destination, p_aggregate, f.previous_sequence) END,
+            'message_id', f.message_id, 'company_id', f.company_id, 'message_type', f.message_type, 'version', f.version, 'origin', f.origin,
+            'correlation_id', f.correlation_id, 'causation_id', f.causation_id, 'traceparent', f.traceparent,
+            'occurred_at', extract(epoch FROM f.occurred_at) * 1000000,
+            'created_at', extract(epoch FROM f.created_at) * 1000000,
+            'revision', f.revision, 'guarded', f.guarded, 'held_by', f.held_by,
+            'payload', CASE WHEN octet_length(f.payload) <= p_bytes THEN f.payload END)::text
+        FROM {{p}}outbox_fetch(p_destination, ARRAY[p_aggregate], ARRAY[p_head], 1, p_bytes, ARRAY[p_tenant], ARRAY[p_type], ARRAY[p_key],
+            ARRAY[p_until], pg_postmaster_start_time()) f);
 END
 $$;
 
@@ -818,14 +854,12 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_saved_lease.sql 3a1d1244d6c115db92d7b7053a1458f7d1d2d2ad319eb0122158dcf90059ddd0
+-- source: outbox/outbox_saved_lease.sql 1c9c6adde6eb981d115d495fbc2aeab0a8039b56eade6239e1400e1715bc2d81
 
--- The lease that outbox_try_lease took with these arguments, if it is committed and unchanged. The columns are those of outbox_claim_lanes.
--- is_free is false if a pause or a breaker has begun since. No locks. Indexes: one entry for the message, and one of outbox_lane_due.
-CREATE OR REPLACE FUNCTION {{p}}outbox_saved_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint)
-    RETURNS TABLE (destination smallint, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint,
-        lease_token bigint, lease_until timestamptz, place tid, is_free boolean)
-    LANGUAGE plpgsql STABLE ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+-- The report of the lease that outbox_try_lease took with these arguments, or NULL unless that lease is committed and unchanged.
+-- Its is_free is false if a pause or a breaker has begun since. No locks. Indexes: one entry for the message, and one of outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_saved_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
     SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
     head record;
@@ -833,11 +867,12 @@ BEGIN
     SELECT (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = p_destination) AS destination,
         m.tenant_id, m.aggregate_id, m.aggregate_sequence, m.created_at + p_lease_ms * interval '1 ms' AS lease_end
     INTO head FROM {{p}}outbox_message m WHERE m.message_id = p_message;
-    RETURN QUERY SELECT l.destination, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.lease_token, l.due_at, l.ctid,
-        (SELECT s.is_free FROM {{p}}outbox_lease_state(head.destination, head.tenant_id, statement_timestamp()) s)
-    FROM {{p}}outbox_lane l
-    WHERE l.destination = head.destination AND l.tenant_id = head.tenant_id AND l.due_at = head.lease_end AND l.aggregate_id = head.aggregate_id
-        AND l.state <> 'X' AND l.state <> 'R' AND l.lease_owner = p_owner AND l.head_sequence = head.aggregate_sequence;
+    RETURN (SELECT {{p}}outbox_lease_report(l.destination, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+            l.lease_token, l.due_at, l.ctid, (SELECT s.is_free FROM {{p}}outbox_lease_state(head.destination, head.tenant_id, statement_timestamp()) s),
+            2147483647)
+        FROM {{p}}outbox_lane l
+        WHERE l.destination = head.destination AND l.tenant_id = head.tenant_id AND l.due_at = head.lease_end AND l.aggregate_id = head.aggregate_id
+            AND l.state <> 'X' AND l.state <> 'R' AND l.lease_owner = p_owner AND l.head_sequence = head.aggregate_sequence);
 END
 $$;
 
@@ -1222,17 +1257,18 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_backlogs(p_tenant text, p_limit bi
     JOIN {{p}}outbox_destination d ON d.destination = x.destination ORDER BY x.lanes DESC, x.tenant_id, d.name COLLATE "C" LIMIT p_limit
 $$;
 
--- source: outbox/outbox_try_lease.sql 76ca952acdcc2bbe22844025c2fd2ade8dee3c63f7ca5ec44d0e6bc9cd7b8236
+-- source: outbox/outbox_try_lease.sql 65d0a72032798c2e4296cbe3c59a97402d8ff63eab473576653a8983c505ee44
 
 -- Leases the lane that the caller's transaction has just created with a message, for a relay in the caller's process.
--- The last two arguments come from trilha_async_reserve_lane(). It never waits or fails: after false, a claim takes the lane as usual.
+-- The last two arguments come from trilha_async_reserve_lane(). Returns a report for trilha_async_end_reservation().
+-- It never waits or fails: after NULL, a claim takes the lane as usual.
 -- It runs with the caller's privileges, so only a producer that also has the duty relay gets a lease. It names nothing that a search path could change.
-CREATE OR REPLACE FUNCTION {{p}}outbox_try_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS boolean
+CREATE OR REPLACE FUNCTION {{p}}outbox_try_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
     LANGUAGE plpgsql AS $$
 BEGIN
     RETURN {{p}}outbox_lease_new_lane(p_destination, p_message, p_owner, p_lease_ms);
 EXCEPTION WHEN OTHERS THEN
-    RETURN false;
+    RETURN NULL;
 END
 $$;
 

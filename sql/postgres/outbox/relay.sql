@@ -61,17 +61,9 @@ FROM {{p}}outbox_numbering($2::int8[]) n (id), {{p}}outbox_fetch({{p}}outbox_des
     $9::timestamptz[], $10::timestamptz) f;
 
 -- name: read_saved_lane
--- $1 destination, $2 message, $3 owner, $4 lease in ms, $5 run, $6 bytes of a run. The columns of fetch_renumbered, then those of the lease.
+-- $1 destination, $2 message, $3 owner, $4 lease in ms.
 /* only reads */
-SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
-    f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, n.id,
-    CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence(l.destination, l.aggregate_id, f.aggregate_sequence) END,
-    CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence(l.destination, l.aggregate_id, f.previous_sequence) END,
-    l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.lease_token, l.lease_until, l.place, l.is_free,
-    pg_catalog.pg_postmaster_start_time()
-FROM {{p}}outbox_saved_lease($1::text, $2::uuid, $3::text, $4::int8) l, {{p}}outbox_numbering(ARRAY[l.aggregate_id]) n (id),
-    {{p}}outbox_fetch(l.destination, ARRAY[l.aggregate_id], ARRAY[l.head_sequence], $5::int8, $6::int8, ARRAY[l.tenant_id], ARRAY[l.aggregate_type],
-        ARRAY[l.aggregate_key], ARRAY[l.lease_until], pg_catalog.pg_postmaster_start_time()) f;
+SELECT {{p}}outbox_saved_lease($1::text, $2::uuid, $3::text, $4::int8);
 
 -- name: renew
 -- $1 destination, $2 tenant, $3 due, $4 aggregate, $5 token, $6 lease in ms.

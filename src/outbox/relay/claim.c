@@ -322,12 +322,13 @@ trilha_status trilha_relay_take_saved_lane(trilha_relay_round *round, const tril
                              .owner = trilha_text_of(relay->owner),
                              .message_id = reservation->message_id,
                              .lease_ms = r.lease_ms,
-                             .run = (int64_t)group->run,
-                             .run_bytes = TRILHA_RELAY_RUN_BYTES_MAX,
                              .ret_lease = group->leases};
-  trilha_status status = store->op->read_saved_lane(store, &saved, &group->arena, keep_message, &r, err);
-  const bool is_new = status == TRILHA_OK && group->lanes->count > 0 && !holds(round, group->leases);
-  if (is_new) status = charge(round, group, &(trilha_claim){0}, err);
+  if (reservation->report != NULL && !trilha_deadline_passed(reservation->report_trusted_until))
+    saved.report = trilha_text_of(reservation->report);
+  trilha_status status = store->op->read_saved_lane(store, &saved, &group->arena, err);
+  const bool is_new = status == TRILHA_OK && saved.is_found && !holds(round, group->leases);
+  if (is_new) status = keep_message(&r, &saved.head, err);
+  if (is_new && status == TRILHA_OK) status = charge(round, group, &(trilha_claim){0}, err);
   if (is_new && status == TRILHA_OK) {
     enter_group(round, group, sends && saved.is_free);
   } else {

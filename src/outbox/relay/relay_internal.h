@@ -42,6 +42,7 @@ enum {
   TRILHA_RELAY_DEFER_MS_MAX = 30000,  /* between two tries of a deferred lane */
   TRILHA_RELAY_SUSPECT_RUNS = 256,    /* that a round remembers */
   TRILHA_RELAY_RESERVATIONS = 8,      /* of all destinations together */
+  TRILHA_RELAY_REPORT_MS = 100,       /* the longest that a save's report is trusted, since it misses a later pause */
   TRILHA_RELAY_ERROR_TEXT_BYTES_MAX = 1000
 };
 
@@ -301,6 +302,8 @@ typedef struct trilha_relay_reservation { /* reservations.c */
   unsigned char message_id[16];
   int64_t begun_ns;              /* before its lease began */
   trilha_deadline awaited_until; /* by a relay that is ending; zero before that */
+  char *report;                  /* of the lease and its message; owned, and only in the state committed */
+  trilha_deadline report_trusted_until;
 } trilha_relay_reservation;
 
 struct trilha_relay {

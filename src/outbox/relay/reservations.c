@@ -4,21 +4,24 @@
  *   state       meaning                                           next
  *   free                                                          a producer reserves it, within the worker's offer
  *   pending     the producer's transaction is running             the producer ends it
- *   committed   the lane may be leased                            the worker reads the lease, and sends the message
- *   uncertain   likewise, but the commit may not be durable       the worker reads the lease, and gives the lane back
+ *   committed   the lane may be leased                            the worker takes the lease, and sends the message
+ *   uncertain   likewise, but the commit may not be durable       the worker takes the lease, and gives the lane back
  *
- * A reservation holds only a message's id: the worker reads the lease and the message from the database. It keeps no
- * room from a claim, so a producer that hangs delays nothing.
+ * The producer passes on the database's report of the lease and its message. The worker asks for a new report if that
+ * one is missing or old, or if the commit is unconfirmed.
+ *
+ * A reservation keeps no room from a claim, so a producer that hangs delays nothing.
  *
  * The first worker serves them all. The relay's lock guards them, and they outlive a restart of that worker. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/error.h"
 #include "base/uuid.h"
 #include "relay/relay_internal.h"
 
 enum {
-  OFFER_MAX = 4, /* each costs the worker a round trip, so for more a claim is quicker */
+  OFFER_MAX = 4, /* each lengthens its save, so for more a claim costs less */
   BUSY_LANES = 8 /* with as many unfinished, claims carry several lanes and cost less CPU time */
 };
 
@@ -49,6 +52,7 @@ int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const
   int left = atomic_load(&relay->offers[wanted.transport]);
   if (left <= 0) return 0;
   wanted.begun_ns = trilha_clock_monotonic_ns();
+  wanted.report_trusted_until = trilha_deadline_in_ms(TRILHA_RELAY_REPORT_MS);
   pthread_mutex_lock(&relay->lock);
   for (trilha_relay_reservation *r = relay->reservations; r < relay->reservations + TRILHA_RELAY_RESERVATIONS; r++) {
     if (r->state == TRILHA_RESERVATION_FREE) unused = r;
@@ -63,13 +67,14 @@ int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const
 }
 
 void trilha_relay_end_reservation(trilha_relay *relay, const char *destination, const char *message_id,
-                                  trilha_reservation_state next) {
+                                  trilha_reservation_state next, const char *report) {
   trilha_relay_reservation wanted = {0};
   if (!describe(relay, destination, message_id, &wanted)) return;
   pthread_mutex_lock(&relay->lock);
   trilha_relay_reservation *r = find(relay, &wanted);
   if (r != NULL && r->state == TRILHA_RESERVATION_PENDING) {
     r->state = next;
+    if (next == TRILHA_RESERVATION_COMMITTED && report != NULL) r->report = strdup(report); /* NULL costs a read */
     if (next != TRILHA_RESERVATION_FREE) atomic_fetch_add(&relay->ended_reservations, 1);
     if (relay->worker_count > 0) trilha_relay_wake_worker(relay->workers);
   }
@@ -135,8 +140,9 @@ static trilha_status adopt(trilha_relay_round *round, trilha_relay_reservation *
   const bool transient = status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
   if (transient && !has_expired) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && !transient) stop_offering(round, &own);
+  free(r->report);
   pthread_mutex_lock(&relay->lock);
-  r->state = TRILHA_RESERVATION_FREE;
+  *r = (trilha_relay_reservation){.state = TRILHA_RESERVATION_FREE};
   atomic_fetch_sub(&relay->ended_reservations, 1);
   pthread_mutex_unlock(&relay->lock);
   trilha_relay_dispatch(round);

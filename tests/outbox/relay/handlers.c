@@ -21,10 +21,10 @@ static trilha_status fetch(trilha_outbox_store *store, trilha_text to, const tri
 }
 
 static trilha_status read_saved_lane(trilha_outbox_store *store, trilha_saved_lane *lane, trilha_arena *arena,
-                                     trilha_outbox_row_visit visit, void *user, trilha_error *err) {
+                                     trilha_error *err) {
   handlers *h = handlers_of(store);
   if (h->saved_reads++ < h->failing_reads) return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "unreachable");
-  return h->real->read_saved_lane(store, lane, arena, visit, user, err);
+  return h->real->read_saved_lane(store, lane, arena, err);
 }
 
 static trilha_status settle(trilha_outbox_store *store, trilha_text to, trilha_lane_outcome *outcomes, size_t count,

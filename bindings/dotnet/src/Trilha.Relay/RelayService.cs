@@ -130,8 +130,8 @@ internal sealed class RelayService(
             ? started!.Handle.Reserve(id, destination, messageId.ToString())
             : null;
 
-    public void EndReservation(LaneReservation lane, bool mayBeLeased, bool isCommitted) =>
-        started!.Handle.EndReservation(lane, mayBeLeased, isCommitted);
+    public void EndReservation(LaneReservation lane, string? report, bool mayBeLeased, bool isCommitted) =>
+        started!.Handle.EndReservation(lane, report, mayBeLeased, isCommitted);
 
     public bool HasWebhook(string destination) => options.Value.Webhooks.ContainsKey(destination);
 

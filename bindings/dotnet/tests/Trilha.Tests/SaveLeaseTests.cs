@@ -102,8 +102,8 @@ public sealed class SaveLeaseTests : IDisposable
 
         // As if the duty had ended between the save's two round trips.
         using NpgsqlConnection saver = new(app.Database.ConnectionString + app.Settings);
-        Assert.False(
-            saver.ExecuteScalar<bool>(
+        Assert.Null(
+            saver.ExecuteScalar<string>(
                 "SELECT outbox_purchasing.outbox_try_lease('budget', gen_random_uuid(), 'any', 1000)"
             )
         );

@@ -72,7 +72,7 @@ trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text des
                                      const trilha_lane_lease *leases, size_t count, int64_t run, int64_t run_bytes,
                                      trilha_arena *arena, trilha_outbox_row_visit visit, void *user, trilha_error *err);
 trilha_status trilha_pg_outbox_read_saved_lane(trilha_outbox_store *store, trilha_saved_lane *lane, trilha_arena *arena,
-                                               trilha_outbox_row_visit visit, void *user, trilha_error *err);
+                                               trilha_error *err);
 trilha_status trilha_pg_outbox_renew(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,
                                      int64_t lease_ms, trilha_error *err);
 trilha_status trilha_pg_outbox_settle_with_breakers(trilha_outbox_store *store, trilha_text destination,

@@ -66,13 +66,6 @@ static trilha_status visit_rows(const PGresult *r, trilha_outbox_row_visit visit
   return status;
 }
 
-static trilha_status keep_and_visit(PGresult *take_result, trilha_arena *arena, trilha_outbox_row_visit visit,
-                                    void *user, trilha_error *err) {
-  if (trilha_arena_take_in(arena, take_result, leave_result)) return visit_rows(take_result, visit, user, err);
-  PQclear(take_result);
-  return trilha_error_no_memory(err);
-}
-
 /* The leases are those of one claim. */
 static void add_identities(trilha_pg_parameters *p, const trilha_lane_lease *leases, size_t count) {
   for (int part = 0; part < 3; part++) {
@@ -113,39 +106,10 @@ trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text des
     status = trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_fetch_renumbered, &p,
                                          &r, err);
   }
-  return status == TRILHA_OK ? keep_and_visit(r, arena, visit, user, err) : status;
-}
-
-static void read_saved_lease(const PGresult *r, trilha_saved_lane *out) {
-  enum { TENANT = SENT_PREVIOUS + 1, AGGREGATE, TYPE, KEY, HEAD, TOKEN, UNTIL, PLACE, IS_FREE, SERVER };
-  *out->ret_lease = (trilha_lane_lease){.tenant_id = trilha_pg_get_text(r, 0, TENANT),
-                                        .aggregate_id = trilha_pg_get_i64(r, 0, AGGREGATE),
-                                        .aggregate_type = trilha_pg_get_text(r, 0, TYPE),
-                                        .aggregate_key = trilha_pg_get_text(r, 0, KEY),
-                                        .head_sequence = trilha_pg_get_i64(r, 0, HEAD),
-                                        .token = trilha_pg_get_i64(r, 0, TOKEN),
-                                        .until_us = trilha_pg_get_time(r, 0, UNTIL),
-                                        .place = trilha_pg_get_tid(r, 0, PLACE),
-                                        .server_us = trilha_pg_get_time(r, 0, SERVER)};
-  out->is_free = trilha_pg_get_bool(r, 0, IS_FREE);
-}
-
-trilha_status trilha_pg_outbox_read_saved_lane(trilha_outbox_store *store, trilha_saved_lane *lane, trilha_arena *arena,
-                                               trilha_outbox_row_visit visit, void *user, trilha_error *err) {
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  PGresult *r = NULL;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, lane->destination);
-  trilha_pg_add_uuid(&p, lane->message_id);
-  trilha_pg_add_text(&p, lane->owner);
-  trilha_pg_add_i64(&p, lane->lease_ms);
-  trilha_pg_add_i64(&p, lane->run);
-  trilha_pg_add_i64(&p, lane->run_bytes);
-  const trilha_status status =
-      trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_read_saved_lane, &p, &r, err);
   if (status != TRILHA_OK) return status;
-  if (PQntuples(r) > 0) read_saved_lease(r, lane);
-  return keep_and_visit(r, arena, visit, user, err);
+  if (trilha_arena_take_in(arena, r, leave_result)) return visit_rows(r, visit, user, err);
+  PQclear(r);
+  return trilha_error_no_memory(err);
 }
 
 trilha_status trilha_pg_outbox_renew(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,

@@ -164,6 +164,7 @@ internal static unsafe partial class Native
         long id,
         string destination,
         string messageId,
+        string? report,
         [MarshalAs(UnmanagedType.U1)] bool mayBeLeased,
         [MarshalAs(UnmanagedType.U1)] bool committed
     );

@@ -169,13 +169,14 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         return lane;
     }
 
-    public void EndReservation(LaneReservation lane, bool mayBeLeased, bool isCommitted) =>
+    public void EndReservation(LaneReservation lane, string? report, bool mayBeLeased, bool isCommitted) =>
         IfOpen(() =>
             Native.trilha_async_end_reservation(
                 this,
                 lane.Relay,
                 lane.Destination,
                 lane.MessageId,
+                report,
                 mayBeLeased,
                 isCommitted
             )

@@ -63,8 +63,8 @@ internal sealed class PostgresWrite
             $"SELECT {prefix}outbox_try_lease({Parameter(lane.Destination)}, {Parameter(lane.MessageId)}::uuid, {Parameter(lane.Owner)}, {Parameter(lane.LeaseMs)})"
         );
 
-    public bool[] LeasesIn(List<object[]> rows, int count) =>
-        [.. rows.GetRange(routesRow + (request.Routes.Count > 0 ? 1 : 0), count).Select(row => row is [true])];
+    public string?[] LeasesIn(List<object[]> rows, int count) =>
+        [.. rows.GetRange(routesRow + (request.Routes.Count > 0 ? 1 : 0), count).Select(row => row[0] as string)];
 
     private static string Cast(string text, Dialect.Column column) =>
         column.Type == "text" ? text : $"{text}::{column.Type}";

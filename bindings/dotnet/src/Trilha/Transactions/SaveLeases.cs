@@ -14,10 +14,12 @@ internal sealed class SaveLeases(IRelay relay, ModuleDefinition module, Outgoing
 
     private readonly List<LaneReservation> reservations = [];
     private int destinations;
-    private bool[]? leased; // null until the server has answered
+
+    // Null until the server has answered. Only the C library reads a report, and a lane that is not leased has none.
+    private string?[]? reports;
 
     /// <summary>Whether no destination is left for a claim.</summary>
-    public bool CoverAll => leased?.Length == destinations && !leased.Contains(false);
+    public bool CoverAll => reports?.Length == destinations && !reports.Contains(null);
 
     /// <summary>Adds a statement for each lane that the relay has room for. <see cref="End"/> must follow.</summary>
     public void Reserve(DbConnection connection, PostgresWrite write)
@@ -38,12 +40,15 @@ internal sealed class SaveLeases(IRelay relay, ModuleDefinition module, Outgoing
         }
     }
 
-    public void Read(PostgresWrite write, List<object[]> rows) => leased = write.LeasesIn(rows, reservations.Count);
+    public void Read(PostgresWrite write, List<object[]> rows) => reports = write.LeasesIn(rows, reservations.Count);
 
     /// <summary>Passes the lanes to the relay, whatever became of the transaction.</summary>
     public void End(bool isCommitted)
     {
         for (var index = 0; index < reservations.Count; index++)
-            relay.EndReservation(reservations[index], mayBeLeased: leased?[index] ?? true, isCommitted);
+        {
+            var report = reports?[index];
+            relay.EndReservation(reservations[index], report, mayBeLeased: reports is null || report is not null, isCommitted);
+        }
     }
 }
