@@ -5,7 +5,11 @@ using System.Security.Cryptography;
 namespace Trilha;
 
 /// <summary>A transaction as its database sees it. Only PostgreSQL has the id, and the time at which its server started.</summary>
-internal sealed record TransactionState(long Mark, string? Id = null, string? ServerStart = null);
+internal sealed record TransactionState(long Mark, string? Id = null, string? ServerStart = null)
+{
+    /// <summary>False only if the server has said, in this transaction, that it has no synchronous standby.</summary>
+    public bool MayHaveStandby { get; init; } = true;
+}
 
 /// <summary>Calls the SQL API of one kind of database.</summary>
 internal abstract class Dialect

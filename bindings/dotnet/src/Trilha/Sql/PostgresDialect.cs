@@ -85,8 +85,9 @@ internal sealed class PostgresDialect : Dialect
     public override async Task<WriteResult> WriteAsync(Session session, WriteRequest request)
     {
         PostgresWrite write = new(request, selectsState: true);
-        var rows = await CallAsync(session, string.Join(";\n", write.Statements), write.Parameters)
-            .ConfigureAwait(false);
+        // The first row begins with the state. The server computes a select list after the functions in FROM and in aggregates.
+        var rows = await session.QueryAsync(string.Join(";\n", write.Statements), write.Parameters).ConfigureAwait(false);
+        await PlanCache.KeepAsync(session, backendId: (int)rows[0][3]).ConfigureAwait(false);
         return new(StateOf(rows[0]), write.RouteStatesIn(rows), write.FindsReportIn(rows));
     }
 
@@ -107,13 +108,12 @@ internal sealed class PostgresDialect : Dialect
         var call = ordered
             ? "inbox_accept_ordered(@p0, @p1, @p2::uuid, @p3, @p4, @p5, @p6, @p7)"
             : "inbox_accept(@p0, @p1, @p2::uuid, @p3)";
-        var rows = await CallAsync(
-                session,
-                $"{State}, outcome FROM {Prefix(module.Schema)}{call}",
-                InboxArguments(consumer, message, ordered)
-            )
-            .ConfigureAwait(false);
-        return ((string)rows[0][^1], StateOf(rows[0]));
+        // The server parses and plans this for each message. Casts and a function in FROM would cost more than the inbox's row.
+        var sql = $"SELECT ({Prefix(module.Schema)}{call}).outcome, {TransactionReport.Expression}";
+        var row = (await session.QueryAsync(sql, InboxArguments(consumer, message, ordered)).ConfigureAwait(false))[0];
+        var report = TransactionReport.Parse((string)row[1])!;
+        await PlanCache.KeepAsync(session, report.BackendId).ConfigureAwait(false);
+        return ((string)row[0], report.State);
     }
 
     public override async Task<TransactionState> ReadStateAsync(Session session) =>
@@ -163,14 +163,6 @@ internal sealed class PostgresDialect : Dialect
 
     public static RouteState[] RouteStatesOf(object[] answer) =>
         [.. ((string)answer[0]).Split(' ').Select(Enum.Parse<RouteState>)];
-
-    // The first row begins with the state. The server computes a select list after the functions in FROM and in aggregates.
-    private static async Task<List<object[]>> CallAsync(Session session, string sql, IReadOnlyList<object> parameters)
-    {
-        var rows = await session.QueryAsync(sql, parameters).ConfigureAwait(false);
-        await PlanCache.KeepAsync(session, backendId: (int)rows[0][3]).ConfigureAwait(false);
-        return rows;
-    }
 
     private static TransactionState StateOf(object[] row) =>
         new(

@@ -30,15 +30,15 @@ internal sealed class FinalWrite(
             RoutesChecked(routeStates);
     }
 
-    public async Task SendAsync(Session session, string commitSql, ServerNotices notices)
+    public async Task SendAsync(Session session, string commitSql, ServerNotices? notices)
     {
         cancellationToken.ThrowIfCancellationRequested();
         Leases?.Reserve(session.Connection, write);
         List<string> statements = [.. write.Statements];
-        if (report.HasStandby && cancellationToken.CanBeCanceled)
+        if (report.State.MayHaveStandby && cancellationToken.CanBeCanceled)
             statements.Add(TransactionReport.CallSql(schema));
         // Any statement fails in an aborted transaction, so without a standby the write's own are enough.
-        statements.Add(report.HasStandby || statements.Count == 0 ? commitSql : "COMMIT");
+        statements.Add(report.State.MayHaveStandby || statements.Count == 0 ? commitSql : "COMMIT");
 
         using var command = session.CreateCommand(string.Join(";\n", statements), write.Parameters);
         using CancellationTokenSource grace = new();
@@ -60,7 +60,7 @@ internal sealed class FinalWrite(
         {
             try
             {
-                if (notices.Report is null)
+                if (notices?.Report is null)
                     command.Cancel();
             }
             catch (InvalidOperationException)

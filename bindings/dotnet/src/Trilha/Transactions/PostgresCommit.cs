@@ -35,9 +35,11 @@ internal static class PostgresCommit
     public static async Task RunAsync(Session session, string schema, TransactionState state, FinalWrite? finalWrite)
     {
         var requireStandby = $"SELECT {session.Dialect.Prefix(schema)}outbox_require_standby()";
-        var commitSql = $"{requireStandby};\nCOMMIT";
+        // Either fails in an aborted transaction, and a savepoint costs the server a tenth of the call.
+        var check = state.MayHaveStandby ? requireStandby : "SAVEPOINT trilha_commit";
+        var commitSql = $"{check};\nCOMMIT";
         var recoveryTime = await ReadRecoveryTimeAsync(session, state.ServerStart!).ConfigureAwait(false);
-        using ServerNotices notices = new(session.Connection);
+        using var notices = state.MayHaveStandby ? new ServerNotices(session.Connection) : null;
         try
         {
             if (finalWrite is not null)
@@ -50,7 +52,7 @@ internal static class PostgresCommit
             }
             else
             {
-                await session.QueryAsync(requireStandby).ConfigureAwait(false);
+                await session.QueryAsync(check).ConfigureAwait(false);
                 if (session.Async)
                     await session.Transaction!.CommitAsync().ConfigureAwait(false);
                 else
@@ -75,7 +77,7 @@ internal static class PostgresCommit
                 lost
             );
         }
-        if (notices.StandbyWaitWasCancelled)
+        if (notices?.StandbyWaitWasCancelled == true)
         {
             throw new TrilhaException(
                 "COMMIT_UNKNOWN",

@@ -5,9 +5,15 @@ using System.Globalization;
 namespace Trilha;
 
 /// <summary>What outbox_report_transaction says of a transaction. With it, a lost answer to COMMIT can be resolved.</summary>
-internal sealed record TransactionReport(TransactionState State, int BackendId, bool HasStandby, bool MayLease)
+internal sealed record TransactionReport(TransactionState State, int BackendId, bool MayLease)
 {
     public const string SqlState = "TL900";
+
+    /// <summary>The report's first four words, for a statement that cannot call the procedure.</summary>
+    public const string Expression =
+        "pg_catalog.concat_ws(' ', pg_catalog.pg_current_xact_id(), extract(epoch FROM pg_catalog.pg_postmaster_start_time()), "
+        + "pg_catalog.pg_backend_pid(), pg_catalog.current_setting('synchronous_standby_names') <> '')";
+
     private const string Procedure = "outbox_report_transaction";
 
     // The answer depends on the login too. No module holds it, because UseTrilha may define one for each context.
@@ -29,9 +35,8 @@ internal sealed record TransactionReport(TransactionState State, int BackendId, 
     public static TransactionReport? Parse(string notice) =>
         notice.Split(' ') is [var id, var serverStart, var backendId, var hasStandby, .. var later]
             ? new(
-                new(Mark: 0, id, serverStart),
+                new(Mark: 0, id, serverStart) { MayHaveStandby = hasStandby == "t" },
                 int.Parse(backendId, CultureInfo.InvariantCulture),
-                hasStandby == "t",
                 MayLease: later is ["t", ..]
             ) // an outbox of 0.6.0 reports four words
             : null;
