@@ -30,21 +30,7 @@ internal sealed class Dispatcher(
             return;
         }
         var call = calls[id] = new(new(), new(), new(TaskCreationOptions.RunContinuationsAsynchronously));
-        _ = Task.Run(
-            async () =>
-            {
-                try
-                {
-                    await RunInSlotAsync(id, destination, message, call).ConfigureAwait(false);
-                }
-                finally
-                {
-                    calls.TryRemove(id, out _);
-                    call.Ended.SetResult();
-                }
-            },
-            CancellationToken.None
-        );
+        _ = RunInSlotAsync(id, destination, message, call);
     }
 
     /// <summary>Cancels a handler's token. Its callbacks run on the thread pool.</summary>
@@ -78,13 +64,21 @@ internal sealed class Dispatcher(
 
     private async Task RunInSlotAsync(ulong id, Destination destination, MessageContext message, Call call)
     {
-        Slot slot = new(handle, id, slots[destination.Name], message.TenantId, stopping, call.Cancellation.Token);
-        // A handler that hangs for good gives up its slot when the library gives up on it.
-        var handler = Task.Run(() => HandleAsync(id, destination, message, call, slot), CancellationToken.None);
-        await handler.WaitAsync(call.Abandoned.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await slot.ReleaseAsync().ConfigureAwait(false);
-        await handler.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await slot.ReleaseAsync().ConfigureAwait(false);
+        try
+        {
+            Slot slot = new(handle, id, slots[destination.Name], message.TenantId, stopping, call.Cancellation.Token);
+            // A handler that hangs for good gives up its slot when the library gives up on it.
+            var handler = Task.Run(() => HandleAsync(id, destination, message, call, slot), CancellationToken.None);
+            await handler.WaitAsync(call.Abandoned.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await slot.ReleaseAsync().ConfigureAwait(false);
+            await handler.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await slot.ReleaseAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            calls.TryRemove(id, out _);
+            call.Ended.SetResult();
+        }
     }
 
     private async Task HandleAsync(ulong id, Destination destination, MessageContext message, Call call, Slot slot)

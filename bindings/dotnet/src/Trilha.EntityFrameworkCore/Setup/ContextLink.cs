@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 namespace Trilha;
 
 /// <summary>Connects one context to its module and host. It resolves EF Core's services late, because many of them depend on it.</summary>
-internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions options)
+internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions options, ProviderName providerName)
     : IResettableService,
         IDisposable
 {
@@ -22,6 +22,8 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     private Delivery? usedIn;
 
     public DbContext Context => current.Context;
+
+    public string? Provider => providerName.Value;
 
     /// <summary>Null for a context that only shares an internal service provider with one that has Trilha.</summary>
     public ModuleDefinition? Module { get; } = options.FindExtension<TrilhaOptionsExtension>()?.Module;
@@ -168,8 +170,7 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     private ContextOutbox Open(PendingMessages pending)
     {
         var (host, module) = pending.Producer;
-        var provider = Context.Database.ProviderName;
-        var dialect = provider == InMemory && host.InMemoryOutbox is not null ? null : DialectOf(provider);
+        var dialect = Provider == InMemory && host.InMemoryOutbox is not null ? null : DialectOf(Provider);
         if (dialect is null)
             WarnOfInMemory(host, module);
         RequireDecorated<IDatabase>();

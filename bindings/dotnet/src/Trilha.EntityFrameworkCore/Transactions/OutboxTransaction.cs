@@ -46,12 +46,13 @@ internal sealed class OutboxTransaction : RelationalTransaction
         : base(connection, transaction, id, logger, owned, sql)
     {
         this.owned = owned;
-        var dialect = ContextLink.DialectOf(connection.Context.Database.ProviderName);
+        var link = connection.Context.GetService<ContextLink>();
+        var dialect = ContextLink.DialectOf(link.Provider);
         Record = owned
             ? TransactionRecord.Begin(dialect, connection.DbConnection, transaction)
             : TransactionRecord.Share(dialect, connection.DbConnection, transaction);
         Record.TimeoutSeconds ??= connection.CommandTimeout;
-        messages = connection.Context.GetService<ContextLink>().Pending?.Tracker;
+        messages = link.Pending?.Tracker;
         messages?.Enter(Record);
     }
 
