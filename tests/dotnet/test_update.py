@@ -22,6 +22,9 @@ RELEASE = sys.argv[2] if sys.argv[2:] else RECORDED[-1]
 LAST_MIGRATION = max(line.rpartition("/")[2] for each in RECORDED[:RECORDED.index(RELEASE) + 1]
                      for line in (HERE / each / "migrations.sha256").read_text().splitlines())
 TIMEOUT_S = 180
+# A save's lease ends whole seconds after its message's creation, and a claim's does not.
+LEASED_BY_A_SAVE = """SELECT l.aggregate_id FROM outbox_depot.outbox_lane l JOIN outbox_depot.outbox_message m USING (aggregate_id)
+    WHERE l.state = 'L' AND m.aggregate_sequence = l.head_sequence AND extract(epoch FROM l.due_at - m.created_at) % 1 = 0"""
 
 
 @functools.cache
@@ -93,6 +96,8 @@ def update_and_roll_back(store: str) -> None:
         old, new, rolled_back = ([running.enter_context(Replica(build, site)) for _ in range(count)] for build, count in ((OLD, 1), (NEW, 3), (OLD, 1)))
         for starting, stopping in ((old, []), (new, old), (rolled_back, new), ([], rolled_back)):
             migrate_at_once(starting)
+            if store == "postgresql" and new in (starting, stopping):
+                wait_until(lambda: site.query(LEASED_BY_A_SAVE), "no save has leased its lane beside the older replica", TIMEOUT_S)
             for replica in stopping:
                 replica.stop()
         print(f"# {sum(replica.check_effects() for replica in old + new + rolled_back)} messages")

@@ -43,6 +43,26 @@ public sealed class SaveLeaseTests : IDisposable
     }
 
     [Fact]
+    public async Task The_relay_gets_the_message_from_the_save_and_does_not_read_it()
+    {
+        await using var app = await StartAsync(new(Store.Postgres));
+        // A slow save is read again, so that read marks its message.
+        app.Database.Query(
+            """
+            ALTER FUNCTION outbox_purchasing.outbox_saved_lease RENAME TO unmarked;
+            CREATE FUNCTION outbox_purchasing.outbox_saved_lease(text, uuid, text, bigint) RETURNS text
+            RETURN jsonb_set(outbox_purchasing.unmarked($1, $2, $3, $4)::jsonb, '{company_id}', '"read"')::text
+            """
+        );
+        await app.UntilAsync(async () =>
+        {
+            await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved(note)));
+            return app.Calls.Last().Context.CompanyId is null;
+        });
+        AssertHandledOnce(app);
+    }
+
+    [Fact]
     public async Task A_lost_answer_to_COMMIT_does_not_leave_the_lane_leased()
     {
         await using var app = await StartAsync(new(Store.Postgres) { Settings = proxy.Settings });
