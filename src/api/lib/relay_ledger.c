@@ -37,7 +37,9 @@ static bool apply_with(trilha *log, const trilha_outbox_options *outbox, int64_t
                                       .visit = note_obstacle,
                                       .user = &waits,
                                       .skip_inaccessible = true};
-  const trilha_status reapplied = trilha_erasures_reapply(log, (trilha_text){0}, count, cause);
+  const trilha_text user = trilha_text_of(log->user == NULL ? "unknown" : log->user);
+  trilha_status reapplied = trilha_handle_check(log, cause);
+  if (reapplied == TRILHA_OK) reapplied = trilha_sealer_reapply(log->sealer, user, true, count, cause);
   if (is_transient(cause->code)) return true;
   trilha_error own = {0};
   const trilha_status status = trilha_erasures_sweep(log, &scope, false, &swept, &own);

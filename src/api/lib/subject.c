@@ -209,8 +209,8 @@ trilha_status trilha_erasures_reapply(trilha *handle, trilha_text user, int64_t 
   int64_t unused = 0;
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
-  return trilha_sealer_reapply(handle->sealer, user_or_default(handle, user), ret_count == NULL ? &unused : ret_count,
-                               error);
+  return trilha_sealer_reapply(handle->sealer, user_or_default(handle, user), false,
+                               ret_count == NULL ? &unused : ret_count, error);
 }
 
 trilha_status trilha_erasure_ledger_rebuild(trilha *handle, trilha_text user, trilha_text reason, int64_t *ret_count,

@@ -188,6 +188,16 @@ trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) 
 trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
 /* When the log's first type was registered. It identifies the log and all its backups. */
 trilha_status trilha_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE], trilha_error *err) TRILHA_MUST_USE;
+/* What the ledger has for a log whose key store has no key of subject ids, as in a backup from before the first one. */
+typedef struct trilha_ledger_match {
+  char since[TRILHA_TIMESTAMP_SIZE];
+  trilha_key_row header, erasing; /* the latest header of this log; and the latest that has an erasure */
+  bool exists;                    /* and is not only that of a detached copy */
+  bool has_erasure;               /* of any log */
+  bool is_unidentified;           /* the log has no type, so a header from after its first one does not match */
+} trilha_ledger_match;
+trilha_status trilha_ledger_match_log(trilha_sealer *sealer, trilha_ledger_match *ret_match,
+                                      trilha_error *err) TRILHA_MUST_USE;
 /* Gives a key store that has no key of subject ids the one in the ledger's header for this log, if it has erasures. A
  * `restored` one gets it in any case, because events that the archive gives back name their subjects by it. */
 trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, bool restored, trilha_error *err) TRILHA_MUST_USE;

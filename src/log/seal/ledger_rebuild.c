@@ -113,15 +113,11 @@ trilha_status trilha_ledger_find_index(trilha_sealer *sealer, trilha_subject_key
   return sealer->ledger == NULL ? TRILHA_OK : trilha_ledger_read(sealer, &reading, err);
 }
 
-typedef struct recovery {
-  char since[TRILHA_TIMESTAMP_SIZE];
-  trilha_key_row header, erasing; /* the latest header of this log; and the latest that has an erasure */
-} recovery;
-
 static trilha_status find_header(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
   static const char nobody[] = "00000000000000000000000000000000";
-  recovery *r = user;
+  trilha_ledger_match *r = user;
   trilha_key_row row = {0};
+  r->has_erasure |= !entry->is_header;
   if (!trilha_key_name_parse(trilha_text_of(nobody), trilha_text_of(entry->key_store), &row.name)) return TRILHA_OK;
   if (!entry->is_header && trilha_key_name_equal(&row.name, &r->header.name)) r->erasing = r->header;
   if (!entry->is_header || !trilha_text_is(entry->log_since, r->since) || entry->kid.size == 0 ||
@@ -133,15 +129,25 @@ static trilha_status find_header(void *user, const trilha_ledger_entry *entry, t
   return TRILHA_OK;
 }
 
+trilha_status trilha_ledger_match_log(trilha_sealer *sealer, trilha_ledger_match *ret_match, trilha_error *err) {
+  char never[TRILHA_TIMESTAMP_SIZE];
+  trilha_ledger_reading reading = {.visit = find_header, .user = ret_match};
+  *ret_match = (trilha_ledger_match){0};
+  trilha_status status = trilha_log_since(sealer->parts.log, ret_match->since, err);
+  if (status == TRILHA_OK) status = trilha_ledger_read(sealer, &reading, err);
+  trilha_timestamp_format(0, never);
+  ret_match->is_unidentified = strcmp(ret_match->since, never) == 0;
+  ret_match->exists = reading.exists && (ret_match->has_erasure || !reading.skipped_copy);
+  return status;
+}
+
 trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, bool restored, trilha_error *err) {
   TRILHA_BUFFER_SCOPED batch = {0}, rows = {0};
   TRILHA_AEAD_SCOPED aead = {0};
-  recovery r = {0};
-  trilha_ledger_reading reading = {.visit = find_header, .user = &r};
+  trilha_ledger_match r;
   trilha_subject_key key = {0};
   trilha_store *store = NULL;
-  trilha_status status = trilha_log_since(sealer->parts.log, r.since, err);
-  if (status == TRILHA_OK) status = trilha_ledger_read(sealer, &reading, err);
+  trilha_status status = trilha_ledger_match_log(sealer, &r, err);
   const bool needed = r.erasing.wrapped[0] != '\0';
   if (!needed && restored) r.erasing = r.header;
   if (status != TRILHA_OK || r.erasing.wrapped[0] == '\0') return status;

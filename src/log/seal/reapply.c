@@ -127,28 +127,38 @@ static trilha_status require_complete(trilha_erasures *list, trilha_error *err) 
 
 /* --- applying all of it ------------------------------------------------------------------------------------ */
 
-static trilha_status note_entry(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
-  *(bool *)user = true;
-  return TRILHA_OK;
-}
+typedef enum occasion { OPERATOR_ASKS, RESTORE_BEGINS, RELAY_FOLLOWS, CONSUMER_FOLLOWS } occasion;
 
-/* A backup from before the first sealed event cannot show that a ledger ever existed, yet its outboxes may have the
- * payloads of people who were erased later. An installation that has never sealed has no ledger, so this only warns. */
-static trilha_status warn_without_ledger(trilha_sealer *sealer, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED kinds = {0};
-  bool has_entry = false;
-  trilha_ledger_reading reading = {.visit = note_entry, .user = &has_entry};
+/* A backup from before the first erasure or sealed event cannot show that a ledger ever existed, yet its outboxes may
+ * have the payloads of people who were erased later. An installation that has never erased looks the same. So this
+ * refuses nothing, says nothing without a keyring, a ledger or a sealed type, and warns a relay only on evidence. */
+static trilha_status warn_without_ledger(trilha_sealer *sealer, occasion when, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED kinds = {0}, message = {0};
+  trilha_ledger_match match = {0};
   trilha_status status = trilha_sealer_kinds(sealer, &kinds, err);
-  if (status == TRILHA_OK && sealer->ledger != NULL) status = trilha_ledger_read(sealer, &reading, err);
-  if (status == TRILHA_OK && kinds.size != 0 && (!reading.exists || (reading.skipped_copy && !has_entry)))
-    trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_absent",
-                "a type has sealed fields, and no erasure ledger was found: if anybody was erased after the backup, "
-                "supply the ledger and run `trilha subject reapply` before the workers start",
-                &(trilha_fields){0});
+  if (status == TRILHA_OK && sealer->ledger != NULL) status = trilha_ledger_match_log(sealer, &match, err);
+  if (status != TRILHA_OK || match.header.wrapped[0] != '\0') return status;
+  if (kinds.size == 0 && sealer->ledger == NULL && sealer->parts.keyring == NULL) return TRILHA_OK;
+  const char *name = trilha_ledger_name(sealer);
+  const bool may_be_own = match.has_erasure && match.is_unidentified;
+  if (may_be_own)
+    trilha_buffer_add_format(&message,
+                             "the erasures in the ledger %s were not applied, because this database has no registered "
+                             "type to identify it by. If they are its own, the data is back: erase those people again",
+                             name);
+  else
+    trilha_buffer_add_format(&message,
+                             "no erasure ledger was found %s%s for this database. If nobody was erased after the "
+                             "backup, that is fine. Otherwise their data is back: supply the ledger, and run "
+                             "`trilha subject reapply` before the workers start",
+                             name == NULL ? "or configured" : "at ", name == NULL ? "" : name);
+  const bool warns = when != RELAY_FOLLOWS || may_be_own || (kinds.size != 0 && !match.exists);
+  status = trilha_buffer_check(&message, err);
+  if (status == TRILHA_OK)
+    trilha_emit(&sealer->parts.store_options.diagnostics, warns ? TRILHA_WARNING : TRILHA_INFO, "seal.ledger_absent",
+                message.data, &(trilha_fields){0});
   return status;
 }
-
-typedef enum occasion { ON_REQUEST, RESTORE_BEGINS, OTHER_STEP } occasion;
 
 static trilha_status reapply(trilha_sealer *sealer, trilha_text user, occasion when, int64_t *ret_count,
                              trilha_error *err) {
@@ -160,7 +170,8 @@ static trilha_status reapply(trilha_sealer *sealer, trilha_text user, occasion w
     if (status == TRILHA_OK) status = trilha_erasures_open(&list, sealer, err);
   }
   if (status != TRILHA_OK) return status;
-  if (list.index.wrapped[0] == '\0') return when != OTHER_STEP ? warn_without_ledger(sealer, err) : TRILHA_OK;
+  if (list.index.wrapped[0] == '\0')
+    return when != CONSUMER_FOLLOWS ? warn_without_ledger(sealer, when, err) : TRILHA_OK;
   status = trilha_ledger_need(sealer, err);
   if (status == TRILHA_OK) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
   if (status != TRILHA_OK) return status;
@@ -188,8 +199,9 @@ static trilha_status reapply(trilha_sealer *sealer, trilha_text user, occasion w
   return status == TRILHA_OK ? require_complete(&list, err) : status;
 }
 
-trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count, trilha_error *err) {
-  return reapply(sealer, user, ON_REQUEST, ret_count, err);
+trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, bool for_relay, int64_t *ret_count,
+                                    trilha_error *err) {
+  return reapply(sealer, user, for_relay ? RELAY_FOLLOWS : OPERATOR_ASKS, ret_count, err);
 }
 
 const char *trilha_sealer_ledger(const trilha_sealer *sealer) {
@@ -225,7 +237,7 @@ void trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text user) {
   if (is_due) memcpy(sealer->followed_identity, state.current_identity, sizeof sealer->followed_identity);
   pthread_mutex_unlock(&sealer->mutex);
   if (!is_due) return;
-  const trilha_status status = reapply(sealer, user, OTHER_STEP, &count, &cause);
+  const trilha_status status = reapply(sealer, user, CONSUMER_FOLLOWS, &count, &cause);
   trilha_ledger_log_applied(&sealer->parts.store_options.diagnostics, count, &cause);
   pthread_mutex_lock(&sealer->mutex);
   if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT) sealer->followed_identity[0] = '\0';
@@ -271,14 +283,10 @@ trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, tri
   int64_t applied = 0;
   bool checked = acknowledges; /* the operator states that nothing was lost */
   if (acknowledges && sealer->ledger == NULL) {
-    (void)!warn_without_ledger(sealer, NULL);
+    (void)!warn_without_ledger(sealer, OPERATOR_ASKS, NULL);
     return TRILHA_OK;
   }
-  trilha_status status = reapply(sealer, user,
-                                 begins         ? RESTORE_BEGINS
-                                 : acknowledges ? ON_REQUEST
-                                                : OTHER_STEP,
-                                 &applied, &own);
+  trilha_status status = reapply(sealer, user, begins ? RESTORE_BEGINS : OPERATOR_ASKS, &applied, &own);
   *count += applied;
   if (status != TRILHA_OK && !is_ledger_loss(&own)) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && accept_loss) {

@@ -125,7 +125,8 @@ trilha_status trilha_sealer_subject_id(trilha_sealer *sealer, const trilha_subje
 /* `with_mentions`: records that the outbox messages which mention the single subject are erased too. */
 trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_request *request, bool with_mentions,
                                   trilha_erasure *ret_erasure, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count,
+/* `for_relay`: no operator asked, so a ledger that may never have existed is no reason to warn. */
+trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, bool for_relay, int64_t *ret_count,
                                     trilha_error *err) TRILHA_MUST_USE;
 /* The ledger's path or database URL; NULL: none is configured. */
 const char *trilha_sealer_ledger(const trilha_sealer *sealer);

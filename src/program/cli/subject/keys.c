@@ -24,6 +24,8 @@
                            "a chave dos ids de titulares está entre elas: cada titular ganha um novo id, e relatórios e apagamentos não encontram eventos anteriores, mesmo que suas chaves sobrevivam\n"
 #define SAY_REWRAP_SO_FAR  "%lld of %lld keys", "%lld de %lld chaves"
 #define SAY_REAPPLIED      "erasures applied again: %lld", "apagamentos reaplicados: %lld"
+#define SAY_NOT_CHECKED    "no erasure ledger is configured. If anybody was erased after the backup, their data is back: repeat this with the keyring and the ledger", \
+                           "nenhum livro de apagamentos está configurado. Se alguém foi apagado após o backup, seus dados voltaram: repita com o arquivo de chaves e o livro"
 #define SAY_GRANT_RESTORED "restored grant: colony %.*s may open the sealed fields of %.*s", \
                            "permissão restaurada: a colônia %.*s pode abrir os campos selados de %.*s"
 /* clang-format on */
@@ -93,9 +95,12 @@ static int run_rotate(trilha_cli *cli, const trilha_cli_args *args) {
 }
 
 static trilha_status reapply(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED ledger = {0};
   int64_t count = 0;
   trilha_status status = trilha_erasures_reapply(handle, (trilha_text){0}, &count, error);
   if (status != TRILHA_OK) return status;
+  trilha_cli_find_ledger(cli, NULL, cli->keyring, &ledger);
+  if (ledger.size == 0 && cli->keyring == NULL) trilha_cli_say(cli, SAY_NOT_CHECKED); /* else the library warns */
   trilha_cli_tell(cli, SAY_REAPPLIED, (long long)count);
   trilha_cli_puts(&cli->out, "\n");
   return trilha_cli_subject_sweep(cli, handle, NULL, error);

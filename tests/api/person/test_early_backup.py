@@ -1,0 +1,96 @@
+# person: a backup from before the first erasure has no trace of it, and still no erasure is undone without a word.
+import json
+
+from subject_data import ACME, BILLING, WORKER, enqueue, holding
+from support import tap
+from support.restores import Scene
+
+WHY = ("--reason", "test")
+WHO, STREET = "ana@example.org", "Bromelia"
+KEYS = {"TRILHA_KEYRING": "file:keys"}
+ABSENT = "no erasure ledger was found at keys.erasures"
+SEND = (*WORKER, "erp", "--stdout")
+
+
+def install(scene, outbox=None):
+    """A log without types, and a message that mentions the person."""
+    outbox = outbox or scene.app
+    scene.app.run("keyring", "add", "keys", "--kid", "one")
+    scene.app.run("init", template=True)
+    outbox.install()
+    enqueue(outbox, {"contact": WHO, "street": STREET}, tipo="note")
+
+
+def erase(db, who=WHO):
+    db.run("subject", "erase", who, *ACME, "--mentions", "--force", "--yes", *WHY, **KEYS)
+
+
+def before_an_erasure(scene):
+    install(scene)
+    copy = scene.backup()
+    erase(scene.app)
+    assert holding(copy, STREET) and not holding(scene.app, STREET)
+    return copy
+
+
+def key_findings(db):
+    rows = map(json.loads, db.folder.run("doctor", "--json", TRILHA_STORE=db.url, **KEYS).out.splitlines())
+    return [row for row in rows if row["check"] == "subject keys"]
+
+
+def test_each_step_names_the_missing_ledger_and_succeeds():
+    with Scene() as scene:
+        copy = before_an_erasure(scene)
+        ledger = scene.folder.path / "keys.erasures"
+        content = ledger.read_text()
+        ledger.unlink()
+        assert ABSENT in copy.run("restore", "acknowledge", *WHY, **KEYS).err
+        for step in (("restore", "begin", *WHY), ("subject", "reapply"), ("restore", "finish", *WHY)):
+            assert ABSENT in copy.run(*step, **KEYS).err, step
+        assert "no erasure ledger is configured" in copy.run("subject", "reapply").err
+        ledger.write_text("")
+        assert ABSENT in copy.run("subject", "reapply", **KEYS).err
+        ledger.write_text(content)
+        assert "ledger" not in copy.run("subject", "reapply", **KEYS).err and not holding(copy, STREET)
+
+
+def test_an_empty_ledger_database_is_no_ledger():
+    with Scene() as scene:
+        copy, home = before_an_erasure(scene), scene.database("ledger")
+        home.run("init")
+        assert "no erasure ledger was found at" in copy.run("restore", "begin", *WHY, **KEYS, TRILHA_ERASURE_LEDGER=home.url).err
+
+
+def test_a_worker_that_finds_no_ledger_after_a_failover_logs_that_without_a_warning():
+    with Scene() as scene:
+        copy = before_an_erasure(scene)
+        (scene.folder.path / "keys.erasures").unlink()
+        assert "ledger" not in copy.run(*SEND, **KEYS).err
+        assert ABSENT in copy.run(*SEND, "--verbose", **KEYS).err
+
+
+def test_an_installation_that_never_erased_stays_quiet():
+    with Scene() as scene:
+        install(scene)
+        copy = scene.backup()
+        scene.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "far", "store": "${UNSET}", "schema": "far"}]}))
+        for step in ("begin", "finish", "acknowledge"):
+            said = copy.run("restore", step, *WHY).err
+            assert "ledger" not in said and "sources" not in said, said
+        (scene.folder.path / "trilha.yaml").unlink()
+        assert not key_findings(copy)
+
+
+def test_a_ledger_that_cannot_be_matched_to_the_backup_is_reported():
+    with Scene() as scene:
+        install(scene)
+        copy = scene.backup()
+        kind = {"tipo": "later", "versao": "1.0.0", "schema": {"type": "object", "x-redacao": "manter"}}
+        scene.app.run("registry", "apply", scene.folder.write("later.json", json.dumps(kind)))
+        erase(scene.app)
+        for step in (SEND, ("restore", "begin", *WHY)):
+            assert "erase those people again" in copy.run(*step, **KEYS).err, step
+
+
+if __name__ == "__main__":
+    tap.run(globals())
