@@ -129,6 +129,7 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
     trilha_doctor_report_error(d, &error);
   } else if (!s.in_use) {
     check_lost_keys(d, &s); /* events recovered into a backup from before the first key */
+    if (s.ledger_pending != 0) check_ledger(d, &s);
     d->reported++;
   } else {
     if (s.missing_root != 0)

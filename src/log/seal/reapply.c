@@ -63,11 +63,23 @@ static const char *presence(const trilha_erasures *list) {
   return list->reading.exists || trilha_ledger_folder_exists(list->sealer->ledger) ? "missing" : "unreachable";
 }
 
+/* A database from before its first erasure lacks all that the ledger has for it. Errors are ignored, because an
+ * installation that has never erased need not have a readable ledger. */
+static void count_without_index(trilha_erasures *list, trilha_subject_keys_state *state) {
+  trilha_ledger_match match;
+  if (trilha_ledger_match_log(list->sealer, &match, NULL) != TRILHA_OK || match.erasing.wrapped[0] == '\0') return;
+  list->store = trilha_key_name_format(&match.erasing.name);
+  if (trilha_erasures_load(list, (trilha_ledger_mark){0}, NULL) != TRILHA_OK) return;
+  state->ledger_state = presence(list);
+  state->ledger_entries = state->ledger_pending = (int64_t)trilha_erasures_size(list);
+}
+
 trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_state *state, trilha_error *err) {
   TRILHA_ERASURES_SCOPED list = {0};
   TRILHA_BUFFER_SCOPED kept = {0}, unlisted = {0}, unapplied = {0};
   trilha_status status = trilha_erasures_open(&list, sealer, err);
   if (status == TRILHA_OK && state->in_use) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
+  if (status == TRILHA_OK && !state->in_use) count_without_index(&list, state);
   state->ledger = trilha_ledger_name(sealer);
   if (status != TRILHA_OK || !state->in_use) return status;
   state->ledger_state = presence(&list);

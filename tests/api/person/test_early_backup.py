@@ -81,6 +81,15 @@ def test_an_installation_that_never_erased_stays_quiet():
         assert not key_findings(copy)
 
 
+def test_doctor_finds_the_erasure_that_the_backup_lacks():
+    with Scene() as scene:
+        copy = before_an_erasure(scene)
+        assert "lacks 1 of the erasures" in str(key_findings(copy))
+        assert "not applied: 1" in copy.run("subject", "ledger", **KEYS).out
+        copy.run("subject", "reapply", **KEYS)
+        assert not holding(copy, STREET) and "lacks" not in str(key_findings(copy))
+
+
 def test_a_ledger_that_cannot_be_matched_to_the_backup_is_reported():
     with Scene() as scene:
         install(scene)
