@@ -168,6 +168,19 @@ trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, bool restored, 
   return status == TRILHA_OK ? trilha_sealer_index_row(sealer, true, &r.header, err) : status;
 }
 
+/* Under a new key, those erasures would pass for another installation's. A lost root key must not stop publishing. */
+trilha_status trilha_ledger_resume(trilha_sealer *sealer, trilha_error *err) {
+  trilha_store *log = sealer->parts.log;
+  trilha_restore_state state = {0};
+  trilha_error own = {0};
+  if (sealer->ledger == NULL) return TRILHA_OK;
+  trilha_status status = log->op->restore->state((trilha_restore_target){.log = log}, &state, &own);
+  if (status == TRILHA_OK && trilha_restore_is_open(&state)) status = trilha_ledger_recover_index(sealer, false, &own);
+  if (status == TRILHA_OK || status == TRILHA_DENIED || strcmp(own.code, "ERASURE_LEDGER_FOREIGN") == 0)
+    return TRILHA_OK;
+  return trilha_error_copy(err, &own);
+}
+
 /* --- erasures that only the key store has ------------------------------------------------------------------ */
 
 /* A key's row has no tenant, but the subject's tombstone has. */

@@ -280,6 +280,8 @@ trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_s
                                     trilha_error *err) TRILHA_MUST_USE;
 /* ledger_rebuild.c: writes the header of a new key store. A process that cannot write the ledger goes on without. */
 void trilha_ledger_start(trilha_sealer *sealer, const trilha_key_row *index);
+/* ledger_rebuild.c. Before that key is made: a restored database takes the one under which the ledger has erasures. */
+trilha_status trilha_ledger_resume(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 /* lost_keys.c. Counts events whose key the key store lacks, without reading the whole log. */
 trilha_status trilha_lost_keys_count(trilha_sealer *sealer, int64_t *ret_events, trilha_error *err) TRILHA_MUST_USE;
 

@@ -212,6 +212,10 @@ trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha
   if (status == TRILHA_OK) status = trilha_key_rows_of(store, &nobody, &rows, err);
   create = create && bound.size == 0;
   if (status == TRILHA_OK && create && rows.size == 0) {
+    status = trilha_ledger_resume(sealer, err);
+    if (status == TRILHA_OK) status = trilha_key_rows_of(store, &nobody, &rows, err);
+  }
+  if (status == TRILHA_OK && create && rows.size == 0) {
     trilha_wrapping wrapping;
     status = trilha_wrapping_first(sealer->parts.keyring, store, &wrapping, err);
     if (status == TRILHA_OK) status = trilha_key_batch_add_new(&batch, &wrapping, &aead, &nobody, err);

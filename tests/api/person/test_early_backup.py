@@ -90,6 +90,13 @@ def test_doctor_finds_the_erasure_that_the_backup_lacks():
         assert not holding(copy, STREET) and "lacks" not in str(key_findings(copy))
 
 
+def test_a_new_erasure_after_a_failover_does_not_hide_the_lost_one():
+    with Scene() as scene:
+        copy = before_an_erasure(scene)
+        erase(copy, "bia@example.org")
+        assert STREET not in copy.run(*SEND, **KEYS).out and not holding(copy, STREET)
+
+
 def test_a_ledger_that_cannot_be_matched_to_the_backup_is_reported():
     with Scene() as scene:
         install(scene)
