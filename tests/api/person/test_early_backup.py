@@ -108,5 +108,39 @@ def test_a_ledger_that_cannot_be_matched_to_the_backup_is_reported():
             assert "erase those people again" in copy.run(*step, **KEYS).err, step
 
 
+def with_an_outbox_elsewhere(scene):
+    """Returns copies of the log and of the outbox, which the configuration names. The outbox's looks like its original."""
+    def configure(log, outbox):
+        scene.folder.write("trilha.yaml", json.dumps({"store": log.url, "sources": [{"name": "shop", "store": outbox.url, "schema": "billing"}]}))
+
+    log, outbox = scene.app, scene.database("shop")
+    install(scene, outbox)
+    log_copy = scene.backup()
+    scene.app = outbox
+    outbox_copy = scene.snapshot()
+    configure(log, outbox)
+    erase(log)
+    configure(log_copy, outbox_copy)
+    assert holding(outbox_copy, STREET) and not holding(outbox, STREET)
+    return log_copy, outbox_copy
+
+
+def test_the_restore_of_a_log_names_an_outbox_elsewhere_that_lacks_an_erasure():
+    with Scene() as scene:
+        log, outbox = with_an_outbox_elsewhere(scene)
+        for step in ("begin", "finish", "acknowledge"):
+            assert "outbox shop may still hold" in log.run("restore", step, *WHY, **KEYS).err, step
+        log.run("subject", "reapply", **KEYS)
+        assert not holding(outbox, STREET) and "outbox shop" not in log.run("restore", "begin", *WHY, **KEYS).err
+
+
+def test_an_outbox_that_is_finished_before_its_restored_log_was_begun_gets_the_erasure():
+    with Scene() as scene:
+        _, outbox = with_an_outbox_elsewhere(scene)
+        for step in ("begin", "finish"):
+            outbox.run("restore", step, *BILLING, *WHY, **KEYS)
+        assert not holding(outbox, STREET)
+
+
 if __name__ == "__main__":
     tap.run(globals())

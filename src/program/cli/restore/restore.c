@@ -236,8 +236,10 @@ static int check_and_run(trilha_cli *cli, const trilha_cli_args *args, trilha_cl
   int exit_status = trilha_cli_check_parts(cli, args, check, r);
   if (exit_status == TRILHA_EXIT_OK && step == finish) exit_status = trilha_cli_each_part(cli, args, prepare_finish, r);
   if (exit_status != TRILHA_EXIT_OK) return exit_status;
-  return step == begin ? trilha_cli_each_part(cli, args, step, r)
-                       : trilha_cli_each_part_until_failure(cli, args, step, r);
+  exit_status =
+      step == begin ? trilha_cli_each_part(cli, args, step, r) : trilha_cli_each_part_until_failure(cli, args, step, r);
+  if (exit_status == TRILHA_EXIT_OK && r->covers_log) trilha_cli_subject_report_pending(cli);
+  return exit_status;
 }
 
 static int run_step(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work step) {

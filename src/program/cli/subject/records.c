@@ -14,6 +14,8 @@
                          "não coberto: os outboxes da seção `sources`; corrija-a e execute de novo"
 #define SAY_NO_LOG       "erasures could not be checked against the log: if people were ever erased, run `trilha subject reapply` before the workers start", \
                          "os apagamentos não puderam ser conferidos com o log: se alguém já foi apagado, execute `trilha subject reapply` antes dos workers"
+#define SAY_STILL_HELD   "the outbox %s may still hold payloads of erased people: run `trilha subject reapply` before its workers start", \
+                         "o outbox %s ainda pode ter payloads de pessoas apagadas: execute `trilha subject reapply` antes dos seus workers"
 /* clang-format on */
 
 void trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit visit, void *user,
@@ -139,6 +141,29 @@ trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_su
   return TRILHA_OK;
 }
 
+static trilha_status on_pending(void *cli, const trilha_subject_record *r) {
+  if (!trilha_cli_subject_notice(cli, r) && r->source != NULL) trilha_cli_say(cli, SAY_STILL_HELD, r->source);
+  return TRILHA_OK;
+}
+
+/* It only counts, because the restored database may be a rehearsal beside production's `sources`. */
+void trilha_cli_subject_report_pending(trilha_cli *cli) {
+  TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
+  trilha_subject_keys_state keys = {.size = sizeof keys};
+  trilha *log = NULL;
+  if (trilha_cli_open_log_of_outbox(cli, &log, &(trilha_error){0}) == TRILHA_OK &&
+      trilha_subject_keys_check(log, &keys, NULL) == TRILHA_OK && keys.erased != 0) {
+    trilha_cli_subject_sources(cli, on_pending, cli, &scope);
+    (void)!trilha_erasures_sweep(log, &scope.sources.scope, true, NULL, &(trilha_error){0});
+  }
+  trilha_close(log);
+}
+
+static bool has_changed(trilha_restore *restore) {
+  trilha_restore_state state = {.size = sizeof state};
+  return trilha_restore_status(restore, &state, NULL) == TRILHA_OK && state.identity_changed;
+}
+
 /* The outbox's owner may have no rights in the log. The sweep that follows warns of that. */
 trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_restore_options *finish,
                                                 bool shares_database, trilha_error *error) {
@@ -150,7 +175,7 @@ trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_re
   trilha_status status = trilha_cli_open_log_of_outbox(cli, &log, &own);
   if (status == TRILHA_OK) status = trilha_restore_of_log(log, &restore, &own);
   if (status == TRILHA_OK) status = trilha_restore_finish(restore, &options, &own);
-  const bool left_out = shares_database && strcmp(own.code, "RESTORE_NOT_BEGUN") == 0;
+  const bool left_out = strcmp(own.code, "RESTORE_NOT_BEGUN") == 0 && (shares_database || has_changed(restore));
   if ((status == TRILHA_OK || left_out || (restore != NULL && status == TRILHA_DENIED)) &&
       trilha_erasures_reapply(log, options.user, NULL, NULL) != TRILHA_OK)
     trilha_cli_hint(cli, SAY_NO_LOG);

@@ -28,8 +28,10 @@ trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool *ret_c
  * could not be applied. */
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
                                                 bool warn_without_log, trilha_error *error);
-/* Before an outbox is released without its log: applies the ledger if the log is in a restore too, or may have gone
- * back with the outbox's database. Fails if the log could not be finished for lack of that ledger. */
+/* After a step of a log's restore: names the outboxes that lack an erasure, such as those of other databases. */
+void trilha_cli_subject_report_pending(trilha_cli *cli);
+/* Before an outbox is released without its log: applies the ledger if the log is in a restore too, has changed, or may
+ * have gone back with the outbox's database. Fails if the log could not be finished for lack of that ledger. */
 trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_restore_options *finish,
                                                 bool shares_database, trilha_error *error);
 
