@@ -658,7 +658,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_lease_new_lane.sql 1923b3d299f45b0d33035dbc4f5de238734906178304ba4871a3be0216b15982
+-- source: outbox/outbox_lease_new_lane.sql 61b729c508430a1235452081c2e7b87e036286636bb7003bf9fe12873f871a18
 
 -- The work of outbox_try_lease (docs/adr/0144). A lane is new if the message is its head, and it is due since that message's creation.
 -- The lease counts from the same moment, so that outbox_saved_lease can find it by the message alone.
@@ -690,6 +690,8 @@ BEGIN
     RETURNING {{p}}outbox_lease_report(l.destination, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
         l.lease_token, l.due_at, l.ctid, true, 16384) -- the relay reads a larger payload itself, which keeps the save short
     INTO report;
+    -- Converting the report to another encoding could fail the save, or change a text. After an empty one, the relay asks for its own.
+    IF pg_client_encoding() <> 'UTF8' THEN report := NULL; END IF;
     RETURN CASE WHEN FOUND THEN coalesce(report, '{}') END;
 END
 $$;

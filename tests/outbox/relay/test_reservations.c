@@ -179,6 +179,20 @@ static void the_relay_reads_a_large_payload_itself(void **state) {
   assert_int_equal(h->claimed_lanes, 0);
 }
 
+/* LATIN1 lacks the first key, and its bytes for the second are the UTF-8 of another text. */
+static void a_client_encoding_neither_fails_the_save_nor_changes_its_message(void **state) {
+  static const char *const keys[] = {"🙂", "Ã§"};
+  handlers *h = started(state);
+  run(h, "SET client_encoding = 'LATIN1'");
+  for (int i = 0; i < 2; i++) {
+    const save s = commit_leased(h, keys[i]);
+    hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
+    assert_true(trilha_text_is(handlers_next(h)->aggregate_key, keys[i]));
+    expect_delivery(h, &s);
+  }
+  assert_int_equal(h->claimed_lanes, 0);
+}
+
 static void a_report_that_is_damaged_or_of_another_message_is_read_again(void **state) {
   handlers *h = started(state);
   save before = {.report = "{\"payload\":"};
@@ -517,6 +531,7 @@ int main(void) {
       HANDLERS_TEST(a_report_gives_the_envelope_that_a_claim_gives),
       HANDLERS_TEST(a_report_names_the_number_under_which_its_predecessor_was_sent),
       HANDLERS_TEST(the_relay_reads_a_large_payload_itself),
+      HANDLERS_TEST(a_client_encoding_neither_fails_the_save_nor_changes_its_message),
       HANDLERS_TEST(a_report_that_is_damaged_or_of_another_message_is_read_again),
       HANDLERS_TEST(a_busy_lane_is_not_leased_again_and_keeps_its_order),
       HANDLERS_TEST(no_lane_is_leased_during_a_pause_that_the_relay_has_not_noticed),

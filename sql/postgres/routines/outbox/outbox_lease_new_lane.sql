@@ -28,6 +28,8 @@ BEGIN
     RETURNING {{p}}outbox_lease_report(l.destination, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
         l.lease_token, l.due_at, l.ctid, true, 16384) -- the relay reads a larger payload itself, which keeps the save short
     INTO report;
+    -- Converting the report to another encoding could fail the save, or change a text. After an empty one, the relay asks for its own.
+    IF pg_client_encoding() <> 'UTF8' THEN report := NULL; END IF;
     RETURN CASE WHEN FOUND THEN coalesce(report, '{}') END;
 END
 $$;
