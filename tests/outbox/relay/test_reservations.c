@@ -159,6 +159,8 @@ static void a_report_names_the_number_under_which_its_predecessor_was_sent(void 
   s = commit_leased(h, "1");
   hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
   assert_int_equal(handlers_next(h)->aggregate_sequence, 71);
+  assert_int_equal(h->calls[h->ended]->messages->outbox_id,
+                   trilha_producer_count(&h->producer, "SELECT outbox_id FROM {p}outbox_state"));
   expect_delivery(h, &s);
 }
 
