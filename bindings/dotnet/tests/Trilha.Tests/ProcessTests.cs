@@ -169,6 +169,23 @@ public class ProcessTests
     }
 
     [Fact]
+    public async Task The_commit_of_a_handler_is_unknown_when_the_standby_does_not_confirm_it()
+    {
+        using OwnServer server = new();
+        await using App app = new(server.Database) { Register = services => services.AddTrilhaTesting() };
+        TestDatabase.Create(app.Host.Services);
+        await app.SendAsync(new Approved("a"));
+        server.Set(("synchronous_commit", "local"), ("synchronous_standby_names", "absent"));
+        var delivery = app.Tester.DeliverAsync();
+        await app.UntilAsync(() =>
+            delivery.IsCompleted
+            || server.Database.Query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+                is [_]
+        );
+        await delivery.FailsWith("COMMIT_UNKNOWN");
+    }
+
+    [Fact]
     public async Task An_application_needs_only_its_duties_and_no_statistics_function()
     {
         using OwnServer server = new();
