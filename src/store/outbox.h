@@ -61,6 +61,7 @@ typedef struct trilha_claim_gate {
   bool any_throttled; /* a throttled tenant has lanes */
   bool any_expired;   /* it met an expired lease, which it cannot take until the statement count_crashes has ended it */
   int64_t outage_since_us; /* the first failure of the destination's outage; 0: there is none */
+  int64_t server_us;       /* as in a lease */
 } trilha_claim_gate;
 
 /* A destination's circuit breaker: the columns of outbox_breaker. A time of 0 is NULL. */
@@ -121,6 +122,7 @@ typedef struct trilha_saved_lane {
   const unsigned char *message_id; /* 16 bytes */
   int64_t lease_ms;
   trilha_text report; /* what the producer got with the lease, if that can still be trusted */
+  int64_t server_us;  /* of the relay's last claim. A report from another server, as in a failover, is not used. */
   trilha_lane_lease *ret_lease;
   bool is_found;          /* out: otherwise the other results mean nothing */
   bool is_free;           /* out: no pause or breaker has begun since */

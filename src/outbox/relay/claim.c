@@ -322,6 +322,7 @@ trilha_status trilha_relay_take_saved_lane(trilha_relay_round *round, const tril
                              .owner = trilha_text_of(relay->owner),
                              .message_id = reservation->message_id,
                              .lease_ms = r.lease_ms,
+                             .server_us = round->gate.server_us,
                              .ret_lease = group->leases};
   if (reservation->report != NULL && !trilha_deadline_passed(reservation->report_trusted_until))
     saved.report = trilha_text_of(reservation->report);

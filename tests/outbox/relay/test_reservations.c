@@ -209,6 +209,20 @@ static void a_report_that_is_damaged_or_of_another_message_is_read_again(void **
   assert_int_equal(h->claimed_lanes, 0);
 }
 
+/* As from a former primary that still takes writes. */
+static void a_lease_on_another_server_sends_nothing(void **state) {
+  handlers *h = started(state);
+  save s = begin(h, "1");
+  assert_true(leases(h, &s, FIRST));
+  run(h, "ROLLBACK");
+  strstr(s.report, "\"server\" : ")[strlen("\"server\" : ")] = '9';
+  hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
+  WAIT_UNTIL(h->relay->ended_reservations == 0);
+  s = commit_leased(h, "2");
+  hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
+  expect_delivery(h, &s);
+}
+
 static void a_busy_lane_is_not_leased_again_and_keeps_its_order(void **state) {
   handlers *h = started(state);
   save first = commit_leased(h, "1"), second = begin(h, "1");
@@ -535,6 +549,7 @@ int main(void) {
       HANDLERS_TEST(the_relay_reads_a_large_payload_itself),
       HANDLERS_TEST(a_client_encoding_neither_fails_the_save_nor_changes_its_message),
       HANDLERS_TEST(a_report_that_is_damaged_or_of_another_message_is_read_again),
+      HANDLERS_TEST(a_lease_on_another_server_sends_nothing),
       HANDLERS_TEST(a_busy_lane_is_not_leased_again_and_keeps_its_order),
       HANDLERS_TEST(no_lane_is_leased_during_a_pause_that_the_relay_has_not_noticed),
       HANDLERS_TEST(after_a_pause_during_a_slow_commit_only_a_claim_delivers),

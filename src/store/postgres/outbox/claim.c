@@ -94,7 +94,8 @@ static trilha_claim_gate read_gate(const PGresult *r, int row) {
                              .failing = trilha_pg_get_bool(r, row, DESTINATION_FAILING),
                              .any_throttled = trilha_pg_get_bool(r, row, ANY_THROTTLED),
                              .any_expired = row > 0 && column_is(r, row - 1, KIND, "expired"),
-                             .outage_since_us = trilha_pg_time_or_zero(r, row, OUTAGE_SINCE)};
+                             .outage_since_us = trilha_pg_time_or_zero(r, row, OUTAGE_SINCE),
+                             .server_us = trilha_pg_time_or_zero(r, row, SERVER_STARTED_AT)};
 }
 
 static void add_limit(trilha_pg_parameters *p, int64_t limit) {

@@ -90,8 +90,10 @@ static trilha_status read_report(trilha_text json, trilha_saved_lane *lane, tril
 
 trilha_status trilha_pg_outbox_read_saved_lane(trilha_outbox_store *store, trilha_saved_lane *lane, trilha_arena *arena,
                                                trilha_error *err) {
-  if (lane->report.size > 0 && read_report(lane->report, lane, arena, NULL) == TRILHA_OK && lane->is_found)
+  if (lane->report.size > 0 && read_report(lane->report, lane, arena, NULL) == TRILHA_OK && lane->is_found &&
+      lane->ret_lease->server_us == lane->server_us)
     return TRILHA_OK;
+  lane->is_found = false;
   TRILHA_PG_PARAMETERS_SCOPED p;
   PGresult *r = NULL;
   trilha_pg_parameters_init(&p);
