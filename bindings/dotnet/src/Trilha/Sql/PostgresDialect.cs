@@ -86,7 +86,9 @@ internal sealed class PostgresDialect : Dialect
     {
         PostgresWrite write = new(request, selectsState: true);
         // The first row begins with the state. The server computes a select list after the functions in FROM and in aggregates.
-        var rows = await session.QueryAsync(string.Join(";\n", write.Statements), write.Parameters).ConfigureAwait(false);
+        var rows = await session
+            .QueryAsync(string.Join(";\n", write.Statements), write.Parameters)
+            .ConfigureAwait(false);
         await PlanCache.KeepAsync(session, backendId: (int)rows[0][3]).ConfigureAwait(false);
         return new(StateOf(rows[0]), write.RouteStatesIn(rows), write.FindsReportIn(rows));
     }

@@ -48,7 +48,12 @@ internal sealed class SaveLeases(IRelay relay, ModuleDefinition module, Outgoing
         for (var index = 0; index < reservations.Count; index++)
         {
             var report = reports?[index];
-            relay.EndReservation(reservations[index], report, mayBeLeased: reports is null || report is not null, isCommitted);
+            relay.EndReservation(
+                reservations[index],
+                report,
+                mayBeLeased: reports is null || report is not null,
+                isCommitted
+            );
         }
     }
 }
