@@ -148,7 +148,7 @@ def test_the_workflow_needs_no_stored_secret() -> None:
         check(0, RELEASE_NUGET_USER="owner")
         check(0, RELEASE_NUGET_USER="", RELEASE_NUGET_KEY="stored")
         output = site.publish(dist(), 1, **npm.workflow)
-        assert "no trusted publisher" in output and "first version by hand" in output and site.filled() == [], output
+        assert all(text in output for text in ("no trusted publisher", "two days", "first version by hand")) and site.filled() == [], output
         npm.has_publisher = True
         site.publish(dist(), **npm.workflow)
         assert site.filled() == ["archives", "npm", "feed"]

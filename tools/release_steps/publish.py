@@ -68,7 +68,8 @@ def to_npm(tarball: Path) -> None:
     lines = re.findall(r"(?m)^npm (?:verbose oidc|error|ERR!) .*", done.stderr) or [done.stderr[-4000:]]
     if re.search(r"code (ENEEDAUTH|EOTP|E40[134])\b", done.stderr):
         lines.append("The release is still a draft. Trusted publishing needs npm 11.5.1, and a trusted publisher that allows `npm publish` from release.yml.\n"
-                     "It cannot create a package: CONTRIBUTING.md says how to publish the first version by hand.")
+                     "A new one expires unless it publishes within two days: then delete it, and add it again.\n"
+                     "Trusted publishing cannot create a package: CONTRIBUTING.md says how to publish the first version by hand.")
     raise ReleaseError("\n".join(["npm failed:", *lines]))
 
 
