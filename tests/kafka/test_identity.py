@@ -8,7 +8,7 @@ import uuid
 
 from cluster import SCHEMA, TYPE, Service, Topic, consume, on_both_stores, run, until
 from deploys import Shop
-from kafka.wire import OFFSET_FETCH, batch_of_one
+from kafka.wire import OFFSET_COMMIT, OFFSET_FETCH, batch_of_one
 from positions import ONCE, SHORT_SESSION, forget_group, move, names, recreate, stored, suspended, write
 from produce_proxy import ProduceProxy
 from support.program import TIMEOUT_S
@@ -210,6 +210,48 @@ def test_records_that_were_fetched_ahead_do_not_hide_a_recreated_topic_while_the
         silent.clear()
         until(lambda: "last" in read_by_gate(s), s.log)
         assert read_by_gate(s) == ["gated", "newb", "newc", "last"], (read_by_gate(s), s.log())
+
+
+@contextlib.contextmanager
+def consumer_whose_first_commit_is_late(topic, s):
+    """Yields it with its anchors at the offsets 0 and 2."""
+    delays = [6]  # a claim waits 5 s for its commit
+    compact_eagerly(topic)
+    write_abc(topic, "old")
+    with ProduceProxy(before=lambda key: key == OFFSET_COMMIT and delays and time.sleep(delays.pop())) as proxy:
+        s.configure(brokers=proxy.brokers)
+        consumer = s.spawn(*consume("--from", "start"))
+        until(lambda: stored(s) == 3, s.log)
+        yield consumer
+
+
+def recreate_without_offsets_0_and_2(topic, s):
+    orders = recreate_without_offset_2(topic, s)[1:]
+    write_keyed(topic, "a", "newest")
+    await_compaction(topic, 0)
+    return [*orders, "newest"]
+
+
+def test_a_recreated_compacted_topic_is_read_whole_although_the_first_commit_was_late_and_the_consumer_was_killed():
+    topic = Topic(1)
+    with Service(topic.settings(consume={}, properties=["session.timeout.ms=10000"])) as s, consumer_whose_first_commit_is_late(topic, s) as consumer:
+        consumer.kill()
+        consumer.wait()
+        until(lambda: topic.committed() >= 0, "the late commit")
+        orders = s.orders() + recreate_without_offsets_0_and_2(topic, s)
+        again = s.ok(*ONCE)
+        assert s.orders() == orders, (s.orders(), again.err)
+
+
+def test_a_running_consumer_notices_a_recreated_compacted_topic_although_its_first_commit_was_late():
+    topic = Topic(1)
+    with Service(topic.settings(consume={})) as s, consumer_whose_first_commit_is_late(topic, s) as consumer:
+        until(lambda: topic.committed() == 3, s.log)
+        with suspended(consumer):
+            orders = s.orders() + recreate_without_offsets_0_and_2(topic, s)
+            time.sleep(0.5)  # the silence after which it checks
+        until(lambda: "newest" in s.orders(), s.log)
+        assert s.orders() == orders, (s.orders(), s.log())
 
 
 def test_a_compacted_anchor_and_a_silent_coordinator_neither_hold_up_nor_repeat_records_of_a_clock_that_is_ahead():

@@ -131,8 +131,12 @@ static trilha_deadline pause_after(int64_t began_ns) {
   return trilha_deadline_in_ms((trilha_clock_monotonic_ns() - began_ns) / 1000000 * PAUSE_FACTOR);
 }
 
+bool trilha_kafka_may_have_offset(const trilha_kafka_move *at) {
+  return at->in_kafka || (at->anchors.last.offset >= 0 && at->anchors.last.hash > TRILHA_KAFKA_REPLACED_RECORD);
+}
+
 static bool expects_offset(const trilha_kafka_assigned *a) {
-  return a->state == TRILHA_KAFKA_READING && a->at.in_kafka;
+  return a->state == TRILHA_KAFKA_READING && trilha_kafka_may_have_offset(&a->at);
 }
 
 static void log_coordinator_unavailable(trilha_kafka_feed *f, const trilha_error *why) {
@@ -163,9 +167,14 @@ bool trilha_kafka_check_offsets(trilha_kafka_feed *f, trilha_kafka_assigned *par
     return false;
   }
   f->logged_coordinator = false;
-  for (size_t i = 0, answer = 0; i < count; i++)
-    if (expects_offset(&partitions[i]) && list->elems[answer++].offset < 0)
-      partitions[i].offset_vanished = f->must_retake = true;
+  for (size_t i = 0, answer = 0; i < count; i++) {
+    trilha_kafka_assigned *a = &partitions[i];
+    if (!expects_offset(a)) continue;
+    if (list->elems[answer++].offset < 0)
+      a->offset_vanished = f->must_retake = true;
+    else if (!a->at.in_kafka)
+      a->at.in_kafka = a->unstored = true;
+  }
   return true;
 }
 

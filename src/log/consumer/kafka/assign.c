@@ -86,9 +86,10 @@ void trilha_kafka_commit(trilha_kafka_feed *f) {
   if (is_needed && trilha_kafka_check_offsets(f, f->assigned, f->assigned_count)) commit(f, false);
 }
 
-/* The last anchor may be a record of the new topic, and then the next claim finds nothing wrong. */
+/* The last anchor may be a record of the new topic, and then the next claim finds nothing wrong. An offset that was
+ * never seen is left to that claim, because a rebalance often refuses a group's first commit. */
 static void log_if_moved_unchecked(const trilha_kafka_feed *f, const trilha_kafka_assigned *a) {
-  if (!a->offset_vanished || a->stored_next == a->committed) return;
+  if (!a->offset_vanished || !a->at.in_kafka || a->stored_next == a->committed) return;
   trilha_kafka_log_unverified(f, &a->at.partition, a->stored_next,
                               "the group's offset in Kafka vanished during a delivery, as when a topic is recreated; "
                               "unless the partition is now reset or stopped, go back with `trilha consumers move`");

@@ -303,6 +303,9 @@ trilha_status trilha_kafka_compare_anchors(trilha_kafka_feed *f, const trilha_ka
 trilha_status trilha_kafka_is_rewritten(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
                                         int64_t passed, int64_t moved_us, trilha_kafka_evidence last,
                                         bool *ret_rewritten, trilha_error *err);
+/* Whether a missing offset of the group is a reason for doubt. That holds for every position with a record to compare,
+ * because the coordinator may have left its first commit unanswered. */
+bool trilha_kafka_may_have_offset(const trilha_kafka_move *at);
 /* If it is time, compares the partition's anchors with the broker's records. Sets must_retake if they may differ, or if
  * an unavailable partition answers again. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery);

@@ -149,7 +149,7 @@ static trilha_status identify(resumption *r, trilha_error *err) {
   const bool moved = stored->moved_from >= 0;
   trilha_kafka_comparison found;
   trilha_status status = trilha_kafka_compare_anchors(r->feed, r->a, TRILHA_KAFKA_REQUEST_MS, &found, err);
-  const bool vanished = !other_cluster && stored->in_kafka && r->a->committed < 0;
+  const bool vanished = !other_cluster && trilha_kafka_may_have_offset(at) && r->a->committed < 0;
   const bool in_doubt = vanished && found.both != TRILHA_KAFKA_DIFFERENT && found.older == TRILHA_KAFKA_UNKNOWN;
   if (status == TRILHA_OK && in_doubt && !moved) status = find_replacement(r, &found, err);
   if (status == TRILHA_OK && at->anchors.last.offset < 0 && !other_cluster && !moved) status = adopt_anchor(r, err);
