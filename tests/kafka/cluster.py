@@ -130,9 +130,9 @@ class Topic:
         self.kcat("-P", "-p", str(partition), *headers, stdin=(value if isinstance(value, str) else json.dumps(value)) + "\n")
         return attributes["id"]
 
-    def write_batch(self, batch: bytes) -> None:
-        """To partition 0. kcat cannot set a record's timestamp."""
-        body = struct.pack(">hhi", -1, -1, 30000) + self.one + struct.pack(">ii", 1, 0) + wire.blob(batch)
+    def write_batch(self, batch: bytes, partition: int = 0) -> None:
+        """kcat cannot set a record's timestamp."""
+        body = struct.pack(">hhi", -1, -1, 30000) + self.one + struct.pack(">ii", 1, partition) + wire.blob(batch)
         until(lambda: request(wire.PRODUCE, 7, body)[len(self.one) + 8:].startswith(wire.NO_ERROR), "the write")
 
     def configure(self, name, value):

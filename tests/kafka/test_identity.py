@@ -369,6 +369,23 @@ def test_expired_offsets_are_no_warning_if_another_partition_has_its_record():
         assert s.ok(*ONCE).err == ""
 
 
+def test_a_compacted_topic_that_is_refilled_with_old_timestamps_is_a_warning_although_another_partition_has_its_record():
+    topic = Topic(2)
+    event = {"specversion": "1.0", "id": "copied", "source": "kcat", "type": "pedido.outro"}
+    copied = batch_of_one("z", json.dumps(event), {"content-type": "application/cloudevents+json"}, int(time.time() * 1000))
+    with Service(topic.settings(consume={})) as s:
+        compact_eagerly(topic)
+        topic.write_batch(copied, 1)
+        handle_old_records(topic, s)
+        recreate(topic, s)
+        compact_eagerly(topic)
+        topic.write_batch(copied, 1)
+        write_abc(topic, "new", -AHEAD_S)
+        write_keyed(topic, "c", "last")
+        await_compaction(topic, 2)
+        assert UNVERIFIED in s.ok(*ONCE).err, s.orders()
+
+
 @on_both_stores
 def test_a_renamed_group_warns_of_a_recreated_topic_and_not_of_retention(postgres):
     topic = Topic(1)

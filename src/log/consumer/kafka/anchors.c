@@ -39,11 +39,12 @@ void trilha_kafka_log_unverified(const trilha_kafka_feed *f, const trilha_kafka_
   trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.position_unverified", text, &fields);
 }
 
+/* A copy of a compacted topic has the same offsets only in the partitions that had no gaps. */
 void trilha_kafka_log_doubts(const trilha_kafka_feed *f) {
   bool is_same[TRILHA_KAFKA_TOPICS_MAX] = {0};
   const trilha_kafka_assigned *end = f->assigned + f->assigned_count;
   for (const trilha_kafka_assigned *a = f->assigned; a < end; a++)
-    is_same[a->topic] |= a->doubt == TRILHA_KAFKA_OFFSET_EXPIRED;
+    is_same[a->topic] |= a->doubt == TRILHA_KAFKA_OFFSET_EXPIRED && !is_compacted(f, a);
   for (const trilha_kafka_assigned *a = f->assigned; a < end; a++)
     if (a->doubt == TRILHA_KAFKA_UNVERIFIED && !is_same[a->topic])
       trilha_kafka_log_unverified(
