@@ -9,23 +9,19 @@ Sink sink = new();
 framework.GetDiscoverer(new ReflectionAssemblyInfo(assembly)).Find(false, sink, new DefaultOptions());
 await sink.Discovered.Task;
 var chosen = sink.Cases.Where(test => !args.Any(test.DisplayName.Contains) && !test.Traits.ContainsKey("Suite"));
-var first = await RunAsync(chosen, sink);
 
-var repeated = sink.FailedByWine;
-var failed = first.TestsFailed - repeated.Count + (await RunAsync(repeated, new())).TestsFailed;
-Console.WriteLine($"{first.TestsRun} ran, {failed} failed, {first.TestsSkipped} skipped, {repeated.Count} repeated");
+// If data arrives while the thread that began an asynchronous read exits, Wine 8 completes the read with 0 bytes.
+// Without a synchronization context, xunit continues a test on a new thread, which exits at the test's next await.
+// The threads of this context never exit. There are enough of them for tests that block some.
+SynchronizationContext.SetSynchronizationContext(new MaxConcurrencySyncContext(32));
+framework.GetExecutor(assembly.GetName()).RunTests([.. chosen], sink, new DefaultOptions());
+var result = await sink.Finished.Task;
+Console.WriteLine($"{result.TestsRun} ran, {result.TestsFailed} failed, {result.TestsSkipped} skipped");
 Environment.Exit(0);
-
-Task<ITestAssemblyFinished> RunAsync(IEnumerable<ITestCase> cases, Sink results)
-{
-    framework.GetExecutor(assembly.GetName()).RunTests([.. cases], results, new DefaultOptions());
-    return results.Finished.Task;
-}
 
 internal sealed class Sink : IMessageSink
 {
     public List<ITestCase> Cases { get; } = [];
-    public List<ITestCase> FailedByWine { get; } = [];
     public TaskCompletionSource Discovered { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     public TaskCompletionSource<ITestAssemblyFinished> Finished { get; } =
         new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -46,8 +42,6 @@ internal sealed class Sink : IMessageSink
             case IFailureInformation failure:
                 var test = message as ITestFailed;
                 var text = string.Join(' ', [.. failure.Messages, .. failure.StackTraces]).ReplaceLineEndings(" ");
-                if (test is not null && IsWineReadError(text))
-                    FailedByWine.Add(test.TestCase);
                 Console.WriteLine($"failed: {test?.Test.DisplayName}: {text}");
                 break;
             case ITestAssemblyFinished finished:
@@ -56,10 +50,6 @@ internal sealed class Sink : IMessageSink
         }
         return true;
     }
-
-    // In about one PostgreSQL case of 100, Wine 8 ends an asynchronous read of Npgsql early, also without Trilha's DLL.
-    private static bool IsWineReadError(string text) =>
-        text.Contains(new EndOfStreamException().Message) && text.Contains("NpgsqlReadBuffer");
 }
 
 internal sealed class DefaultOptions : ITestFrameworkDiscoveryOptions, ITestFrameworkExecutionOptions
