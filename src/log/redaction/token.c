@@ -1,6 +1,6 @@
 /* redaction: the token that stands for a hashed leaf, "h1:<kid>:<22 base64url>". What goes into the MAC is fixed by
- * docs/adr on the hash pointer and docs/event-log/redaction.md: changing it breaks the equality of old and new tokens, so
- * it takes a new prefix (h2). */
+ * docs/adr on the hash pointer and docs/event-log/redaction.md: changing it breaks the equality of old and new tokens,
+ * so it takes a new prefix (h2). */
 #include "base/assert.h"
 #include "base/error.h"
 #include "json/number.h"

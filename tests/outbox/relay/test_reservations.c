@@ -169,7 +169,8 @@ static void the_relay_reads_a_large_payload_itself(void **state) {
   handlers *h = started(state);
   trilha_message m = trilha_producer_message("acme", "1");
   memset(payload, '\n', sizeof payload);
-  memcpy(payload, "{}", strlen("{}"));
+  payload[0] = '{';
+  payload[1] = '}';
   m.payload = (trilha_text){payload, sizeof payload};
   save s = begin_with(h, &m);
   assert_true(leases(h, &s, FIRST));
