@@ -5,7 +5,7 @@ import itertools
 from chance import chance
 from registry import IMPOSSIBLE, OPERATIONS
 
-EARLIER_RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0")
+EARLIER_RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
 MANY_PAIRS, LEAST_AIMED_SHARE = 1000, 0.2
 
 
