@@ -88,6 +88,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20270103122000_causes.sql',
     '../../../sql/postgres/migrations/20270103230000_routines.sql',
     '../../../sql/postgres/migrations/20270103235959_needs_0_3_0.sql',
+    '../../../sql/postgres/migrations/20270104230000_routines.sql',
+    '../../../sql/postgres/migrations/20270104235959_needs_0_7_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -177,6 +179,8 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20270103122000_outbox_causes.sql',
     '../../../sql/postgres/outbox/20270103230000_outbox_routines.sql',
     '../../../sql/postgres/outbox/20270103235959_needs_0_3_0.sql',
+    '../../../sql/postgres/outbox/20270104230000_outbox_routines.sql',
+    '../../../sql/postgres/outbox/20270104235959_needs_0_7_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

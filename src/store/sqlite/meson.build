@@ -77,6 +77,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20270103120500_kafka_anchor_times.sql',
     '../../../sql/sqlite/migrations/20270103122000_causes.sql',
     '../../../sql/sqlite/migrations/20270103235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/migrations/20270104235959_needs_0_7_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -145,6 +146,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20270103121000_outbox_handler_places.sql',
     '../../../sql/sqlite/outbox/20270103122000_outbox_causes.sql',
     '../../../sql/sqlite/outbox/20270103235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/outbox/20270104235959_needs_0_7_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
