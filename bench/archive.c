@@ -205,8 +205,8 @@ static pid_t start_archiver(const bench *b, const char *before) {
   if (child != 0) return child;
   trilha_error error = {0};
   trilha *handle = open_log(b, false);
-  const trilha_archive_options where = {.size = sizeof where, .location = b->location};
-  const trilha_archive_job job = {.size = sizeof job, .before = before};
+  const trilha_archive_options where = {.location = b->location};
+  const trilha_archive_job job = {.before = before};
   check(trilha_archive_configure(handle, &where, &error), &error);
   check(trilha_archive_run(handle, &job, &error), &error);
   _exit(0);
@@ -214,7 +214,7 @@ static pid_t start_archiver(const bench *b, const char *before) {
 
 static trilha_log_status status_of(const bench *b) {
   trilha_error error = {0};
-  trilha_log_status status = {.size = sizeof status};
+  trilha_log_status status = {0};
   trilha *handle = open_log(b, false);
   check(trilha_log_get_status(handle, &status, &error), &error);
   trilha_close(handle);

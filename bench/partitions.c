@@ -51,7 +51,7 @@ static void fill(event_log *log, long months, long events) {
   static const char schema[] = "{\"type\":\"object\",\"properties\":{\"pedido\":{\"x-redacao\":\"manter\"}}}";
   const trilha_type_version version = {.tipo = type, .versao = TRILHA_TEXT("1.0.0"), .schema = TRILHA_TEXT(schema)};
   const trilha_options options = {.store_url = log->url, .create = true, .unsafe_no_fsync = true};
-  const trilha_partition_job job = {.size = sizeof job};
+  const trilha_partition_job job = {0};
   const long shares = months > 0 ? months : 1;
   trilha_error error = {0};
   char sql[TEXT_SIZE];

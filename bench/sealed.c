@@ -47,7 +47,7 @@ static const char *named(bench *b, const char *measure) {
 }
 
 static void open_log(bench *b) {
-  const trilha_sealing_options sealing = {.size = sizeof sealing, .erasure_ledger = "ledger"};
+  const trilha_sealing_options sealing = {.erasure_ledger = "ledger"};
   trilha_close(b->handle);
   must(b, trilha_open(&b->options, &b->handle, &b->error));
   must(b, trilha_sealing_configure(b->handle, &sealing, &b->error));
@@ -164,8 +164,7 @@ static void compare_replays(bench *b) {
 
 /* Returns the milliseconds beyond the erasure's wait. */
 static double erase(bench *b, const char *subject, const trilha_text *list, size_t count) {
-  const trilha_subject_request request = {.size = sizeof request,
-                                          .subject = trilha_text_of(subject),
+  const trilha_subject_request request = {.subject = trilha_text_of(subject),
                                           .reason = trilha_text_of("benchmark"),
                                           .force = true,
                                           .subjects = list,
@@ -254,8 +253,7 @@ static void measure_cache(bench *b, long subjects) {
 static void register_type(bench *b, const char *tipo, const char *schema) {
   const trilha_type_version version = {
       .tipo = trilha_text_of(tipo), .versao = trilha_text_of("1.0.0"), .schema = trilha_text_of(schema)};
-  const trilha_sealed_grant grant = {sizeof grant, trilha_text_of("bench"), version.tipo,
-                                     .reason = trilha_text_of("benchmark")};
+  const trilha_sealed_grant grant = {trilha_text_of("bench"), version.tipo, .reason = trilha_text_of("benchmark")};
   must(b, trilha_registry_apply(b->handle, &version, 1, false, trilha_text_of("bench"), NULL, &b->error));
   must(b, trilha_sealed_grant_add(b->handle, &grant, &b->error));
 }

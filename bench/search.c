@@ -38,10 +38,9 @@ static double search_us(trilha *log, const question *q, int64_t id) {
   char by_id[TEXT_SIZE];
   (void)snprintf(by_id, sizeof by_id, "demanda_id=d-%lld", (long long)id);
   const trilha_text where[] = {trilha_text_of(by_id), trilha_text_of(q->condition)};
-  const trilha_search search = {.size = sizeof search,
-                                .where = q->by_id ? where : where + 1,
+  const trilha_search search = {.where = q->by_id ? where : where + 1,
                                 .where_count = q->by_id && q->condition != NULL ? 2 : 1};
-  trilha_search_result result = {.size = sizeof result};
+  trilha_search_result result = {0};
   trilha_error error = {0};
   int found = 0;
   const int64_t begin = trilha_clock_monotonic_ns();

@@ -23,15 +23,14 @@ static trilha_status subscribe(trilha_async *async, const char *tipo, const char
 }
 
 static void acknowledge(trilha_async *async, uint64_t delivery, const trilha_error *error) {
-  const trilha_async_failure failure = {.size = sizeof failure, .message = trilha_text_of(error->text)};
+  const trilha_async_failure failure = {.message = trilha_text_of(error->text)};
   trilha_async_ack(async, delivery, error->status == TRILHA_OK ? NULL : &failure, NULL);
 }
 
 /* Begins billing's handler. The publish's token is the delivery that waits for it. */
 static void invoice(trilha_async *async, const trilha_async_item *order) {
   const trilha_event *event = order->events;
-  const trilha_async_parent parent = {.size = sizeof parent,
-                                      .delivery = order->delivery,
+  const trilha_async_parent parent = {.delivery = order->delivery,
                                       .depth = order->depth,
                                       .event_id = trilha_text_of(event->event_id),
                                       .correlacao_id = trilha_text_of(event->correlacao_id),

@@ -11,7 +11,6 @@ enum { TRILHA_CAUSE_TEXT_MAX = 300 /**< bytes that are kept of a class, and of a
 
 /** An exception's class and the application's frame that threw it. Both describe code, so they need no reveal. */
 typedef struct trilha_cause {
-  size_t size;             /**< set by the library */
   trilha_text id;          /**< 12 hexadecimal digits that depend only on the next two, or TRILHA_CAUSE_NONE */
   trilha_text error_class; /**< absent with TRILHA_CAUSE_NONE */
   trilha_text location;    /**< such as "Ship.HandleAsync (Ship.cs:42)"; may be absent */

@@ -39,7 +39,7 @@ static int fail(const trilha_error *error) {
 }
 
 static void print_lost(trilha *handle) {
-  trilha_lost_events lost = {.size = sizeof lost};
+  trilha_lost_events lost = {0};
   trilha_error error = {0};
   int64_t last = 0;
   if (trilha_last_sequence(handle, &last, &error) == TRILHA_OK &&

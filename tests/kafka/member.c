@@ -150,8 +150,7 @@ int main(int argc, char **argv) {
                                        .lease_ms = 6000,
                                        .guarantee = atomic ? TRILHA_GUARANTEE_ATOMIC : TRILHA_GUARANTEE_DURABLE,
                                        .once = once};
-  const trilha_handler_options more = {.size = sizeof more,
-                                       .retry_attempts = number_of("RETRY_ATTEMPTS"),
+  const trilha_handler_options more = {.retry_attempts = number_of("RETRY_ATTEMPTS"),
                                        .retry_delay_ms = number_of("RETRY_DELAY_MS"),
                                        .retry_max_delay_ms = number_of("RETRY_DELAY_MS"),
                                        .concurrency = number_of("CONCURRENCY")};

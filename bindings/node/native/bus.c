@@ -25,7 +25,6 @@ static trilha_status publish_with(node_session *session, trilha_publication *pub
   publication->traceparent = node_text(more, "traceparent");
   publication->tracestate = node_text(more, "tracestate");
   const trilha_async_parent parent = {
-      .size = sizeof parent,
       .delivery = (uint64_t)node_integer(more, "parentDelivery"),
       .depth = node_unsigned(more, "parentDepth"),
       .event_id = node_text(more, "parentEventId"),
@@ -86,8 +85,7 @@ static napi_value register_handler(napi_env env, napi_callback_info info, regist
 }
 
 static trilha_handler_options handler_options(node_arguments *arguments) {
-  return (trilha_handler_options){.size = sizeof(trilha_handler_options),
-                                  .retry_attempts = node_flag(arguments, "retryForever")
+  return (trilha_handler_options){.retry_attempts = node_flag(arguments, "retryForever")
                                                         ? TRILHA_RETRY_FOREVER
                                                         : node_unsigned(arguments, "retryAttempts"),
                                   .retry_delay_ms = node_unsigned(arguments, "retryDelayMs"),
@@ -244,8 +242,7 @@ napi_value node_ack(napi_env env, napi_callback_info info) {
     return acknowledge(env, session, argv[1], NULL);
   node_arguments arguments;
   (void)node_arguments_init(&arguments, env, argv[2]); /* without memory it is a failure without a text */
-  const trilha_async_failure failure = {.size = sizeof failure,
-                                        .message = node_text(&arguments, "message"),
+  const trilha_async_failure failure = {.message = node_text(&arguments, "message"),
                                         .stack = node_text(&arguments, "stack"),
                                         .error_class = node_text(&arguments, "errorClass"),
                                         .error_location = node_text(&arguments, "errorLocation"),
@@ -291,7 +288,7 @@ napi_value node_counts(napi_env env, napi_callback_info info) {
   node_session *session = node_session_of(env, info, argv, 1, true);
   if (session == NULL) return NULL;
   trilha_error error = {0};
-  trilha_async_counts counts = {.size = sizeof counts};
+  trilha_async_counts counts = {0};
   trilha_status status = trilha_async_count(session->async, &counts, &error);
   if (status != TRILHA_OK) return outcome(env, status, &error);
   napi_create_object(env, &object);

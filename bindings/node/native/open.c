@@ -19,7 +19,6 @@ trilha_status node_open(node_session *session, node_arguments *arguments, trilha
       .unsafe_no_fsync = node_flag(arguments, "unsafeNoFsync"),
   };
   const trilha_async_options async_options = {
-      .size = sizeof async_options,
       .publishes_max = node_unsigned(arguments, "maxPendingPublishes"),
       .publish_bytes_max = (size_t)node_integer(arguments, "maxPendingPublishBytes"),
       .deliveries_max = node_unsigned(arguments, "maxPendingDeliveries"),

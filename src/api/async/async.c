@@ -12,7 +12,6 @@
 #include "async/async_internal.h"
 #include "base/error.h"
 #include "base/exit.h"
-#include "base/sized.h"
 #include "base/wait.h"
 #include "os/os.h"
 
@@ -218,5 +217,6 @@ trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_c
   for (const trilha_async_task *task = async->tasks; task != NULL; task = task->next)
     counts.resuming += task->consumer != NULL && trilha_consumer_is_resuming(task->consumer);
   pthread_mutex_unlock(&async->mutex);
-  return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_async_counts", error);
+  *ret_counts = counts;
+  return TRILHA_OK;
 }

@@ -7,7 +7,6 @@
 
 #include "async/async_internal.h"
 #include "base/error.h"
-#include "base/sized.h"
 #include "os/os.h"
 #include "relay/sending.h"
 
@@ -399,10 +398,9 @@ static void count_late_result(trilha_async *async, uint64_t id) {
 
 trilha_status trilha_async_ack(trilha_async *async, uint64_t delivery, const trilha_async_failure *failure,
                                trilha_error *error) {
-  trilha_async_failure own;
+  trilha_async_failure own = failure != NULL ? *failure : (trilha_async_failure){0};
   trilha_async_ended ended = {0};
   trilha_status status = trilha_async_check(async, true, "", error);
-  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, failure, "trilha_async_failure", error);
   if (status == TRILHA_OK && (unsigned)own.outcome > TRILHA_ASYNC_NO_HANDLER)
     status = trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "outcome must be a trilha_async_outcome");
   if (status != TRILHA_OK) return status;

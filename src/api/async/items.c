@@ -5,7 +5,6 @@
 #include "os/os.h"
 
 void trilha_async_post(trilha_async *async, trilha_async_node *take_node) {
-  take_node->item.size = sizeof take_node->item;
   take_node->next = NULL;
   *(async->last == NULL ? &async->first : &async->last->next) = take_node;
   async->last = take_node;
@@ -13,7 +12,6 @@ void trilha_async_post(trilha_async *async, trilha_async_node *take_node) {
 }
 
 void trilha_async_post_before(trilha_async *async, trilha_async_node **at, trilha_async_node *take_node) {
-  take_node->item.size = sizeof take_node->item;
   take_node->next = *at;
   *at = take_node;
   async->items++;

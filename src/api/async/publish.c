@@ -7,7 +7,6 @@
 
 #include "async/async_internal.h"
 #include "base/error.h"
-#include "base/sized.h"
 #include "os/os.h"
 
 enum {
@@ -81,9 +80,8 @@ static void inherit(trilha_publication *p, const trilha_async_parent *parent) {
 
 trilha_status trilha_async_publish(trilha_async *async, const trilha_publication *publication,
                                    const trilha_async_parent *parent, uint64_t token, trilha_error *error) {
-  trilha_async_parent own;
+  trilha_async_parent own = parent != NULL ? *parent : (trilha_async_parent){0};
   trilha_status status = trilha_async_check_log(async, publication != NULL, "the publication", error);
-  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, parent, "trilha_async_parent", error);
   if (status != TRILHA_OK) return status;
   const unsigned depth = parent == NULL ? 0 : own.depth + (own.depth <= TRILHA_NESTED_PUBLISH_MAX);
   status = trilha_bus_check_depth(depth, error);

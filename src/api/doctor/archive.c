@@ -15,8 +15,7 @@ static trilha_status stop_at_problem(void *user, const trilha_archive_part *part
 /* False: a problem was reported, or the settings of an archive that has no files yet cannot be used here. */
 static bool check_files(trilha_doctor *d, bool any) {
   trilha_error problem = {0}, error = {0};
-  const trilha_archive_job job = {
-      .size = sizeof job, .quick = true, .trust_listing = true, .visit = stop_at_problem, .user = &problem};
+  const trilha_archive_job job = {.quick = true, .trust_listing = true, .visit = stop_at_problem, .user = &problem};
   const trilha_doctor_declared *declared = &d->options->declared;
   trilha_status status =
       declared->use_archive == NULL ? TRILHA_OK : declared->use_archive(declared->user, d->log, &error);
@@ -46,11 +45,10 @@ static void fix_at(trilha_doctor *d, const char *subcommand, const char *option,
 /* The fixes that change the archive's owner or accept a loss are dry runs: only a person knows whether they are right.
  */
 static void check_location(trilha_doctor *d, bool configured) {
-  trilha_archive_location place = {.size = sizeof place};
+  trilha_archive_location place = {0};
   trilha_error refusal = {0}, error = {0};
   int64_t newer = 0;
-  const trilha_archive_job job = {
-      .size = sizeof job, .dry_run = true, .quick = true, .visit = add_events, .user = &newer};
+  const trilha_archive_job job = {.dry_run = true, .quick = true, .visit = add_events, .user = &newer};
   const bool accepted = trilha_archive_check_location(d->log, &place, &refusal) == TRILHA_OK;
   const bool detached = strcmp(place.state, "detached") == 0;
   if (detached && !configured) return;
@@ -108,7 +106,7 @@ static trilha_status report_unfinished(void *user, const trilha_archive_part *pa
 
 void trilha_doctor_archive(trilha_doctor *d) {
   const bool configured = d->options->declared.archives;
-  trilha_log_status log = {.size = sizeof log};
+  trilha_log_status log = {0};
   trilha_error error = {0};
   if (trilha_log_get_status(d->log, &log, &error) != TRILHA_OK) {
     trilha_doctor_report_error(d, &error);

@@ -38,10 +38,9 @@ static trilha_status report_notice(void *user, const trilha_archive_notice *noti
 
 void trilha_doctor_attachments(trilha_doctor *d) {
   trilha_error error = {0};
-  trilha_log_status log = {.size = sizeof log};
+  trilha_log_status log = {0};
   inspection i = {d, .configured = d->options->declared.archives};
-  trilha_archive_job job = {
-      .size = sizeof job, .before = d->options->declared.archive_before, .notice = report_notice, .user = &i};
+  trilha_archive_job job = {.before = d->options->declared.archive_before, .notice = report_notice, .user = &i};
   const trilha_doctor_declared *declared = &d->options->declared;
   if (declared->is_set != NULL && declared->is_set(declared->user, "archive", NULL, "ids_days"))
     job.ids_ms = TRILHA_ARCHIVE_IDS_MS_MIN; /* the obstacles are the same for any age */

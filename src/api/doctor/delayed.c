@@ -4,7 +4,7 @@
 #include "doctor/check.h"
 
 void trilha_doctor_delayed(trilha_doctor *d) {
-  trilha_delayed_counts counts = {.size = sizeof counts};
+  trilha_delayed_counts counts = {0};
   trilha_error error = {0};
   if (trilha_outbox_delayed_count(d->outbox, &counts, &error) != TRILHA_OK) {
     /* An outbox that is not upgraded has none, and the check of its version reports it. */

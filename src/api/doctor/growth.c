@@ -108,7 +108,7 @@ static trilha_status report_table(void *user, const char *table, int64_t rows, i
 }
 
 void trilha_doctor_growth(trilha_doctor *d) {
-  growth g = {d, {.size = sizeof g.scheduled, .purge = {.messages_ms = -1, .inbox_ms = -1}}};
+  growth g = {d, {.purge = {.messages_ms = -1, .inbox_ms = -1}}};
   trilha_error error = {0}, ignored = {0};
   d->reported++; /* a line only for a table that grows */
   if (d->options->quick) return;

@@ -69,11 +69,10 @@ static trilha_status check_event(void *user, const trilha_event *event, trilha_e
 
 /* Reads no archived event: the archive has its own check, which also gives the handle its credentials. */
 static trilha_status check_tokens(trilha_doctor *d, const trilha_keyring *keyring, trilha_error *error) {
-  trilha_log_status log = {.size = sizeof log};
+  trilha_log_status log = {0};
   const trilha_status status = trilha_log_get_status(d->log, &log, error);
   if (status != TRILHA_OK || log.first_sequence == 0) return status;
-  const trilha_events_browse_filter filter = {
-      .size = sizeof filter, .since = log.first_sequence - 1, .limit = NEWEST_EVENTS};
+  const trilha_events_browse_filter filter = {.since = log.first_sequence - 1, .limit = NEWEST_EVENTS};
   int64_t next = 0;
   return trilha_events_browse(d->log, &filter, check_event, &(token_check){d, keyring}, &next, NULL, error);
 }

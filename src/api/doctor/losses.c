@@ -55,7 +55,7 @@ void trilha_doctor_losses(trilha_doctor *d, bool has_lanes) {
 }
 
 void trilha_doctor_receiver(trilha_doctor *d) {
-  trilha_receiver_history history = {.size = sizeof history};
+  trilha_receiver_history history = {0};
   trilha_error error = {0};
   const trilha_status status =
       trilha_receiver_history_read(d->outbox != NULL ? NULL : d->log, d->outbox, &history, &error);

@@ -3,7 +3,7 @@
 #include "trilha/partition.h"
 
 void trilha_doctor_partitions(trilha_doctor *d) {
-  trilha_partition_state state = {.size = sizeof state};
+  trilha_partition_state state = {0};
   trilha_error error = {0};
   if (trilha_log_get_partition_state(d->log, &state, &error) != TRILHA_OK) {
     trilha_doctor_report_error(d, &error);

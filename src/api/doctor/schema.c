@@ -187,7 +187,7 @@ static void ask_later_outbox(void *user, const trilha_doctor_outbox *where) {
   const trilha_outbox_options options = {where->url, where->schema, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
   trilha_outbox *outbox = NULL;
   trilha_restore *restore = NULL;
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   trilha_error error = {0};
   bool unreconciled = false;
   trilha_status status = trilha_outbox_open(&options, &outbox, &error);
@@ -241,7 +241,7 @@ static void report_unreadable_identity(trilha_doctor *d, const char *identity) {
 }
 
 void trilha_doctor_restore(trilha_doctor *d) {
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   if (!read_restore_state(d, &state)) return;
   if (state.unused_backup) {
     fix_by_restore_step(d, "restore begin --reason 'database restored'");
@@ -279,7 +279,7 @@ void trilha_doctor_restore(trilha_doctor *d) {
 }
 
 void trilha_doctor_counters(trilha_doctor *d) {
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   if (!read_restore_state(d, &state)) return;
   if (state.sequences_behind > 0) {
     trilha_doctor_fix(d, "restore acknowledge --reason 'sequences were behind'");

@@ -93,11 +93,8 @@ static trilha_status report_outbox(void *user, const trilha_subject_record *reco
 static void check_outboxes(trilha_doctor *d, trilha *log) {
   const trilha_doctor_declared *declared = &d->options->declared;
   trilha_subject_source *sources = calloc(declared->outbox_count + 1, sizeof *sources);
-  const trilha_subject_scope scope = {.size = sizeof scope,
-                                      .sources = sources,
-                                      .source_count = declared->outbox_count,
-                                      .visit = report_outbox,
-                                      .user = d};
+  const trilha_subject_scope scope = {
+      .sources = sources, .source_count = declared->outbox_count, .visit = report_outbox, .user = d};
   trilha_error error = {0};
   for (size_t i = 0; sources != NULL && i < declared->outbox_count; i++)
     sources[i] =
@@ -109,10 +106,9 @@ static void check_outboxes(trilha_doctor *d, trilha *log) {
 }
 
 void trilha_doctor_subject_keys(trilha_doctor *d) {
-  trilha_subject_keys_state s = {.size = sizeof s};
+  trilha_subject_keys_state s = {0};
   trilha_options options = {.store_url = d->options->store_url, .keyring = d->options->keyring};
-  const trilha_sealing_options sealing = {.size = sizeof sealing,
-                                          .key_database = d->options->declared.key_database,
+  const trilha_sealing_options sealing = {.key_database = d->options->declared.key_database,
                                           .erasure_ledger = d->options->declared.erasure_ledger};
   trilha_error error = {0};
   trilha *log = NULL;

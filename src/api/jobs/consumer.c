@@ -155,7 +155,7 @@ static trilha_status has_due_event(const consumer *c, const trilha_consumer_stat
 
 static trilha_status consumer_caught_up(trilha_job *job, trilha_error *error) {
   consumer c;
-  trilha_async_counts counts = {.size = sizeof counts};
+  trilha_async_counts counts = {0};
   trilha_status status = read_consumer(job, true, &c, error);
   if (status != TRILHA_OK) return status;
   status = trilha_async_count(job->caller.async, &counts, error);

@@ -12,7 +12,7 @@ static trilha_status open_at(const trilha_hosted *h, const char *url, trilha **r
   const trilha_hosted_erasures *e = &h->erasures;
   const trilha_options options = {
       .store_url = url, .keyring = e->keyring, .user = "application", .diagnostics = h->outbox.diagnostics};
-  const trilha_sealing_options sealing = {.size = sizeof sealing, .erasure_ledger = e->ledger.data};
+  const trilha_sealing_options sealing = {.erasure_ledger = e->ledger.data};
   const trilha_status status = e->open(&options, e->keys, ret_log, err);
   return status == TRILHA_OK ? trilha_sealing_configure(*ret_log, &sealing, err) : status;
 }
@@ -65,7 +65,7 @@ static void check_keyring(const trilha_hosted *h) {
 
 trilha_status trilha_hosted_use_ledger(trilha_hosted *hosted, trilha_error *err) {
   const trilha_hosted_erasures *e = &hosted->erasures;
-  trilha_relay_ledger ledger = {.size = sizeof ledger, .log = hosted->job.handle, .open = open_log, .user = hosted};
+  trilha_relay_ledger ledger = {.log = hosted->job.handle, .open = open_log, .user = hosted};
   if (ledger.log != NULL) return trilha_relay_use_ledger(hosted->relay, &ledger, err);
   const trilha_status status = read_option(hosted, err);
   const bool has_keys = e->keyring != NULL || e->keys.data != NULL;

@@ -106,8 +106,7 @@ static trilha_status last_event_id(trilha_job *job, trilha_error *error) {
 }
 
 static trilha_status search_events(trilha_job *job, trilha_error *error) {
-  trilha_search search = {.size = sizeof search,
-                          .tipo = trilha_job_text(job, "tipo"),
+  trilha_search search = {.tipo = trilha_job_text(job, "tipo"),
                           .origem = trilha_job_text(job, "origem"),
                           .correlacao_id = trilha_job_text(job, "correlacao_id"),
                           .tenant_id = trilha_job_text(job, "tenant_id"),

@@ -39,7 +39,7 @@ static bool goes_on(void *user, const trilha_retention_result *so_far) {
 /* The outbox lets one process purge in each interval. */
 static trilha_status purge(trilha_hosted *h, trilha_error *err) {
   trilha_outbox_options where = h->outbox;
-  trilha_retention_result result = {.size = sizeof result};
+  trilha_retention_result result = {0};
   trilha_outbox *outbox = NULL;
   trilha_fields fields = {0};
   where.url = h->purge_url;

@@ -76,7 +76,7 @@ static trilha_status write_log(trilha *log, trilha_buffer *out, trilha_error *er
   trilha_dead_letter_statistics *letters = NULL;
   trilha_consumer_states *consumers = NULL;
   trilha_restore *restore = NULL;
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   trilha_status status = trilha_last_sequence(log, &last_sequence, error);
   if (status == TRILHA_OK) status = trilha_dead_letter_stats(log, &letters, error);
   if (status == TRILHA_OK) status = trilha_consumers_list(log, (trilha_text){NULL, 0}, &consumers, error);

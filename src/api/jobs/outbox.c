@@ -109,7 +109,7 @@ static trilha_status add_destination(void *out, const trilha_outbox_standing *st
 
 /* A delayed message that is due may go to any destination. It is counted first, because it moves into a lane. */
 static trilha_status list_busy(trilha_outbox *outbox, trilha_buffer *out, trilha_error *error) {
-  trilha_delayed_counts delayed = {.size = sizeof delayed};
+  trilha_delayed_counts delayed = {0};
   const trilha_status status = trilha_outbox_delayed_count(outbox, &delayed, error);
   return status == TRILHA_OK
              ? trilha_outbox_status(outbox, delayed.late_us > 0 ? add_destination : add_busy, out, error)

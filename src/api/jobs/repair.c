@@ -41,8 +41,7 @@ static trilha_status retry_dead_message(trilha_job *job, trilha_error *error) {
                                              .destination = trilha_job_text(job, "destination"),
                                              .user = trilha_job_text(job, "user"),
                                              .reason = trilha_job_text(job, "reason")};
-  const trilha_outbox_retry_options options = {.size = sizeof options,
-                                               .operation = &operation,
+  const trilha_outbox_retry_options options = {.operation = &operation,
                                                .retry_ms = trilha_job_integer(job, "retryMs"),
                                                .allow_old = trilha_job_flag(job, "allowOld")};
   int64_t old = 0;
@@ -175,8 +174,7 @@ static trilha_status discard_message(trilha_job *job, trilha_error *error) {
 }
 
 static trilha_status resend_messages(trilha_job *job, trilha_error *error) {
-  trilha_outbox_resend_options options = {.size = sizeof options,
-                                          .destination = trilha_job_required(job, "destination"),
+  trilha_outbox_resend_options options = {.destination = trilha_job_required(job, "destination"),
                                           .message_id = trilha_job_text(job, "message_id"),
                                           .since = trilha_job_text(job, "since"),
                                           .tenant_id = trilha_job_text(job, "tenant_id"),
@@ -186,7 +184,7 @@ static trilha_status resend_messages(trilha_job *job, trilha_error *error) {
                                           .retry_ms = trilha_job_integer(job, "retryMs"),
                                           .allow_old = trilha_job_flag(job, "allowOld")};
   if (options.retry_ms == 0) options.retry_ms = TRILHA_JOB_RETRY_MS;
-  trilha_outbox_resend_counts counts = {.size = sizeof counts};
+  trilha_outbox_resend_counts counts = {0};
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_resend(job->outbox, &options, &counts, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_resend, &options, &counts);

@@ -17,7 +17,6 @@ bool trilha_job_retention(trilha_job *job, trilha_retention *ret_retention) {
                      "retention must be true, false or an object of periods");
   if (!defaults && !trilha_job_is_object(job, "retention")) return false;
   *ret_retention = (trilha_retention){
-      .size = sizeof *ret_retention,
       .purge = {.messages_ms = period(job, "retention.messagesMs", defaults ? MESSAGES_DAYS * TRILHA_JOB_DAY_MS : -1),
                 .inbox_ms = period(job, "retention.inboxMs", defaults ? INBOX_DAYS * TRILHA_JOB_DAY_MS : -1),
                 .retry_ms = period(job, "retention.retryMs", TRILHA_JOB_RETRY_MS),
@@ -33,7 +32,7 @@ bool trilha_job_retention(trilha_job *job, trilha_retention *ret_retention) {
 
 static trilha_status purge_outbox(trilha_job *job, trilha_error *error) {
   trilha_retention retention = {0};
-  trilha_retention_result result = {.size = sizeof result};
+  trilha_retention_result result = {0};
   if (!trilha_job_retention(job, &retention))
     trilha_error_set(&job->invalid, TRILHA_USAGE, "ARGUMENT_INVALID", "retention is required");
   retention.purge.dry_run = trilha_job_flag(job, "dryRun");

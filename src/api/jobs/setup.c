@@ -35,7 +35,6 @@ static trilha_status configure_archive(trilha_job *job, trilha_error *error) {
                        "credentialProcess must be texts without U+0000");
   }
   const trilha_archive_options options = {
-      .size = sizeof options,
       .location = trilha_job_string(job, "location"),
       .endpoint = trilha_job_string(job, "endpoint"),
       .region = trilha_job_string(job, "region"),

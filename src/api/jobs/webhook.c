@@ -19,8 +19,7 @@ trilha_status trilha_hosted_add_webhook(trilha_hosted *hosted, trilha_job *item,
                                     .authorization = trilha_job_string(item, "webhooks.authorization"),
                                     .ca_file = trilha_job_string(item, "webhooks.caFile"),
                                     .diagnostics = trilha_hosted_diagnostics(hosted)};
-  trilha_webhook_settings settings = {.size = sizeof settings,
-                                      .proxy = trilha_job_string(item, "webhooks.proxy"),
+  trilha_webhook_settings settings = {.proxy = trilha_job_string(item, "webhooks.proxy"),
                                       .id_per_revision = trilha_job_flag(item, "webhooks.idPerRevision")};
   (void)trilha_job_required(item, "webhooks.url");
   (void)trilha_job_required(item, "webhooks.secrets");

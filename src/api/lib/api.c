@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 #include "trilha/registry.h"
 
@@ -129,7 +128,8 @@ trilha_status trilha_lost_events_get(trilha *handle, trilha_lost_events *ret_los
   if (ret_lost == NULL) return missing(error, "the output pointer");
   const trilha_sequence_range range = trilha_store_lost_events(handle->store);
   const trilha_lost_events lost = {.first_sequence = range.first, .last_sequence = range.last};
-  return trilha_sized_write(ret_lost, &lost, sizeof lost, "trilha_lost_events", error);
+  *ret_lost = lost;
+  return TRILHA_OK;
 }
 
 trilha_status trilha_last_event_id(trilha *handle, char *out, trilha_error *error) {

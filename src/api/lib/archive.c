@@ -2,7 +2,6 @@
 #include "archive/archive.h"
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 
 enum { STATEMENT_MS = 60000 };
@@ -15,8 +14,8 @@ static trilha_status check(const trilha *handle, bool given, const char *name, t
 
 static trilha_status read_job(const trilha *handle, const trilha_archive_job *given, trilha_archive_job *job,
                               trilha_error *error) {
-  trilha_status status = trilha_handle_check(handle, error);
-  return status == TRILHA_OK ? trilha_sized_read(job, sizeof *job, given, "trilha_archive_job", error) : status;
+  *job = given != NULL ? *given : (trilha_archive_job){0};
+  return trilha_handle_check(handle, error);
 }
 
 static const char *user_of(const trilha *handle) {
@@ -24,9 +23,8 @@ static const char *user_of(const trilha *handle) {
 }
 
 trilha_status trilha_archive_configure(trilha *handle, const trilha_archive_options *options, trilha_error *error) {
-  trilha_archive_options own;
+  trilha_archive_options own = options != NULL ? *options : (trilha_archive_options){0};
   trilha_status status = trilha_handle_check(handle, error);
-  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, options, "trilha_archive_options", error);
   return status == TRILHA_OK ? trilha_archive_set_options(trilha_archive_of(handle->store), &own, error) : status;
 }
 
@@ -64,12 +62,12 @@ trilha_status trilha_archive_inspect(trilha *handle, const trilha_archive_job *j
 
 trilha_status trilha_archive_check_location(trilha *handle, trilha_archive_location *ret_location,
                                             trilha_error *error) {
-  trilha_archive_location own = {.size = sizeof own};
+  trilha_archive_location own = {0};
   trilha_status status = check(handle, ret_location != NULL, "ret_location", error);
   if (status != TRILHA_OK) return status;
   status = trilha_archive_describe_place(trilha_archive_of(handle->store), &own, error);
-  const trilha_status written = trilha_sized_write(ret_location, &own, sizeof own, "trilha_archive_location", error);
-  return status == TRILHA_OK ? written : status;
+  *ret_location = own;
+  return status;
 }
 
 trilha_status trilha_archive_adopt(trilha *handle, const trilha_archive_job *job, trilha_error *error) {
@@ -87,10 +85,11 @@ trilha_status trilha_archive_recover(trilha *handle, const trilha_archive_job *j
 }
 
 trilha_status trilha_log_get_status(trilha *handle, trilha_log_status *ret_status, trilha_error *error) {
-  trilha_log_status own = {.size = sizeof own};
+  trilha_log_status own = {0};
   trilha_status status = check(handle, ret_status != NULL, "ret_status", error);
   if (status == TRILHA_OK) status = trilha_archive_log_status(trilha_archive_of(handle->store), &own, error);
-  return status == TRILHA_OK ? trilha_sized_write(ret_status, &own, sizeof own, "trilha_log_status", error) : status;
+  if (status == TRILHA_OK) *ret_status = own;
+  return status;
 }
 
 typedef struct partition_list {
@@ -100,8 +99,7 @@ typedef struct partition_list {
 
 static trilha_status visit_partition(void *user, const trilha_sql_archive_log_partitions_row *row, trilha_error *err) {
   const partition_list *list = user;
-  const trilha_log_partition_size partition = {sizeof partition, row->name, row->bounds,
-                                               row->bytes,       row->rows, row->month};
+  const trilha_log_partition_size partition = {row->name, row->bounds, row->bytes, row->rows, row->month};
   trilha_status status = list->visit(list->user, &partition);
   return status == TRILHA_OK ? status : trilha_error_set(err, status, "ARCHIVE_STOPPED", "the visitor ended the call");
 }

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "jobs/jobs.h"
 #include "lib/handle.h"
 #include "os/os.h"
@@ -70,12 +69,11 @@ static trilha_status start_with_log(trilha_async *async, trilha_options options,
 static trilha_status open_all(const trilha_options *log, const trilha_async_options *async_options,
                               trilha_async **ret_async, trilha_error *error) {
   const trilha_diagnostics sink = log == NULL ? (trilha_diagnostics){0} : log->diagnostics;
-  trilha_async_options own;
+  trilha_async_options own = async_options != NULL ? *async_options : (trilha_async_options){0};
   trilha_async *async = NULL;
   if (ret_async == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_async must not be NULL");
   if (!trilha_exit_enter_call()) return refuse_at_exit(error);
-  trilha_status status = trilha_sized_read(&own, sizeof own, async_options, "trilha_async_options", error);
-  if (status == TRILHA_OK) status = trilha_async_new(&own, &sink, &async, error);
+  trilha_status status = trilha_async_new(&own, &sink, &async, error);
   if (status == TRILHA_OK)
     status = log == NULL ? trilha_async_start_threads(async, NULL, NULL, NULL, error)
                          : start_with_log(async, *log, &own, error);

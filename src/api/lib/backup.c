@@ -2,7 +2,6 @@
 #include "trilha/backup.h"
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "base/store_url.h"
 #include "store/sqlite/backup.h"
 
@@ -18,16 +17,13 @@ static trilha_status check_store_kind(trilha_text url, trilha_error *error) {
 
 trilha_status trilha_backup(const trilha_backup_options *options, trilha_backup_result *ret_result,
                             trilha_error *error) {
-  trilha_backup_options own;
-  trilha_backup_result result = {.size = sizeof result};
-  trilha_status status = trilha_sized_read(&own, sizeof own, options, "trilha_backup_options", error);
-  /* A result struct without a size is refused before any file is written. */
-  if (status == TRILHA_OK && ret_result != NULL)
-    status = trilha_sized_write(ret_result, &result, sizeof result, "trilha_backup_result", error);
-  if (status != TRILHA_OK) return status;
+  trilha_backup_options own = options != NULL ? *options : (trilha_backup_options){0};
+  trilha_backup_result result = {0};
+  if (ret_result != NULL) *ret_result = result;
   if (own.store_url == NULL) own.store_url = "sqlite:trilha.db";
-  status = check_store_kind(trilha_text_of(own.store_url), error);
+  trilha_status status = check_store_kind(trilha_text_of(own.store_url), error);
   if (status == TRILHA_OK) status = trilha_sqlite_backup(&own, &result, error);
   if (status != TRILHA_OK || ret_result == NULL) return status;
-  return trilha_sized_write(ret_result, &result, sizeof result, "trilha_backup_result", error);
+  *ret_result = result;
+  return TRILHA_OK;
 }

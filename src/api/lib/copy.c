@@ -2,7 +2,6 @@
 #include "trilha/copy.h"
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "consumer/consumer.h"
 #include "lib/handle.h"
 #include "outbox/outbox.h"
@@ -11,8 +10,7 @@
 #include "trilha/kafka.h"
 
 static trilha_status read_options(const trilha_copy_options *given, trilha_copy_options *o, trilha_error *err) {
-  trilha_status status = trilha_sized_read(o, sizeof *o, given, "trilha_copy_options", err);
-  if (status != TRILHA_OK) return status;
+  *o = given != NULL ? *given : (trilha_copy_options){0};
   if ((o->log == NULL) == (o->outbox == NULL)) return trilha_outbox_missing(err, "exactly one of log and outbox");
   return o->log == NULL ? TRILHA_OK : trilha_handle_check(o->log, err);
 }
@@ -82,14 +80,15 @@ trilha_status trilha_copy_detach(const trilha_copy_options *options, trilha_copy
                                  trilha_error *error) {
   if (ret_counts == NULL) return trilha_outbox_missing(error, "ret_counts");
   trilha_copy_options o;
-  trilha_copy_counts counts = {.size = sizeof counts};
+  trilha_copy_counts counts = {0};
   trilha_status status = read_options(options, &o, error);
   if (status == TRILHA_OK && !o.dry_run) status = trilha_outbox_check_who(o.user, o.reason, error);
-  if (status == TRILHA_OK) status = trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_copy_counts", error);
+  if (status == TRILHA_OK) *ret_counts = counts;
   if (status == TRILHA_OK) status = read_written(&o, &counts.written, error);
   if (status == TRILHA_OK) status = detach(&o, &counts, error);
   if (status != TRILHA_OK) return status;
-  return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_copy_counts", error);
+  *ret_counts = counts;
+  return TRILHA_OK;
 }
 
 trilha_status trilha_copy_activity(const trilha_copy_options *options, int64_t *ret_mark, trilha_error *error) {

@@ -1,28 +1,28 @@
 /* lib/delayed: the calls of trilha/delayed.h that run in the caller's transaction. */
 #include "outbox/delayed.h"
 
-#include "base/sized.h"
 #include "outbox/outbox.h"
 
 /* Also checks the result's size, so that nothing is refused after the message is written. */
 static trilha_status check_enqueue(const void *connection, const char *schema, bool schema_needed,
                                    const trilha_message *message, const trilha_delay *delay,
                                    trilha_delayed *ret_delayed, trilha_due *ret_due, trilha_error *err) {
-  const trilha_delayed empty = {.size = sizeof empty};
+  const trilha_delayed empty = {0};
   trilha_status status = trilha_outbox_check_call(connection, schema, schema_needed,
                                                   message != NULL && delay != NULL && ret_delayed != NULL, err);
-  if (status == TRILHA_OK) status = trilha_sized_write(ret_delayed, &empty, sizeof empty, "trilha_delayed", err);
+  if (status == TRILHA_OK) *ret_delayed = empty;
   return status == TRILHA_OK ? trilha_outbox_read_delay(delay, ret_due, err) : status;
 }
 
 trilha_status trilha_outbox_enqueue_delayed_postgres(struct pg_conn *connection, const char *schema,
                                                      const trilha_message *message, const trilha_delay *delay,
                                                      trilha_delayed *ret_delayed, trilha_error *error) {
-  trilha_delayed own = {.size = sizeof own};
+  trilha_delayed own = {0};
   trilha_due due;
   trilha_status status = check_enqueue(connection, schema, true, message, delay, ret_delayed, &due, error);
   if (status == TRILHA_OK) status = trilha_postgres_enqueue_delayed(connection, schema, message, &due, &own, error);
-  return status == TRILHA_OK ? trilha_sized_write(ret_delayed, &own, sizeof own, "trilha_delayed", error) : status;
+  if (status == TRILHA_OK) *ret_delayed = own;
+  return status;
 }
 
 trilha_status trilha_outbox_cancel_delayed_postgres(struct pg_conn *connection, const char *schema,
@@ -37,11 +37,12 @@ trilha_status trilha_outbox_cancel_delayed_postgres(struct pg_conn *connection, 
 trilha_status trilha_outbox_enqueue_delayed_sqlite(struct sqlite3 *connection, const char *schema,
                                                    const trilha_message *message, const trilha_delay *delay,
                                                    trilha_delayed *ret_delayed, trilha_error *error) {
-  trilha_delayed own = {.size = sizeof own};
+  trilha_delayed own = {0};
   trilha_due due;
   trilha_status status = check_enqueue(connection, schema, false, message, delay, ret_delayed, &due, error);
   if (status == TRILHA_OK) status = trilha_sqlite_enqueue_delayed(connection, schema, message, &due, &own, error);
-  return status == TRILHA_OK ? trilha_sized_write(ret_delayed, &own, sizeof own, "trilha_delayed", error) : status;
+  if (status == TRILHA_OK) *ret_delayed = own;
+  return status;
 }
 
 trilha_status trilha_outbox_cancel_delayed_sqlite(struct sqlite3 *connection, const char *schema, trilha_text tenant_id,

@@ -7,7 +7,6 @@
 #include "base/error.h"
 #include "base/exit.h"
 #include "base/position_name.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 #include "trilha/kafka.h"
 
@@ -205,7 +204,8 @@ trilha_status trilha_handler_timeouts(trilha *handle, trilha_timeout_counts *ret
   trilha_status status = check(handle, ret_counts != NULL, "ret_counts", error);
   if (status != TRILHA_OK) return status;
   trilha_bus_count_timeouts(handle->bus, &counts);
-  return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_timeout_counts", error);
+  *ret_counts = counts;
+  return TRILHA_OK;
 }
 
 /* --- durable consumers -------------------------------------------------------------------------------- */

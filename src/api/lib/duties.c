@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 #include "store/postgres/postgres.h"
 #include "store/postgres/setup.h"
@@ -20,9 +19,8 @@ static trilha_status check_duty(const char *duty, bool outbox, trilha_error *err
 }
 
 static trilha_status set_duty(const trilha_duty_options *given, bool revoke, trilha_error *err) {
-  trilha_duty_options o;
-  trilha_status status = trilha_sized_read(&o, sizeof o, given, "trilha_duty_options", err);
-  if (status != TRILHA_OK) return status;
+  trilha_duty_options o = given != NULL ? *given : (trilha_duty_options){0};
+  trilha_status status = TRILHA_OK;
   if (o.role == NULL || *o.role == '\0')
     return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "the name of a role is required");
   if (!revoke || (o.duty != NULL && strcmp(o.duty, "extra") != 0)) status = check_duty(o.duty, o.schema != NULL, err);

@@ -7,7 +7,6 @@
 
 #include "base/error.h"
 #include "base/short_id.h"
-#include "base/sized.h"
 #include "json/json.h"
 #include "lib/handle.h"
 #include "outbox/outbox.h"
@@ -108,7 +107,7 @@ static trilha_status report_none(const trilha_id_query *query, const trilha_id_p
   memcpy(matches->ids[0], pattern->low, TRILHA_ID_SIZE);
   memcpy(matches->ids[0] + TRILHA_ID_SIZE - 1 - tail_size, pattern->tail, tail_size);
   matches->id = trilha_text_of(matches->ids[0]);
-  trilha_log_status log = {.size = sizeof log};
+  trilha_log_status log = {0};
   const bool of_events = query->kind == TRILHA_ID_EVENT || query->kind == TRILHA_ID_CORRELATION;
   const bool partial =
       of_events && trilha_log_get_status(query->log, &log, NULL) == TRILHA_OK && log.ids_expired_to != 0;
@@ -119,18 +118,16 @@ static trilha_status report_none(const trilha_id_query *query, const trilha_id_p
 }
 
 trilha_status trilha_id_resolve(const trilha_id_query *query, trilha_id_matches *ret_matches, trilha_error *error) {
-  if (ret_matches == NULL || ret_matches->size < sizeof *ret_matches)
-    return trilha_outbox_missing(error, "ret_matches, with its size,");
-  trilha_id_query q;
-  trilha_status status = trilha_sized_read(&q, sizeof q, query, "trilha_id_query", error);
-  if (status != TRILHA_OK) return status;
+  if (ret_matches == NULL) return trilha_outbox_missing(error, "ret_matches");
+  trilha_id_query q = query != NULL ? *query : (trilha_id_query){0};
   if ((size_t)q.kind >= sizeof KINDS / sizeof KINDS[0]) return trilha_outbox_missing(error, "a known kind of id");
   q.text = trimmed(q.text);
-  *ret_matches = (trilha_id_matches){.size = ret_matches->size, .id = q.text};
+  *ret_matches = (trilha_id_matches){.id = q.text};
   trilha_id_pattern patterns[2];
   const size_t count = patterns_of(&q, patterns);
   if (count == 0) return TRILHA_OK;
   candidates found = {.matches = ret_matches};
+  trilha_status status = TRILHA_OK;
   /* The second pattern reads the whole index, which is needless once the answer is ambiguous. */
   for (size_t i = 0; i < count && status == TRILHA_OK && ret_matches->count < 2; i++)
     status = find(&q, &patterns[i], TRILHA_ID_MATCHES_MAX, keep_match, &found, error);

@@ -68,8 +68,7 @@ typedef struct suspect_list {
 
 static trilha_status visit_suspect(void *user, const trilha_sql_suspect_messages_row *row, trilha_error *err) {
   const suspect_list *list = user;
-  const trilha_suspect suspect = {.size = sizeof suspect,
-                                  .receiver = row->receiver,
+  const trilha_suspect suspect = {.receiver = row->receiver,
                                   .id = row->id,
                                   .type = row->type,
                                   .crashes = row->crashes,
@@ -97,8 +96,7 @@ typedef struct hung_list {
 
 static trilha_status visit_hung(void *user, const trilha_sql_hung_workers_row *row, trilha_error *err) {
   const hung_list *list = user;
-  const trilha_hung_worker hung = {.size = sizeof hung,
-                                   .worker = row->worker,
+  const trilha_hung_worker hung = {.worker = row->worker,
                                    .destination = row->destination,
                                    .blocked = row->blocked,
                                    .calls = row->calls,
@@ -121,8 +119,7 @@ typedef struct backlog_list {
 
 static trilha_status visit_backlog(void *user, const trilha_sql_backlog_types_row *row, trilha_error *err) {
   const backlog_list *list = user;
-  const trilha_backlog_type type = {.size = sizeof type,
-                                    .destination = row->destination,
+  const trilha_backlog_type type = {.destination = row->destination,
                                     .message_type = row->message_type,
                                     .version = row->version,
                                     .routed = row->routed,

@@ -38,8 +38,7 @@ typedef struct listing {
 
 static trilha_status visit_instance(void *user, const trilha_sql_instances_row *row, trilha_error *err) {
   const listing *l = user;
-  const trilha_instance instance = {.size = sizeof instance,
-                                    .instance = row->instance,
+  const trilha_instance instance = {.instance = row->instance,
                                     .seen_at = row->seen_at,
                                     .silent = row->silent_ms >= TRILHA_INSTANCE_SILENT_MS,
                                     .report = row->report};

@@ -2,7 +2,6 @@
  */
 #include "audit/audit.h"
 #include "base/error.h"
-#include "base/sized.h"
 #include "consumer/kafka/operate.h"
 #include "kafka/record.h"
 #include "lib/handle.h"
@@ -52,12 +51,10 @@ const trilha_kafka_health *trilha_kafka_health_at(const trilha_consumer_states *
 
 trilha_status trilha_kafka_move_position(trilha *handle, const trilha_kafka_move_options *options,
                                          trilha_kafka_moved_visit visit, void *user, trilha_error *error) {
-  trilha_kafka_move_options o;
+  trilha_kafka_move_options o = options != NULL ? *options : (trilha_kafka_move_options){0};
   TRILHA_ARENA_SCOPED arena = {0};
   trilha_audit_row audit = {0};
-  trilha_status status = trilha_sized_read(&o, sizeof o, options, "trilha_kafka_move_options", error);
-  if (status != TRILHA_OK) return status;
-  status =
+  trilha_status status =
       check(handle, o.colonia.data != NULL && o.tipo.data != NULL && o.to.data != NULL, "colonia, tipo and to", error);
   if (status == TRILHA_OK) status = trilha_handle_check_kafka(handle, error);
   const trilha_audit_pair pairs[] = {{"reason", o.reason}, {"to", o.to}};
@@ -75,8 +72,7 @@ trilha_status trilha_kafka_move_position(trilha *handle, const trilha_kafka_move
 
 static trilha_status read_filter(const trilha_kafka_set_aside_filter *given, trilha_kafka_set_aside_filter *f,
                                  trilha_error *err) {
-  const trilha_status status = trilha_sized_read(f, sizeof *f, given, "trilha_kafka_set_aside_filter", err);
-  if (status != TRILHA_OK) return status;
+  *f = given != NULL ? *given : (trilha_kafka_set_aside_filter){0};
   if ((f->has_partition && f->partition < 0) || (f->has_offset && f->offset < 0))
     return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "a partition or an offset must be 0 or more");
   if (!f->has_partition) f->partition = ANY;
@@ -91,8 +87,7 @@ typedef struct listing {
 
 static trilha_status visit_record(void *user, const trilha_sql_kafka_set_aside_list_row *row, trilha_error *err) {
   const listing *l = user;
-  const trilha_kafka_set_aside record = {.size = sizeof record,
-                                         .colonia = row->colonia,
+  const trilha_kafka_set_aside record = {.colonia = row->colonia,
                                          .topic = row->topic,
                                          .partition = row->part,
                                          .offset = row->record_offset,
@@ -124,7 +119,7 @@ trilha_status trilha_kafka_set_aside_find(trilha *handle, const trilha_kafka_set
 
 trilha_status trilha_kafka_set_aside_list(trilha *handle, trilha_text colonia, int64_t limit,
                                           trilha_kafka_set_aside_visit visit, void *user, trilha_error *error) {
-  const trilha_kafka_set_aside_filter filter = {.size = sizeof filter, .colonia = colonia};
+  const trilha_kafka_set_aside_filter filter = {.colonia = colonia};
   return trilha_kafka_set_aside_find(handle, &filter, limit, visit, user, error);
 }
 

@@ -1,6 +1,5 @@
 /* lib/letters_purge: deleting resolved dead letters (trilha/repair.h). */
 #include "base/error.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 #include "store/operator.h"
 #include "trilha/repair.h"
@@ -10,9 +9,8 @@ enum { BATCH_ROWS = 500, AGE_MS_MIN = 1000 };
 
 trilha_status trilha_dead_letters_purge(trilha *handle, const trilha_dead_letter_purge_options *options,
                                         int64_t *ret_count, trilha_error *error) {
-  trilha_dead_letter_purge_options o;
+  trilha_dead_letter_purge_options o = options != NULL ? *options : (trilha_dead_letter_purge_options){0};
   trilha_status status = trilha_handle_check(handle, error);
-  if (status == TRILHA_OK) status = trilha_sized_read(&o, sizeof o, options, "trilha_dead_letter_purge_options", error);
   if (status != TRILHA_OK) return status;
   if (ret_count == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_count must be given");
   *ret_count = 0;

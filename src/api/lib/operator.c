@@ -5,7 +5,6 @@
 
 #include "audit/audit.h"
 #include "base/error.h"
-#include "base/sized.h"
 #include "browse/browse.h"
 #include "consumer/operate.h"
 #include "lib/handle.h"
@@ -34,28 +33,24 @@ static trilha_text user_or(const trilha *handle, trilha_text user) {
 trilha_status trilha_events_browse(trilha *handle, const trilha_events_browse_filter *filter,
                                    trilha_event_handler visit, void *user, int64_t *ret_next, int64_t *ret_newest,
                                    trilha_error *error) {
-  trilha_events_browse_filter own;
+  trilha_events_browse_filter own = filter != NULL ? *filter : (trilha_events_browse_filter){0};
   trilha_status status = check(handle, visit != NULL && ret_next != NULL, "visit and ret_next", error);
-  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, filter, "trilha_events_browse_filter", error);
   return status == TRILHA_OK ? trilha_browse_events(handle->store, &own, visit, user, ret_next, ret_newest, error)
                              : status;
 }
 
 trilha_status trilha_audit_browse(trilha *handle, const trilha_audit_browse_filter *filter,
                                   trilha_audit_record_visit visit, void *user, int64_t *ret_next, trilha_error *error) {
-  trilha_audit_browse_filter own;
+  trilha_audit_browse_filter own = filter != NULL ? *filter : (trilha_audit_browse_filter){0};
   trilha_status status = check(handle, visit != NULL && ret_next != NULL, "visit and ret_next", error);
-  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, filter, "trilha_audit_browse_filter", error);
   return status == TRILHA_OK ? trilha_browse_audit(handle->store, &own, visit, user, ret_next, error) : status;
 }
 
 trilha_status trilha_dead_letters_browse(trilha *handle, const trilha_dead_letters_browse_filter *filter,
                                          trilha_dead_letter_record_visit visit, void *user, int64_t *ret_next,
                                          trilha_error *error) {
-  trilha_dead_letters_browse_filter own;
+  trilha_dead_letters_browse_filter own = filter != NULL ? *filter : (trilha_dead_letters_browse_filter){0};
   trilha_status status = check(handle, visit != NULL && ret_next != NULL, "visit and ret_next", error);
-  if (status == TRILHA_OK)
-    status = trilha_sized_read(&own, sizeof own, filter, "trilha_dead_letters_browse_filter", error);
   return status == TRILHA_OK ? trilha_browse_dead_letters(handle->store, &own, visit, user, ret_next, error) : status;
 }
 
@@ -142,17 +137,14 @@ static trilha_status request_retry(trilha *handle, const trilha_dead_letters_ret
 
 trilha_status trilha_dead_letters_retry(trilha *handle, const trilha_dead_letters_retry_options *options,
                                         trilha_dead_letters_retried *ret_retried, trilha_error *error) {
-  trilha_dead_letters_retry_options own;
+  trilha_dead_letters_retry_options own = options != NULL ? *options : (trilha_dead_letters_retry_options){0};
   trilha_dead_letters_retried retried = {0};
   TRILHA_ARENA_SCOPED arena = {0};
   TRILHA_BUFFER_SCOPED ids;
   trilha_buffer_init(&ids, 0);
-  trilha_status status = trilha_sized_read(&own, sizeof own, options, "trilha_dead_letters_retry_options", error);
-  if (status == TRILHA_OK)
-    status = check(handle, ret_retried != NULL && (own.id != 0 || own.colonia.data != NULL), "ret_retried and colonia",
-                   error);
-  if (status == TRILHA_OK) /* a wrong size must fail before anything is done */
-    status = trilha_sized_write(ret_retried, &retried, sizeof retried, "trilha_dead_letters_retried", error);
+  trilha_status status =
+      check(handle, ret_retried != NULL && (own.id != 0 || own.colonia.data != NULL), "ret_retried and colonia", error);
+  if (status == TRILHA_OK) *ret_retried = retried;
   if (status == TRILHA_OK && !own.dry_run) status = check_reason(own.reason, error);
   if (status != TRILHA_OK) return status;
   if (own.limit <= 0 || own.limit > TRILHA_RETRY_LETTERS_MAX) own.limit = TRILHA_RETRY_LETTERS_MAX;
@@ -169,7 +161,8 @@ trilha_status trilha_dead_letters_retry(trilha *handle, const trilha_dead_letter
   else if (!own.dry_run)
     status = request_retry(handle, &own, (const int64_t *)(const void *)ids.data, &retried, error);
   if (status != TRILHA_OK) return status;
-  return trilha_sized_write(ret_retried, &retried, sizeof retried, "trilha_dead_letters_retried", error);
+  *ret_retried = retried;
+  return TRILHA_OK;
 }
 
 /* --- consumers ---------------------------------------------------------------------------------------------------- */
@@ -232,6 +225,6 @@ trilha_status trilha_consumer_preview_cursor(trilha *handle, trilha_text colonia
   const trilha_statement_call call =
       trilha_sql_events_count_into(&params, forward ? &preview.skipped : &preview.repeated);
   status = trilha_statement_on_log(handle->store, call, error);
-  return status == TRILHA_OK ? trilha_sized_write(ret_preview, &preview, sizeof preview, "trilha_cursor_preview", error)
-                             : status;
+  if (status == TRILHA_OK) *ret_preview = preview;
+  return status;
 }

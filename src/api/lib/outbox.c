@@ -170,7 +170,7 @@ trilha_status trilha_relay_new(const trilha_relay_options *options, trilha_relay
       options, open_store, adapter < 0 ? SCAN_MS_POSTGRES : adapters[adapter].scan_ms, ret_relay, error);
   for (size_t i = 0; status == TRILHA_OK && i < options->transport_count; i++) {
     if (options->transports[i].send != trilha_send_to_bus) continue;
-    const trilha_relay_ledger ledger = {.size = sizeof ledger, .log = options->transports[i].user};
+    const trilha_relay_ledger ledger = {.log = options->transports[i].user};
     /* It fails only without a handle, which each send reports. */
     (void)!trilha_relay_use_ledger(*ret_relay, &ledger, NULL);
     if (options->transports[i].send_batch == NULL) trilha_relay_batch_heads(*ret_relay, i, send_heads_to_bus);

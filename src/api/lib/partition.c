@@ -6,7 +6,6 @@
 #include "archive/archive.h"
 #include "base/error.h"
 #include "base/fault.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 
 enum { STATEMENT_MS = 60000, DEFAULT_BATCH = 10000, DEFAULT_WAIT_MS = 60000, RETRY_PAUSE_MS = 400, NAME_SIZE = 32 };
@@ -41,7 +40,7 @@ static trilha_status keep_state(void *user, const trilha_sql_archive_partition_s
 
 static trilha_status read_state(trilha *handle, found_state *found, trilha_error *err) {
   const trilha_statement_call statement = trilha_sql_archive_partition_state(keep_state, found);
-  *found = (found_state){.state.size = sizeof found->state};
+  *found = (found_state){0};
   return read_rows(handle, statement, err);
 }
 
@@ -52,7 +51,8 @@ trilha_status trilha_log_get_partition_state(trilha *handle, trilha_partition_st
   if (ret_state == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_state is NULL");
   status = read_state(handle, &found, error);
   if (status != TRILHA_OK) return status;
-  return trilha_sized_write(ret_state, &found.state, sizeof found.state, "trilha_partition_state", error);
+  *ret_state = found.state;
+  return TRILHA_OK;
 }
 
 /* --- steps -------------------------------------------------------------------------------------------------------- */
@@ -68,14 +68,14 @@ typedef struct run {
 
 static trilha_status begin(run *r, const trilha_partition_job *job, trilha_error *err) {
   trilha_status status = trilha_handle_check(r->handle, err);
-  if (status == TRILHA_OK) status = trilha_sized_read(&r->job, sizeof r->job, job, "trilha_partition_job", err);
+  r->job = job != NULL ? *job : (trilha_partition_job){0};
   if (r->job.batch <= 0) r->job.batch = DEFAULT_BATCH;
   if (r->job.wait_ms <= 0) r->job.wait_ms = DEFAULT_WAIT_MS;
   return status == TRILHA_OK ? read_state(r->handle, &r->found, err) : status;
 }
 
 static trilha_status report(const run *r, const char *name, trilha_text subject, trilha_error *err) {
-  const trilha_partition_step step = {sizeof step, name, subject, r->copied, r->estimated};
+  const trilha_partition_step step = {name, subject, r->copied, r->estimated};
   const trilha_status status = r->job.visit == NULL ? TRILHA_OK : r->job.visit(r->job.user, &step);
   if (status == TRILHA_OK) return status;
   return trilha_error_set(err, status, "PARTITION_STOPPED", "stopped; run the same command again to continue");

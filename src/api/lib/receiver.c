@@ -1,7 +1,6 @@
 /* lib/receiver: what a log or an inbox knows of its own past, for the producers that compare with it. */
 #include <stdio.h>
 
-#include "base/sized.h"
 #include "lib/handle.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
@@ -34,8 +33,8 @@ trilha_status trilha_receiver_history_read(trilha *log, trilha_outbox *inbox, tr
                                            trilha_error *error) {
   if ((log == NULL) == (inbox == NULL) || ret_history == NULL)
     return trilha_outbox_missing(error, "ret_history, and exactly one of log and inbox,");
-  trilha_restore_state state = {.size = sizeof state};
-  trilha_receiver_history h = {.size = sizeof h};
+  trilha_restore_state state = {0};
+  trilha_receiver_history h = {0};
   const trilha_statement_call call =
       log != NULL ? trilha_sql_log_history(keep_history, &h) : trilha_sql_inbox_history(keep_history, &h);
   trilha_status status = read_state(log, inbox, &state, error);
@@ -48,5 +47,6 @@ trilha_status trilha_receiver_history_read(trilha *log, trilha_outbox *inbox, tr
   if (!trilha_timestamp_parse(trilha_text_of(state.newest_at), &open_us)) open_us = 0;
   if (h.unanswered && (!trilha_timestamp_parse(trilha_text_of(h.went_back_at), &answered_us) || open_us < answered_us))
     trilha_timestamp_format(open_us, h.went_back_at);
-  return trilha_sized_write(ret_history, &h, sizeof h, "trilha_receiver_history", error);
+  *ret_history = h;
+  return TRILHA_OK;
 }

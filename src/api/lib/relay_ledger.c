@@ -1,6 +1,5 @@
 /* lib/relay_ledger: applies a log's erasure ledger to the outbox of a relay, and decides whether delivery waits. */
 #include "base/error.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 #include "relay/relay.h"
 
@@ -31,12 +30,8 @@ static bool apply_with(trilha *log, const trilha_outbox_options *outbox, int64_t
   bool waits = false;
   int64_t swept = 0;
   const trilha_subject_source source = {SOURCE, outbox->url, outbox->schema};
-  const trilha_subject_scope scope = {.size = sizeof scope,
-                                      .sources = &source,
-                                      .source_count = 1,
-                                      .visit = note_obstacle,
-                                      .user = &waits,
-                                      .skip_inaccessible = true};
+  const trilha_subject_scope scope = {
+      .sources = &source, .source_count = 1, .visit = note_obstacle, .user = &waits, .skip_inaccessible = true};
   const trilha_text user = trilha_text_of(log->user == NULL ? "unknown" : log->user);
   trilha_status reapplied = trilha_handle_check(log, cause);
   if (reapplied == TRILHA_OK) reapplied = trilha_sealer_reapply(log->sealer, user, true, count, cause);
@@ -70,10 +65,7 @@ static trilha_status apply(const trilha_relay_ledger *ledger, const trilha_outbo
 }
 
 trilha_status trilha_relay_use_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger, trilha_error *error) {
-  trilha_relay_ledger own = {0};
-  const trilha_status status =
-      ledger == NULL ? TRILHA_OK : trilha_sized_read(&own, sizeof own, ledger, "trilha_relay_ledger", error);
-  if (status != TRILHA_OK) return status;
+  trilha_relay_ledger own = ledger != NULL ? *ledger : (trilha_relay_ledger){0};
   if (relay == NULL || (own.log == NULL && own.open == NULL))
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
                             "the relay and a log, or a function that opens one, are required");

@@ -5,7 +5,6 @@
 
 #include "audit/audit.h"
 #include "base/error.h"
-#include "base/sized.h"
 #include "consumer/operate.h"
 #include "json/json.h"
 #include "lib/handle.h"
@@ -131,16 +130,13 @@ static trilha_status dismiss_one(trilha *handle, trilha_dismiss_options o, trilh
 
 trilha_status trilha_dead_letters_dismiss(trilha *handle, const trilha_dismiss_options *options,
                                           trilha_dismiss_counts *ret_counts, trilha_error *error) {
-  const char *const name = "trilha_dismiss_counts";
-  trilha_dismiss_options o;
+  trilha_dismiss_options o = options != NULL ? *options : (trilha_dismiss_options){0};
   trilha_dismiss_counts counts = {0};
   TRILHA_BUFFER_SCOPED ids;
   trilha_buffer_init(&ids, 0);
-  trilha_status status = trilha_sized_read(&o, sizeof o, options, "trilha_dismiss_options", error);
-  if (status == TRILHA_OK)
-    status =
-        check(handle, ret_counts != NULL && (o.id != 0 || o.colonia.size > 0), "ret_counts, and id or colonia,", error);
-  if (status == TRILHA_OK) status = trilha_sized_write(ret_counts, &counts, sizeof counts, name, error);
+  trilha_status status =
+      check(handle, ret_counts != NULL && (o.id != 0 || o.colonia.size > 0), "ret_counts, and id or colonia,", error);
+  if (status == TRILHA_OK) *ret_counts = counts;
   if (status == TRILHA_OK) status = check_reason(o.reason, o.dry_run, error);
   if (status == TRILHA_OK) status = release_abandoned(handle, o.dry_run, error);
   if (status != TRILHA_OK) return status;
@@ -152,7 +148,7 @@ trilha_status trilha_dead_letters_dismiss(trilha *handle, const trilha_dismiss_o
                                   &ids, error);
     if (status == TRILHA_OK) status = dismiss(handle, &o, &ids, &counts, error);
   }
-  (void)!trilha_sized_write(ret_counts, &counts, sizeof counts, name, NULL); /* its size was accepted above */
+  *ret_counts = counts;
   return status;
 }
 
@@ -184,7 +180,7 @@ typedef struct dismissal_visitor {
 
 static trilha_status visit_dismissal(void *user, const trilha_sql_letter_dismissals_row *row, trilha_error *err) {
   const dismissal_visitor *v = user;
-  const trilha_dismissal dismissal = {sizeof dismissal, row->id, row->dismissed_at, row->user, row->reason};
+  const trilha_dismissal dismissal = {row->id, row->dismissed_at, row->user, row->reason};
   return v->visit(v->user, &dismissal);
 }
 
@@ -296,16 +292,13 @@ static trilha_status dismiss_of_retired(trilha *handle, const trilha_retire_opti
 
 trilha_status trilha_consumer_retire(trilha *handle, const trilha_retire_options *options,
                                      trilha_retire_counts *ret_counts, trilha_error *error) {
-  const char *const name = "trilha_retire_counts";
-  trilha_retire_options o;
+  trilha_retire_options o = options != NULL ? *options : (trilha_retire_options){0};
   trilha_retire_counts counts = {0};
   trilha_consumer_states *states = NULL;
   TRILHA_BUFFER_SCOPED chosen;
   trilha_buffer_init(&chosen, 0);
-  trilha_status status = trilha_sized_read(&o, sizeof o, options, "trilha_retire_options", error);
-  if (status == TRILHA_OK)
-    status = check(handle, ret_counts != NULL && o.colonia.size > 0, "ret_counts and colonia", error);
-  if (status == TRILHA_OK) status = trilha_sized_write(ret_counts, &counts, sizeof counts, name, error);
+  trilha_status status = check(handle, ret_counts != NULL && o.colonia.size > 0, "ret_counts and colonia", error);
+  if (status == TRILHA_OK) *ret_counts = counts;
   if (status == TRILHA_OK) status = check_reason(o.reason, o.dry_run, error);
   if (status == TRILHA_OK) status = trilha_consumer_states_list(handle->store, o.colonia, &states, error);
   if (status == TRILHA_OK) status = choose(&o, states, &chosen, &counts, error);
@@ -314,5 +307,6 @@ trilha_status trilha_consumer_retire(trilha *handle, const trilha_retire_options
     status = store_retirement(handle, &o, trilha_buffer_text(&chosen), &counts, error);
   if (status == TRILHA_OK)
     status = dismiss_of_retired(handle, &o, trilha_buffer_text(&chosen), &counts.dead_letters, error);
-  return status == TRILHA_OK ? trilha_sized_write(ret_counts, &counts, sizeof counts, name, error) : status;
+  if (status == TRILHA_OK) *ret_counts = counts;
+  return status;
 }

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 #include "store/postgres/postgres.h"
 #include "store/postgres/setup.h"
@@ -58,8 +57,8 @@ static trilha_status find_source(selection *s, trilha_error *err) {
 
 /* Leaves s->count parts in s->parts, which the caller frees whatever the status. */
 static trilha_status select_parts(const trilha_script_options *given, selection *s, trilha_error *err) {
-  trilha_status status = trilha_sized_read(&s->options, sizeof s->options, given, "trilha_script_options", err);
-  if (status == TRILHA_OK) status = find_source(s, err);
+  s->options = given != NULL ? *given : (trilha_script_options){0};
+  trilha_status status = find_source(s, err);
   if (status != TRILHA_OK) return status;
   s->parts = calloc(s->source.count, sizeof *s->parts);
   if (s->parts == NULL) return trilha_error_no_memory(err);

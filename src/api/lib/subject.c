@@ -1,6 +1,5 @@
 /* lib/subject: the calls of trilha/subject.h. Arguments are checked here. */
 #include "base/error.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 #include "redaction/subjects.h"
 #include "seal/find.h"
@@ -30,9 +29,8 @@ static trilha_status check_subject(trilha_text tenant_id, trilha_text subject, t
 }
 
 trilha_status trilha_sealing_configure(trilha *handle, const trilha_sealing_options *options, trilha_error *error) {
-  trilha_sealing_options own;
+  trilha_sealing_options own = options != NULL ? *options : (trilha_sealing_options){0};
   trilha_status status = trilha_handle_check(handle, error);
-  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, options, "trilha_sealing_options", error);
   return status == TRILHA_OK ? trilha_sealer_configure(handle->sealer, &own, error) : status;
 }
 
@@ -51,9 +49,8 @@ static trilha_status check_registered(trilha *handle, trilha_text tipo, trilha_e
 }
 
 static trilha_status change_grant(trilha *handle, const trilha_sealed_grant *grant, bool revoke, trilha_error *error) {
-  trilha_sealed_grant own;
+  trilha_sealed_grant own = grant != NULL ? *grant : (trilha_sealed_grant){0};
   trilha_status status = check(handle, grant != NULL, "the grant", error);
-  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, grant, "trilha_sealed_grant", error);
   if (status == TRILHA_OK) status = trilha_bus_check_name(own.colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, error);
   if (status == TRILHA_OK) status = trilha_bus_check_name(own.tipo, "tipo", TRILHA_TIPO_CHARS_MAX, error);
   if (status == TRILHA_OK) status = check_reason(own.reason, error);
@@ -122,7 +119,7 @@ bool trilha_delivery_has_sealed_values(const trilha_delivery *delivery) {
 
 trilha_status trilha_subject_id(trilha *handle, trilha_text tenant_id, trilha_text subject,
                                 char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) {
-  const trilha_subject_request request = {.size = sizeof request, .subject = subject, .tenant_id = tenant_id};
+  const trilha_subject_request request = {.subject = subject, .tenant_id = tenant_id};
   return trilha_subject_id_of(handle, &request, out, error);
 }
 
@@ -150,9 +147,8 @@ static trilha_status check_subjects(const trilha_subject_request *request, bool 
 /* `several`: the request may name a list or a tenant. */
 static trilha_status read_request(const trilha *handle, const trilha_subject_request *request, bool several,
                                   trilha_subject_request *own, trilha_error *error) {
-  *own = (trilha_subject_request){0};
   trilha_status status = check(handle, request != NULL, "the request", error);
-  if (status == TRILHA_OK) status = trilha_sized_read(own, sizeof *own, request, "trilha_subject_request", error);
+  *own = request != NULL ? *request : (trilha_subject_request){0};
   if (status == TRILHA_OK) status = check_subjects(own, several, error);
   if (status == TRILHA_OK && own->kind.data != NULL && !trilha_subject_kind_valid(own->kind))
     status = trilha_error_set(error, TRILHA_INVALID, "SUBJECT_KIND_INVALID",
@@ -192,17 +188,16 @@ trilha_status trilha_subjects_match(trilha *handle, const trilha_subject_request
 trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request *request, trilha_erasure *ret_erasure,
                                    trilha_error *error) {
   trilha_subject_request own;
-  trilha_erasure erasure = {.size = sizeof erasure};
+  trilha_erasure erasure = {0};
   trilha_status status = read_request(handle, request, true, &own, error);
   if (status == TRILHA_OK) status = check_reason(own.reason, error);
-  /* A result struct without its size is refused before anything is destroyed. */
-  if (status == TRILHA_OK && ret_erasure != NULL)
-    status = trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
+  if (status == TRILHA_OK && ret_erasure != NULL) *ret_erasure = erasure;
   if (status == TRILHA_OK) status = trilha_sealer_refuse_damaged(handle->sealer, &own, error);
   if (status == TRILHA_OK) status = trilha_sealer_erase(handle->sealer, &own, false, &erasure, error);
   if (status == TRILHA_OK && !own.dry_run) status = trilha_sealer_remove_clear_texts(handle->sealer, error);
   if (status != TRILHA_OK || ret_erasure == NULL) return status;
-  return trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
+  *ret_erasure = erasure;
+  return TRILHA_OK;
 }
 
 trilha_status trilha_erasures_reapply(trilha *handle, trilha_text user, int64_t *ret_count, trilha_error *error) {
@@ -246,8 +241,8 @@ trilha_status trilha_subject_report(trilha *handle, const trilha_subject_request
 
 trilha_status trilha_subject_keys_rotate(trilha *handle, trilha_rotation_progress progress, void *user,
                                          int64_t *ret_count, trilha_error *error) {
-  const trilha_rotation_options options = {.size = sizeof options, .progress = progress, .progress_user = user};
-  trilha_rotation rotation = {.size = sizeof rotation};
+  const trilha_rotation_options options = {.progress = progress, .progress_user = user};
+  trilha_rotation rotation = {0};
   const trilha_status status = trilha_subject_keys_rotate_with(handle, &options, &rotation, error);
   if (ret_count != NULL) *ret_count = rotation.wrapped;
   return status;
@@ -255,25 +250,23 @@ trilha_status trilha_subject_keys_rotate(trilha *handle, trilha_rotation_progres
 
 trilha_status trilha_subject_keys_rotate_with(trilha *handle, const trilha_rotation_options *options,
                                               trilha_rotation *ret_rotation, trilha_error *error) {
-  trilha_rotation_options own;
-  trilha_rotation rotation = {.size = sizeof rotation};
+  trilha_rotation_options own = options != NULL ? *options : (trilha_rotation_options){0};
+  trilha_rotation rotation = {0};
   trilha_status status = check(handle, options != NULL, "the options", error);
-  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, options, "trilha_rotation_options", error);
   if (status == TRILHA_OK && (own.abandon_lost || own.reason.size != 0)) status = check_reason(own.reason, error);
-  if (status == TRILHA_OK && ret_rotation != NULL)
-    status = trilha_sized_write(ret_rotation, &rotation, sizeof rotation, "trilha_rotation", error);
+  if (status == TRILHA_OK && ret_rotation != NULL) *ret_rotation = rotation;
   if (status != TRILHA_OK) return status;
   own.user = user_or_default(handle, own.user);
   status = trilha_sealer_rotate(handle->sealer, &own, &rotation, error);
-  if (ret_rotation != NULL)
-    (void)!trilha_sized_write(ret_rotation, &rotation, sizeof rotation, "trilha_rotation", NULL);
+  if (ret_rotation != NULL) *ret_rotation = rotation;
   return status;
 }
 
 trilha_status trilha_subject_keys_check(trilha *handle, trilha_subject_keys_state *ret_state, trilha_error *error) {
-  trilha_subject_keys_state state = {.size = sizeof state};
+  trilha_subject_keys_state state = {0};
   trilha_status status = check(handle, ret_state != NULL, "the output pointer", error);
   if (status == TRILHA_OK) status = trilha_sealer_check(handle->sealer, &state, error);
   if (status != TRILHA_OK) return status;
-  return trilha_sized_write(ret_state, &state, sizeof state, "trilha_subject_keys_state", error);
+  *ret_state = state;
+  return TRILHA_OK;
 }

@@ -2,7 +2,6 @@
 #include "trilha/subject_data.h"
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "lib/handle.h"
 #include "person/person.h"
 #include "trilha/restore.h"
@@ -48,8 +47,8 @@ static trilha_status add_found(void *user, bool is_log, const char *schema) {
 
 static trilha_status open_sources(trilha *handle, const trilha_subject_scope *given, opened *o, trilha_error *err) {
   trilha_subject_scope *scope = &o->parts.scope;
-  trilha_status status =
-      given == NULL ? TRILHA_OK : trilha_sized_read(scope, sizeof *scope, given, "trilha_subject_scope", err);
+  if (given != NULL) *scope = *given;
+  trilha_status status = TRILHA_OK;
   o->handle = handle;
   for (size_t i = 0; status == TRILHA_OK && i < scope->source_count; i++) {
     if (scope->sources == NULL || scope->sources[i].name == NULL || scope->sources[i].url == NULL)
@@ -78,17 +77,15 @@ trilha_status trilha_subject_erase_all(trilha *handle, const trilha_subject_requ
                                        trilha_error *error) {
   OPENED_SCOPED o = {0};
   trilha_subject_request own;
-  trilha_erasure erasure = {.size = sizeof erasure};
+  trilha_erasure erasure = {0};
   trilha_status status = trilha_handle_subject_request(handle, request, true, &own, error);
-  /* A result struct without its size is refused before anything is destroyed. */
-  if (status == TRILHA_OK && ret_erasure != NULL)
-    status = trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
+  if (status == TRILHA_OK && ret_erasure != NULL) *ret_erasure = erasure;
   if (status == TRILHA_OK) status = open_sources(handle, scope, &o, error);
   if (status != TRILHA_OK) return status;
   status = trilha_person_erase(&o.parts, &own, &erasure, error);
   if (ret_erasure == NULL) return status;
-  const trilha_status written = trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
-  return status == TRILHA_OK ? written : status;
+  *ret_erasure = erasure;
+  return status;
 }
 
 static trilha_status sweep(trilha *handle, const trilha_subject_scope *scope, bool dry_run, bool expects_all_outboxes,

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "lifecycle/lifecycle.h"
 
 enum { UNSETTLED_PAGE = 5000, CLOCKS_APART_S_MAX = 300 };
@@ -74,7 +73,8 @@ trilha_status trilha_restore_status(trilha_restore *restore, trilha_restore_stat
   trilha_restore_state state;
   trilha_status status = read_state(restore, &state, error);
   if (status != TRILHA_OK) return status;
-  return trilha_sized_write(ret_state, &state, sizeof state, "trilha_restore_state", error);
+  *ret_state = state;
+  return TRILHA_OK;
 }
 
 /* --- steps ---------------------------------------------------------------------------------------------------- */
@@ -96,9 +96,7 @@ static trilha_status check_step(const trilha_restore_step *step, int64_t sequenc
 /* Fills `step`, whose action is set, from the caller's options. */
 static trilha_status read_options(const trilha_restore_options *given, trilha_restore_step *step, trilha_error *err) {
   static const char *const grants[] = {NULL, "confirm", "revoke"};
-  trilha_restore_options options;
-  trilha_status status = trilha_sized_read(&options, sizeof options, given, "trilha_restore_options", err);
-  if (status != TRILHA_OK) return status;
+  trilha_restore_options options = given != NULL ? *given : (trilha_restore_options){0};
   if ((unsigned)options.grants > TRILHA_RESTORE_GRANTS_REVOKE)
     return trilha_error_set(err, TRILHA_USAGE, "RESTORE_OPTIONS", "grants must be a value of trilha_restore_grants");
   step->user = options.user;
@@ -144,7 +142,7 @@ static trilha_status apply_erasures(trilha_restore *restore, const trilha_restor
 }
 
 static trilha_status choose_jump(trilha_restore *restore, trilha_restore_step *step, trilha_error *err) {
-  trilha_restore_jump jump = {.size = sizeof jump};
+  trilha_restore_jump jump = {0};
   const trilha_status status = trilha_restore_get_jump(restore, &jump, err);
   step->by_distance = jump.distance > 0;
   return status != TRILHA_OK || step->by_distance ? status : read_clock(restore, &step->next_sequence, err);
@@ -205,7 +203,8 @@ trilha_status trilha_restore_get_jump(trilha_restore *restore, trilha_restore_ju
   trilha_restore_jump jump = {0};
   const trilha_status status =
       restore->op->get_jump == NULL ? TRILHA_OK : restore->op->get_jump(restore->target, &jump, error);
-  return status == TRILHA_OK ? trilha_sized_write(ret_jump, &jump, sizeof jump, "trilha_restore_jump", error) : status;
+  if (status == TRILHA_OK) *ret_jump = jump;
+  return status;
 }
 
 static trilha_status change_jump(trilha_restore *restore, trilha_jump_change change, trilha_error *err) {
@@ -282,12 +281,10 @@ trilha_status trilha_restore_unsettled(trilha_restore *restore, trilha_text dest
 trilha_status trilha_restore_reconciled(trilha_restore *restore, const trilha_restore_reconciliation *reconciliation,
                                         trilha_error *error) {
   if (restore == NULL || reconciliation == NULL) return missing(error, "restore and reconciliation");
-  trilha_restore_reconciliation own;
-  trilha_status status = trilha_sized_read(&own, sizeof own, reconciliation, "trilha_restore_reconciliation", error);
-  if (status != TRILHA_OK) return status;
+  trilha_restore_reconciliation own = *reconciliation;
   const trilha_restore_step step = {
       .action = "reconciled", .user = own.user, .reason = TRILHA_TEXT("reconciliation"), .reconciliation = &own};
-  status = check_step(&step, own.highest_sequence, error);
+  trilha_status status = check_step(&step, own.highest_sequence, error);
   if (status == TRILHA_OK) status = check_destination(restore, own.destination, error);
   return status == TRILHA_OK ? restore->op->apply(restore->target, &step, error) : status;
 }

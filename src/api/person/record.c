@@ -33,7 +33,6 @@ static trilha_status deliver(trilha_person *p, trilha_subject_record record, tri
   trilha_status status = trilha_buffer_check(p->json.failed != TRILHA_OK ? &p->json : &json, err);
   trilha_buffer_clear(&p->json);
   if (status != TRILHA_OK || p->parts->scope.visit == NULL) return status;
-  record.size = sizeof record;
   record.count = record.count == 0 ? 1 : record.count;
   const bool nested = !p->counts && record.code == NULL && strcmp(record.kind, "dead_letter") == 0;
   if (!nested) record.json = trilha_buffer_text(&json);

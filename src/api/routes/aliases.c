@@ -43,8 +43,8 @@ static trilha_status resolve_in_outbox(trilha_call *call, trilha_id_query *query
 }
 
 static bool resolve(trilha_call *call, trilha_id_kind kind, id_use use, trilha_text *value) {
-  trilha_id_query query = {.size = sizeof query, .kind = kind, .text = *value, .log = call->log};
-  trilha_id_matches matches = {.size = sizeof matches};
+  trilha_id_query query = {.kind = kind, .text = *value, .log = call->log};
+  trilha_id_matches matches = {0};
   trilha_id_pattern prefix;
   trilha_error error = {0};
   const bool is_prefix = trilha_id_pattern_of_prefix(*value, &prefix);

@@ -64,14 +64,13 @@ static trilha_status add_delayed(void *user, const trilha_delayed_message *messa
 
 static trilha_status find_delayed(search *s, trilha_outbox *outbox, trilha_delayed_filter filter, trilha_error *err) {
   char next[TRILHA_DELAYED_CURSOR_SIZE];
-  filter.size = sizeof filter;
   filter.limit = FOUND_MAX + 1;
   return trilha_outbox_delayed_list(outbox, &filter, add_delayed, s, next, err);
 }
 
 /* The delayed messages first: one that becomes due in between is then found twice instead of never. */
 static trilha_status find_message(search *s, trilha_outbox *outbox, trilha_text id, trilha_error *err) {
-  const trilha_outbox_messages_filter filter = {.size = sizeof filter, .id_prefix = id};
+  const trilha_outbox_messages_filter filter = {.id_prefix = id};
   char next[TRILHA_OUTBOX_CURSOR_SIZE];
   const trilha_status status = find_delayed(s, outbox, (trilha_delayed_filter){.message_id = id}, err);
   return status == TRILHA_OK ? trilha_outbox_messages(outbox, &filter, add_message, s, next, err) : status;
@@ -79,13 +78,12 @@ static trilha_status find_message(search *s, trilha_outbox *outbox, trilha_text 
 
 static trilha_status find_messages(search *s, trilha_outbox *outbox, trilha_error *err) {
   const bool all = s->call->caller.identity.all_tenants;
-  const trilha_id_query query = {.size = sizeof query,
-                                 .kind = TRILHA_ID_MESSAGE,
+  const trilha_id_query query = {.kind = TRILHA_ID_MESSAGE,
                                  .text = s->text,
                                  .outbox = outbox,
                                  .tenants = all ? NULL : s->tenants,
                                  .tenant_count = all ? 0 : s->tenant_count};
-  trilha_id_matches matches = {.size = sizeof matches};
+  trilha_id_matches matches = {0};
   unsigned char whole[16];
   if (trilha_uuid_parse(s->text, whole)) return find_message(s, outbox, s->text, err);
   trilha_status status = trilha_id_resolve(&query, &matches, err);

@@ -48,8 +48,7 @@ trilha_status trilha_api_read_after(trilha_text after, int64_t *ret_number, tril
 /* --- dead letters ------------------------------------------------------------------------------------------------- */
 
 static trilha_status retry(trilha_call *call, trilha_dead_letters_retry_options options, trilha_error *error) {
-  trilha_dead_letters_retried retried = {.size = sizeof retried};
-  options.size = sizeof options;
+  trilha_dead_letters_retried retried = {0};
   options.user = subject_of(call);
   const trilha_status status = call->host->retry_dead_letters(call, options, &retried, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_retried, &retried, options.dry_run);
@@ -147,8 +146,7 @@ static trilha_status answer_moved(void *user, const trilha_kafka_moved *moved) {
 
 static trilha_status move_partition(trilha_call *call, const trilha_member *m, trilha_error *error) {
   partition_move move = {call, trilha_api_is_dry_run(&m[MOVE_DRY_RUN])};
-  const trilha_kafka_move_options options = {.size = sizeof options,
-                                             .colonia = call->operands[0],
+  const trilha_kafka_move_options options = {.colonia = call->operands[0],
                                              .grupo = m[MOVE_GROUP].text,
                                              .tipo = m[MOVE_TYPE].text,
                                              .to = m[MOVE_AFTER].text,
@@ -165,7 +163,7 @@ static trilha_status move_cursor(trilha_call *call, const trilha_member *m, tril
   trilha *handle = call->log;
   const trilha_text colony = call->operands[0], type = m[MOVE_TYPE].text;
   const bool dry_run = trilha_api_is_dry_run(&m[MOVE_DRY_RUN]);
-  trilha_cursor_preview preview = {.size = sizeof preview};
+  trilha_cursor_preview preview = {0};
   if (trilha_position_name_parse(type).feed == TRILHA_FEED_KAFKA &&
       trilha_consumer_preview_cursor(handle, colony, type, 0, &preview, NULL) == TRILHA_NOT_FOUND)
     return move_partition(call, m, error);

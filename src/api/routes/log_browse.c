@@ -42,8 +42,7 @@ void trilha_api_events_search(trilha_call *call) {
   TRILHA_BUFFER_SCOPED memory;
   trilha_buffer *out = begin(call, p, COUNT, &memory);
   if (out == NULL) return;
-  const trilha_events_browse_filter filter = {.size = sizeof filter,
-                                              .tipo = p[TYPE].text,
+  const trilha_events_browse_filter filter = {.tipo = p[TYPE].text,
                                               .origem = p[ORIGIN].text,
                                               .correlacao_id = p[CORRELATION].text,
                                               .tenant_id = p[TENANT].text,
@@ -81,8 +80,7 @@ void trilha_api_audit_search(trilha_call *call) {
   TRILHA_BUFFER_SCOPED memory;
   trilha_buffer *out = begin(call, p, COUNT, &memory);
   if (out == NULL) return;
-  const trilha_audit_browse_filter filter = {.size = sizeof filter,
-                                             .action = p[ACTION].text,
+  const trilha_audit_browse_filter filter = {.action = p[ACTION].text,
                                              .entity = p[ENTITY].text,
                                              .entity_id = p[ENTITY_ID].text,
                                              .user = p[USER].text,
@@ -137,8 +135,7 @@ void trilha_api_letters_search(trilha_call *call) {
   TRILHA_BUFFER_SCOPED memory;
   trilha_buffer *out = begin(call, p, COUNT, &memory);
   if (out == NULL) return;
-  const trilha_dead_letters_browse_filter filter = {.size = sizeof filter,
-                                                    .colonia = p[COLONY].text,
+  const trilha_dead_letters_browse_filter filter = {.colonia = p[COLONY].text,
                                                     .correlacao_id = p[CORRELATION].text,
                                                     .error = p[ERROR_TEXT].text,
                                                     .cause = p[CAUSE].text,

@@ -50,8 +50,7 @@ static trilha_outbox_operation operation_of(const trilha_call *call, const trilh
 
 static trilha_outbox_retry_options retry_options_of(const trilha_call *call, const trilha_member *m,
                                                     const trilha_outbox_operation *operation) {
-  return (trilha_outbox_retry_options){.size = sizeof(trilha_outbox_retry_options),
-                                       .operation = operation,
+  return (trilha_outbox_retry_options){.operation = operation,
                                        .retry_ms = trilha_api_source_named(call, call->operands[0]).retry_ms,
                                        .allow_old = m[RETRY_ALLOW_OLD].truth};
 }
@@ -130,8 +129,7 @@ static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many
   selected->out = out;
   int64_t old = 0, next = 0;
   const trilha_outbox_retry_options age = retry_options_of(call, m + MANY_ONE, &operation);
-  const trilha_outbox_repair_options options = {.size = sizeof options,
-                                                .operation = &operation,
+  const trilha_outbox_repair_options options = {.operation = &operation,
                                                 .selection = &selection,
                                                 .cause = m[MANY_CAUSE].text,
                                                 .discard = discard,

@@ -260,8 +260,7 @@ static void add_causes(message_list *list, trilha_outbox *outbox) {
 
 static trilha_status search_messages(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
   const trilha_parameter *p = user;
-  const trilha_outbox_messages_filter filter = {.size = sizeof filter,
-                                                .tenant_id = p[TENANT].text,
+  const trilha_outbox_messages_filter filter = {.tenant_id = p[TENANT].text,
                                                 .aggregate_type = p[AGGREGATE_TYPE].text,
                                                 .aggregate_key = p[AGGREGATE_KEY].text,
                                                 .message_type = p[MESSAGE_TYPE].text,

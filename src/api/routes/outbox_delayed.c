@@ -12,7 +12,7 @@ static trilha_status add_message(void *user, const trilha_delayed_message *messa
 
 /* The counts are of the whole outbox, so a request for one tenant gets none. */
 static trilha_status add_counts(trilha_buffer *out, trilha_outbox *outbox, trilha_text tenant, trilha_error *error) {
-  trilha_delayed_counts counts = {.size = sizeof counts};
+  trilha_delayed_counts counts = {0};
   if (tenant.data != NULL) return TRILHA_OK;
   const trilha_status status = trilha_outbox_delayed_count(outbox, &counts, error);
   trilha_view_name(out, "counts");
@@ -22,8 +22,7 @@ static trilha_status add_counts(trilha_buffer *out, trilha_outbox *outbox, trilh
 
 static trilha_status list(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
   const trilha_parameter *p = user;
-  const trilha_delayed_filter filter = {.size = sizeof filter,
-                                        .tenant_id = p[TENANT].text,
+  const trilha_delayed_filter filter = {.tenant_id = p[TENANT].text,
                                         .key = p[KEY].text,
                                         .message_type = p[MESSAGE_TYPE].text,
                                         .aggregate_key = p[AGGREGATE_KEY].text,

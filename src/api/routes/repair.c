@@ -34,8 +34,7 @@ enum {
 };
 
 static trilha_status dismiss(trilha_call *call, trilha_dismiss_options options, trilha_error *error) {
-  trilha_dismiss_counts counts = {.size = sizeof counts};
-  options.size = sizeof options;
+  trilha_dismiss_counts counts = {0};
   options.user = subject_of(call);
   trilha_status status = trilha_dead_letters_dismiss(call->log, &options, &counts, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_dismissed, &counts, options.dry_run);
@@ -84,14 +83,13 @@ void trilha_api_letter_dismiss(trilha_call *call) {
 enum { RETIRE_REASON, RETIRE_DRY_RUN, RETIRE_GROUP, RETIRE_TYPE, RETIRE_MEMBERS };
 
 static trilha_status retire(trilha_call *call, const trilha_member *m, trilha_error *error) {
-  const trilha_retire_options options = {.size = sizeof options,
-                                         .colonia = call->operands[0],
+  const trilha_retire_options options = {.colonia = call->operands[0],
                                          .grupo = m[RETIRE_GROUP].text,
                                          .tipo = m[RETIRE_TYPE].text,
                                          .user = subject_of(call),
                                          .reason = m[RETIRE_REASON].text,
                                          .dry_run = trilha_api_is_dry_run(&m[RETIRE_DRY_RUN])};
-  trilha_retire_counts counts = {.size = sizeof counts};
+  trilha_retire_counts counts = {0};
   trilha_status status = trilha_consumer_retire(call->log, &options, &counts, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_retired, &options, &counts);
   return status;
@@ -138,8 +136,7 @@ static trilha_status resend(trilha_call *call, trilha_outbox *outbox, void *user
                             trilha_moment_expected(m[RESEND_SINCE].text));
   trilha_timestamp_format(since_us < 0 ? 0 : since_us, since);
   trilha_deadline page_ends = trilha_deadline_in_ms(RESEND_PAGE_MS);
-  trilha_outbox_resend_options options = {.size = sizeof options,
-                                          .destination = call->operands[1],
+  trilha_outbox_resend_options options = {.destination = call->operands[1],
                                           .message_id = m[RESEND_MESSAGE].text,
                                           .since = trilha_text_of(m[RESEND_SINCE].given ? since : NULL),
                                           .lost = m[RESEND_LOST].truth,
@@ -152,7 +149,7 @@ static trilha_status resend(trilha_call *call, trilha_outbox *outbox, void *user
                                           .reason = m[RESEND_REASON].text,
                                           .should_stop = m[RESEND_AFTER].given ? is_page_full : NULL,
                                           .context = &page_ends};
-  trilha_outbox_resend_counts counts = {.size = sizeof counts};
+  trilha_outbox_resend_counts counts = {0};
   trilha_status status = trilha_api_read_after(m[RESEND_AFTER].text, &options.after, error);
   if (status == TRILHA_OK) status = trilha_outbox_resend(outbox, &options, &counts, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_resend, &options, &counts);

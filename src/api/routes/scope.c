@@ -83,7 +83,7 @@ trilha_status trilha_api_check_message(trilha_call *call, trilha_outbox *outbox,
   sought s = {.identity = &call->caller.identity};
   if (s.identity->all_tenants) return TRILHA_OK;
   /* The delayed ones first, because a message moves from there to the others. After a race both may have the id. */
-  const trilha_delayed_filter delayed = {.size = sizeof delayed, .message_id = call->operands[1]};
+  const trilha_delayed_filter delayed = {.message_id = call->operands[1]};
   char next[TRILHA_DELAYED_CURSOR_SIZE];
   trilha_error own = {0};
   trilha_status status = trilha_outbox_delayed_list(outbox, &delayed, note_delayed_tenant, &s, next, &own);

@@ -67,8 +67,7 @@ static void answer(trilha_call *call, const trilha_member *m) {
   char address[TRILHA_ADDRESS_SIZE];
   trilha_text conditions[TRILHA_SEARCH_CONDITIONS_MAX];
   trilha_address_format(&call->caller.client, address);
-  trilha_search search = {.size = sizeof search,
-                          .where = conditions,
+  trilha_search search = {.where = conditions,
                           .where_count = m[WHERE].list->size,
                           .tipo = m[TYPE].text,
                           .origem = m[ORIGIN].text,

@@ -47,8 +47,8 @@ static trilha_status add_partition(void *user, const trilha_log_partition_size *
 void trilha_api_log(trilha_call *call) {
   trilha *handle = call->log;
   trilha_buffer *out = &call->answer->body;
-  trilha_log_status log = {.size = sizeof log};
-  trilha_partition_state partitions = {.size = sizeof partitions};
+  trilha_log_status log = {0};
+  trilha_partition_state partitions = {0};
   trilha_error error = {0};
   month m = {.out = out};
   if (!trilha_api_no_parameters(call)) return;

@@ -74,10 +74,8 @@ static trilha_status read_correlation(reader *r, trilha_text id, trilha_error *e
   for (size_t i = 0; left > 0 && i < page->count; i++) add_event(r, &page->linhas[i]);
   r->part->has_gap[TRILHA_GAP_TOO_MANY] |= left > 0 ? page->more : any;
   trilha_events_page_free(page);
-  const trilha_dead_letters_browse_filter failures = {.size = sizeof failures,
-                                                      .correlacao_id = id,
-                                                      .status = TRILHA_TEXT("unresolved"),
-                                                      .limit = TRILHA_STORY_STEPS_MAX};
+  const trilha_dead_letters_browse_filter failures = {
+      .correlacao_id = id, .status = TRILHA_TEXT("unresolved"), .limit = TRILHA_STORY_STEPS_MAX};
   int64_t next = 0;
   if (any) status = trilha_dead_letters_browse(r->log, &failures, add_failure, r, &next, err);
   r->part->has_gap[TRILHA_GAP_TOO_MANY] |= next != 0;

@@ -76,7 +76,7 @@ static trilha_status add_message(void *user, const trilha_sql_story_start_row *r
 
 static trilha_status list_aggregates(aggregates *all, trilha_outbox *outbox, trilha_text tenant, trilha_error *err) {
   const trilha_text key = all->query->aggregate_key;
-  const trilha_delayed_filter filter = {.size = sizeof filter, .tenant_id = tenant, .aggregate_key = key};
+  const trilha_delayed_filter filter = {.tenant_id = tenant, .aggregate_key = key};
   char next[TRILHA_DELAYED_CURSOR_SIZE] = "";
   const trilha_status status = trilha_outbox_delayed_list(outbox, &filter, add_delayed, all, next, err);
   all->part->has_gap[TRILHA_GAP_START_LIMIT] |= next[0] != '\0';
@@ -105,8 +105,7 @@ static trilha_status start_at_aggregates(trilha_story_reading *reading, trilha_s
 /* No index has the log's aggregate keys, so only the newest events are read. */
 static trilha_status start_at_events(trilha_story_reading *reading, trilha_story_part *part, trilha_outbox *outbox,
                                      trilha_error *err) {
-  const trilha_events_browse_filter filter = {.size = sizeof filter,
-                                              .tenant_id = reading->query.tenant_id,
+  const trilha_events_browse_filter filter = {.tenant_id = reading->query.tenant_id,
                                               .aggregate_type = reading->query.aggregate_type,
                                               .aggregate_key = reading->query.aggregate_key};
   int64_t next = 0;
@@ -119,14 +118,13 @@ static trilha_status start_at_events(trilha_story_reading *reading, trilha_story
 
 static trilha_status match(const trilha_story_reading *reading, trilha_story_part *part, trilha_outbox *outbox,
                            trilha_id_kind kind, trilha_error *err) {
-  const trilha_id_query query = {.size = sizeof query,
-                                 .kind = kind,
+  const trilha_id_query query = {.kind = kind,
                                  .text = reading->query.id,
                                  .log = reading->stores->log,
                                  .outbox = outbox,
                                  .tenants = reading->stores->tenants,
                                  .tenant_count = reading->stores->tenant_count};
-  trilha_id_matches matches = {.size = sizeof matches};
+  trilha_id_matches matches = {0};
   const trilha_status status = trilha_id_resolve(&query, &matches, err);
   const bool none = status == TRILHA_NOT_FOUND && matches.id.data == matches.ids[0];
   if (status != TRILHA_OK && status != TRILHA_CONFLICT && !none) return status;

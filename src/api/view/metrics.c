@@ -77,7 +77,7 @@ bool trilha_metric_database_changed(const trilha_restore_state *state) {
 static trilha_status read_restore(trilha_outbox *outbox, trilha_outbox_gauge_visit visit, void *user,
                                   trilha_error *err) {
   trilha_restore *restore = NULL;
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   trilha_error own = {0};
   trilha_status status = trilha_restore_of_outbox(outbox, &restore, &own);
   if (status == TRILHA_OK) status = trilha_restore_status(restore, &state, &own);

@@ -5,7 +5,7 @@
 
 trilha_status trilha_view_search(trilha_buffer *out, trilha *handle, const trilha_search *search,
                                  trilha_search_result *result, trilha_error *error) {
-  *result = (trilha_search_result){.size = sizeof *result};
+  *result = (trilha_search_result){0};
   trilha_view_open_list(out);
   const trilha_status status = trilha_events_search(handle, search, trilha_view_event, out, result, error);
   trilha_view_close_array(out);

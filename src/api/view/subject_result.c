@@ -36,7 +36,7 @@ trilha_status trilha_view_subject_result(trilha_buffer *out, const trilha_view_s
                                          trilha_error *error) {
   collection c = {
       .hides_causes = call->hides_causes, .hides_tenants = call->hides_tenants, .incomplete = call->lacks_outbox};
-  trilha_erasure erasure = {.size = sizeof erasure};
+  trilha_erasure erasure = {0};
   trilha_subject_scope scope = call->scope;
   scope.visit = add_record;
   scope.user = &c;

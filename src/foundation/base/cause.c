@@ -35,7 +35,7 @@ trilha_cause *trilha_cause_new(trilha_text error_class, trilha_text location) {
   unsigned char digest[TRILHA_SHA256_SIZE];
   trilha_sha256((trilha_text){own->texts, error_class.size + 1 + location.size}, digest);
   trilha_hex(digest, ID_BYTES, own->id);
-  own->cause = (trilha_cause){sizeof own->cause, {own->id, ID_DIGITS}, error_class, location};
+  own->cause = (trilha_cause){{own->id, ID_DIGITS}, error_class, location};
   return &own->cause;
 }
 

@@ -16,8 +16,7 @@ trilha_cause *trilha_cause_copy(const trilha_cause *cause);
 enum { TRILHA_CAUSE_COLUMNS = 3 };
 trilha_text trilha_cause_column(const trilha_cause *cause, int column);
 /* Borrows those columns from a statement's row. */
-#define TRILHA_CAUSE_OF_ROW(row) \
-  ((trilha_cause){sizeof(trilha_cause), (row)->cause, (row)->error_class, (row)->error_location})
+#define TRILHA_CAUSE_OF_ROW(row) ((trilha_cause){(row)->cause, (row)->error_class, (row)->error_location})
 
 /* USAGE (FILTER_INVALID) unless it is absent, an id or TRILHA_CAUSE_NONE. */
 trilha_status trilha_cause_check_id(trilha_text id, trilha_error *err) TRILHA_MUST_USE;

@@ -11,7 +11,7 @@ enum { KIND_SIZE = 16, LOOK_AHEAD_EVENTS = 1000 };
 
 trilha_status trilha_archive_notify(const trilha_archive_job *job, const char *kind, trilha_text text,
                                     trilha_error *err) {
-  const trilha_archive_notice notice = {sizeof notice, kind, text};
+  const trilha_archive_notice notice = {kind, text};
   const trilha_status status = job->notice == NULL ? TRILHA_OK : job->notice(job->user, &notice);
   return status == TRILHA_OK ? status : trilha_error_set(err, status, "ARCHIVE_STOPPED", "the visitor ended the call");
 }

@@ -65,8 +65,7 @@ trilha_status trilha_archive_report(const trilha_archive_job *job, const trilha_
     trilha_timestamp_format(trilha_timestamp_clamp(part->max_timestamp_us), max);
   }
   if (part->verified_at_us != 0) trilha_timestamp_format(trilha_timestamp_clamp(part->verified_at_us), verified);
-  const trilha_archive_part shown = {.size = sizeof shown,
-                                     .first_sequence = part->first,
+  const trilha_archive_part shown = {.first_sequence = part->first,
                                      .last_sequence = part->last,
                                      .events = part->events,
                                      .bytes = part->bytes,

@@ -246,8 +246,7 @@ typedef struct group_visitor {
 
 static trilha_status visit_group(void *user, const trilha_sql_letter_groups_row *row, trilha_error *err) {
   const group_visitor *v = user;
-  const trilha_dead_letter_group group = {.size = sizeof group,
-                                          .colonia = row->colonia,
+  const trilha_dead_letter_group group = {.colonia = row->colonia,
                                           .error = row->error,
                                           .count = row->letters,
                                           .failed_permanent = row->failed_permanent,
@@ -268,8 +267,7 @@ trilha_status trilha_browse_groups(trilha_store *store, trilha_text colonia, tri
 static trilha_status visit_cause(void *user, const trilha_sql_letter_groups_by_cause_row *row, trilha_error *err) {
   const group_visitor *v = user;
   const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
-  const trilha_dead_letter_group group = {.size = sizeof group,
-                                          .colonia = row->colonia,
+  const trilha_dead_letter_group group = {.colonia = row->colonia,
                                           .error = row->error,
                                           .count = row->letters,
                                           .failed_permanent = row->failed_permanent,

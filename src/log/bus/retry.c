@@ -2,16 +2,13 @@
 #include "bus/retry.h"
 
 #include "base/error.h"
-#include "base/sized.h"
 #include "base/uuid.h"
 #include "bus/live.h"
 
 trilha_status trilha_retry_policy_read(const trilha_handler_options *given, trilha_retry_policy *ret_policy,
                                        trilha_error *err) {
-  trilha_handler_options o;
+  trilha_handler_options o = given != NULL ? *given : (trilha_handler_options){0};
   *ret_policy = (trilha_retry_policy){0};
-  const trilha_status status = trilha_sized_read(&o, sizeof o, given, "trilha_handler_options", err);
-  if (status != TRILHA_OK) return status;
   if (o.concurrency <= 1 && o.window == 0 && o.order_by.size == 0) return trilha_retry_policy_of(&o, ret_policy, err);
   return trilha_error_set(err, TRILHA_USAGE, "CONSUMER_OPTION_INVALID",
                           "a subscription handles one event at a time: use a durable consumer for concurrency");

@@ -2,7 +2,6 @@
  * see of it. */
 #include "base/error.h"
 #include "base/hash.h"
-#include "base/sized.h"
 #include "base/uuid.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
@@ -42,9 +41,8 @@ static trilha_status read_order(trilha_consumer *c, trilha_text order_by, trilha
 }
 
 trilha_status trilha_consumer_configure(trilha_consumer *c, const trilha_handler_options *more, trilha_error *err) {
-  trilha_handler_options o;
-  trilha_status status = trilha_sized_read(&o, sizeof o, more, "trilha_handler_options", err);
-  if (status == TRILHA_OK) status = trilha_retry_policy_of(&o, &c->retry.policy, err);
+  trilha_handler_options o = more != NULL ? *more : (trilha_handler_options){0};
+  trilha_status status = trilha_retry_policy_of(&o, &c->retry.policy, err);
   if (status != TRILHA_OK) return status;
   if (o.concurrency == 0 && (o.window != 0 || o.order_by.size != 0))
     return bad_option(err, "a window or a key to order by has no effect alone: set the concurrency too");

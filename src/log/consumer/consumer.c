@@ -164,8 +164,7 @@ static bool is_subscription(trilha_text grupo) {
 }
 
 static trilha_consumer_details details_of(const trilha_consumer_row *row) {
-  trilha_consumer_details details = {.size = sizeof details,
-                                     .is_subscription = is_subscription(row->grupo),
+  trilha_consumer_details details = {.is_subscription = is_subscription(row->grupo),
                                      .needs_repair = row->problem != TRILHA_CURSOR_FITS};
   details.resume_after = details.needs_repair ? row->resume_after : row->last_sequence;
   if (row->live && row->running.sequence_number != 0 && row->running.sequence_number != row->last_sequence) {

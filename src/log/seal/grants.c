@@ -136,8 +136,7 @@ static trilha_status keep_grant(void *user, const trilha_sql_grants_list_row *ro
   listing *l = user;
   trilha_sql_grants_list_row kept = *row;
   if (!trilha_sql_grants_list_keep(&kept, &l->arena)) return trilha_error_no_memory(err);
-  const trilha_sealed_grant grant = {.size = sizeof grant,
-                                     .colonia = kept.colonia,
+  const trilha_sealed_grant grant = {.colonia = kept.colonia,
                                      .tipo = kept.tipo,
                                      .user = kept.granted_by,
                                      .reason = kept.reason,

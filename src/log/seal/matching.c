@@ -26,8 +26,7 @@ static trilha_text subject_at(const trilha_subject_request *request, size_t inde
 
 static trilha_status visit_match(const matching *m, size_t index, const trilha_subject_names *names,
                                  const trilha_buffer *rows) {
-  trilha_subject_match match = {
-      .size = sizeof match, .index = index, .elsewhere = m->elsewhere, .tenant_id = m->request.tenant_id};
+  trilha_subject_match match = {.index = index, .elsewhere = m->elsewhere, .tenant_id = m->request.tenant_id};
   const bool ambiguous = trilha_subject_check_spelling(subject_at(&m->request, index), m->forms, NULL) != TRILHA_OK;
   if (ambiguous) match.state = TRILHA_SUBJECT_AMBIGUOUS;
   for (size_t n = 0; !ambiguous && n < names->count; n++) {

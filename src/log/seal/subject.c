@@ -48,8 +48,7 @@ static trilha_status report_section(report *r, const trilha_envelope_cursor *cur
     at += strlen(pointer) + 1;
   }
   if (r->pointers.failed != TRILHA_OK) return trilha_buffer_check(&r->pointers, err);
-  const trilha_subject_event found = {.size = sizeof found,
-                                      .event = &event,
+  const trilha_subject_event found = {.event = &event,
                                       .state = status == TRILHA_OK ? names[state] : "unreadable",
                                       .pointers = (const char *const *)(void *)r->pointers.data,
                                       .pointer_count = r->pointers.size / sizeof(const char *)};
@@ -74,7 +73,7 @@ static trilha_status report_event(void *user, const trilha_event *event, trilha_
   search->saw_tenant |= event->tenant_id != NULL;
   if (r->page.current.data == NULL) return TRILHA_OK;
   if (is_tombstone_of(search->targets, event)) {
-    const trilha_subject_event found = {.size = sizeof found, .event = event, .state = "tombstone"};
+    const trilha_subject_event found = {.event = event, .state = "tombstone"};
     return search->visit(search->user, &found, false, err);
   }
   trilha_status status = trilha_sealed_read_begin(&r->scratch, r->page.current, &cursor, NULL);

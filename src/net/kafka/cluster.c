@@ -84,10 +84,8 @@ trilha_status trilha_kafka_describe(trilha_kafka_client *admin, trilha_kafka_top
     const rd_kafka_resp_err_t code = rd_kafka_metadata(admin->rk, 0, handle, &metadata, TRILHA_KAFKA_REQUEST_MS);
     rd_kafka_topic_destroy(handle);
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(code, "describing topics", err);
-    topics[i] = (trilha_kafka_topic){.size = sizeof *topics,
-                                     .name = s->topics[i].name,
-                                     .declared_partitions = s->topics[i].partitions,
-                                     .brokers = metadata->broker_cnt};
+    topics[i] = (trilha_kafka_topic){
+        .name = s->topics[i].name, .declared_partitions = s->topics[i].partitions, .brokers = metadata->broker_cnt};
     if (metadata->topic_cnt == 1) take_metadata(metadata->topics, &topics[i]);
     rd_kafka_metadata_destroy(metadata);
   }

@@ -45,8 +45,7 @@ static trilha_status visit_stored(void *user, trilha_text destination, const tri
   const breaker_visitor *visitor = user;
   char times[4][TRILHA_TIMESTAMP_SIZE];
   bool has_error = b->failing_since_us != 0 && b->code[0] != '\0';
-  trilha_outbox_breaker breaker = {.size = sizeof breaker,
-                                   .destination = destination,
+  trilha_outbox_breaker breaker = {.destination = destination,
                                    .open = b->opened_us != 0,
                                    .failures = b->failures,
                                    .failing_since = time_text(b->failing_since_us, times[0]),

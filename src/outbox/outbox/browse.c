@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/moment.h"
-#include "base/sized.h"
 #include "base/uuid.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
@@ -39,8 +38,8 @@ typedef struct attempt_visitor {
 
 static trilha_status visit_attempt(void *user, const trilha_sql_attempts_row *row, trilha_error *err) {
   attempt_visitor *v = user;
-  const trilha_outbox_attempt attempt = {sizeof attempt, row->destination, row->attempt,   row->at,
-                                         row->worker,    row->error_code,  row->error_text};
+  const trilha_outbox_attempt attempt = {row->destination, row->attempt,    row->at,
+                                         row->worker,      row->error_code, row->error_text};
   v->found = true;
   return !row->has_attempt ? TRILHA_OK : v->visit(v->user, &attempt);
 }
@@ -48,9 +47,13 @@ static trilha_status visit_attempt(void *user, const trilha_sql_attempts_row *ro
 static trilha_status visit_attempt_with_cause(void *user, const trilha_sql_attempt_causes_row *row, trilha_error *err) {
   attempt_visitor *v = user;
   const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
-  const trilha_outbox_attempt attempt = {
-      sizeof attempt, row->destination, row->attempt,    row->at,
-      row->worker,    row->error_code,  row->error_text, cause.id.data == NULL ? NULL : &cause};
+  const trilha_outbox_attempt attempt = {row->destination,
+                                         row->attempt,
+                                         row->at,
+                                         row->worker,
+                                         row->error_code,
+                                         row->error_text,
+                                         cause.id.data == NULL ? NULL : &cause};
   v->found = true;
   return !row->has_attempt ? TRILHA_OK : v->visit(v->user, &attempt);
 }
@@ -87,9 +90,9 @@ typedef struct group_visitor {
 
 static trilha_status visit_group(void *user, const trilha_sql_blocked_row *row, trilha_error *err) {
   const group_visitor *v = user;
-  const trilha_outbox_blocked_group group = {sizeof group,   row->destination,  row->state,         row->code,
-                                             row->lanes,     row->since,        row->error_text,    row->tenants,
-                                             row->tenant_id, row->message_type, row->failing_since, row->next_at};
+  const trilha_outbox_blocked_group group = {row->destination,  row->state,         row->code,    row->lanes,
+                                             row->since,        row->error_text,    row->tenants, row->tenant_id,
+                                             row->message_type, row->failing_since, row->next_at};
   return v->visit(v->user, &group);
 }
 
@@ -108,8 +111,8 @@ typedef struct tenant_visitor {
 
 static trilha_status visit_tenant(void *user, const trilha_sql_tenants_row *row, trilha_error *err) {
   const tenant_visitor *v = user;
-  const trilha_outbox_tenant tenant = {sizeof tenant, row->tenant_id, row->destination, row->lanes, row->dead,
-                                       row->leased,   row->backlog,   row->failing,     row->paused};
+  const trilha_outbox_tenant tenant = {row->tenant_id, row->destination, row->lanes,   row->dead,
+                                       row->leased,    row->backlog,     row->failing, row->paused};
   return v->visit(v->user, &tenant);
 }
 
@@ -128,10 +131,10 @@ typedef struct state_visitor {
 
 static trilha_status visit_state(void *user, const trilha_sql_tenant_states_row *row, trilha_error *err) {
   const state_visitor *v = user;
-  const trilha_outbox_tenant_state state = {sizeof state,   row->tenant_id,  row->destination,   row->breaker,
-                                            row->lanes,     row->failures,   row->failing_since, row->probe_at,
-                                            row->retry_at,  row->error_code, row->error_text,    row->message_type,
-                                            row->paused_at, row->paused_by,  row->pause_reason};
+  const trilha_outbox_tenant_state state = {row->tenant_id,  row->destination,   row->breaker,      row->lanes,
+                                            row->failures,   row->failing_since, row->probe_at,     row->retry_at,
+                                            row->error_code, row->error_text,    row->message_type, row->paused_at,
+                                            row->paused_by,  row->pause_reason};
   return v->visit(v->user, &state);
 }
 
@@ -157,7 +160,7 @@ typedef struct aggregate_visitor {
 
 static trilha_status visit_aggregate(void *user, const trilha_sql_aggregates_of_key_row *row, trilha_error *err) {
   const aggregate_visitor *v = user;
-  const trilha_outbox_aggregate aggregate = {sizeof aggregate, row->tenant_id, row->aggregate_type, row->aggregate_key,
+  const trilha_outbox_aggregate aggregate = {row->tenant_id, row->aggregate_type, row->aggregate_key,
                                              row->last_sequence};
   return v->visit(v->user, &aggregate);
 }
@@ -243,17 +246,9 @@ static trilha_status visit_message(void *user, const trilha_sql_messages_of_aggr
   }
   trilha_outbox_message_status deliveries[TRILHA_OUTBOX_DESTINATIONS_MAX];
   const size_t count = split_deliveries(row->deliveries, deliveries);
-  const trilha_outbox_message_summary message = {sizeof message,
-                                                 row->message_id,
-                                                 row->tenant_id,
-                                                 row->aggregate_type,
-                                                 row->aggregate_key,
-                                                 row->aggregate_sequence,
-                                                 row->message_type,
-                                                 row->correlation_id,
-                                                 row->created_at,
-                                                 deliveries,
-                                                 count};
+  const trilha_outbox_message_summary message = {
+      row->message_id,   row->tenant_id,      row->aggregate_type, row->aggregate_key, row->aggregate_sequence,
+      row->message_type, row->correlation_id, row->created_at,     deliveries,         count};
   page->last_sequence = message.aggregate_sequence;
   return page->visit(page->user, &message);
 }
@@ -381,9 +376,8 @@ trilha_status trilha_outbox_messages(trilha_outbox *outbox, const trilha_outbox_
                                      char ret_next[TRILHA_OUTBOX_CURSOR_SIZE], trilha_error *error) {
   if (outbox == NULL || visit == NULL || ret_next == NULL)
     return trilha_outbox_missing(error, "the outbox, the visitor and ret_next");
-  trilha_outbox_messages_filter f;
-  trilha_status status = trilha_sized_read(&f, sizeof f, filter, "trilha_outbox_messages_filter", error);
-  if (status != TRILHA_OK) return status;
+  trilha_outbox_messages_filter f = filter != NULL ? *filter : (trilha_outbox_messages_filter){0};
+  trilha_status status = TRILHA_OK;
   message_page page = {
       .visit = visit,
       .user = user,
@@ -428,8 +422,7 @@ static trilha_status visit_entry(void *user, const trilha_sql_trail_row *row, tr
   trail_page *page = user;
   if (page->rows++ == page->limit) return TRILHA_OK;
   page->below[row->is_maintenance] = row->id;
-  const trilha_outbox_trail_entry entry = {.size = sizeof entry,
-                                           .at = row->at,
+  const trilha_outbox_trail_entry entry = {.at = row->at,
                                            .action = row->action,
                                            .user = row->user,
                                            .reason = row->reason,

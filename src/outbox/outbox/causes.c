@@ -69,16 +69,15 @@ typedef struct group_visitor {
 static trilha_status visit_group(void *user, const trilha_sql_blocked_causes_row *row, trilha_error *err) {
   const group_visitor *v = user;
   const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
-  const trilha_outbox_blocked_group group = {
-      sizeof group, row->destination, row->state,        row->code,          row->lanes,   row->since, row->error_text,
-      row->tenants, row->tenant_id,   row->message_type, row->failing_since, row->next_at, &cause};
+  const trilha_outbox_blocked_group group = {row->destination,  row->state,         row->code,    row->lanes,
+                                             row->since,        row->error_text,    row->tenants, row->tenant_id,
+                                             row->message_type, row->failing_since, row->next_at, &cause};
   return v->visit(v->user, &group);
 }
 
 static trilha_status visit_group_without_cause(void *user, const trilha_outbox_blocked_group *by_code) {
   const group_visitor *v = user;
-  const trilha_cause cause = {.size = sizeof cause,
-                              .id = trilha_text_of(trilha_text_is(by_code->state, "held") ? NULL : TRILHA_CAUSE_NONE)};
+  const trilha_cause cause = {.id = trilha_text_of(trilha_text_is(by_code->state, "held") ? NULL : TRILHA_CAUSE_NONE)};
   trilha_outbox_blocked_group group = *by_code;
   group.cause = &cause;
   return v->visit(v->user, &group);

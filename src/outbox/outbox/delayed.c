@@ -6,7 +6,6 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/sized.h"
 #include "base/uuid.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
@@ -27,9 +26,7 @@ static bool is_name(trilha_text text) {
 }
 
 trilha_status trilha_outbox_read_delay(const trilha_delay *delay, trilha_due *ret_due, trilha_error *err) {
-  trilha_delay own;
-  const trilha_status status = trilha_sized_read(&own, sizeof own, delay, "trilha_delay", err);
-  if (status != TRILHA_OK) return status;
+  trilha_delay own = delay != NULL ? *delay : (trilha_delay){0};
   *ret_due = (trilha_due){.absolute = own.due_at.data != NULL, .delay_ms = own.delay_ms, .key = own.key};
   if (own.key.data != NULL && !is_name(own.key))
     return refuse(err, "the key must have 1 to 255 characters of UTF-8, or be absent");
@@ -52,11 +49,8 @@ trilha_status trilha_outbox_check_delay_key(trilha_text tenant_id, trilha_text k
 
 static trilha_status keep_counts(void *user, const trilha_sql_delayed_count_row *row, trilha_error *err) {
   trilha_delayed_counts *counts = user;
-  *counts = (trilha_delayed_counts){.size = sizeof *counts,
-                                    .waiting = row->waiting,
-                                    .overdue = row->overdue,
-                                    .id_taken = row->id_taken,
-                                    .late_us = row->late_us};
+  *counts = (trilha_delayed_counts){
+      .waiting = row->waiting, .overdue = row->overdue, .id_taken = row->id_taken, .late_us = row->late_us};
   if (row->next_due_at.data != NULL)
     (void)snprintf(counts->next_due_at, sizeof counts->next_due_at, "%s", row->next_due_at.data);
   return TRILHA_OK;
@@ -69,8 +63,8 @@ trilha_status trilha_outbox_delayed_count(trilha_outbox *outbox, trilha_delayed_
   trilha_delayed_counts own = {0};
   const trilha_status status =
       trilha_statement_on_outbox(outbox->store, trilha_sql_delayed_count(&params, keep_counts, &own), error);
-  return status == TRILHA_OK ? trilha_sized_write(ret_counts, &own, sizeof own, "trilha_delayed_counts", error)
-                             : status;
+  if (status == TRILHA_OK) *ret_counts = own;
+  return status;
 }
 
 static bool is_not_installed(const trilha_error *error) {
@@ -79,7 +73,7 @@ static bool is_not_installed(const trilha_error *error) {
 
 trilha_status trilha_outbox_delayed_gauges(trilha_outbox *outbox, trilha_outbox_gauge_visit visit, void *user,
                                            trilha_error *err) {
-  trilha_delayed_counts counts = {.size = sizeof counts};
+  trilha_delayed_counts counts = {0};
   trilha_error own = {0};
   trilha_status status = trilha_outbox_delayed_count(outbox, &counts, &own);
   if (status != TRILHA_OK) return is_not_installed(&own) ? TRILHA_OK : trilha_error_copy(err, &own);
@@ -117,10 +111,9 @@ static bool read_cursor(trilha_text cursor, listing *l) {
 
 static trilha_status visit_row(void *user, const trilha_sql_delayed_list_row *row, trilha_error *err) {
   listing *l = user;
-  const trilha_delayed_message message = {sizeof message,      row->message_id,    row->tenant_id,    row->key,
-                                          row->aggregate_type, row->aggregate_key, row->message_type, row->version,
-                                          row->correlation_id, row->due_at,        row->written_at,   row->overdue,
-                                          l->taken != 0};
+  const trilha_delayed_message message = {row->message_id,    row->tenant_id,    row->key,     row->aggregate_type,
+                                          row->aggregate_key, row->message_type, row->version, row->correlation_id,
+                                          row->due_at,        row->written_at,   row->overdue, l->taken != 0};
   l->rows++;
   l->due_us = row->cursor_us;
   l->tie = row->cursor_tie;
@@ -153,12 +146,11 @@ trilha_status trilha_outbox_delayed_list(trilha_outbox *outbox, const trilha_del
   if (outbox == NULL || visit == NULL || ret_next == NULL)
     return trilha_outbox_missing(error, "the outbox, the visitor and the cursor");
   listing l = {.visit = visit, .user = user, .taken = 1, .id = "00000000-0000-0000-0000-000000000000"};
-  trilha_delayed_filter f;
+  trilha_delayed_filter f = filter != NULL ? *filter : (trilha_delayed_filter){0};
   trilha_text message;
   char id[TRILHA_UUID_TEXT_SIZE];
   ret_next[0] = '\0';
-  trilha_status status = trilha_sized_read(&f, sizeof f, filter, "trilha_delayed_filter", error);
-  if (status == TRILHA_OK) status = trilha_uuid_filter(f.message_id, "message_id", id, &message, error);
+  trilha_status status = trilha_uuid_filter(f.message_id, "message_id", id, &message, error);
   if (status == TRILHA_OK && f.after.size > 0 && !read_cursor(f.after, &l))
     status = trilha_error_set(error, TRILHA_INVALID, "PLACE_INVALID",
                               "invalid pagination cursor: pass the one that the previous page of this list returned");

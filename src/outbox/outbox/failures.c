@@ -17,12 +17,11 @@ static trilha_status visit_revealed(void *user, const trilha_sql_attempts_reveal
   r->found = true;
   if (row->destination.data == NULL) return TRILHA_OK;
   if (row->has_attempt) {
-    const trilha_outbox_attempt attempt = {sizeof attempt, row->destination, row->attempt, row->at,
-                                           row->worker,    row->error_code,  row->content};
+    const trilha_outbox_attempt attempt = {row->destination, row->attempt,    row->at,
+                                           row->worker,      row->error_code, row->content};
     return r->visit_attempt(r->user, &attempt);
   }
-  const trilha_outbox_answer answer = {.size = sizeof answer,
-                                       .destination = row->destination,
+  const trilha_outbox_answer answer = {.destination = row->destination,
                                        .at = row->at,
                                        .error_code = row->error_code,
                                        .status = row->status,

@@ -37,7 +37,7 @@ static trilha_status keep_entry(void *user, const trilha_sql_delivered_page_row 
   comparison *c = user;
   entry *e = trilha_arena_alloc(&c->arena, sizeof *e);
   if (e == NULL) return trilha_error_no_memory(err);
-  *e = (entry){.message = {.size = sizeof e->message, .aggregate_sequence = row->aggregate_sequence},
+  *e = (entry){.message = {.aggregate_sequence = row->aggregate_sequence},
                .aggregate_id = row->aggregate_id,
                .run = row->run,
                .was_lost = row->lost > 0};
@@ -134,7 +134,7 @@ typedef struct loss_visitor {
 
 static trilha_status visit_loss(void *user, const trilha_sql_losses_row *row, trilha_error *err) {
   const loss_visitor *v = user;
-  const trilha_outbox_loss loss = {sizeof loss, row->destination, row->messages, row->purged_aggregates};
+  const trilha_outbox_loss loss = {row->destination, row->messages, row->purged_aggregates};
   return v->visit(v->user, &loss);
 }
 

@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/moment.h"
-#include "base/sized.h"
 #include "base/uuid.h"
 #include "json/json.h"
 #include "outbox/delayed.h"
@@ -404,17 +403,16 @@ static trilha_status note_age(void *user, const trilha_outbox_entry *entry) {
 
 trilha_status trilha_outbox_retry_recent(trilha_outbox *outbox, const trilha_outbox_retry_options *options,
                                          trilha_outbox_tally *ret_tally, int64_t *ret_old, trilha_error *error) {
-  trilha_outbox_retry_options o;
-  trilha_status status = trilha_sized_read(&o, sizeof o, options, "trilha_outbox_retry_options", error);
-  if (status != TRILHA_OK) return status;
+  trilha_outbox_retry_options o = options != NULL ? *options : (trilha_outbox_retry_options){0};
   if (o.operation == NULL || ret_old == NULL) return trilha_outbox_missing(error, "the operation and ret_old");
   selected s = {.visit = o.visit,
                 .user = o.user,
                 .old_before_us = trilha_resend_old_before_us(o.retry_ms),
                 .leaves_old = !o.allow_old};
   one_message one = {&s, o.operation->destination, o.operation->message_id};
-  status = o.selection != NULL ? operate_all(outbox, o.selection, o.operation, false, o.dry_run, &s, ret_tally, error)
-                               : trilha_outbox_message(outbox, o.operation->message_id, note_age, &one, error);
+  trilha_status status = o.selection != NULL
+                             ? operate_all(outbox, o.selection, o.operation, false, o.dry_run, &s, ret_tally, error)
+                             : trilha_outbox_message(outbox, o.operation->message_id, note_age, &one, error);
   if (o.selection == NULL) {
     if (status == TRILHA_OK) status = find_refused(outbox, one.destination, &s, error);
     s.old = s.old_ids.size > 0 && s.refused.size == 0;
@@ -442,9 +440,7 @@ trilha_status trilha_outbox_discard_all(trilha_outbox *outbox, const trilha_outb
 trilha_status trilha_outbox_repair(trilha_outbox *outbox, const trilha_outbox_repair_options *options,
                                    trilha_outbox_tally *ret_tally, int64_t *ret_old, int64_t *ret_next,
                                    trilha_error *error) {
-  trilha_outbox_repair_options o;
-  trilha_status status = trilha_sized_read(&o, sizeof o, options, "trilha_outbox_repair_options", error);
-  if (status != TRILHA_OK) return status;
+  trilha_outbox_repair_options o = options != NULL ? *options : (trilha_outbox_repair_options){0};
   if (o.selection == NULL || ret_old == NULL || ret_next == NULL)
     return trilha_outbox_missing(error, "the selection, ret_old and ret_next");
   selected s = {.visit = o.visit,
@@ -453,7 +449,7 @@ trilha_status trilha_outbox_repair(trilha_outbox *outbox, const trilha_outbox_re
                 .leaves_old = !o.discard && !o.allow_old,
                 .is_paged = o.selection->by_place,
                 .cause_id = o.cause};
-  status = operate_all(outbox, o.selection, o.operation, o.discard, o.dry_run, &s, ret_tally, error);
+  trilha_status status = operate_all(outbox, o.selection, o.operation, o.discard, o.dry_run, &s, ret_tally, error);
   *ret_old = s.old;
   *ret_next = s.next_place;
   if (status != TRILHA_OK || o.dry_run || s.is_paged) return status;

@@ -63,8 +63,7 @@ typedef struct destination_visitor {
 
 static trilha_status visit_destination(void *user, const trilha_sql_destinations_row *row, trilha_error *err) {
   const destination_visitor *v = user;
-  const trilha_outbox_destination destination = {sizeof destination, row->destination, row->paused_at, row->paused_by,
-                                                 row->pause_reason};
+  const trilha_outbox_destination destination = {row->destination, row->paused_at, row->paused_by, row->pause_reason};
   return v->visit(v->user, &destination);
 }
 

@@ -78,7 +78,7 @@ static trilha_status check_period(const char *what, int64_t ms, const char *base
 }
 
 trilha_status trilha_retention_check(const trilha_retention *r, trilha_error *error) {
-  if (r == NULL || r->size < sizeof *r) return trilha_outbox_missing(error, "the retention periods and their size");
+  if (r == NULL) return trilha_outbox_missing(error, "the retention periods");
   const trilha_purge_options *o = &r->purge;
   trilha_status status = trilha_purge_check(o, error);
   if (status == TRILHA_OK) status = check_period("receipts", r->receipts_ms, "messages", o->messages_ms, error);
@@ -141,15 +141,14 @@ static trilha_status claim(const purge *p, int64_t interval_ms, bool *ret_claime
 trilha_status trilha_retention_scheduled(trilha_outbox *outbox, int64_t within_ms, trilha_retention *ret_retention,
                                          trilha_error *error) {
   trilha_retention *r = ret_retention;
-  if (outbox == NULL || r == NULL || r->size < sizeof *r)
-    return trilha_outbox_missing(error, "the outbox, and the result with its size");
+  if (outbox == NULL || r == NULL) return trilha_outbox_missing(error, "the outbox and the result");
   if (within_ms <= 0 || within_ms > PURGE_MS_MAX) return refuse_range(error, "within_ms", within_ms, 1, PURGE_MS_MAX);
   TRILHA_BUFFER_SCOPED settings = {0};
   const trilha_sql_purge_periods_params params = {.within_ms = within_ms};
   const trilha_status status =
       trilha_statement_on_outbox(outbox->store, trilha_sql_purge_periods_into(&params, &settings), error);
   if (status != TRILHA_OK) return status;
-  *r = (trilha_retention){.size = r->size, .purge = {.messages_ms = -1, .inbox_ms = -1}};
+  *r = (trilha_retention){.purge = {.messages_ms = -1, .inbox_ms = -1}};
   /* In the order in which claim() writes them. */
   int64_t *const periods[] = {&r->purge.messages_ms, &r->purge.inbox_ms, &r->receipts_ms, &r->aggregates_ms,
                               &r->inbox_marks_ms};
@@ -301,9 +300,8 @@ static trilha_status run_scheduled(purge *p, trilha_error *error) {
 trilha_status trilha_retention_apply(trilha_outbox *outbox, const trilha_retention *retention,
                                      trilha_retention_progress progress, void *user,
                                      trilha_retention_result *ret_result, trilha_error *error) {
-  if (outbox == NULL || ret_result == NULL || ret_result->size < sizeof *ret_result)
-    return trilha_outbox_missing(error, "the outbox, and the result with its size");
-  purge p = {outbox, retention, progress, user, {.size = ret_result->size}};
+  if (outbox == NULL || ret_result == NULL) return trilha_outbox_missing(error, "the outbox and the result");
+  purge p = {outbox, retention, progress, user};
   trilha_status status = trilha_retention_check(retention, error);
   if (status == TRILHA_OK && !retention->purge.dry_run)
     status = trilha_outbox_check_who(retention->purge.user, retention->purge.reason, error);
@@ -329,8 +327,8 @@ trilha_status trilha_outbox_purge(trilha_outbox *outbox, const trilha_purge_opti
                                   trilha_error *error) {
   if (outbox == NULL || options == NULL || ret_purged == NULL)
     return trilha_outbox_missing(error, "the outbox, the options and the output pointer");
-  const trilha_retention retention = {.size = sizeof retention, .purge = *options};
-  trilha_retention_result result = {.size = sizeof result};
+  const trilha_retention retention = {.purge = *options};
+  trilha_retention_result result = {0};
   listener l = {progress, user};
   trilha_status status = trilha_retention_apply(outbox, &retention, report_purged, &l, &result, error);
   *ret_purged = result.purged;

@@ -5,7 +5,6 @@
 
 #include "base/error.h"
 #include "base/fault.h"
-#include "base/sized.h"
 #include "base/uuid.h"
 #include "outbox/resend.h"
 
@@ -245,8 +244,8 @@ static trilha_status read_options(resend *r, const trilha_outbox_resend_options 
                                   trilha_error *err) {
   const trilha_outbox_resend_options *o = &r->options;
   unsigned char bytes[16];
-  trilha_status status = trilha_sized_read(&r->options, sizeof r->options, given, "trilha_outbox_resend_options", err);
-  if (status == TRILHA_OK) status = trilha_outbox_check_destination(o->destination, err);
+  r->options = given != NULL ? *given : (trilha_outbox_resend_options){0};
+  trilha_status status = trilha_outbox_check_destination(o->destination, err);
   if (status == TRILHA_OK && !o->dry_run) status = trilha_outbox_check_who(o->user, o->reason, err);
   if (status != TRILHA_OK) return status;
   if ((o->message_id.data != NULL) == (o->since.data != NULL || o->lost))
@@ -339,13 +338,12 @@ trilha_status trilha_outbox_resend(trilha_outbox *outbox, const trilha_outbox_re
   resend *r = calloc(1, sizeof *r);
   if (r == NULL) return trilha_error_no_memory(error);
   r->outbox = outbox;
-  const char *const name = "trilha_outbox_resend_counts";
-  trilha_status status = trilha_sized_write(ret_counts, &r->counts, sizeof r->counts, name, error);
-  if (status == TRILHA_OK) status = read_options(r, options, id, error);
+  *ret_counts = r->counts;
+  trilha_status status = read_options(r, options, id, error);
   if (status == TRILHA_OK) {
     status = check_age(r, error);
     if (status == TRILHA_OK) status = run(r, error);
-    (void)!trilha_sized_write(ret_counts, &r->counts, sizeof r->counts, name, NULL); /* its size was accepted above */
+    *ret_counts = r->counts;
   }
   free(r);
   return status;

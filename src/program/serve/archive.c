@@ -4,8 +4,7 @@
 #include "serve/serve_internal.h"
 
 trilha_status trilha_serve_storage_read(trilha *handle, trilha_serve_storage *ret_storage, trilha_error *err) {
-  *ret_storage =
-      (trilha_serve_storage){.log.size = sizeof ret_storage->log, .partitions.size = sizeof ret_storage->partitions};
+  *ret_storage = (trilha_serve_storage){.is_read = true};
   const trilha_status status = trilha_log_get_status(handle, &ret_storage->log, err);
   return status == TRILHA_OK ? trilha_log_get_partition_state(handle, &ret_storage->partitions, err) : status;
 }
@@ -27,7 +26,7 @@ static void write_partition_metrics(const trilha_partition_state *state, trilha_
 void trilha_serve_archive_write_metrics(const trilha_serve_storage *storage, trilha_buffer *out) {
   const trilha_log_status *status = &storage->log;
   int64_t oldest_us = 0;
-  if (status->size == 0) return;
+  if (!storage->is_read) return;
   write_gauge(out, "trilha_event_log_bytes", "Size of the log with its indexes.", status->database_bytes);
   if (trilha_timestamp_parse(trilha_text_of(status->oldest_at), &oldest_us))
     write_gauge(out, "trilha_event_log_oldest_timestamp_seconds",

@@ -7,7 +7,8 @@
 #include "trilha/partition.h"
 
 typedef struct trilha_serve_storage {
-  trilha_log_status log; /* size 0: not read yet */
+  bool is_read;
+  trilha_log_status log;
   trilha_partition_state partitions;
 } trilha_serve_storage;
 

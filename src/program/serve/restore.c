@@ -7,7 +7,6 @@
 
 trilha_status trilha_serve_restore_of_log(trilha *handle, trilha_restore_state *ret_state, trilha_error *err) {
   trilha_restore *restore = NULL;
-  ret_state->size = sizeof *ret_state;
   trilha_status status = trilha_restore_of_log(handle, &restore, err);
   if (status == TRILHA_OK) status = trilha_restore_status(restore, ret_state, err);
   trilha_restore_free(restore);

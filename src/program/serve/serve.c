@@ -265,7 +265,7 @@ unsigned trilha_serve_status_port(const trilha_serve *serve) {
 void trilha_serve_stop(trilha_serve *serve) {
   if (serve == NULL) return;
   /* A query of a slow bucket could take an hour. Settings with a problem end its transfers. */
-  const trilha_archive_options ended = {.size = sizeof ended, .problem = "the service is stopping"};
+  const trilha_archive_options ended = {.problem = "the service is stopping"};
   if (!trilha_http_drain(serve->api, serve->stop_ms)) (void)!trilha_archive_configure(serve->handle, &ended, NULL);
   trilha_http_stop(serve->api, 0);
   trilha_http_stop(serve->status, 0);

@@ -19,7 +19,6 @@ static trilha_status open_log(const trilha_call *call, const trilha_config *conf
                                   .keyring = trilha_config_text(config, TRILHA_SETTING_KEYRING).data,
                                   .diagnostics = call->diagnostics};
   const trilha_sealing_options sealing = {
-      .size = sizeof sealing,
       .key_database = trilha_config_text(config, TRILHA_SETTING_KEY_DATABASE).data,
       .erasure_ledger = trilha_config_text(config, TRILHA_SETTING_ERASURE_LEDGER).data};
   trilha_status status = trilha_open(&options, ret_log, error);
@@ -72,8 +71,7 @@ static void answer(trilha_call *call, operation what, const trilha_member *m) {
   TRILHA_BUFFER_SCOPED result = {0};
   trilha_serve *serve = trilha_serve_of(call);
   trilha_error error = {0};
-  const trilha_view_subject_call work = {.request = {.size = sizeof work.request,
-                                                     .subject = m[SUBJECT].text,
+  const trilha_view_subject_call work = {.request = {.subject = m[SUBJECT].text,
                                                      .tenant_id = m[TENANT].text,
                                                      .kind = m[KIND].text,
                                                      .user = trilha_text_of(call->caller.identity.subject),

@@ -18,8 +18,7 @@ trilha_status trilha_archive_apply_settings(trilha *handle, const trilha_config 
   char amazon[128];
   snprintf(amazon, sizeof amazon, "https://s3.%s.amazonaws.com", region == NULL ? "" : region);
   const trilha_proxy proxy = trilha_config_proxy(config, endpoint != NULL ? endpoint : amazon);
-  const trilha_archive_options options = {.size = sizeof options,
-                                          .location = location != NULL ? location : trilha_node_text(archive, "to"),
+  const trilha_archive_options options = {.location = location != NULL ? location : trilha_node_text(archive, "to"),
                                           .endpoint = endpoint,
                                           .region = region,
                                           .access_key_id = trilha_node_text(s3, "access_key_id"),
@@ -52,8 +51,7 @@ trilha_archive_job trilha_archive_configured_job(const trilha_config *config, ch
   const long month = strtol(before, NULL, 10) * 12 + strtol(before + strlen("YYYY-"), NULL, 10) - 1 -
                      (long)trilha_node_number(archive, "keep_months");
   snprintf(before, TRILHA_TIMESTAMP_SIZE, "%04d-%02d-01T00:00:00Z", (int)(month / 12 % 10000), (int)(month % 12 + 1));
-  return (trilha_archive_job){.size = sizeof(trilha_archive_job),
-                              .before = before,
+  return (trilha_archive_job){.before = before,
                               .part_bytes = trilha_node_number(archive, "file_mib") << 20,
                               .ids_ms = trilha_node_number(archive, "ids_days") * 86400000,
                               .sequences_ms = trilha_node_number(archive, "sequences_days") * 86400000};

@@ -50,7 +50,7 @@ trilha_status trilha_source_check_delivery(const trilha_config_source *source, t
 }
 
 trilha_status trilha_source_check_retention(const trilha_config_source *source, trilha_error *error) {
-  trilha_retention retention = {.size = sizeof retention};
+  trilha_retention retention = {0};
   trilha_source_purge(source, &retention);
   return trilha_retention_check(&retention, error);
 }

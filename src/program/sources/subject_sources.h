@@ -17,8 +17,8 @@ static inline void trilha_subject_sources_init(trilha_subject_sources *sources, 
   const trilha_config_source *all = config == NULL ? NULL : trilha_config_outboxes(config, &count);
   for (size_t i = 0; i < count; i++)
     sources->list[i] = (trilha_subject_source){all[i].name.data, all[i].store.data, all[i].schema.data};
-  sources->scope = (trilha_subject_scope){
-      .size = sizeof sources->scope, .sources = sources->list, .source_count = count, .visit = visit, .user = user};
+  sources->scope =
+      (trilha_subject_scope){.sources = sources->list, .source_count = count, .visit = visit, .user = user};
 }
 
 #endif

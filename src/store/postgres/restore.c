@@ -142,8 +142,7 @@ static trilha_status destinations(trilha_outbox_store *outbox, trilha_restore_de
   trilha_status status = call(outbox, trilha_sql_postgres_restore_destinations, NULL, &r, err);
   for (int i = 0; status == TRILHA_OK && i < PQntuples(r); i++) {
     char at[TRILHA_TIMESTAMP_SIZE];
-    const trilha_restore_destination row = {.size = sizeof row,
-                                            .name = trilha_pg_get_text(r, i, 0),
+    const trilha_restore_destination row = {.name = trilha_pg_get_text(r, i, 0),
                                             .unsettled = trilha_pg_get_i64(r, i, 1),
                                             .reconciled_at = get_time(r, i, 2, at),
                                             .missing = PQgetisnull(r, i, 3) ? -1 : trilha_pg_get_i64(r, i, 3)};

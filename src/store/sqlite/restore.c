@@ -44,7 +44,6 @@ static trilha_status visit_destination(sqlite3_stmt *row, void *user) {
   const listener *l = user;
   char at[TRILHA_TIMESTAMP_SIZE];
   const trilha_restore_destination d = {
-      .size = sizeof d,
       .name = trilha_sqlite_borrow(row, 0),
       .unsettled = sqlite3_column_int64(row, 1),
       .reconciled_at = trilha_sqlite_time_text(row, 2, at),

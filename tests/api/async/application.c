@@ -11,8 +11,7 @@ static const char *requote(char *json) {
 }
 
 int app_setup(void **state) {
-  const trilha_async_options options = {
-      .size = sizeof options, .diagnostics = true, .level = TRILHA_INFO, .explicit_begin = true};
+  const trilha_async_options options = {.diagnostics = true, .level = TRILHA_INFO, .explicit_begin = true};
   if (loop_setup(state) != 0) return -1;
   application *a = calloc(1, sizeof *a);
   if (a == NULL) return -1;
@@ -146,6 +145,5 @@ trilha_enqueued app_deliver(application *a, const char *key) {
 }
 
 void app_fail(const application *a, const trilha_async_item *delivery, trilha_async_failure failure) {
-  failure.size = sizeof failure;
   CHECKED(trilha_async_ack(a->l->async, delivery->delivery, &failure, error));
 }

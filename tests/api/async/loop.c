@@ -67,7 +67,7 @@ const trilha_async_item *loop_next(loop *l, trilha_async_kind kind) {
 }
 
 trilha_async_counts loop_counts(const loop *l) {
-  trilha_async_counts counts = {.size = sizeof counts};
+  trilha_async_counts counts = {0};
   CHECKED(trilha_async_count(l->async, &counts, error));
   return counts;
 }
@@ -78,8 +78,7 @@ trilha_status loop_try(const loop *l, const char *tipo, int n, const trilha_asyn
   const trilha_publication p = {
       .tipo = trilha_text_of(tipo), .origem = TRILHA_TEXT("D-1"), .payload = trilha_text_of(payload)};
   if (parent == NULL) return trilha_async_publish(l->async, &p, NULL, (uint64_t)n, error);
-  const trilha_async_parent from = {.size = sizeof from,
-                                    .delivery = parent->delivery,
+  const trilha_async_parent from = {.delivery = parent->delivery,
                                     .depth = parent->depth,
                                     .event_id = trilha_text_of(parent->events->event_id),
                                     .correlacao_id = trilha_text_of(parent->events->correlacao_id),
@@ -110,8 +109,8 @@ void loop_ack(const loop *l, const trilha_async_item *delivery) {
 }
 
 void loop_fail(const loop *l, const trilha_async_item *delivery, const char *message) {
-  const trilha_async_failure failure = {
-      .size = sizeof failure, .message = trilha_text_of(message), .stack = TRILHA_TEXT("at handle (app.js:7:3)")};
+  const trilha_async_failure failure = {.message = trilha_text_of(message),
+                                        .stack = TRILHA_TEXT("at handle (app.js:7:3)")};
   CHECKED(trilha_async_ack(l->async, delivery->delivery, &failure, error));
 }
 

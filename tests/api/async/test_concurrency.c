@@ -43,7 +43,6 @@ static trilha_status try_consume(const loop *l, trilha_handler_options more, boo
                                  trilha_error *error) {
   const trilha_consumer_options options = {
       .colonia = colony, .types = types, .type_count = 2, .from = TRILHA_FROM_START};
-  more.size = sizeof more;
   return trilha_async_consume_with(l->async, &options, &more, batches, 7, ret_id, error);
 }
 
@@ -184,7 +183,7 @@ static void options_that_cannot_work_are_refused(void **state) {
                                           {.concurrency = 4, .window = TRILHA_WINDOW_EVENTS_MAX + 1},
                                           {.concurrency = 4, .order_by = TRILHA_TEXT("order.id")},
                                           {.concurrency = 4, .order_by = TRILHA_TEXT("/a~")}};
-  const trilha_handler_options two = {.size = sizeof two, .concurrency = 2};
+  const trilha_handler_options two = {.concurrency = 2};
   const trilha_subscription subscription = {.tipo = types[0], .colonia = colony};
   const loop *l = loop_open(state, NULL);
   int64_t id = 0;

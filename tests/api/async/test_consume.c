@@ -255,10 +255,8 @@ static trilha_status check_lane(void *user, const trilha_outbox_lane *lane) {
 }
 
 static void the_relay_drives_handlers_in_lane_order(void **state) {
-  const trilha_async_failure permanent = {.size = sizeof permanent,
-                                          .message = TRILHA_TEXT("who is Mariana"),
-                                          .code = TRILHA_TEXT("NO_ADDRESS"),
-                                          .permanent = true};
+  const trilha_async_failure permanent = {
+      .message = TRILHA_TEXT("who is Mariana"), .code = TRILHA_TEXT("NO_ADDRESS"), .permanent = true};
   const trilha_outbox_lanes_filter all = {0};
   int lanes = 0;
   loop *l = loop_open(state, NULL);

@@ -70,7 +70,6 @@ static trilha_relay_counts counts_of(const trilha_relay *relay) {
 static int64_t fail_next(loop *l, const trilha_relay *relay, trilha_async_failure failure) {
   const trilha_async_item *d = loop_next(l, TRILHA_ASYNC_DELIVERY);
   const int64_t before = counts_of(relay).failed;
-  failure.size = sizeof failure;
   CHECKED(trilha_async_ack(l->async, d->delivery, &failure, error));
   WAIT_UNTIL(counts_of(relay).failed > before);
   return d->attempt;
@@ -179,7 +178,7 @@ static void retry_after_of_a_destination_that_is_down_holds_every_tenant(void **
 static void health_reports_a_permanent_failure_whatever_its_outcome(void **state) {
   loop *l = *state;
   trilha_relay *relay = start(l, 0);
-  const trilha_async_failure unknown = {.size = sizeof unknown, .outcome = (trilha_async_outcome)4};
+  const trilha_async_failure unknown = {.outcome = (trilha_async_outcome)4};
   REFUSED(trilha_async_ack(l->async, 1, &unknown, error), "ARGUMENT_INVALID");
   fail_next(l, relay, (trilha_async_failure){.permanent = true, .outcome = TRILHA_ASYNC_GIVEN_BACK});
   expect_job(l, "checkHealth", "", "\"kind\":\"lanes_dead\"");

@@ -46,8 +46,7 @@ static void a_completion_has_payload_errors_and_duplicates(void **state) {
 }
 
 static void a_full_queue_refuses_at_once_with_a_retriable_code(void **state) {
-  const trilha_async_options by_count = {.size = sizeof by_count, .publishes_max = 2},
-                             by_bytes = {.size = sizeof by_bytes, .publish_bytes_max = 80};
+  const trilha_async_options by_count = {.publishes_max = 2}, by_bytes = {.publish_bytes_max = 80};
   for (int i = 0; i < 2; i++) {
     loop *l = loop_open(state, i == 0 ? &by_count : &by_bytes);
     trilha_error full = {0};
@@ -103,7 +102,7 @@ static void after_a_deadline_exactly_the_successful_publishes_are_stored(void **
 }
 
 static void diagnostics_come_as_items_and_are_bounded(void **state) {
-  const trilha_async_options options = {.size = sizeof options, .diagnostics = true, .level = TRILHA_WARNING};
+  const trilha_async_options options = {.diagnostics = true, .level = TRILHA_WARNING};
   loop *l = loop_open(state, &options);
   const trilha_diagnostic *d = NULL;
   loop_publish(l, "teste.a", 1, NULL);
@@ -118,8 +117,7 @@ static void diagnostics_come_as_items_and_are_bounded(void **state) {
 }
 
 static void keys_come_from_memory_and_a_page_is_one_json_text(void **state) {
-  trilha_async_options options = {.size = sizeof options,
-                                  .keys = TRILHA_TEXT("mem:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8\n")};
+  trilha_async_options options = {.keys = TRILHA_TEXT("mem:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8\n")};
   loop *l = loop_open(state, &options);
   trilha_events_page *page = NULL;
   char *json = NULL, *one = NULL;
@@ -142,8 +140,6 @@ static void keys_come_from_memory_and_a_page_is_one_json_text(void **state) {
   REFUSED(trilha_async_open(&both, &options, &other, error), "KEYRING_SOURCE");
   options.keys = TRILHA_TEXT("no key");
   assert_int_equal(trilha_async_open(&neither, &options, &other, NULL), TRILHA_INVALID);
-  options.size = 0;
-  REFUSED(trilha_async_open(&neither, &options, &other, error), "STRUCT_SIZE_INVALID");
 }
 
 int main(void) {

@@ -150,7 +150,7 @@ static void a_handler_publishes_to_its_own_colony_up_to_the_nesting_limit(void *
 static void a_handler_past_its_limit_is_abandoned_and_the_next_one_runs(void **state) {
   loop *l = loop_open(state, NULL);
   trilha *handle = trilha_async_handle(l->async);
-  trilha_timeout_counts counts = {.size = sizeof counts};
+  trilha_timeout_counts counts = {0};
   loop_subscribe(l, "teste.a", "D-4", 1);
   CHECKED(trilha_set_handler_timeout(handle, colony, 20, error));
   loop_publish(l, "teste.a", 1, NULL);
@@ -172,7 +172,7 @@ static void a_handler_past_its_limit_is_abandoned_and_the_next_one_runs(void **s
 }
 
 static void slow_handlers_bound_the_backlog_and_may_still_publish(void **state) {
-  const trilha_async_options options = {.size = sizeof options, .deliveries_max = 2};
+  const trilha_async_options options = {.deliveries_max = 2};
   const trilha_publication blocking = {
       .tipo = TRILHA_TEXT("teste.a"), .origem = TRILHA_TEXT("D-1"), .payload = TRILHA_TEXT("{\"n\":0}")};
   trilha_publish_result result;
@@ -275,7 +275,7 @@ static void *publish_and_serve(void *user) {
 }
 
 static void threads_share_the_queues_under_backpressure_and_lose_nothing(void **state) {
-  const trilha_async_options options = {.size = sizeof options, .publishes_max = 40, .deliveries_max = 40};
+  const trilha_async_options options = {.publishes_max = 40, .deliveries_max = 40};
   crowd c = {.l = loop_open(state, &options)};
   pthread_t threads[THREADS];
   loop_subscribe(c.l, "teste.a", "D-4", 1);
@@ -308,7 +308,7 @@ static void a_colony_has_one_kind_of_subscription(void **state) {
 }
 
 static void with_explicit_begin_the_caller_starts_each_limit(void **state) {
-  const trilha_async_options options = {.size = sizeof options, .explicit_begin = true};
+  const trilha_async_options options = {.explicit_begin = true};
   loop *l = loop_open(state, &options);
   unsigned limit_ms = 0;
   CHECKED(trilha_set_handler_timeout(trilha_async_handle(l->async), (trilha_text){0}, 1, error));

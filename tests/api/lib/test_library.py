@@ -41,7 +41,7 @@ def test_exports_txt_is_sorted_and_names_only_declared_functions():
 
 def test_shared_library_is_named_for_its_major_version():
     dynamic = output("objdump", "-p", str(SHARED))
-    assert re.search(r"SONAME\s+libtrilha\.so\.0$", dynamic, re.M), dynamic
+    assert re.search(r"SONAME\s+libtrilha\.so\.1$", dynamic, re.M), dynamic
 
 
 def test_global_symbols_of_the_static_library_begin_with_trilha():

@@ -73,7 +73,7 @@ static void steps_check_their_options_and_every_unsettled_message_is_listed(void
   trilha_producer p = trilha_producer_open(*state, true);
   trilha_outbox *outbox = trilha_producer_outbox(*state);
   trilha_restore *restore = NULL;
-  trilha_restore_options options = {.size = sizeof options, .user = trilha_text_of("ana")};
+  trilha_restore_options options = {.user = trilha_text_of("ana")};
   trilha_restore_state found = {0};
   int count = 0;
   trilha_producer_say(&p, "acme", "1");
@@ -89,7 +89,6 @@ static void steps_check_their_options_and_every_unsettled_message_is_listed(void
   options.next_sequence = 9000;
   assert_int_equal(trilha_restore_finish(restore, &options, NULL), TRILHA_CONFLICT);
   assert_int_equal(trilha_restore_begin(restore, &options, NULL), TRILHA_OK);
-  found.size = sizeof found;
   assert_int_equal(trilha_restore_status(restore, &found, NULL), TRILHA_OK);
   assert_true(found.in_progress);
   assert_string_equal(found.started_by, "ana");
@@ -109,7 +108,7 @@ static void begin_refuses_a_wrong_clock_unless_it_is_given_a_number(void **state
   trilha_producer p = trilha_producer_open(*state, true);
   trilha_outbox *outbox = trilha_producer_outbox(*state);
   trilha_restore *restore = NULL;
-  trilha_restore_options options = {sizeof options, trilha_text_of("ana"), trilha_text_of("disk failure")};
+  trilha_restore_options options = {trilha_text_of("ana"), trilha_text_of("disk failure")};
   trilha_producer_say(&p, "acme", "1");
   assert_int_equal(trilha_restore_of_outbox(outbox, &restore, NULL), TRILHA_OK);
   for (size_t i = 0; i < sizeof offsets_s / sizeof offsets_s[0]; i++) {

@@ -1,5 +1,5 @@
 # One program per source; fault points are tested where they are compiled in.
-foreach name : ['sized', 'text', 'clock', 'ids', 'hash', 'diagnostics', 'periodic']
+foreach name : ['text', 'clock', 'ids', 'hash', 'diagnostics', 'periodic']
   test('base_' + name, executable('test_base_' + name, 'test_' + name + '.c', dependencies : [dep_base, dep_cmocka]),
     protocol : 'tap', env : ['CMOCKA_MESSAGE_OUTPUT=TAP'], suite : 'base')
 endforeach

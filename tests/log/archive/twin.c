@@ -81,7 +81,7 @@ static void query(trilha *log, uint64_t *dice, trilha_buffer *out) {
 static void browse(trilha *log, uint64_t *dice, trilha_buffer *out) {
   char id[64], from[64], to[64];
   trilha_error error = {0};
-  trilha_events_browse_filter f = {.size = sizeof f, .limit = 1 + below(dice, 40)};
+  trilha_events_browse_filter f = {.limit = 1 + below(dice, 40)};
   int64_t next = 0, newest = 0;
   if (below(dice, 3) == 0) f.tipo = any_type(dice);
   if (below(dice, 4) == 0) f.origem = trilha_text_of("app");
@@ -103,8 +103,8 @@ static void search(trilha *log, uint64_t *dice, trilha_buffer *out) {
   trilha_error error = {0};
   snprintf(total, sizeof total, "total=%lld", (long long)any_sequence(dice));
   const trilha_text where = trilha_text_of(below(dice, 3) == 0 ? total : texts[below(dice, 3)]);
-  trilha_search s = {.size = sizeof s, .where = &where, .where_count = 1, .timeout_ms = 600000};
-  trilha_search_result result = {.size = sizeof result};
+  trilha_search s = {.where = &where, .where_count = 1, .timeout_ms = 600000};
+  trilha_search_result result = {0};
   s.limit = 1 + below(dice, 40);
   s.newest_first = below(dice, 2) == 0;
   if (below(dice, 3) == 0) s.tipo = any_type(dice);
@@ -180,7 +180,7 @@ static void *move(void *user) {
 
 static void require_archived(trilha *log, int64_t events) {
   trilha_error error = {0};
-  trilha_log_status status = {.size = sizeof status};
+  trilha_log_status status = {0};
   require(trilha_log_get_status(log, &status, &error), &error);
   if (status.archive_events == events) return;
   fprintf(stderr, "%lld events are archived, not %lld\n", (long long)status.archive_events, (long long)events);
@@ -226,13 +226,13 @@ int main(int argc, char **argv) {
   if (argc < 5) return 2;
   trilha_error error = {0};
   trilha *logs[2] = {NULL, NULL};
-  mover m = {.job = {.size = sizeof m.job, .before = "2024-03-01", .ids_ms = argc > 5 ? TRILHA_ARCHIVE_IDS_MS_MIN : 0}};
+  mover m = {.job = {.before = "2024-03-01", .ids_ms = argc > 5 ? TRILHA_ARCHIVE_IDS_MS_MIN : 0}};
   const uint64_t rounds = strtoull(argv[4], NULL, 10);
   uint64_t round = 1000000;
   for (size_t i = 0; i < 2; i++)
     require(trilha_open(&(trilha_options){.store_url = argv[1 + i]}, &logs[i], &error), &error);
   require(trilha_open(&(trilha_options){.store_url = argv[1]}, &m.handle, &error), &error);
-  const trilha_archive_options options = {.size = sizeof options, .location = argv[3]};
+  const trilha_archive_options options = {.location = argv[3]};
   require(trilha_archive_configure(m.handle, &options, &error), &error);
   /* On PostgreSQL only the archived log has the payload index. */
   if (trilha_log_index(m.handle, NULL, NULL, &error) != TRILHA_UNSUPPORTED) require(error.status, &error);

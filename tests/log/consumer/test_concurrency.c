@@ -98,7 +98,6 @@ static trilha_status consume(trilha *handle, trilha_consumer_options options, tr
   options.type_count = 1;
   options.from = TRILHA_FROM_START;
   options.once = true;
-  more.size = sizeof more;
   more.order_by = TRILHA_TEXT("/n");
   trilha_status status = trilha_consumer_new_with(handle, &options, &more, &consumer, error);
   if (status == TRILHA_OK) status = trilha_consumer_run(consumer, error);

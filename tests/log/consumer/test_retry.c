@@ -39,7 +39,7 @@ static trilha *begin(void **state) {
 
 static int64_t subscribe(trilha *bus, handler *h, unsigned attempts, unsigned delay_ms) {
   const trilha_subscription subscription = {.tipo = type_a, .colonia = colony, .handler = handle, .user = h};
-  const trilha_handler_options more = {.size = sizeof more, .retry_attempts = attempts, .retry_delay_ms = delay_ms};
+  const trilha_handler_options more = {.retry_attempts = attempts, .retry_delay_ms = delay_ms};
   int64_t id = 0;
   CHECKED(trilha_subscribe_with(bus, &subscription, &more, &id, error));
   return id;
@@ -47,7 +47,7 @@ static int64_t subscribe(trilha *bus, handler *h, unsigned attempts, unsigned de
 
 static void the_default_backoff_outlasts_a_minute_and_is_capped(void **state) {
   trilha_retry_policy policy;
-  trilha_handler_options more = {.size = sizeof more, .retry_attempts = TRILHA_RETRY_ATTEMPTS};
+  trilha_handler_options more = {.retry_attempts = TRILHA_RETRY_ATTEMPTS};
   int64_t total_ms = 0;
   CHECKED(trilha_retry_policy_read(&more, &policy, error));
   for (int failures = 1; failures < TRILHA_RETRY_ATTEMPTS; failures++)
@@ -56,7 +56,7 @@ static void the_default_backoff_outlasts_a_minute_and_is_capped(void **state) {
   assert_int_equal(trilha_retry_delay_ms(&policy, TRILHA_RETRY_ATTEMPTS, false), 0);
   policy.attempts = TRILHA_RETRY_FOREVER;
   assert_in_range(trilha_retry_delay_ms(&policy, INT64_MAX, false), 22500, TRILHA_RETRY_MAX_DELAY_MS);
-  more = (trilha_handler_options){.size = sizeof more, .retry_delay_ms = 1};
+  more = (trilha_handler_options){.retry_delay_ms = 1};
   REFUSED(trilha_retry_policy_read(&more, &policy, error), "CONSUMER_OPTION_INVALID");
 }
 

@@ -106,7 +106,7 @@ static void drain(scene *s, trilha_handler handler) {
 }
 
 static trilha_timeout_counts counts_of(trilha *handle) {
-  trilha_timeout_counts counts = {.size = sizeof counts};
+  trilha_timeout_counts counts = {0};
   CHECKED(trilha_handler_timeouts(handle, &counts, error));
   return counts;
 }

@@ -29,8 +29,6 @@ static void begin(const trilha_producer *p) {
 
 static trilha_status try_delay(const trilha_producer *p, const trilha_message *m, trilha_delay delay,
                                trilha_delayed *ret, trilha_error *err) {
-  delay.size = sizeof delay;
-  ret->size = sizeof *ret;
   return p->pg != NULL ? trilha_outbox_enqueue_delayed_postgres(p->pg, "billing", m, &delay, ret, err)
                        : trilha_outbox_enqueue_delayed_sqlite(p->db, "billing", m, &delay, ret, err);
 }
@@ -190,7 +188,7 @@ static void a_message_that_loses_its_id_in_a_race_stays_and_is_reported(void **s
   delay(&p, "1", "behind", (trilha_delay){0});
   assert_sends(*state, "direct:1 behind:2 ");
   trilha_outbox *outbox = trilha_producer_outbox(*state);
-  trilha_delayed_counts counts = {.size = sizeof counts};
+  trilha_delayed_counts counts = {0};
   char next[TRILHA_DELAYED_CURSOR_SIZE];
   int taken = 0;
   CHECKED(trilha_outbox_delayed_count(outbox, &counts, error));

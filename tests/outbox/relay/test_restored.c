@@ -166,10 +166,8 @@ static void sequences_jump_to_the_minimum_and_previous_sequence_stays_true(void 
 enum { AFTER_RESTORE = 1001 };
 
 static void restore(const trilha_fixture *f) {
-  const trilha_restore_options options = {.size = sizeof options,
-                                          .user = TRILHA_TEXT("ana"),
-                                          .reason = TRILHA_TEXT("a disk"),
-                                          .next_sequence = AFTER_RESTORE};
+  const trilha_restore_options options = {
+      .user = TRILHA_TEXT("ana"), .reason = TRILHA_TEXT("a disk"), .next_sequence = AFTER_RESTORE};
   trilha_outbox *outbox = trilha_producer_outbox(f);
   trilha_restore *steps = NULL;
   CHECKED(trilha_restore_of_outbox(outbox, &steps, error));

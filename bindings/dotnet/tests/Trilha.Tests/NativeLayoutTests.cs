@@ -39,8 +39,7 @@ public class NativeLayoutTests
     {
         var name = "trilha_" + JsonNamingPolicy.SnakeCaseLower.ConvertName(type.Name);
         var fields = type.GetFields();
-        // A struct that begins with its size may have more members in the header.
-        yield return $"sizeof({name}) {(fields[0].Name == "size" ? ">=" : "==")} {Marshal.SizeOf(type)}";
+        yield return $"sizeof({name}) == {Marshal.SizeOf(type)}";
         foreach (var field in fields)
         {
             var stored = field.FieldType.IsEnum ? field.FieldType.GetEnumUnderlyingType() : field.FieldType;

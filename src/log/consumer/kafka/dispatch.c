@@ -279,8 +279,7 @@ static trilha_status gather(dispatch *d, size_t most, trilha_call *call, trilha_
 
 trilha_status trilha_kafka_set_item_aside(trilha_kafka_feed *f, const trilha_kafka_assigned *a,
                                           const trilha_kafka_item *item, trilha_error *err) {
-  const trilha_kafka_set_aside record = {.size = sizeof record,
-                                         .colonia = a->at.partition.colonia,
+  const trilha_kafka_set_aside record = {.colonia = a->at.partition.colonia,
                                          .topic = a->at.partition.topic,
                                          .partition = a->at.partition.number,
                                          .offset = item->offset,

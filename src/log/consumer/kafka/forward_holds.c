@@ -48,8 +48,7 @@ typedef struct listing {
 
 static trilha_status visit_row(void *user, const trilha_sql_forward_holds_row *row, trilha_error *err) {
   const listing *l = user;
-  const trilha_kafka_forward_hold hold = {.size = sizeof hold,
-                                          .topic = row->topic.size == 0 ? (trilha_text){0} : row->topic,
+  const trilha_kafka_forward_hold hold = {.topic = row->topic.size == 0 ? (trilha_text){0} : row->topic,
                                           .sequence_number = row->sequence_number,
                                           .code = row->code,
                                           .reason = row->reason,

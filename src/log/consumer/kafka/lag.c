@@ -23,8 +23,7 @@ static int64_t next_offset_of(const trilha_sql_kafka_partitions_row *row) {
 }
 
 static trilha_kafka_health health_of(const trilha_sql_kafka_partitions_row *row) {
-  trilha_kafka_health h = {.size = sizeof h,
-                           .problem = row->problem.data,
+  trilha_kafka_health h = {.problem = row->problem.data,
                            .lost_records = row->lost_records,
                            .waiting_records = row->waiting,
                            .waiting_for = row->waiting_for.data,

@@ -156,8 +156,7 @@ static trilha_status note_forgotten(void *user, const trilha_kafka_listed *liste
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_POSITION_INVALID",
                             "a consumer holds partition %lld; stop the group before you remove its position",
                             (long long)listed->partition);
-  const trilha_kafka_moved moved = {.size = sizeof moved,
-                                    .grupo = m->grupo.data,
+  const trilha_kafka_moved moved = {.grupo = m->grupo.data,
                                     .topic = trilha_arena_copy(&m->arena, m->topic_name),
                                     .partition = listed->partition,
                                     .previous_offset = listed->row.last_sequence,
@@ -202,8 +201,7 @@ trilha_status trilha_kafka_reposition(trilha_store *store, const trilha_kafka_se
                        : trilha_kafka_list_positions(store, options->colonia, (trilha_text){0}, note_previous, &m, err);
   for (int64_t i = 0; status == TRILHA_OK && !m.forgets && i < m.topic.partitions; i++) {
     if (m.partition >= 0 && m.partition != i) continue;
-    trilha_kafka_moved moved = {.size = sizeof moved,
-                                .grupo = m.grupo.data,
+    trilha_kafka_moved moved = {.grupo = m.grupo.data,
                                 .topic = m.topic.name,
                                 .partition = i,
                                 .previous_offset = m.previous[i],

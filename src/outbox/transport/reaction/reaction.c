@@ -11,7 +11,6 @@
 #include "base/error.h"
 #include "base/exit.h"
 #include "base/fault.h"
-#include "base/sized.h"
 #include "base/text.h"
 #include "transport/reaction/call.h"
 
@@ -230,7 +229,8 @@ trilha_status trilha_reaction_timeouts(const trilha_reaction *reaction, trilha_t
   if (reaction == NULL || ret_counts == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "reaction and ret_counts must not be NULL");
   if (reaction->pool != NULL) trilha_timed_pool_count(reaction->pool, &counts);
-  return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_timeout_counts", error);
+  *ret_counts = counts;
+  return TRILHA_OK;
 }
 
 /* set_config takes no other names; the text is a parameter all the same. */

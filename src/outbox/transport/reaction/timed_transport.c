@@ -3,7 +3,6 @@
 
 #include "base/error.h"
 #include "base/exit.h"
-#include "base/sized.h"
 #include "base/timed.h"
 #include "transport/reaction/envelopes.h"
 
@@ -100,7 +99,8 @@ trilha_status trilha_timed_transport_timeouts(const trilha_timed_transport *time
   if (timed == NULL || ret_counts == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "timed and ret_counts must not be NULL");
   trilha_timed_pool_count(timed->pool, &counts);
-  return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_timeout_counts", error);
+  *ret_counts = counts;
+  return TRILHA_OK;
 }
 
 void trilha_timed_transport_free(trilha_timed_transport *take_timed) {

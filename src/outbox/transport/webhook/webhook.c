@@ -4,7 +4,6 @@
 
 #include "base/error.h"
 #include "base/exit.h"
-#include "base/sized.h"
 #include "os/os.h"
 #include "relay/sending.h"
 #include "transport/webhook/webhook_internal.h"
@@ -140,12 +139,11 @@ trilha_status trilha_webhook_new(const trilha_webhook_options *options, trilha_w
 trilha_status trilha_webhook_new_with_settings(const trilha_webhook_options *options,
                                                const trilha_webhook_settings *settings, trilha_webhook **ret_webhook,
                                                trilha_error *error) {
-  trilha_webhook_settings own;
+  trilha_webhook_settings own = settings != NULL ? *settings : (trilha_webhook_settings){0};
   if (options == NULL || ret_webhook == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
                             "the options and the output pointer must not be NULL");
-  trilha_status status = trilha_sized_read(&own, sizeof own, settings, "trilha_webhook_settings", error);
-  if (status == TRILHA_OK) status = trilha_curl_load(error);
+  trilha_status status = trilha_curl_load(error);
   if (status == TRILHA_OK) status = check(options, error);
   if (status != TRILHA_OK) return status;
   trilha_webhook *w = calloc(1, sizeof *w);

@@ -140,7 +140,7 @@ static trilha_archive_job job_of(command *c, const trilha_cli_args *args, char b
 
 /* A refusal is left to the command itself, which may be the one that overcomes it. */
 static void show_location(command *c, trilha_archive_location *ret_place) {
-  *ret_place = (trilha_archive_location){.size = sizeof *ret_place};
+  *ret_place = (trilha_archive_location){0};
   const bool accepted = trilha_archive_check_location(c->handle, ret_place, NULL) == TRILHA_OK;
   if (c->cli->json || *ret_place->location == '\0') return;
   if (accepted && strcmp(ret_place->state, "new") == 0)
@@ -153,7 +153,7 @@ static void show_location(command *c, trilha_archive_location *ret_place) {
 }
 
 static void show_expiry(const command *c, const trilha_archive_job *job) {
-  trilha_log_status log = {.size = sizeof log};
+  trilha_log_status log = {0};
   if (c->expired > 0 && job->dry_run) trilha_cli_tell(c->cli, SAY_WOULD_EXPIRE, (long long)c->expired);
   if (c->expired > 0 && !job->dry_run) trilha_cli_tell(c->cli, SAY_EXPIRED, (long long)c->expired);
   if (job->ids_ms != 0 && trilha_log_get_status(c->handle, &log, NULL) == TRILHA_OK && log.ids_expired_to != 0)

@@ -46,15 +46,15 @@ static void advise_owner(trilha_cli *cli, const trilha_archive_location *place, 
 }
 
 void trilha_cli_archive_report_owner(trilha_cli *cli, trilha *log) {
-  trilha_archive_location place = {.size = sizeof place};
+  trilha_archive_location place = {0};
   trilha_error refusal = {0};
   if (trilha_archive_check_location(log, &place, &refusal) != TRILHA_OK) advise_owner(cli, &place, &refusal);
 }
 
 void trilha_cli_archive_report_newer(trilha_cli *cli, trilha *log, bool restoring, trilha_buffer *json) {
   listing l = {.cli = cli, .json = json};
-  const trilha_archive_job job = {.size = sizeof job, .dry_run = true, .quick = true, .visit = show_file, .user = &l};
-  trilha_archive_location place = {.size = sizeof place};
+  const trilha_archive_job job = {.dry_run = true, .quick = true, .visit = show_file, .user = &l};
+  trilha_archive_location place = {0};
   trilha_error error = {0}, refusal = {0};
   if (json != NULL) trilha_view_name(json, "newer_archive_files");
   if (json != NULL) trilha_buffer_add_char(json, '[');

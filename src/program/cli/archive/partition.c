@@ -78,7 +78,7 @@ void trilha_cli_show_obstacle(trilha_cli *cli, trilha_text text) {
 }
 
 static trilha_status print_state(trilha_cli *cli, trilha *handle, trilha_error *error) {
-  trilha_partition_state state = {.size = sizeof state};
+  trilha_partition_state state = {0};
   const trilha_status status = trilha_log_get_partition_state(handle, &state, error);
   if (status != TRILHA_OK) return status;
   if (cli->json)
@@ -93,7 +93,7 @@ static trilha_status print_state(trilha_cli *cli, trilha *handle, trilha_error *
 static trilha_status convert(trilha *handle, const trilha_partition_job *job, trilha_error *error) {
   trilha_cli *cli = ((progress *)job->user)->cli;
   trilha_partition_job check = *job;
-  trilha_partition_state state = {.size = sizeof state};
+  trilha_partition_state state = {0};
   check.dry_run = true;
   trilha_status status = trilha_log_partition(handle, &check, error);
   if (status == TRILHA_OK) status = trilha_log_get_partition_state(handle, &state, error);
@@ -121,7 +121,6 @@ static int run_job(trilha_cli *cli, const trilha_cli_args *args, trilha_partitio
   trilha_error error = {0};
   progress p = {cli, trilha_deadline_in_ms(0)};
   const int64_t wait_s = trilha_cli_number(args, "wait", 0);
-  job.size = sizeof job;
   job.wait_ms = (wait_s < INT32_MAX ? wait_s : INT32_MAX) * 1000;
   job.visit = show_step;
   job.user = &p;

@@ -29,7 +29,7 @@ static trilha_status print_json(trilha_cli *cli, trilha *handle, const trilha_lo
   trilha_view_open_array(&json, "partitions");
   trilha_status status = trilha_log_partition_sizes(handle, add_partition, &json, error);
   trilha_view_close_array(&json);
-  trilha_partition_state state = {.size = sizeof state};
+  trilha_partition_state state = {0};
   if (status == TRILHA_OK) status = trilha_log_get_partition_state(handle, &state, error);
   trilha_view_partition_state(&json, &state);
   trilha_view_close(&json);
@@ -75,7 +75,7 @@ static trilha_status print_text(trilha_cli *cli, trilha *handle, const trilha_lo
 static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_error error = {0};
-  trilha_log_status log = {.size = sizeof log};
+  trilha_log_status log = {0};
   (void)args;
   int code = trilha_cli_open(cli, &handle);
   if (code != TRILHA_EXIT_OK) return code;

@@ -30,7 +30,7 @@ static trilha_status dismiss_ids(const trilha_cli_args *args, trilha *handle, tr
   for (int pass = 0; pass < (dry_run ? 1 : 2); pass++) {
     options.dry_run = pass == 0;
     for (size_t i = 0; status == TRILHA_OK && i < (size_t)args->operand_count; i++) {
-      trilha_dismiss_counts counts = {.size = sizeof counts};
+      trilha_dismiss_counts counts = {0};
       (void)!trilha_cli_whole_number(args->operands[i], &options.id);
       status = trilha_dead_letters_dismiss(handle, &options, &counts, error);
       if (options.dry_run != dry_run) continue;
@@ -52,7 +52,7 @@ static trilha_status dismiss_group(trilha_cli *cli, trilha *handle, trilha_dismi
   options.newest_id = total->newest_id;
   options.limit = TRILHA_DISMISS_BATCH;
   total->dismissed = 0;
-  trilha_dismiss_counts batch = {.size = sizeof batch};
+  trilha_dismiss_counts batch = {0};
   do {
     status = trilha_dead_letters_dismiss(handle, &options, &batch, error);
     total->dismissed += batch.dismissed;
@@ -78,8 +78,7 @@ static void print_counts(trilha_cli *cli, const trilha_dismiss_options *o, const
 
 static int run(trilha_cli *cli, const trilha_cli_args *args) {
   const bool by_id = args->operand_count > 0;
-  const trilha_dismiss_options options = {.size = sizeof options,
-                                          .colonia = trilha_cli_text(args, "colony"),
+  const trilha_dismiss_options options = {.colonia = trilha_cli_text(args, "colony"),
                                           .error = group_of(trilha_cli_text(args, "error")),
                                           .cause = trilha_cli_text(args, "cause"),
                                           .reason = trilha_cli_text(args, "reason"),
@@ -94,7 +93,7 @@ static int run(trilha_cli *cli, const trilha_cli_args *args) {
   if (!options.dry_run && options.reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   trilha *handle = NULL;
   trilha_error error = {0};
-  trilha_dismiss_counts counts = {.size = sizeof counts};
+  trilha_dismiss_counts counts = {0};
   int exit_status = trilha_cli_open(cli, &handle);
   if (exit_status != TRILHA_EXIT_OK) return exit_status;
   trilha_status status = by_id ? dismiss_ids(args, handle, options, &counts, &error)

@@ -29,8 +29,8 @@ static void print_count(trilha_cli *cli, int64_t count, bool dry_run) {
 }
 
 static int run(trilha_cli *cli, const trilha_cli_args *args) {
-  trilha_dead_letter_purge_options options = {
-      .size = sizeof options, .dry_run = cli->dry_run || !trilha_cli_has(args, "yes"), .should_stop = interrupted};
+  trilha_dead_letter_purge_options options = {.dry_run = cli->dry_run || !trilha_cli_has(args, "yes"),
+                                              .should_stop = interrupted};
   trilha *handle = NULL;
   trilha_error error = {0};
   int64_t count = 0;

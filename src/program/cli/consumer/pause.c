@@ -51,7 +51,7 @@ static int run_resume(trilha_cli *cli, const trilha_cli_args *args) {
 static trilha_status move(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, int64_t after,
                           trilha_error *error) {
   const trilha_text colony = trilha_cli_text(args, "colony"), type = trilha_cli_text(args, "type");
-  trilha_cursor_preview preview = {.size = sizeof preview};
+  trilha_cursor_preview preview = {0};
   trilha_status status = trilha_consumer_preview_cursor(handle, colony, type, after, &preview, error);
   if (status == TRILHA_OK && !cli->dry_run)
     status = trilha_consumer_set_cursor(handle, colony, type, after, (trilha_text){0}, trilha_cli_text(args, "reason"),
@@ -76,7 +76,7 @@ static int names_partitions(trilha_cli *cli, const trilha_cli_args *args, bool *
   *ret_in_kafka = trilha_position_name_parse(type).feed == TRILHA_FEED_KAFKA;
   if (!*ret_in_kafka || trilha_cli_has(args, "group")) return TRILHA_EXIT_OK;
   trilha *handle = NULL;
-  trilha_cursor_preview preview = {.size = sizeof preview};
+  trilha_cursor_preview preview = {0};
   const int exit_status = trilha_cli_open(cli, &handle);
   if (exit_status != TRILHA_EXIT_OK) return exit_status;
   *ret_in_kafka = trilha_consumer_preview_cursor(handle, colony, type, 0, &preview, NULL) != TRILHA_OK;

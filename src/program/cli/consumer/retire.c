@@ -37,7 +37,6 @@ static void print_counts(trilha_cli *cli, const trilha_retire_options *o, const 
 
 static int run(trilha_cli *cli, const trilha_cli_args *args) {
   const trilha_retire_options options = {
-      .size = sizeof options,
       .colonia = args->operand_count > 0 ? trilha_text_of(args->operands[0]) : trilha_cli_text(args, "colony"),
       .grupo = trilha_cli_text(args, "group"),
       .tipo = trilha_cli_text(args, "type"),
@@ -48,7 +47,7 @@ static int run(trilha_cli *cli, const trilha_cli_args *args) {
   if (!options.dry_run && options.reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   trilha *handle = NULL;
   trilha_error error = {0};
-  trilha_retire_counts counts = {.size = sizeof counts};
+  trilha_retire_counts counts = {0};
   int exit_status = trilha_cli_open(cli, &handle);
   if (exit_status != TRILHA_EXIT_OK) return exit_status;
   trilha_status status = trilha_consumer_retire(handle, &options, &counts, &error);

@@ -39,7 +39,7 @@ void trilha_cli_archive_offer(const trilha_cli *cli, trilha *handle) {
   trilha_error error = {0};
   trilha_status status = trilha_cli_archive_load(cli, &config, &error);
   if (status == TRILHA_OK && config != NULL) status = trilha_archive_apply_settings(handle, config, NULL, &error);
-  const trilha_archive_options unusable = {.size = sizeof unusable, .problem = error.text};
+  const trilha_archive_options unusable = {.problem = error.text};
   if (status != TRILHA_OK) (void)!trilha_archive_configure(handle, &unusable, NULL);
   trilha_config_free(config);
 }

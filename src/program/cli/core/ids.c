@@ -35,8 +35,8 @@ static const struct {
            {"outbox", "message", TRILHA_ID_MESSAGE}};
 
 bool trilha_cli_names_one_message(trilha_outbox *outbox, trilha_text short_id) {
-  const trilha_id_query query = {.size = sizeof query, .kind = TRILHA_ID_MESSAGE, .text = short_id, .outbox = outbox};
-  trilha_id_matches matches = {.size = sizeof matches};
+  const trilha_id_query query = {.kind = TRILHA_ID_MESSAGE, .text = short_id, .outbox = outbox};
+  trilha_id_matches matches = {0};
   return trilha_id_resolve(&query, &matches, NULL) == TRILHA_OK && matches.count == 1;
 }
 
@@ -126,11 +126,9 @@ static int report_several(trilha_cli *cli, const trilha_id_query *query, const t
 
 static int resolve(trilha_cli *cli, trilha_cli_args *args, int kind, const char **value) {
   if (kind == WORKER) return resolve_worker(cli, args, value);
-  trilha_id_query query = {.size = sizeof query,
-                           .kind = (trilha_id_kind)kind,
-                           .text = trilha_text_of(*value),
-                           .colonia = trilha_cli_text(args, "colony")};
-  trilha_id_matches matches = {.size = sizeof matches};
+  trilha_id_query query = {
+      .kind = (trilha_id_kind)kind, .text = trilha_text_of(*value), .colonia = trilha_cli_text(args, "colony")};
+  trilha_id_matches matches = {0};
   trilha_error error = {0};
   /* Without a store, this succeeds for every text that needs no query. */
   trilha_status status = trilha_id_resolve(&query, &matches, NULL);

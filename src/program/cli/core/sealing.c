@@ -9,7 +9,6 @@ enum { FILE_MAX = 1 << 20 };
 
 trilha_status trilha_cli_use_sealing(trilha *handle, const trilha_config *config, trilha_error *error) {
   const trilha_sealing_options options = {
-      .size = sizeof options,
       .key_database = trilha_config_text(config, TRILHA_SETTING_KEY_DATABASE).data,
       .erasure_ledger = trilha_config_text(config, TRILHA_SETTING_ERASURE_LEDGER).data};
   return trilha_sealing_configure(handle, &options, error);

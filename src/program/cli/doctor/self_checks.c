@@ -163,10 +163,9 @@ bool trilha_cli_check_files(trilha_error *error) {
   const int missing = strlen(folder) < LONG_PATH ? LONG_PATH - (int)strlen(folder) : 0;
   snprintf(url, sizeof url, "sqlite:ação %0*d.db", missing < LONG_NAME ? missing : LONG_NAME, 0);
   trial t = {.url = url};
-  const trilha_backup_options backup = {.size = sizeof backup, .store_url = url, .destination = "cópia.db"};
+  const trilha_backup_options backup = {.store_url = url, .destination = "cópia.db"};
   return create_log(url, error) && run_writers(&t, 2, 2, 0, error) && log_has_every_receipt(&t, error) &&
-         trilha_backup(&backup, &(trilha_backup_result){.size = sizeof(trilha_backup_result)}, error) == TRILHA_OK &&
-         keyring_is_replaced(error);
+         trilha_backup(&backup, &(trilha_backup_result){0}, error) == TRILHA_OK && keyring_is_replaced(error);
 }
 
 /* --- wake-ups --- */

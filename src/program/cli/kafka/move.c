@@ -33,8 +33,7 @@ static trilha_status put_moved(void *user, const trilha_kafka_moved *moved) {
 }
 
 int trilha_cli_move_partitions(trilha_cli *cli, const trilha_cli_args *args) {
-  const trilha_kafka_move_options options = {.size = sizeof options,
-                                             .colonia = trilha_cli_text(args, "colony"),
+  const trilha_kafka_move_options options = {.colonia = trilha_cli_text(args, "colony"),
                                              .grupo = trilha_cli_text(args, "group"),
                                              .tipo = trilha_cli_text(args, "type"),
                                              .to = trilha_cli_text(args, "after"),

@@ -64,8 +64,7 @@ static int settle(trilha_cli *cli, trilha *handle, const trilha_kafka_set_aside_
 static int run_set_aside(trilha_cli *cli, const trilha_cli_args *args) {
   const bool retry = trilha_cli_has(args, "retry"), discard = trilha_cli_has(args, "discard");
   const trilha_text reason = trilha_cli_text(args, "reason");
-  const trilha_kafka_set_aside_filter filter = {.size = sizeof filter,
-                                                .colonia = trilha_cli_text(args, "colony"),
+  const trilha_kafka_set_aside_filter filter = {.colonia = trilha_cli_text(args, "colony"),
                                                 .code = trilha_cli_text(args, "code"),
                                                 .topic = trilha_cli_text(args, "topic"),
                                                 .partition = trilha_cli_number(args, "partition", 0),

@@ -37,14 +37,13 @@ static void print_result(trilha_cli *cli, const char *destination, const trilha_
 
 static int run_backup(trilha_cli *cli, const trilha_cli_args *args) {
   const trilha_options shared = trilha_cli_options(cli);
-  const trilha_backup_options options = {.size = sizeof options,
-                                         .store_url = shared.store_url,
+  const trilha_backup_options options = {.store_url = shared.store_url,
                                          .destination = args->operands[0],
                                          .progress = show_progress,
                                          .user = cli,
                                          .diagnostics = &shared.diagnostics,
                                          .overwrite = trilha_cli_has(args, "overwrite")};
-  trilha_backup_result result = {.size = sizeof result};
+  trilha_backup_result result = {0};
   trilha_error error = {0};
   if (strcmp(options.destination, "-") == 0) return trilha_cli_usage(cli, SAY_BACKUP_NO_PIPE);
   trilha_cli_interrupt_install();

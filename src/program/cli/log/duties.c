@@ -11,8 +11,7 @@
 
 static int set_duty(trilha_cli *cli, const trilha_cli_args *args, const char *schema, bool revoke) {
   const trilha_options shared = trilha_cli_options(cli);
-  const trilha_duty_options options = {.size = sizeof options,
-                                       .store_url = shared.store_url,
+  const trilha_duty_options options = {.store_url = shared.store_url,
                                        .schema = schema,
                                        .role = args->operands[0],
                                        .duty = trilha_cli_value(args, "duty"),

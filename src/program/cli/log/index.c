@@ -45,11 +45,8 @@ static int run_index(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_error error = {0};
   trilha_search_index index = TRILHA_SEARCH_INDEX_UNSUPPORTED;
   progress p = {.cli = cli};
-  const trilha_search_index_job job = {.size = sizeof job,
-                                       .drop = trilha_cli_has(args, "drop"),
-                                       .dry_run = cli->dry_run,
-                                       .visit = show_step,
-                                       .user = &p};
+  const trilha_search_index_job job = {
+      .drop = trilha_cli_has(args, "drop"), .dry_run = cli->dry_run, .visit = show_step, .user = &p};
   const int code = trilha_cli_open(cli, &handle);
   if (code != TRILHA_EXIT_OK) return code;
   const trilha_status status = trilha_log_index(handle, &job, &index, &error);

@@ -182,8 +182,7 @@ bool trilha_cli_wants_scripts(const trilha_cli_args *args) {
 }
 
 int trilha_cli_run_scripts(trilha_cli *cli, const trilha_cli_args *args, bool outbox) {
-  const trilha_script_options options = {.size = sizeof options,
-                                         .store_url = cli->store_url,
+  const trilha_script_options options = {.store_url = cli->store_url,
                                          .schema = outbox ? trilha_cli_value(args, "schema") : NULL,
                                          .outbox = outbox,
                                          .pending_only = trilha_cli_has(args, "pending"),

@@ -93,7 +93,7 @@ static trilha_status print_json(trilha_cli *cli, trilha *handle, const trilha_se
 static int run(trilha_cli *cli, const trilha_cli_args *args, const trilha_search *search) {
   trilha *handle = NULL;
   trilha_error error = {0};
-  trilha_search_result result = {.size = sizeof result};
+  trilha_search_result result = {0};
   int code = trilha_cli_open(cli, &handle);
   if (code != TRILHA_EXIT_OK) return code;
   const trilha_status status = cli->json ? print_json(cli, handle, search, &result, &error)
@@ -115,8 +115,7 @@ int trilha_cli_search(trilha_cli *cli, const trilha_cli_args *args, const char *
     return trilha_cli_fail(cli, &error);
   trilha_text conditions[CONDITIONS_ROOM];
   const int64_t timeout_s = trilha_cli_number(args, "timeout", 0);
-  const trilha_search search = {.size = sizeof search,
-                                .where = conditions,
+  const trilha_search search = {.where = conditions,
                                 .where_count = collect_conditions(args, trilha_buffer_text(&file), conditions),
                                 .tipo = trilha_cli_text(args, "type"),
                                 .origem = trilha_cli_text(args, "origin"),

@@ -58,7 +58,7 @@ static void end_listing(listing *l, trilha_status status) {
 }
 
 bool trilha_cli_show_delayed(trilha_cli *cli, trilha_outbox *outbox, trilha_text message_id) {
-  const trilha_delayed_filter filter = {.size = sizeof filter, .message_id = message_id};
+  const trilha_delayed_filter filter = {.message_id = message_id};
   char next[TRILHA_DELAYED_CURSOR_SIZE];
   trilha_error ignored = {0};
   listing l;
@@ -70,7 +70,7 @@ bool trilha_cli_show_delayed(trilha_cli *cli, trilha_outbox *outbox, trilha_text
 }
 
 void trilha_cli_hint_delayed(trilha_cli *cli, trilha_outbox *outbox) {
-  trilha_delayed_counts counts = {.size = sizeof counts};
+  trilha_delayed_counts counts = {0};
   trilha_error ignored = {0};
   if (trilha_outbox_delayed_count(outbox, &counts, &ignored) == TRILHA_OK && counts.waiting > 0)
     trilha_cli_hint(cli, SAY_COUNTS, (long long)counts.waiting, (long long)counts.overdue);
@@ -78,7 +78,7 @@ void trilha_cli_hint_delayed(trilha_cli *cli, trilha_outbox *outbox) {
 
 static trilha_status count(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   static const char *const headings[] = {"WAITING", "OVERDUE", "DUE_AT"};
-  trilha_delayed_counts counts = {.size = sizeof counts};
+  trilha_delayed_counts counts = {0};
   const trilha_status status = trilha_outbox_delayed_count(outbox, &counts, error);
   if (status != TRILHA_OK) return status;
   if (cli->json) {
@@ -96,8 +96,7 @@ static trilha_status count(trilha_cli *cli, const trilha_cli_args *args, trilha_
 }
 
 static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  const trilha_delayed_filter filter = {.size = sizeof filter,
-                                        .tenant_id = trilha_cli_text(args, "tenant"),
+  const trilha_delayed_filter filter = {.tenant_id = trilha_cli_text(args, "tenant"),
                                         .key = trilha_cli_text(args, "key"),
                                         .message_type = trilha_cli_text(args, "type"),
                                         .aggregate_key = trilha_cli_text(args, "aggregate-key"),

@@ -95,8 +95,7 @@ static trilha_status note_delayed(void *user, const trilha_delayed_message *mess
 static trilha_status cancel_delayed(sweep *s, trilha_error *error) {
   char after[TRILHA_DELAYED_CURSOR_SIZE] = "", next[TRILHA_DELAYED_CURSOR_SIZE];
   do {
-    const trilha_delayed_filter filter = {
-        .size = sizeof filter, .message_type = s->type, .after = trilha_text_of(after), .limit = PAGE_ROWS};
+    const trilha_delayed_filter filter = {.message_type = s->type, .after = trilha_text_of(after), .limit = PAGE_ROWS};
     begin_page(s);
     const trilha_status status = trilha_outbox_delayed_list(s->outbox, &filter, note_delayed, s, next, error);
     if (status != TRILHA_OK) return status;

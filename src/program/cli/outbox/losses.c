@@ -37,7 +37,7 @@ void trilha_cli_hint_losses(trilha_cli *cli, trilha_outbox *outbox) {
 }
 
 void trilha_cli_hint_receiver(trilha_cli *cli, trilha *log, trilha_outbox *inbox) {
-  trilha_receiver_history history = {.size = sizeof history};
+  trilha_receiver_history history = {0};
   trilha_error ignored = {0};
   if (trilha_receiver_history_read(log, inbox, &history, &ignored) == TRILHA_OK && history.unanswered &&
       history.receives)

@@ -136,8 +136,7 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
 
 static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                  const trilha_outbox_operation *operation, bool discard, trilha_error *error) {
-  const trilha_outbox_retry_options one = {.size = sizeof one,
-                                           .operation = operation,
+  const trilha_outbox_retry_options one = {.operation = operation,
                                            .retry_ms = discard ? 0 : trilha_cli_retry_ms(cli, args),
                                            .allow_old = !discard && trilha_cli_has(args, "allow-old"),
                                            .dry_run = cli->dry_run};
@@ -222,8 +221,7 @@ static trilha_status operate_many(trilha_cli *cli, const trilha_cli_args *args, 
                                           .failed_before = trilha_cli_text(args, "before"),
                                           .by_place = whole};
   selection_printer printer = {.cli = cli, .only_counts = whole};
-  const trilha_outbox_repair_options options = {.size = sizeof options,
-                                                .operation = operation,
+  const trilha_outbox_repair_options options = {.operation = operation,
                                                 .selection = &selection,
                                                 .cause = trilha_cli_text(args, "cause"),
                                                 .discard = discard,

@@ -129,9 +129,9 @@ static bool stop_at_once(void *user, const trilha_retention_result *so_far) {
 
 /* Plans one batch, which checks the periods, the connection, the schema and the role. */
 static int check_source(purging *p, const trilha_config_source *source) {
-  trilha_retention r = {.size = sizeof r};
-  trilha_retention_result result = {.size = sizeof result};
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_retention r = {0};
+  trilha_retention_result result = {0};
+  trilha_restore_state state = {0};
   trilha_outbox_options where = trilha_cli_outbox_options(p->cli, p->args);
   trilha_outbox *outbox = NULL;
   trilha_restore *restore = NULL;
@@ -158,10 +158,10 @@ static int check_source(purging *p, const trilha_config_source *source) {
 /* After a failure too what was purged by then is gone, and is told. */
 static int purge_one(purging *p, const trilha_config_source *source) {
   char name[256];
-  trilha_retention r = {.size = sizeof r};
+  trilha_retention r = {0};
   trilha_outbox_options where = trilha_cli_outbox_options(p->cli, p->args);
   trilha_outbox *outbox = NULL;
-  trilha_retention_result result = {.size = sizeof result};
+  trilha_retention_result result = {0};
   trilha_error error = {0};
   int taken = take_windows(p->cli, p->args, source, &r);
   if (taken != TRILHA_EXIT_OK) return taken;

@@ -59,7 +59,6 @@ static bool show_progress(void *cli, int64_t messages, bool checking) {
 static trilha_status resend(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   char name[256];
   const trilha_outbox_resend_options options = {
-      .size = sizeof options,
       .destination = trilha_cli_text(args, "destination"),
       .message_id = trilha_text_of(args->operand_count > 0 ? args->operands[0] : NULL),
       .since = trilha_cli_text(args, "since"),
@@ -73,7 +72,7 @@ static trilha_status resend(trilha_cli *cli, const trilha_cli_args *args, trilha
       .reason = trilha_cli_text(args, "reason"),
       .should_stop = show_progress,
       .context = cli};
-  trilha_outbox_resend_counts counts = {.size = sizeof counts};
+  trilha_outbox_resend_counts counts = {0};
   trilha_cli_progress_begin(cli);
   trilha_status status = trilha_outbox_resend(outbox, &options, &counts, error);
   trilha_cli_progress_hide(cli);

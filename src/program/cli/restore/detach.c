@@ -45,7 +45,7 @@ static trilha_status keep_address(void *user, const char *name, int64_t value, t
 }
 
 static trilha_status note_identity(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   trilha_status status = trilha_restore_status(part->restore, &state, error);
   ((detachment *)user)->recognised |= state.identity_changed;
   return status;
@@ -53,7 +53,7 @@ static trilha_status note_identity(trilha_cli *cli, const trilha_cli_part *part,
 
 static trilha_status note_writes(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   trilha_copy_options options = options_of(user, part);
-  trilha_copy_counts counts = {.size = sizeof counts};
+  trilha_copy_counts counts = {0};
   options.dry_run = true;
   trilha_status status = trilha_copy_detach(&options, &counts, error);
   ((detachment *)user)->written |= counts.written;
@@ -104,7 +104,7 @@ static int check(trilha_cli *cli, const trilha_cli_args *args, detachment *d) {
 
 static trilha_status detach(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   const trilha_copy_options options = options_of(user, part);
-  trilha_copy_counts c = {.size = sizeof c};
+  trilha_copy_counts c = {0};
   trilha_status status = trilha_copy_detach(&options, &c, error);
   if (status != TRILHA_OK) return status;
   if (cli->json)
@@ -120,17 +120,15 @@ static trilha_status detach(trilha_cli *cli, const trilha_cli_part *part, void *
 /* Last, so that after a failure the copy is still recognised. A restore in progress is left for `finish`. */
 static trilha_status acknowledge(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   const detachment *d = user;
-  const trilha_restore_options options = {.size = sizeof options, .user = d->options.user, .reason = d->options.reason};
-  trilha_restore_state state = {.size = sizeof state};
+  const trilha_restore_options options = {.user = d->options.user, .reason = d->options.reason};
+  trilha_restore_state state = {0};
   trilha_status status = trilha_restore_status(part->restore, &state, error);
   if (status != TRILHA_OK || state.in_progress || !state.identity_changed) return status;
   return trilha_restore_acknowledge(part->restore, &options, error);
 }
 
 static int run(trilha_cli *cli, const trilha_cli_args *args) {
-  detachment d = {.options = {.size = sizeof d.options,
-                              .dry_run = !trilha_cli_has(args, "confirm"),
-                              .reason = trilha_cli_text(args, "reason")}};
+  detachment d = {.options = {.dry_run = !trilha_cli_has(args, "confirm"), .reason = trilha_cli_text(args, "reason")}};
   trilha_error error = {0};
   d.options.user = trilha_cli_user(d.user, sizeof d.user);
   if (!d.options.dry_run && d.options.reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");

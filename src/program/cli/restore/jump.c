@@ -44,7 +44,7 @@ static void print_rule(trilha_cli *cli, const trilha_cli_part *part, const trilh
 
 static trilha_status change_and_show(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   const request *r = user;
-  trilha_restore_jump jump = {.size = sizeof jump};
+  trilha_restore_jump jump = {0};
   trilha_status status = r->call == NULL ? TRILHA_OK : r->call(part->restore, r->value, r->user, r->reason, error);
   if (status == TRILHA_OK) status = trilha_restore_get_jump(part->restore, &jump, error);
   if (status != TRILHA_OK) return status;
@@ -57,9 +57,8 @@ static trilha_status change_and_show(trilha_cli *cli, const trilha_cli_part *par
  * rule, and with next_sequence does not read the clock. */
 static trilha_status check(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   const request *r = user;
-  const trilha_restore_options options = {
-      .size = sizeof options, .user = r->user, .reason = r->reason, .next_sequence = 1, .dry_run = true};
-  trilha_restore_jump jump = {.size = sizeof jump};
+  const trilha_restore_options options = {.user = r->user, .reason = r->reason, .next_sequence = 1, .dry_run = true};
+  trilha_restore_jump jump = {0};
   const trilha_status status = trilha_restore_get_jump(part->restore, &jump, error);
   return status == TRILHA_OK ? trilha_restore_begin(part->restore, &options, error) : status;
 }

@@ -12,12 +12,12 @@
 
 static trilha_restore_state read_state(trilha_outbox *outbox) {
   trilha_restore *restore = NULL;
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   trilha_error ignored = {0};
   trilha_status status = trilha_restore_of_outbox(outbox, &restore, &ignored);
   if (status == TRILHA_OK) status = trilha_restore_status(restore, &state, &ignored);
   trilha_restore_free(restore);
-  return status == TRILHA_OK ? state : (trilha_restore_state){.size = sizeof state};
+  return status == TRILHA_OK ? state : (trilha_restore_state){0};
 }
 
 void trilha_cli_hint_restore(trilha_cli *cli, trilha_outbox *outbox) {

@@ -36,7 +36,7 @@ static trilha_status keep_part(void *user, bool is_log, const char *schema) {
 static bool open_outdated_log(trilha_cli *cli, trilha_cli_part *part) {
   if (strcmp(cli->verb->name, "status") != 0 && strcmp(cli->verb->name, "acknowledge") != 0) return false;
   const trilha_options options = trilha_cli_options(cli);
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   trilha_error ignored = {0};
   return trilha_restore_of_outdated_log(&options, &part->restore, &ignored) == TRILHA_OK &&
          trilha_restore_status(part->restore, &state, &ignored) == TRILHA_OK;

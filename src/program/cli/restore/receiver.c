@@ -45,7 +45,6 @@ static trilha_status unless_outdated(trilha_status status, const trilha_error *o
 
 static trilha_status read_history(trilha_cli_receiver *r, trilha_error *error) {
   trilha_error own = {0};
-  r->history.size = sizeof r->history;
   return unless_outdated(trilha_receiver_history_read(r->log, r->inbox, &r->history, &own), &own, error);
 }
 

@@ -61,7 +61,7 @@ static trilha_status choose_start(reconciler *r, const trilha_restore_state *pro
   const trilha_cli_receiver *receiver = &r->receiver;
   char text[TRILHA_TIMESTAMP_SIZE];
   int64_t us = 0;
-  trilha_receiver_history own = {.size = sizeof own};
+  trilha_receiver_history own = {0};
   trilha_status status = trilha_receiver_history_read(NULL, receiver->outbox, &own, error);
   if (status != TRILHA_OK) return status;
   if (trilha_timestamp_parse(trilha_text_of(own.aggregates_purged_before), &us)) r->aggregates_purged_us = us;
@@ -179,7 +179,7 @@ static trilha_status note_delayed(void *user, const trilha_delayed_message *mess
 
 /* Whether the restore undid only the message's promotion, and not its business transaction. */
 static trilha_status is_delayed(reconciler *r, trilha_text id, bool *ret_delayed, trilha_error *error) {
-  const trilha_delayed_filter filter = {.size = sizeof filter, .message_id = id};
+  const trilha_delayed_filter filter = {.message_id = id};
   char next[TRILHA_DELAYED_CURSOR_SIZE];
   return trilha_outbox_delayed_list(r->receiver.outbox, &filter, note_delayed, ret_delayed, next, error);
 }
@@ -234,8 +234,8 @@ static trilha_status check_empty_list(const reconciler *r, trilha_error *error) 
   if (path == NULL || r->receiver.count != 0 || trilha_cli_has(r->receiver.args, "allow-empty")) return TRILHA_OK;
   trilha_timestamp_format(r->lost_since_us, since);
   const trilha_outbox_resend_options delivered = {
-      .size = sizeof delivered, .destination = r->found.destination, .since = trilha_text_of(since), .dry_run = true};
-  trilha_outbox_resend_counts counts = {.size = sizeof counts};
+      .destination = r->found.destination, .since = trilha_text_of(since), .dry_run = true};
+  trilha_outbox_resend_counts counts = {0};
   const trilha_status status = trilha_outbox_resend(r->receiver.outbox, &delivered, &counts, error);
   if (status != TRILHA_OK) return status;
   if (counts.selected + counts.purged != 0)
@@ -249,7 +249,7 @@ static trilha_status check_empty_list(const reconciler *r, trilha_error *error) 
 }
 
 static trilha_status compare(reconciler *r, trilha_restore *restore, trilha_error *error) {
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   trilha_status status = trilha_restore_status(restore, &state, error);
   if (status == TRILHA_OK && r->receiver.strategy->open != NULL)
     status = r->receiver.strategy->open(&r->receiver, error);
@@ -272,8 +272,7 @@ static trilha_status reconcile(trilha_cli *cli, const trilha_cli_args *args, tri
   trilha_restore *restore = NULL;
   reconciler r = {
       .receiver = {.cli = cli, .args = args, .outbox = outbox, .strategy = trilha_cli_receiver_strategy_of(args)},
-      .found = {.size = sizeof r.found,
-                .destination = trilha_cli_text(args, "destination"),
+      .found = {.destination = trilha_cli_text(args, "destination"),
                 .user = trilha_cli_user(user, sizeof user),
                 .missing = -1}};
   trilha_status status = trilha_restore_of_outbox(outbox, &restore, error);

@@ -105,7 +105,7 @@ static trilha_status print_json(trilha_cli *cli, const trilha_cli_part *part, co
 }
 
 static trilha_status show(trilha_cli *cli, const trilha_cli_part *part, void *unused, trilha_error *error) {
-  trilha_restore_state s = {.size = sizeof s};
+  trilha_restore_state s = {0};
   trilha_status status = trilha_restore_status(part->restore, &s, error);
   if (status != TRILHA_OK) return status;
   if (s.erasures_applied != 0) trilha_cli_say(cli, SAY_REAPPLIED, (long long)s.erasures_applied);
@@ -191,7 +191,7 @@ static trilha_status warn_of_destinations(trilha_cli *cli, const trilha_cli_part
 /* Skips a part that is not in a restore, so that the command can be repeated after one part has failed. */
 static trilha_status finish(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   request *r = user;
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   trilha_status status = trilha_restore_status(part->restore, &state, error);
   if (status != TRILHA_OK || !state.in_progress) return status;
   if (part->outbox != NULL) status = warn_of_destinations(cli, part, state.newest_at, error);
@@ -220,7 +220,7 @@ static trilha_status check(trilha_cli *cli, const trilha_cli_part *part, void *u
 /* An outbox whose payloads cannot be erased refuses the finish, so this runs before any part is released. */
 static trilha_status prepare_finish(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   const request *r = user;
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   if (part->outbox == NULL) return TRILHA_OK;
   trilha_status status = trilha_restore_status(part->restore, &state, error);
   if (status != TRILHA_OK || !state.in_progress) return status;
@@ -243,8 +243,7 @@ static int check_and_run(trilha_cli *cli, const trilha_cli_args *args, trilha_cl
 }
 
 static int run_step(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work step) {
-  request r = {.options = {.size = sizeof r.options,
-                           .reason = trilha_cli_text(args, "reason"),
+  request r = {.options = {.reason = trilha_cli_text(args, "reason"),
                            .next_sequence = trilha_cli_number(args, "next-sequence", 0),
                            .accept_ledger_loss = trilha_cli_has(args, "accept-ledger-loss")}};
   trilha_text grants = trilha_cli_text(args, "grants");

@@ -93,7 +93,7 @@ static void report_dead_letters(trilha_cli *cli, const trilha_dead_letters_retri
 static trilha_status retry_all_pages(trilha_cli *cli, trilha *log, trilha_dead_letters_retry_options options,
                                      trilha_dead_letters_retried *sum, trilha_error *error) {
   enum { FIRST_PAGE_ROWS = 10, PAGE_ROWS_MAX = 2000, PAGE_MS = 4000 };
-  trilha_dead_letters_retried page = {.size = sizeof page};
+  trilha_dead_letters_retried page = {0};
   trilha_status status;
   options.limit = options.dry_run ? 0 : FIRST_PAGE_ROWS;
   trilha_cli_progress_begin(cli);
@@ -117,14 +117,13 @@ static trilha_status retry_all_pages(trilha_cli *cli, trilha *log, trilha_dead_l
 /* `number` 0: those of the colony. */
 static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *log, const char *colony,
                               int64_t number) {
-  const trilha_dead_letters_retry_options options = {.size = sizeof options,
-                                                     .id = number,
+  const trilha_dead_letters_retry_options options = {.id = number,
                                                      .colonia = trilha_text_of(colony),
                                                      .error = trilha_cli_text(args, "error"),
                                                      .cause = trilha_cli_text(args, "cause"),
                                                      .reason = trilha_cli_text(args, "reason"),
                                                      .dry_run = number == 0 ? only_counts(cli, args) : cli->dry_run};
-  trilha_dead_letters_retried done = {.size = sizeof done};
+  trilha_dead_letters_retried done = {0};
   trilha_error error = {0};
   const bool whole = options.cause.data != NULL || trilha_cli_has(args, "all");
   const trilha_status status = whole ? retry_all_pages(cli, log, options, &done, &error)

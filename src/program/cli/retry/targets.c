@@ -105,12 +105,11 @@ static trilha_status search_log(trilha_cli_targets *t, const char *id, trilha_er
   trilha_options options = trilha_cli_options(t->cli);
   options.keyring = NULL;
   trilha_status status = trilha_open(&options, &t->log, error);
-  const trilha_id_query query = {.size = sizeof query,
-                                 .kind = TRILHA_ID_DEAD_LETTER,
+  const trilha_id_query query = {.kind = TRILHA_ID_DEAD_LETTER,
                                  .text = trilha_text_of(id),
                                  .log = t->log,
                                  .colonia = trilha_cli_text(t->args, "colony")};
-  trilha_id_matches matches = {.size = sizeof matches};
+  trilha_id_matches matches = {0};
   trilha_text numbers[TRILHA_ID_MATCHES_MAX];
   size_t count = 0;
   if (status == TRILHA_OK) status = resolve(&query, numbers, &count, &matches, error);
@@ -150,8 +149,8 @@ static trilha_status add_delivery(void *user, const trilha_outbox_entry *entry) 
 static trilha_status search_outbox(trilha_cli_targets *t, const trilha_cli_outbox_address *address, const char *id,
                                    trilha_error *error) {
   const trilha_outbox_options where = {.url = address->url, .schema = address->schema};
-  trilha_id_query query = {.size = sizeof query, .kind = TRILHA_ID_MESSAGE, .text = trilha_text_of(id)};
-  trilha_id_matches matches = {.size = sizeof matches};
+  trilha_id_query query = {.kind = TRILHA_ID_MESSAGE, .text = trilha_text_of(id)};
+  trilha_id_matches matches = {0};
   trilha_text ids[TRILHA_ID_MATCHES_MAX];
   size_t count = 0;
   trilha_status status = trilha_outbox_open(&where, &query.outbox, error);

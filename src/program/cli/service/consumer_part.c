@@ -68,8 +68,7 @@ static trilha_status read_entry(consumer *c, const trilha_config_consumer *entry
                                          .lease_ms = (unsigned)entry->lease_ms,
                                          .batch_max = (unsigned)entry->batch};
   if (entry->from_sequence != 0) c->options.from = TRILHA_FROM_SEQUENCE;
-  c->more = (trilha_handler_options){.size = sizeof c->more,
-                                     .retry_attempts = (unsigned)entry->retry_attempts,
+  c->more = (trilha_handler_options){.retry_attempts = (unsigned)entry->retry_attempts,
                                      .retry_delay_ms = (unsigned)entry->retry_delay_ms,
                                      .retry_max_delay_ms = (unsigned)entry->retry_max_delay_ms,
                                      .concurrency = (unsigned)entry->concurrency,

@@ -22,7 +22,6 @@ static trilha_status run_purge(trilha_part *part, trilha_error *error) {
                                 .user = part->user,
                                 .diagnostics = part->diagnostics};
   const trilha_dead_letter_purge_options options = {
-      .size = sizeof options,
       .resolved_ms = trilha_config_number(part->config, TRILHA_SETTING_DEAD_LETTERS_RESOLVED_DAYS) * DAY_MS,
       .should_stop = should_stop,
       .user = part};

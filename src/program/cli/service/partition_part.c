@@ -29,7 +29,7 @@ static trilha_status log_step(void *user, const trilha_partition_step *step) {
 static trilha_status run_maintenance(trilha_part *part, trilha_error *error) {
   const trilha_options options = {.store_url = trilha_config_text(part->config, TRILHA_SETTING_STORE).data,
                                   .user = part->user};
-  const trilha_partition_job job = {.size = sizeof job, .visit = log_step, .user = part};
+  const trilha_partition_job job = {.visit = log_step, .user = part};
   trilha *handle = NULL;
   trilha_status status = trilha_open(&options, &handle, error);
   if (status == TRILHA_OK) status = trilha_log_maintain(handle, &job, error);

@@ -27,11 +27,10 @@ static bool goes_on(void *user, const trilha_retention_result *so_far) {
 
 static trilha_status run_purge(trilha_part *part, trilha_error *error) {
   const trilha_outbox_options where = trilha_part_outbox(part);
-  trilha_retention retention = {.size = sizeof retention,
-                                .purge = {.user = trilha_text_of(part->user), .reason = TRILHA_TEXT("scheduled purge")},
+  trilha_retention retention = {.purge = {.user = trilha_text_of(part->user), .reason = TRILHA_TEXT("scheduled purge")},
                                 .interval_ms = part->spec.interval_ms};
   trilha_outbox *outbox = NULL;
-  trilha_retention_result r = {.size = sizeof r};
+  trilha_retention_result r = {0};
   trilha_source_purge(part->spec.source, &retention);
   trilha_status status = trilha_outbox_open(&where, &outbox, error);
   if (status == TRILHA_OK) status = trilha_retention_apply(outbox, &retention, goes_on, part, &r, error);

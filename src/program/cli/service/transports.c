@@ -38,7 +38,6 @@ static trilha_status read_secrets(bool of_flags, const trilha_config_node *node,
 
 static trilha_webhook_settings settings_of(const trilha_config_node *node, unsigned statuses[STATUSES_MAX]) {
   trilha_webhook_settings settings = {
-      .size = sizeof settings,
       .proxy = trilha_node_text(node, "proxy"),
       .proxy_ca_file = trilha_node_text(node, "proxy_ca_file"),
       .proxy_resolves = trilha_node_flag(node, "proxy_resolves"),

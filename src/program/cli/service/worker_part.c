@@ -117,8 +117,7 @@ static trilha_status use_ledger(trilha_part *part, trilha_relay *relay, trilha_e
   const trilha_status status = trilha_buffer_check(&w->ledger, error);
   if (status != TRILHA_OK || (keyring == NULL && w->ledger.size == 0)) return status;
   /* Without the keyring it can only warn, so it has no reason to wait. */
-  const trilha_relay_ledger ledger = {.size = sizeof ledger,
-                                      .log = part->log,
+  const trilha_relay_ledger ledger = {.log = part->log,
                                       .open = open_for_ledger,
                                       .user = part,
                                       .erasure_ledger = keyring == NULL ? NULL : w->ledger.data};

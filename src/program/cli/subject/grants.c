@@ -23,8 +23,7 @@ int trilha_cli_subject_run(trilha_cli *cli, const trilha_cli_args *args, const c
 
 static trilha_status change(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
   const bool revoke = strcmp(cli->verb->name, "revoke") == 0;
-  const trilha_sealed_grant grant = {.size = sizeof grant,
-                                     .colonia = trilha_text_of(args->operands[0]),
+  const trilha_sealed_grant grant = {.colonia = trilha_text_of(args->operands[0]),
                                      .tipo = trilha_cli_text(args, "type"),
                                      .reason = trilha_cli_text(args, "reason")};
   trilha_status status =

@@ -33,7 +33,7 @@
 enum { PROGRESS_EVERY_MS = 2000 };
 
 static trilha_status show_keys(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
-  trilha_subject_keys_state s = {.size = sizeof s};
+  trilha_subject_keys_state s = {0};
   trilha_status status = trilha_subject_keys_check(handle, &s, error);
   if (status != TRILHA_OK) return status;
   if (cli->json) {
@@ -72,14 +72,13 @@ static trilha_status show_progress(void *user, int64_t done, int64_t total) {
 static trilha_status rotate(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
   progress p = {cli, trilha_deadline_in_ms(0)};
   const bool abandon = trilha_cli_has(args, "abandon-lost");
-  const trilha_rotation_options options = {.size = sizeof options,
-                                           .upgrade = trilha_cli_has(args, "upgrade"),
+  const trilha_rotation_options options = {.upgrade = trilha_cli_has(args, "upgrade"),
                                            .abandon_lost = abandon,
                                            .dry_run = abandon && !trilha_cli_has(args, "yes"),
                                            .reason = trilha_cli_text(args, "reason"),
                                            .progress = show_progress,
                                            .progress_user = &p};
-  trilha_rotation rotation = {.size = sizeof rotation};
+  trilha_rotation rotation = {0};
   trilha_status status = trilha_subject_keys_rotate_with(handle, &options, &rotation, error);
   if (status != TRILHA_OK) return status;
   if (options.dry_run) trilha_cli_tell(cli, SAY_WOULD_ABANDON, (long long)rotation.abandoned);
@@ -111,7 +110,7 @@ static int run_reapply(trilha_cli *cli, const trilha_cli_args *args) {
 }
 
 static trilha_status ledger(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
-  trilha_subject_keys_state s = {.size = sizeof s};
+  trilha_subject_keys_state s = {0};
   const bool rebuilds = trilha_cli_has(args, "rebuild");
   int64_t count = 0;
   trilha_status status = TRILHA_OK;
@@ -148,8 +147,7 @@ typedef struct review {
 
 static trilha_status review_grant(void *user, const trilha_sealed_grant *restored) {
   const review *r = user;
-  const trilha_sealed_grant grant = {
-      .size = sizeof grant, .colonia = restored->colonia, .tipo = restored->tipo, .reason = r->reason};
+  const trilha_sealed_grant grant = {.colonia = restored->colonia, .tipo = restored->tipo, .reason = r->reason};
   if (r->revoke) return trilha_sealed_grant_revoke(r->log, &grant, r->error);
   trilha_cli_say(r->cli, SAY_GRANT_RESTORED, (int)grant.colonia.size, grant.colonia.data, (int)grant.tipo.size,
                  grant.tipo.data);
@@ -163,7 +161,7 @@ static trilha_status name_ledger(const trilha_cli *cli, trilha *log, trilha_erro
   if ((given != NULL && given[0] != '\0') || cli->keyring == NULL || strncmp(cli->keyring, "file:", 5) != 0)
     return TRILHA_OK;
   trilha_buffer_add_format(&path, "%s" TRILHA_LEDGER_SUFFIX, cli->keyring + 5);
-  const trilha_sealing_options options = {.size = sizeof options, .erasure_ledger = path.data};
+  const trilha_sealing_options options = {.erasure_ledger = path.data};
   trilha_status status = trilha_buffer_check(&path, error);
   return status == TRILHA_OK ? trilha_sealing_configure(log, &options, error) : status;
 }

@@ -22,8 +22,7 @@
 static const char *const reason_required[] = {"reason", NULL};
 
 static trilha_subject_request request_of(const trilha_cli_args *args) {
-  return (trilha_subject_request){.size = sizeof(trilha_subject_request),
-                                  .subject = trilha_text_of(args->operands[0]),
+  return (trilha_subject_request){.subject = trilha_text_of(args->operands[0]),
                                   .tenant_id = trilha_cli_text(args, "tenant"),
                                   .kind = trilha_cli_text(args, "kind"),
                                   .reason = trilha_cli_text(args, "reason")};
@@ -31,8 +30,7 @@ static trilha_subject_request request_of(const trilha_cli_args *args) {
 
 static trilha_status print_id(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
   char id[TRILHA_SUBJECT_ID_SIZE];
-  const trilha_subject_request request = {.size = sizeof request,
-                                          .subject = trilha_text_of(args->operands[0]),
+  const trilha_subject_request request = {.subject = trilha_text_of(args->operands[0]),
                                           .tenant_id = trilha_cli_text(args, "tenant"),
                                           .kind = trilha_cli_text(args, "kind")};
   trilha_status status = trilha_subject_id_of(handle, &request, id, error);
@@ -81,7 +79,7 @@ static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha 
   static const char *const headings[] = {"KIND", "STATE", "SOURCE", "TIPO/DESTINATION", "TENANT", "COUNT"};
   TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
   trilha_subject_request request = request_of(args);
-  trilha_erasure erasure = {.size = sizeof erasure};
+  trilha_erasure erasure = {0};
   listing l = {.tenant_id = request.tenant_id};
   request.dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
   request.force = trilha_cli_has(args, "force");

@@ -129,8 +129,7 @@ trilha_status trilha_cli_open_log_of_outbox(trilha_cli *cli, trilha **ret_log, t
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
                                                 bool warn_without_log, trilha_error *error) {
   sweep s = {.cli = cli, .restored = outbox == NULL ? NULL : outbox->name};
-  const trilha_subject_scope scope = {
-      .size = sizeof scope, .sources = outbox, .source_count = outbox != NULL, .visit = on_swept, .user = &s};
+  const trilha_subject_scope scope = {.sources = outbox, .source_count = outbox != NULL, .visit = on_swept, .user = &s};
   trilha_error own = {0};
   trilha *log = NULL;
   trilha_status status = trilha_cli_open_log_of_outbox(cli, &log, &own);
@@ -149,7 +148,7 @@ static trilha_status on_pending(void *cli, const trilha_subject_record *r) {
 /* It only counts, because the restored database may be a rehearsal beside production's `sources`. */
 void trilha_cli_subject_report_pending(trilha_cli *cli) {
   TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
-  trilha_subject_keys_state keys = {.size = sizeof keys};
+  trilha_subject_keys_state keys = {0};
   trilha *log = NULL;
   if (trilha_cli_open_log_of_outbox(cli, &log, &(trilha_error){0}) == TRILHA_OK &&
       trilha_subject_keys_check(log, &keys, NULL) == TRILHA_OK && keys.erased != 0) {
@@ -160,7 +159,7 @@ void trilha_cli_subject_report_pending(trilha_cli *cli) {
 }
 
 static bool has_changed(trilha_restore *restore) {
-  trilha_restore_state state = {.size = sizeof state};
+  trilha_restore_state state = {0};
   return trilha_restore_status(restore, &state, NULL) == TRILHA_OK && state.identity_changed;
 }
 

@@ -36,9 +36,8 @@ trilha_status trilha_cli_erase_several(trilha_cli *cli, const trilha_cli_args *a
   __attribute__((cleanup(trilha_cli_subject_list_done)))
   trilha_cli_subject_list list = {.cli = cli, .path = trilha_cli_value(args, "list")};
   trilha_error refusal = {0};
-  trilha_erasure erasure = {.size = sizeof erasure};
-  trilha_subject_request request = {.size = sizeof request,
-                                    .tenant_id = trilha_cli_text(args, "tenant"),
+  trilha_erasure erasure = {0};
+  trilha_subject_request request = {.tenant_id = trilha_cli_text(args, "tenant"),
                                     .kind = trilha_cli_text(args, "kind"),
                                     .reason = trilha_cli_text(args, "reason"),
                                     .dry_run = cli->dry_run || !trilha_cli_has(args, "yes"),

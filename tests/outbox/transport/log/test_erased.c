@@ -49,11 +49,8 @@ static void a_subscriber_gets_only_the_kept_fields_of_a_message_from_before_the_
   received got = {0};
   const trilha_subscription subscription = {
       .tipo = TRILHA_TEXT("demand"), .colonia = TRILHA_TEXT("live"), .handler = keep, .user = &got};
-  const trilha_subject_request request = {.size = sizeof request,
-                                          .subject = TRILHA_TEXT("ana"),
-                                          .tenant_id = TRILHA_TEXT("acme"),
-                                          .reason = TRILHA_TEXT("test"),
-                                          .force = true};
+  const trilha_subject_request request = {
+      .subject = TRILHA_TEXT("ana"), .tenant_id = TRILHA_TEXT("acme"), .reason = TRILHA_TEXT("test"), .force = true};
   int64_t id = 0;
   trilha_fixture_register(f->handle, "demand", "1.0.0", "{\"type\":\"object\",\"properties\":{\"who\":" SEALED "}}");
   assert_int_equal(trilha_subscribe(f->handle, &subscription, &id, NULL), TRILHA_OK);
@@ -70,11 +67,9 @@ static void a_subscriber_gets_only_the_kept_fields_of_a_message_from_before_the_
 
 /* Leaves a message about Ana in a backup from before her erasure. */
 static void lose_an_erasure(const trilha_fixture *f, const char *path) {
-  const trilha_backup_options backup = {.size = sizeof backup, .store_url = f->url, .destination = path};
-  const trilha_subject_request request = {.size = sizeof request,
-                                          .subject = TRILHA_TEXT("ana"),
-                                          .tenant_id = TRILHA_TEXT("acme"),
-                                          .reason = TRILHA_TEXT("test")};
+  const trilha_backup_options backup = {.store_url = f->url, .destination = path};
+  const trilha_subject_request request = {
+      .subject = TRILHA_TEXT("ana"), .tenant_id = TRILHA_TEXT("acme"), .reason = TRILHA_TEXT("test")};
   trilha_fixture_register(f->handle, "demand", "1.0.0", "{\"type\":\"object\",\"properties\":{\"who\":" SEALED "}}");
   relay(f->handle, "00000000-0000-4000-8000-000000000001", 1, trilha_clock_wall_us());
   trilha_producer producer = trilha_producer_open(f, true);

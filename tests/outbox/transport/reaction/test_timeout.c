@@ -65,7 +65,7 @@ static void deliver(const trilha_fixture *f, trilha_producer *p, const trilha_tr
 }
 
 static trilha_timeout_counts counts_of(const trilha_reaction *reaction, const trilha_timed_transport *timed) {
-  trilha_timeout_counts counts = {.size = sizeof counts};
+  trilha_timeout_counts counts = {0};
   CHECKED(reaction != NULL ? trilha_reaction_timeouts(reaction, &counts, error)
                            : trilha_timed_transport_timeouts(timed, &counts, error));
   return counts;

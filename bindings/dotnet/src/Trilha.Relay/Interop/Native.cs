@@ -55,8 +55,7 @@ internal static unsafe partial class Native
     [StructLayout(LayoutKind.Sequential)]
     public struct AsyncOptions
     {
-        public nint size,
-            publishes_max,
+        public nint publishes_max,
             publish_bytes_max,
             deliveries_max,
             delivery_bytes_max;
@@ -71,7 +70,6 @@ internal static unsafe partial class Native
     [StructLayout(LayoutKind.Sequential)]
     public struct AsyncItem
     {
-        public nint size;
         public AsyncItem* next;
         public Kind kind;
         public ulong token;
@@ -84,12 +82,16 @@ internal static unsafe partial class Native
             events,
             event_count;
         public Envelope* envelope;
+        public long attempt;
+        public uint depth;
+        public nint traceparent;
+        public ulong publish_token;
+        public byte failed_before;
     }
 
     [StructLayout(LayoutKind.Sequential)]
     public struct AsyncFailure
     {
-        public nint size;
         public Text message,
             stack,
             code;

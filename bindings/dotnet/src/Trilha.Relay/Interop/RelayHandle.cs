@@ -42,7 +42,6 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         Native.Error error = default;
         Native.AsyncOptions options = new()
         {
-            size = sizeof(Native.AsyncOptions),
             diagnostics = 1,
             level = Native.LevelInfo,
             explicit_begin = 1,
@@ -214,7 +213,6 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
             {
                 Native.AsyncFailure report = new()
                 {
-                    size = sizeof(Native.AsyncFailure),
                     message = new() { data = textData, size = text.Length },
                     code = new() { data = codeData, size = code.Length },
                     permanent = Convert.ToByte(failure?.Permanent == true),
