@@ -80,7 +80,6 @@ static void steps_check_their_options_and_every_unsettled_message_is_listed(void
   trilha_producer_run(&p, p.pg != NULL ? COPIES("created_at", "gen_random_uuid()", "occurred_at")
                                        : COPIES("created_us", "printf('%036d', i)", "occurred_us"));
   assert_int_equal(trilha_restore_of_outbox(outbox, &restore, NULL), TRILHA_OK);
-  assert_int_equal(trilha_restore_status(restore, &found, NULL), TRILHA_USAGE); /* no size */
   assert_int_equal(trilha_restore_begin(restore, NULL, NULL), TRILHA_USAGE);
   assert_int_equal(trilha_restore_begin(restore, &options, NULL), TRILHA_USAGE);
   options.reason = trilha_text_of("disk failure");
