@@ -43,13 +43,6 @@ SELECT k.kid, pg_catalog.count(*)::text FROM core.subject_key k WHERE k.subject_
 -- No locks. Reads only the catalog, and needs no index.
 SELECT 'yes'::text WHERE pg_catalog.has_column_privilege('core.event_log', 'event_id', 'INSERT');
 
--- name: keys_begin_current
--- statement: reads
--- row: format text
--- A row if the first key may have the current format.
--- No locks. Index: subject_key_state_pkey.
-SELECT s.value FROM core.subject_key_state s WHERE s.name = 'first_format';
-
 -- name: keys_logged
 -- statement: reads
 -- row: yes text

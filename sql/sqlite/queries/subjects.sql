@@ -26,10 +26,6 @@ PRAGMA secure_delete = ON;
 -- SQLite has no roles. Reads no table, and needs no index.
 SELECT 'yes';
 
--- name: keys_begin_current
--- Index: the table itself.
-SELECT value FROM core_subject_key_state WHERE name = 'first_format';
-
 -- name: keys_logged
 -- SQLite has no statement log. Reads no table, and needs no index.
 SELECT 'yes' WHERE false;

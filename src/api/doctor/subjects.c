@@ -70,12 +70,6 @@ static void check_key_copies(trilha_doctor *d, const trilha_subject_keys_state *
         "log_parameter_max_length and log_parameter_max_length_on_error to 0",
         "o servidor das chaves registra parâmetros de comandos. Seu log guarda chaves de titulares após o apagamento: "
         "defina log_parameter_max_length e log_parameter_max_length_on_error como 0");
-  if (!s->old_format) return;
-  trilha_doctor_fix(d, "subject rotate --upgrade");
-  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                       "subject keys have the format of release 0.2.0. Upgrade it once no process of that release runs",
-                       "as chaves de titulares têm o formato da versão 0.2.0. Atualize-o quando nenhum processo dessa "
-                       "versão estiver rodando");
 }
 
 /* The checks of an outbox report one that cannot be read. */

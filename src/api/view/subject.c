@@ -27,7 +27,6 @@ void trilha_view_subject_keys(trilha_buffer *out, const trilha_subject_keys_stat
   trilha_view_number(out, "erased", state->erased);
   trilha_view_number(out, "old_root", state->old_root);
   trilha_view_number(out, "missing_root", state->missing_root);
-  trilha_view_bool(out, "old_format", state->old_format);
   trilha_view_bool(out, "keys_logged", state->keys_logged);
   trilha_view_string(out, "ledger", state->ledger);
   trilha_view_number(out, "ledger_entries", state->ledger_entries);

@@ -11,7 +11,8 @@
  * three bytes, the section's index, that time if any, and the section up to its nonce. Zeros may follow its last value
  * as padding.
  *
- * Version 1 encrypts with the subject's key itself, and version 2 with the key derived for this use. */
+ * Version 1, which is only read, encrypts with the subject's key itself. Version 2 uses the key derived for this use.
+ */
 #include "seal/seal_internal.h"
 
 enum {
@@ -85,13 +86,13 @@ trilha_envelope_cursor trilha_sealed_write_begin(trilha_seal_scratch *scratch, b
   put_number(head + 1, count, 2);
   trilha_buffer_clear(&scratch->bytes);
   trilha_buffer_append(&scratch->bytes, head, sizeof head);
-  return (trilha_envelope_cursor){.scratch = scratch, .lossless = lossless, .count = count};
+  return (trilha_envelope_cursor){.scratch = scratch, .derived = true, .lossless = lossless, .count = count};
 }
 
 void trilha_sealed_write_enqueued(const trilha_envelope_cursor *cursor, int64_t enqueued_us) {
   trilha_buffer *bytes = &cursor->scratch->bytes;
   unsigned char time[TIME_SIZE];
-  if (!cursor->derived || enqueued_us < 1000 || bytes->failed != TRILHA_OK) return;
+  if (enqueued_us < 1000 || bytes->failed != TRILHA_OK) return;
   bytes->data[0] |= TIMED;
   put_number(time, (uint64_t)(enqueued_us / 1000), sizeof time);
   trilha_buffer_append(bytes, time, sizeof time);
@@ -127,7 +128,7 @@ trilha_status trilha_sealed_write_end(const trilha_envelope_cursor *cursor, tril
   if (bytes->failed != TRILHA_OK) return trilha_buffer_check(bytes, err);
   char *text = trilha_arena_alloc(arena, PREFIX_SIZE + (bytes->size * 4 + 2) / 3 + 1);
   if (text == NULL) return trilha_error_no_memory(err);
-  memcpy(text, cursor->derived ? "s2." : "s1.", PREFIX_SIZE + 1);
+  memcpy(text, "s2.", PREFIX_SIZE + 1);
   const size_t size = trilha_base64url((const unsigned char *)bytes->data, bytes->size, text + PREFIX_SIZE);
   *ret_sealed = (trilha_text){text, PREFIX_SIZE + size};
   return TRILHA_OK;

@@ -1,8 +1,8 @@
 /* seal/ledger: the ledger's lines, and reading and appending them wherever it is kept.
  *
- * A header has the members of an erasure too, for a key store that does not exist, so that release 0.2.0 skips it.
- * So does an erasure of a detached copy, whose real names are in members of their own. An erasure of mentions is an
- * ordinary line with two more members, which releases before 0.7.0 ignore. */
+ * Every line has the members of an erasure. Those of a header name a key store that does not exist. So do those of a
+ * detached copy's erasure, whose real names are in members of their own. An erasure of mentions is an ordinary line
+ * with two more members. */
 #include "seal/ledger.h"
 
 #include <inttypes.h>

@@ -53,7 +53,6 @@ static trilha_status count_keys(trilha_sealer *sealer, trilha_key_row *ret_index
   trilha_status status = trilha_sealer_index_row(sealer, false, ret_index, err);
   if (status != TRILHA_OK || ret_index->wrapped[0] == '\0') return status;
   state->in_use = true;
-  state->old_format = trilha_key_format_of(ret_index) == TRILHA_KEY_FORMAT_1;
   status = try_root(&c, ret_index, err);
   count_by_root(&c, trilha_text_of(ret_index->kid), 1);
   if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &store, err);
@@ -76,7 +75,6 @@ typedef struct rotation {
   trilha_rotation *result;
   trilha_store *store;
   trilha_wrapping wrapping;
-  bool every_key; /* a row under the newest root key may need work too */
   int64_t total;
   trilha_aead aead;
   trilha_subject_key stuck; /* one that could not be unwrapped, if its state is set */
@@ -94,9 +92,9 @@ static trilha_status rotate_row(rotation *r, const trilha_key_row *row, trilha_b
   if (status == TRILHA_OK && lost && is_index && r->options->abandon_lost)
     status = trilha_ledger_find_index(r->sealer, &key, err);
   if (status != TRILHA_OK) return status;
-  if (key.format > wrapping.format) wrapping.format = key.format;
+  if (key.format == TRILHA_KEY_REPLACED) wrapping.format = key.format;
   if (key.state == TRILHA_KEY_LIVE) {
-    const bool stale = lost || strcmp(row->kid, wrapping.kid) != 0 || key.format != wrapping.format;
+    const bool stale = lost || strcmp(row->kid, wrapping.kid) != 0;
     if (stale) status = trilha_key_batch_add(batch, &wrapping, &r->aead, &key, err);
     counts->wrapped += stale;
   } else if (r->options->abandon_lost) {
@@ -134,7 +132,7 @@ static trilha_status rotate_subjects(rotation *r, trilha_error *err) {
   TRILHA_BUFFER_SCOPED rows = {0};
   trilha_key_name_text after = trilha_key_name_format(&(trilha_key_name){0});
   for (;;) {
-    const trilha_sql_keys_stale_params params = {.kid = trilha_text_of(r->every_key ? "" : r->wrapping.kid),
+    const trilha_sql_keys_stale_params params = {.kid = trilha_text_of(r->options->abandon_lost ? "" : r->wrapping.kid),
                                                  .after_subject = trilha_text_of(after.subject),
                                                  .limit = TRILHA_TEXT(ROTATE_BATCH)};
     const trilha_statement_call stale = trilha_sql_keys_stale(&params, trilha_key_rows_add, &rows);
@@ -157,7 +155,6 @@ static trilha_status audit_rotation(const rotation *r, trilha_error *err) {
   const trilha_audit_pair pairs[] = {
       {"keys", trilha_text_of(keys)},
       {"reason", r->options->reason},
-      {"format", r->every_key ? TRILHA_TEXT("2") : (trilha_text){0}},
   };
   const trilha_audit_entry entry = {
       .entity = TRILHA_TEXT("root-key"),
@@ -170,7 +167,7 @@ static trilha_status audit_rotation(const rotation *r, trilha_error *err) {
   return trilha_sealer_audit(r->sealer, &entry, err);
 }
 
-/* Makes running processes read their keys again, with the new format or secret. */
+/* Makes running processes read their keys again, with the new secret. */
 static trilha_status expire_caches(const rotation *r, trilha_error *err) {
   unsigned char random[16];
   char epoch[2 * sizeof random + 1];
@@ -191,7 +188,7 @@ static trilha_status rotate(rotation *r, const trilha_key_row *index, trilha_err
     return trilha_key_refuse(&(trilha_subject_key){.state = TRILHA_KEY_NO_ROOT}, err);
   if (status == TRILHA_OK && writes) trilha_clock_sleep_ms(TRILHA_ERASURE_BOUND_MS);
   if (status == TRILHA_OK) status = rotate_subjects(r, err);
-  if (status == TRILHA_OK && writes && r->every_key) status = expire_caches(r, err);
+  if (status == TRILHA_OK && writes && r->options->abandon_lost) status = expire_caches(r, err);
   return status == TRILHA_OK && r->stuck.state != TRILHA_KEY_MISSING ? trilha_key_refuse(&r->stuck, err) : status;
 }
 
@@ -207,20 +204,14 @@ trilha_status trilha_sealer_rotate(trilha_sealer *sealer, const trilha_rotation_
   const trilha_keyring *keyring = sealer->parts.keyring;
   trilha_subject_keys_state state = {0};
   trilha_key_row index;
-  rotation r = {.sealer = sealer,
-                .options = options,
-                .result = ret_rotation,
-                .every_key = options->upgrade || options->abandon_lost};
+  rotation r = {.sealer = sealer, .options = options, .result = ret_rotation};
   trilha_status status = trilha_sealer_need_keyring(sealer, err);
-  if (status == TRILHA_OK && options->upgrade && !options->dry_run)
-    status = trilha_sealer_index_row(sealer, true, &index, err);
   if (status == TRILHA_OK) status = count_keys(sealer, &index, &state, err);
   if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &r.store, err);
   if (status != TRILHA_OK) return status;
-  if (!state.in_use || (!r.every_key && state.old_root + state.missing_root == 0)) return finish(&r, err);
-  r.wrapping = trilha_wrapping_of(keyring, trilha_keyring_newest_kid(keyring),
-                                  state.old_format && !r.every_key ? TRILHA_KEY_FORMAT_1 : TRILHA_KEY_FORMAT_2);
-  r.total = r.every_key ? state.live + 1 : state.old_root;
+  if (!state.in_use || (!options->abandon_lost && state.old_root + state.missing_root == 0)) return finish(&r, err);
+  r.wrapping = trilha_wrapping_of(keyring, trilha_keyring_newest_kid(keyring));
+  r.total = options->abandon_lost ? state.live + 1 : state.old_root;
   if (r.total != 0 && !options->dry_run) status = audit_rotation(&r, err);
   if (status == TRILHA_OK) status = rotate(&r, &index, err);
   trilha_aead_done(&r.aead);

@@ -44,10 +44,10 @@ typedef enum trilha_key_state {
   TRILHA_KEY_DAMAGED,  /* it does not unwrap */
 } trilha_key_state;
 
-/* How a key is wrapped and used. */
+/* How a key is wrapped. */
 typedef enum trilha_key_format {
-  TRILHA_KEY_FORMAT_1 = 0, /* no mark; it encrypts directly, as release 0.2.0 needs */
-  TRILHA_KEY_FORMAT_2,     /* "w2."; each use has a derived key */
+  TRILHA_KEY_FORMAT_1 = 0, /* no mark; only read */
+  TRILHA_KEY_FORMAT_2,     /* "w2." */
   TRILHA_KEY_REPLACED,     /* "r2."; format 2, and it took over the name of a key that was lost */
 } trilha_key_format;
 
@@ -120,11 +120,7 @@ trilha_status trilha_key_unwrap(const trilha_keyring *keyring, trilha_aead *aead
                                 trilha_subject_key *ret_key, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_key_wrap(const trilha_wrapping *wrapping, trilha_aead *aead, const trilha_subject_key *key,
                               trilha_key_row *ret_row, trilha_error *err) TRILHA_MUST_USE;
-trilha_key_format trilha_key_format_of(const trilha_key_row *row);
-trilha_wrapping trilha_wrapping_of(const trilha_keyring *keyring, trilha_text kid, trilha_key_format format);
-/* For the first key of a key store. */
-trilha_status trilha_wrapping_first(const trilha_keyring *keyring, trilha_store *store, trilha_wrapping *ret_wrapping,
-                                    trilha_error *err) TRILHA_MUST_USE;
+trilha_wrapping trilha_wrapping_of(const trilha_keyring *keyring, trilha_text kid);
 /* For a new subject key: that of the key of subject ids, at most TRILHA_SEAL_REFRESH_MS old. */
 trilha_status trilha_sealer_wrapping(trilha_sealer *sealer, trilha_wrapping *ret_wrapping,
                                      trilha_error *err) TRILHA_MUST_USE;
@@ -323,7 +319,7 @@ typedef struct trilha_binding {
 typedef struct trilha_envelope_cursor {
   trilha_seal_scratch *scratch; /* its `bytes` hold the envelope */
   bool lossless;
-  bool derived;               /* version 2; a writer sets it before the first section */
+  bool derived;               /* version 2 */
   size_t count, done, offset; /* sections in all, and so far */
   int64_t enqueued_ms;        /* when read: the time of the enqueue; 0: the envelope has none */
 } trilha_envelope_cursor;

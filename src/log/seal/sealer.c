@@ -216,9 +216,9 @@ trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha
     if (status == TRILHA_OK) status = trilha_key_rows_of(store, &nobody, &rows, err);
   }
   if (status == TRILHA_OK && create && rows.size == 0) {
-    trilha_wrapping wrapping;
-    status = trilha_wrapping_first(sealer->parts.keyring, store, &wrapping, err);
-    if (status == TRILHA_OK) status = trilha_key_batch_add_new(&batch, &wrapping, &aead, &nobody, err);
+    const trilha_keyring *keyring = sealer->parts.keyring;
+    const trilha_wrapping wrapping = trilha_wrapping_of(keyring, trilha_keyring_newest_kid(keyring));
+    status = trilha_key_batch_add_new(&batch, &wrapping, &aead, &nobody, err);
     if (status == TRILHA_OK) status = trilha_key_batch_run(store, trilha_sql_keys_insert, &batch, &rows, err);
     if (status == TRILHA_OK && rows.size != 0) trilha_ledger_start(sealer, TRILHA_ITEMS(trilha_key_row, &rows));
   }

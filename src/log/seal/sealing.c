@@ -234,7 +234,6 @@ trilha_status trilha_sealing_finish(trilha_sealing *sealing, bool lossless, tril
   trilha_status status = TRILHA_OK;
   for (group *g = sealing->groups; status == TRILHA_OK && g != NULL; g = g->next)
     status = check_key(setup, &g->key, err);
-  for (const group *g = sealing->groups; g != NULL; g = g->next) cursor.derived |= g->key.format != TRILHA_KEY_FORMAT_1;
   trilha_sealed_write_enqueued(&cursor, setup->enqueued_us);
   for (const group *g = sealing->groups; status == TRILHA_OK && g != NULL; g = g->next) {
     const size_t size = g->values.size;

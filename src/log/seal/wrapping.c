@@ -4,8 +4,9 @@
  * associated data, so it cannot be moved to another row or format. Stored keys depend on this: add a format, never
  * edit.
  *
- * New keys are wrapped like the key of subject ids, which every process that seals or opens can unwrap. Only a rotation
- * changes that key's root and format, so a process that has just started writes nothing that the others cannot read. */
+ * New keys are wrapped by the same root key as the key of subject ids, which every process that seals or opens can
+ * unwrap. Only a rotation changes that root key, so a process with a newer keyring writes nothing that the others
+ * cannot read. */
 #include <stdio.h>
 
 #include "seal/seal_internal.h"
@@ -43,7 +44,7 @@ static trilha_aead_message message_of(wrapped_key *w, const unsigned char *root,
                                .size = TRILHA_AEAD_KEY_SIZE};
 }
 
-trilha_key_format trilha_key_format_of(const trilha_key_row *row) {
+static trilha_key_format format_of(const trilha_key_row *row) {
   if (strncmp(row->wrapped, MARKS[TRILHA_KEY_FORMAT_2], MARK_SIZE) == 0) return TRILHA_KEY_FORMAT_2;
   return strncmp(row->wrapped, MARKS[TRILHA_KEY_REPLACED], MARK_SIZE) == 0 ? TRILHA_KEY_REPLACED : TRILHA_KEY_FORMAT_1;
 }
@@ -70,7 +71,7 @@ trilha_status trilha_key_unwrap(const trilha_keyring *keyring, trilha_aead *aead
                                 trilha_subject_key *ret_key, trilha_error *err) {
   wrapped_key w;
   size_t size = 0;
-  *ret_key = (trilha_subject_key){.name = row->name, .state = TRILHA_KEY_ERASED, .format = trilha_key_format_of(row)};
+  *ret_key = (trilha_subject_key){.name = row->name, .state = TRILHA_KEY_ERASED, .format = format_of(row)};
   if (row->erased_at[0] != '\0') return TRILHA_OK;
   const unsigned char *root = trilha_keyring_wrapping_key(keyring, trilha_text_of(row->kid));
   const char *encoded = row->wrapped + strlen(MARKS[ret_key->format]);
@@ -88,24 +89,12 @@ trilha_status trilha_key_unwrap(const trilha_keyring *keyring, trilha_aead *aead
   return TRILHA_OK;
 }
 
-/* --- which root key and format ----------------------------------------------------------------------------- */
+/* --- which root key ---------------------------------------------------------------------------------------- */
 
-trilha_wrapping trilha_wrapping_of(const trilha_keyring *keyring, trilha_text kid, trilha_key_format format) {
-  trilha_wrapping wrapping = {.root = trilha_keyring_wrapping_key(keyring, kid), .format = format};
+trilha_wrapping trilha_wrapping_of(const trilha_keyring *keyring, trilha_text kid) {
+  trilha_wrapping wrapping = {.root = trilha_keyring_wrapping_key(keyring, kid), .format = TRILHA_KEY_FORMAT_2};
   (void)snprintf(wrapping.kid, sizeof wrapping.kid, "%.*s", (int)kid.size, kid.data);
   return wrapping;
-}
-
-static trilha_status note_current(void *user, const trilha_sql_keys_begin_current_row *row, trilha_error *err) {
-  ((trilha_wrapping *)user)->format = TRILHA_KEY_FORMAT_2;
-  return TRILHA_OK;
-}
-
-trilha_status trilha_wrapping_first(const trilha_keyring *keyring, trilha_store *store, trilha_wrapping *ret_wrapping,
-                                    trilha_error *err) {
-  const trilha_statement_call call = trilha_sql_keys_begin_current(note_current, ret_wrapping);
-  *ret_wrapping = trilha_wrapping_of(keyring, trilha_keyring_newest_kid(keyring), TRILHA_KEY_FORMAT_1);
-  return trilha_statement_run(store, call, err);
 }
 
 static trilha_status read_wrapping(trilha_sealer *sealer, trilha_wrapping *ret_wrapping, trilha_error *err) {
@@ -125,8 +114,7 @@ static trilha_status read_wrapping(trilha_sealer *sealer, trilha_wrapping *ret_w
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
                             "the key store was replaced while this process used it: try again");
   if (index.state != TRILHA_KEY_LIVE) return trilha_key_refuse(&(trilha_subject_key){.state = TRILHA_KEY_NO_ROOT}, err);
-  *ret_wrapping = trilha_wrapping_of(sealer->parts.keyring, trilha_text_of(row->kid),
-                                     index.format == TRILHA_KEY_FORMAT_1 ? TRILHA_KEY_FORMAT_1 : TRILHA_KEY_FORMAT_2);
+  *ret_wrapping = trilha_wrapping_of(sealer->parts.keyring, trilha_text_of(row->kid));
   return TRILHA_OK;
 }
 

@@ -317,7 +317,7 @@ def test_in_joined_ledgers_an_erasure_reaches_detached_copies_and_never_their_or
             for erased, site.db in enumerate(backups, 1):
                 assert ("a detached copy wrote" in site.run("subject", "reapply").err) == (erased < 3)
                 assert site.opened() == [ERASED] * erased + [whole(who, "stays") for who in people[erased:]]
-        # Release 0.2.0 goes by these members.
+        # The members of an ordinary erasure name no real key.
         assert {(line["titular_id"], line["key_store"]) for line in parsed(ledgers[1])} == {("0" * 32, "none")}
 
 

@@ -148,24 +148,8 @@ def test_each_stored_form_has_a_mark_that_cannot_be_changed():
         log = Log(scene)
         log.publish(BIA)
         assert {text[:3] for text, in log.db.sql("SELECT wrapped FROM {core}subject_key UNION SELECT sealed FROM {core}event_log")} == {"w2.", "s2."}
-        assert not log.keys()["old_format"]
         log.db.sql(f"UPDATE {{core}}subject_key SET wrapped = substr(wrapped, 4) WHERE subject_id <> '{INDEX}'")
         assert "SUBJECT_KEY_DAMAGED" in log.run("events", "replay", "--colony", "open", status=1).err
-
-
-def test_an_upgraded_key_store_keeps_the_old_formats_until_the_operator_switches():
-    with Scene() as scene:
-        log = Log(scene, schema({"hash_por_titular": "/who"}, phone={"x-redacao": "hash"}))
-        log.db.sql("DELETE FROM {core}subject_key_state WHERE name = 'first_format'")
-        first, payload = {"event_id": str(uuid.uuid4())}, {**BIA, "phone": "555"}
-        log.publish(payload, fields=first)
-        assert log.keys()["old_format"] and "subject rotate --upgrade" in log.run("doctor").out
-        log.run("subject", "rotate", "--upgrade")
-        log.publish(payload, ANA)
-        assert [text[:3] for text, in log.db.sql("SELECT sealed FROM {core}event_log ORDER BY sequence_number")] == ["s1.", "s2.", "s2."]
-        assert log.db.number("SELECT count(*) FROM {core}subject_key WHERE wrapped NOT LIKE 'w2.%'") == 0
-        opened = log.opened()
-        assert opened[0] == opened[1] and opened[0][1]["text"] == BIA["text"] and '"same"' in log.publish(payload, fields=first).out
 
 
 # --- error texts ---

@@ -72,8 +72,7 @@ static trilha_status show_progress(void *user, int64_t done, int64_t total) {
 static trilha_status rotate(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
   progress p = {cli, trilha_deadline_in_ms(0)};
   const bool abandon = trilha_cli_has(args, "abandon-lost");
-  const trilha_rotation_options options = {.upgrade = trilha_cli_has(args, "upgrade"),
-                                           .abandon_lost = abandon,
+  const trilha_rotation_options options = {.abandon_lost = abandon,
                                            .dry_run = abandon && !trilha_cli_has(args, "yes"),
                                            .reason = trilha_cli_text(args, "reason"),
                                            .progress = show_progress,
@@ -202,8 +201,6 @@ const trilha_cli_verb trilha_cli_verb_subject_keys =
    .run = run_keys};
 
 static const trilha_cli_option rotate_options[] = {
-    {"upgrade", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"switch to the current formats, once no process of release 0.2.0 uses these keys",
-                                                     "passar aos formatos atuais, quando nenhum processo da versão 0.2.0 usar estas chaves"}},
     {"abandon-lost", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"give up the keys that the keyring cannot unwrap; stop all other processes first",
                                                           "desistir das chaves que o arquivo de chaves não abre; pare antes os outros processos"}},
     SUBJECT_REASON(" (required with --abandon-lost)", " (obrigatório com --abandon-lost)"),
