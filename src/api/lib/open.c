@@ -204,14 +204,6 @@ trilha_status trilha_migrate(const trilha_options *options, bool dry_run, trilha
   return status;
 }
 
-trilha_status trilha_restore_of_outdated_log(const trilha_options *options, trilha_restore **ret_restore,
-                                             trilha_error *error) {
-  static const trilha_options defaults = {0};
-  trilha_store *store = NULL;
-  const trilha_status status = open_store(options == NULL ? &defaults : options, true, &store, error);
-  return status == TRILHA_OK ? trilha_restore_new_outdated(store, ret_restore, error) : status;
-}
-
 trilha_status trilha_migrations_sql(const char *kind, char **ret_sql, trilha_error *error) {
   const trilha_adapter *adapter = trilha_adapter_find(trilha_text_of(kind));
   if (adapter == NULL || ret_sql == NULL)

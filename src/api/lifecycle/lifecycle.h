@@ -14,8 +14,5 @@ typedef struct trilha_restore_erasures {
 /* The result is freed with trilha_restore_free(). */
 trilha_status trilha_restore_new(trilha_restore_target target, trilha_restore_erasures erasures,
                                  trilha_restore **ret_restore, trilha_error *err) TRILHA_MUST_USE;
-/* The same for a log that is not upgraded. The store is closed with the result, or at once on a failure. */
-trilha_status trilha_restore_new_outdated(trilha_store *take_log, trilha_restore **ret_restore,
-                                          trilha_error *err) TRILHA_MUST_USE;
 
 #endif

@@ -12,7 +12,6 @@ struct trilha_restore {
   const trilha_restore_operations *op;
   trilha_restore_erasures erasures;
   _Atomic int64_t erasures_applied;
-  bool outdated; /* the log is not upgraded, and its store belongs to this object */
 };
 
 static trilha_status missing(trilha_error *err, const char *what) {
@@ -25,28 +24,12 @@ trilha_status trilha_restore_new(trilha_restore_target target, trilha_restore_er
   trilha_restore *restore = malloc(sizeof *restore);
   if (restore == NULL) return trilha_error_no_memory(err);
   *restore = (trilha_restore){target, target.outbox != NULL ? target.outbox->op->restore : target.log->op->restore,
-                              erasures, 0, false};
+                              erasures, 0};
   *ret_restore = restore;
   return TRILHA_OK;
 }
 
-trilha_status trilha_restore_new_outdated(trilha_store *take_log, trilha_restore **ret_restore, trilha_error *err) {
-  const trilha_status status =
-      trilha_restore_new((trilha_restore_target){.log = take_log}, (trilha_restore_erasures){0}, ret_restore, err);
-  if (status == TRILHA_OK && ret_restore != NULL)
-    (*ret_restore)->outdated = true;
-  else
-    take_log->op->close(take_log);
-  return status;
-}
-
-static trilha_status refuse_outdated(trilha_error *err) {
-  return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_OUTDATED",
-                          "this step needs an upgraded log: run `trilha init`");
-}
-
 void trilha_restore_free(trilha_restore *restore) {
-  if (restore != NULL && restore->outdated) restore->target.log->op->close(restore->target.log);
   free(restore);
 }
 
@@ -152,7 +135,6 @@ static trilha_status choose_jump(trilha_restore *restore, trilha_restore_step *s
 trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore_options *options,
                                    trilha_error *error) {
   if (restore == NULL) return missing(error, "restore");
-  if (restore->outdated) return refuse_outdated(error);
   trilha_restore_step step = {.action = "started"};
   trilha_status status = read_options(options, &step, error);
   if (status == TRILHA_OK && step.next_sequence == 0) status = choose_jump(restore, &step, error);
@@ -163,7 +145,6 @@ trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore
 trilha_status trilha_restore_finish(trilha_restore *restore, const trilha_restore_options *options,
                                     trilha_error *error) {
   if (restore == NULL) return missing(error, "restore");
-  if (restore->outdated) return refuse_outdated(error);
   trilha_restore_step step = {.action = "finished"};
   trilha_restore_state state;
   trilha_status status = read_options(options, &step, error);
@@ -199,7 +180,6 @@ trilha_status trilha_restore_acknowledge(trilha_restore *restore, const trilha_r
 
 trilha_status trilha_restore_get_jump(trilha_restore *restore, trilha_restore_jump *ret_jump, trilha_error *error) {
   if (restore == NULL || ret_jump == NULL) return missing(error, "restore and ret_jump");
-  if (restore->outdated) return refuse_outdated(error);
   trilha_restore_jump jump = {0};
   const trilha_status status =
       restore->op->get_jump == NULL ? TRILHA_OK : restore->op->get_jump(restore->target, &jump, error);
@@ -209,7 +189,6 @@ trilha_status trilha_restore_get_jump(trilha_restore *restore, trilha_restore_ju
 
 static trilha_status change_jump(trilha_restore *restore, trilha_jump_change change, trilha_error *err) {
   if (restore == NULL) return missing(err, "restore");
-  if (restore->outdated) return refuse_outdated(err);
   if (restore->op->set_jump == NULL)
     return trilha_error_set(err, TRILHA_UNSUPPORTED, "JUMP_RULE_UNSUPPORTED",
                             "on SQLite, numbers jump only in a backup. Before its first write, run `trilha restore "

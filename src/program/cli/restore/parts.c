@@ -32,26 +32,12 @@ static trilha_status keep_part(void *user, bool is_log, const char *schema) {
   return TRILHA_OK;
 }
 
-/* An upgrade from 0.2.0 starts the automatic jump, so a move must be seen and acknowledged before it. */
-static bool open_outdated_log(trilha_cli *cli, trilha_cli_part *part) {
-  if (strcmp(cli->verb->name, "status") != 0 && strcmp(cli->verb->name, "acknowledge") != 0) return false;
-  const trilha_options options = trilha_cli_options(cli);
-  trilha_restore_state state = {0};
-  trilha_error ignored = {0};
-  return trilha_restore_of_outdated_log(&options, &part->restore, &ignored) == TRILHA_OK &&
-         trilha_restore_status(part->restore, &state, &ignored) == TRILHA_OK;
-}
-
 static trilha_status open_part(trilha_cli *cli, const trilha_cli_args *args, bool is_log, trilha_cli_part *part,
                                trilha_error *error) {
   trilha_outbox_options where = trilha_cli_outbox_options(cli, args);
   cli->of_outbox = !is_log;
   if (is_log) {
     trilha_status status = trilha_cli_open_restored_log(cli, &part->log, error);
-    if (strcmp(error->code, "STORE_OUTDATED") == 0 && open_outdated_log(cli, part)) {
-      trilha_error_clear(error);
-      return TRILHA_OK;
-    }
     if (status == TRILHA_OK) trilha_cli_archive_offer(cli, part->log);
     return status == TRILHA_OK ? trilha_restore_of_log(part->log, &part->restore, error) : status;
   }

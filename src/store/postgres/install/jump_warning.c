@@ -35,6 +35,6 @@ void trilha_pg_warn_of_jump(trilha_pg_upgrade *u) {
     trilha_emit(
         &u->s->diagnostics, TRILHA_WARNING, "migration.database_changed",
         "this database was restored or moved, so its sequence numbers jump at the first write after the upgrade. If "
-        "nothing was lost, run `trilha restore acknowledge` first; it also works before the upgrade",
+        "nothing was lost, stop the writers, upgrade, and run `trilha restore acknowledge` before they start",
         NULL);
 }
