@@ -170,12 +170,6 @@ CREATE FUNCTION core.consumer_suspects() RETURNS TABLE(colonia text, grupo text,
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
-CREATE FUNCTION core.consumers_list(p_colonia text) RETURNS TABLE(colonia text, grupo text, holder text, live boolean, token bigint, tipo text, last_sequence bigint, updated_at timestamp with time zone, lag bigint, oldest timestamp with time zone)
-    LANGUAGE plpgsql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_sort TO 'off'
-    SET enable_incremental_sort TO 'off'
-    SET jit TO 'off';
 CREATE FUNCTION core.consumers_retire(p_colonia text, p_chosen jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -193,12 +187,6 @@ CREATE FUNCTION core.copy_detach(p_dry_run boolean, p_user text, p_reason text, 
 CREATE FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION core.cursor_step(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_lock_timeout_ms bigint) RETURNS boolean
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'off'
-    SET jit TO 'off'
-    SET plan_cache_mode TO 'force_generic_plan';
 CREATE FUNCTION core.cursor_step_at(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_last_anchor tid, p_anchor tid, p_cursor tid, p_lock_timeout_ms bigint, OUT moved boolean, OUT anchor_at tid, OUT cursor_at tid) RETURNS record
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -217,9 +205,6 @@ CREATE FUNCTION core.cursors_check(p_colonia text, p_types text[]) RETURNS TABLE
     SET jit TO 'off';
 CREATE FUNCTION core.cursors_prepare(p_colonia text, p_schema text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION core.cursors_read(p_colonia text, p_types text[]) RETURNS TABLE(last_sequence bigint)
-    LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -285,7 +270,11 @@ CREATE FUNCTION core.delivery_confirm(p_receipt text) RETURNS boolean
     SET jit TO 'off';
 CREATE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
     LANGUAGE plpgsql;
+CREATE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
+    LANGUAGE plpgsql;
 CREATE PROCEDURE core.event_append_one(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
+    LANGUAGE plpgsql;
+CREATE PROCEDURE core.event_append_one(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
     LANGUAGE plpgsql;
 CREATE PROCEDURE core.event_append_one_sealed(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
     LANGUAGE plpgsql;
@@ -456,6 +445,9 @@ CREATE FUNCTION core.kafka_feed_begin(p_colonia text, p_tipo text, p_log_sequenc
 CREATE FUNCTION core.kafka_feed_end(p_colonia text, p_tipo text) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.kafka_fence(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint) RETURNS bigint
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.kafka_finish(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_offset bigint, p_event_id uuid, p_tipo text, p_call bigint, p_deduplicate boolean) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -473,9 +465,6 @@ CREATE FUNCTION core.kafka_lose_pending(p_colonia text, p_grupo text, p_topic te
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) RETURNS void
-    LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id text, p_step text) RETURNS void
     LANGUAGE sql SECURITY DEFINER
@@ -507,14 +496,8 @@ CREATE FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s
 CREATE FUNCTION core.kafka_purge_groups(p_colonia text, p_inbox_s bigint, p_limit bigint) RETURNS bigint
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) RETURNS void
-    LANGUAGE sql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_topic text, p_group_mark text, p_types text[], p_group_offsets bigint[], p_type_offsets bigint[]) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) RETURNS TABLE(ordinal bigint, block uuid[])
-    LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[], p_event_ids uuid[], p_aliases uuid[], p_origins text[]) RETURNS TABLE(ordinal bigint, block uuid[])
     LANGUAGE plpgsql STABLE SECURITY DEFINER
@@ -559,9 +542,6 @@ CREATE FUNCTION core.lease_declare(p_colonia text, p_grupo text, p_token bigint,
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.lease_end_once(p_colonia text, p_grupo text, p_token bigint) RETURNS void
     LANGUAGE sql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) RETURNS boolean
-    LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.lease_holder_died(p_colonia text, p_grupo text, p_holder text) RETURNS TABLE(suspect uuid)
     LANGUAGE plpgsql SECURITY DEFINER
@@ -732,9 +712,6 @@ CREATE FUNCTION core.partition_variants() RETURNS TABLE(layout text, routine tex
 CREATE FUNCTION core.partition_views() RETURNS SETOF pg_class
     LANGUAGE sql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION core.progress_for_older_holder() RETURNS trigger
-    LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.receiver_history() RETURNS TABLE(went_back_at timestamp with time zone, receives boolean)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -894,7 +871,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'window_fence(text, text, bigint, text, bigint, uuid, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'window_report(text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'event_finish(text, text, bigint, bigint, text, bigint, uuid, bigint, text, bigint)', 'writer,colony', 'EXECUTE', ''),
-    ('function', 'progress_for_older_holder()', '', 'EXECUTE', ''),
     ('table', 'copy_detached', 'writer,operator', 'SELECT', ''),
     ('function', 'copy_detach(boolean, text, text, bigint)', '', 'EXECUTE', ''),
     ('function', 'receiver_history()', 'reader,writer,operator', 'EXECUTE', ''),
@@ -909,7 +885,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'cursor_set(text, text, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'consumers_status(text)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'dead_letter_last_attempt(bigint, bigint)', 'writer', 'EXECUTE', ''),
-    ('function', 'cursor_step(text, text, bigint, bigint, text, bigint, uuid, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'cursor_step_at(text, text, bigint, bigint, text, bigint, uuid, tid, tid, tid, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'dead_letter_queue', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'colony_schema', 'reader,writer,operator', 'SELECT', ''),
@@ -918,8 +893,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'reprocess_request', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'handler_guarantee', 'reader,writer,operator', 'SELECT', ''),
     ('sequence', 'fencing_token', '', 'USAGE', ''),
-    ('function', 'cursors_read(text, text[])', 'reader,writer,operator', 'EXECUTE', ''),
-    ('function', 'consumers_list(text)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'handlers_list()', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'request_create(text, text)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'request_withdraw(bigint)', 'writer,operator', 'EXECUTE', ''),
@@ -928,7 +901,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'cursors_prepare(text, text)', 'writer', 'EXECUTE', ''),
     ('function', 'cursors_seed(text, text, bigint, text[], bigint[], text, text, text, text, text, jsonb)', 'writer', 'EXECUTE', ''),
     ('function', 'lease_acquire(text, text, text, text[], bigint)', 'writer', 'EXECUTE', ''),
-    ('function', 'lease_extend(text, text, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'lease_declare(text, text, bigint, text, text)', 'writer', 'EXECUTE', ''),
     ('function', 'dead_letter_fail(uuid, bigint, text, text, text, text, bigint, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'dead_letter_resolve(uuid, text)', 'writer', 'EXECUTE', ''),
@@ -973,12 +945,11 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'kafka_position', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_inbox', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_set_aside', 'reader,writer,operator', 'SELECT', ''),
-    ('function', 'kafka_seed(text, text, text, bigint[])', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_claim(text, text, text, bigint, bigint, text)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_advance(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, boolean, boolean, uuid[], boolean)', 'writer,colony', 'EXECUTE', ''),
+    ('function', 'kafka_fence(text, text, text, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_confirm(jsonb)', '', 'EXECUTE', ''),
     ('function', 'kafka_set_record_aside(text, text, bigint, bigint, text, text)', 'writer', 'EXECUTE', ''),
-    ('function', 'kafka_note_end(text, bigint, bigint)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'kafka_purge(text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'kafka_type', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_earlier_type', '', 'SELECT', ''),
@@ -1029,7 +1000,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('sequence', 'event_log_sequence_number_seq', 'writer', 'USAGE', ''),
     ('table', 'event_log_turn', 'writer', 'UPDATE', ''),
     ('function', 'event_append(uuid[], text[], text[], timestamptz[], text[], uuid[], jsonb[], text[], text[], text[], text[], bigint[], uuid[], text[], text[], text[], bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'event_append(uuid[], text[], text[], timestamptz[], text[], uuid[], jsonb[], text[], text[], text[], text[], bigint[], uuid[], text[], text[], text[], text[], bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'event_append_one(uuid, text, text, timestamptz, text, uuid, jsonb, text, text, text, text, bigint, uuid, text, text, text, bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'event_append_one(uuid, text, text, timestamptz, text, uuid, jsonb, text, text, text, text, bigint, uuid, text, text, text, text, bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'event_log_settle(bigint, boolean, boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'event_log_flush()', 'writer', 'EXECUTE', ''),
     ('function', 'refuse_change()', '', 'EXECUTE', ''),
@@ -1959,7 +1932,6 @@ CREATE TRIGGER event_type_version_date_deprecation BEFORE UPDATE OF status ON co
 CREATE TRIGGER event_type_version_forget_applied BEFORE INSERT OR DELETE OR UPDATE OR TRUNCATE ON core.event_type_version FOR EACH STATEMENT EXECUTE FUNCTION core.registry_forget_applied();
 CREATE TRIGGER event_type_version_sequence BEFORE INSERT ON core.event_type_version FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('seq');
 CREATE TRIGGER kafka_position_ends_retirement AFTER UPDATE OF token ON core.kafka_position FOR EACH ROW WHEN ((new.member IS NOT NULL)) EXECUTE FUNCTION core.consumer_end_retirement();
-CREATE TRIGGER progress_for_older_holder AFTER UPDATE OF working_token ON core.consumer_lease FOR EACH ROW WHEN (((new.working_token = new.token) AND (new.working_token IS DISTINCT FROM old.working_token) AND (new.window_token IS DISTINCT FROM new.token))) EXECUTE FUNCTION core.progress_for_older_holder();
 CREATE TRIGGER reprocess_request_sequence BEFORE INSERT ON core.reprocess_request FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
 CREATE TRIGGER resolve_erased_letter BEFORE INSERT OR UPDATE ON core.dead_letter_queue FOR EACH ROW WHEN ((((new.status)::text = ANY ((ARRAY['pendente'::character varying, 'failed_permanent'::character varying])::text[])) AND (new.mensagem_erro = 'the handler requires the full payload, and a data subject of this event was erased [SUBJECT_ERASED]'::text))) EXECUTE FUNCTION core.resolve_erased_letter();
 CREATE TRIGGER restore_step_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.restore_step FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
@@ -2041,10 +2013,6 @@ REVOKE ALL ON FUNCTION core.consumer_suspects() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumer_suspects() TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumer_suspects() TO trilha_reader;
 GRANT ALL ON FUNCTION core.consumer_suspects() TO trilha_writer;
-REVOKE ALL ON FUNCTION core.consumers_list(p_colonia text) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_operator;
-GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_reader;
-GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.consumers_retire(p_colonia text, p_chosen jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumers_retire(p_colonia text, p_chosen jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_retire(p_colonia text, p_chosen jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
@@ -2056,8 +2024,6 @@ REVOKE ALL ON FUNCTION core.copy_detach(p_dry_run boolean, p_user text, p_reason
 REVOKE ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
-REVOKE ALL ON FUNCTION core.cursor_step(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_lock_timeout_ms bigint) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.cursor_step(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_lock_timeout_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursor_step_at(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_last_anchor tid, p_anchor tid, p_cursor tid, p_lock_timeout_ms bigint, OUT moved boolean, OUT anchor_at tid, OUT cursor_at tid) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursor_step_at(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_last_anchor tid, p_anchor tid, p_cursor tid, p_lock_timeout_ms bigint, OUT moved boolean, OUT anchor_at tid, OUT cursor_at tid) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) FROM PUBLIC;
@@ -2068,10 +2034,6 @@ GRANT ALL ON FUNCTION core.cursors_check(p_colonia text, p_types text[]) TO tril
 GRANT ALL ON FUNCTION core.cursors_check(p_colonia text, p_types text[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_prepare(p_colonia text, p_schema text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_prepare(p_colonia text, p_schema text) TO trilha_writer;
-REVOKE ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilha_operator;
-GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilha_reader;
-GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.date_deprecation() FROM PUBLIC;
@@ -2113,8 +2075,12 @@ REVOKE ALL ON FUNCTION core.delivery_confirm(p_receipt text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.delivery_confirm(p_receipt text) TO trilha_writer;
 REVOKE ALL ON PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
 GRANT ALL ON PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
+REVOKE ALL ON PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
+GRANT ALL ON PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
 REVOKE ALL ON PROCEDURE core.event_append_one(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
 GRANT ALL ON PROCEDURE core.event_append_one(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
+REVOKE ALL ON PROCEDURE core.event_append_one(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
+GRANT ALL ON PROCEDURE core.event_append_one(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
 REVOKE ALL ON PROCEDURE core.event_append_one_sealed(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
 GRANT ALL ON PROCEDURE core.event_append_one_sealed(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
 REVOKE ALL ON PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
@@ -2225,6 +2191,8 @@ REVOKE ALL ON FUNCTION core.kafka_feed_begin(p_colonia text, p_tipo text, p_log_
 GRANT ALL ON FUNCTION core.kafka_feed_begin(p_colonia text, p_tipo text, p_log_sequence bigint, p_deduplicate_s bigint, p_complete boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_feed_end(p_colonia text, p_tipo text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_feed_end(p_colonia text, p_tipo text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_fence(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_fence(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_finish(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_offset bigint, p_event_id uuid, p_tipo text, p_call bigint, p_deduplicate boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_finish(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_offset bigint, p_event_id uuid, p_tipo text, p_call bigint, p_deduplicate boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
@@ -2238,9 +2206,6 @@ GRANT ALL ON FUNCTION core.kafka_lose_pending(p_colonia text, p_grupo text, p_to
 REVOKE ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
-REVOKE ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_operator;
-GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id text, p_step text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id text, p_step text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_first_start(p_colonia text, p_subscriptions boolean, p_types jsonb, p_since_ms bigint) FROM PUBLIC;
@@ -2263,12 +2228,8 @@ REVOKE ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_
 GRANT ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_purge_groups(p_colonia text, p_inbox_s bigint, p_limit bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_purge_groups(p_colonia text, p_inbox_s bigint, p_limit bigint) TO trilha_writer;
-REVOKE ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_topic text, p_group_mark text, p_types text[], p_group_offsets bigint[], p_type_offsets bigint[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_topic text, p_group_mark text, p_types text[], p_group_offsets bigint[], p_type_offsets bigint[]) TO trilha_writer;
-REVOKE ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[], p_event_ids uuid[], p_aliases uuid[], p_origins text[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[], p_event_ids uuid[], p_aliases uuid[], p_origins text[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) FROM PUBLIC;
@@ -2295,8 +2256,6 @@ REVOKE ALL ON FUNCTION core.lease_declare(p_colonia text, p_grupo text, p_token 
 GRANT ALL ON FUNCTION core.lease_declare(p_colonia text, p_grupo text, p_token bigint, p_guarantee text, p_because text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_end_once(p_colonia text, p_grupo text, p_token bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_end_once(p_colonia text, p_grupo text, p_token bigint) TO trilha_writer;
-REVOKE ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_holder_died(p_colonia text, p_grupo text, p_holder text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_holder_died(p_colonia text, p_grupo text, p_holder text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_is_continuous(p_colonia text, p_token bigint, p_writes bigint, p_event_id uuid, p_sequences bigint[]) FROM PUBLIC;
@@ -2394,7 +2353,6 @@ REVOKE ALL ON FUNCTION core.partition_swap() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_table(p_id integer) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_variants() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_views() FROM PUBLIC;
-REVOKE ALL ON FUNCTION core.progress_for_older_holder() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.receiver_history() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.receiver_history() TO trilha_operator;
 GRANT ALL ON FUNCTION core.receiver_history() TO trilha_reader;

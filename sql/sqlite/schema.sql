@@ -249,20 +249,6 @@ BEGIN
     VALUES ('Consumer', NEW.colonia, 'Updated', 'trilha.consumer.reactivated', NEW.holder, '{}');
 END;
 
-CREATE TRIGGER core_progress_for_older_holder AFTER UPDATE OF working_token ON core_consumer_lease
-WHEN NEW.working_token = NEW.token AND NEW.working_token IS NOT OLD.working_token AND NEW.window_token IS NOT NEW.token
-    AND EXISTS (SELECT 1 FROM core_consumer_progress WHERE colonia = NEW.colonia)
-BEGIN
-    INSERT INTO core_dead_letter_queue (event_id, sequence_number, colonia, mensagem_erro, tentativas, status, resolvido_em)
-    SELECT p.event_id, p.sequence_number, p.colonia, 'no failure: a concurrent consumer has handled this event', 0, 'resolved',
-        substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'
-    FROM core_consumer_progress p JOIN core_cursor_anchor a ON a.colonia = p.colonia AND a.tipo = p.tipo
-    WHERE p.colonia = NEW.colonia AND instr(NEW.types, '"' || replace(replace(p.tipo, '\', '\\'), '"', '\"') || '"') > 0
-        AND p.finished AND p.sequence_number > a.last_sequence
-        AND a.last_sequence >= a.progress_after AND EXISTS (SELECT 1 FROM core_event_position e WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id)
-        AND NOT EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = p.event_id AND d.colonia = p.colonia);
-END;
-
 CREATE TABLE core_consumer_pause (
     colonia   TEXT NOT NULL PRIMARY KEY,
     paused_at TEXT NOT NULL DEFAULT (substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'),

@@ -34,10 +34,6 @@ typedef struct trilha_archive_operations {
   int64_t remove_rows_beside_publishers;
   /* Called once, before the store is shared. `watch` outlives the store. */
   void (*watch)(trilha_store *store, trilha_archive_watch *watch);
-  /* After TRILHA_OK no running program of release 0.1.0, which would skip archived events, can read the log. */
-  trilha_status (*exclude_older)(trilha_store *store, trilha_deadline deadline, trilha_error *err);
-  /* The same for release 0.2.0, which would skip events whose ids have expired. */
-  trilha_status (*exclude_key_readers)(trilha_store *store, trilha_deadline deadline, trilha_error *err);
 } trilha_archive_operations;
 
 #endif

@@ -121,7 +121,7 @@ def test_the_applications_objects_keep_their_rights():
         for schema in ("core", "shop"):
             c.sql("owner", f"CREATE SCHEMA {schema}; GRANT ALL ON SCHEMA {schema} TO PUBLIC; CREATE TABLE {schema}.outbox_legacy (id serial);"
                   + "".join(f"CREATE FUNCTION {schema}.{name} RETURNS int LANGUAGE sql AS 'SELECT 1';"
-                            for name in ("inbox_unread()", "outbox_quotas(date)", "outbox_enqueue(date)", "cursors_read(date)")))
+                            for name in ("inbox_unread()", "outbox_quotas(date)", "outbox_enqueue(date)", "cursors_check(date)")))
         c.sql("owner", grant_everything("app, PUBLIC"))
         before = c.privileges()
         names = {row[0] for row in before}

@@ -254,13 +254,3 @@ def test_a_backlog_that_is_read_ahead_keeps_order_and_drops_repeats_in_the_next_
         topic.kcat("-P", "-H", "content-type=application/cloudevents+json", stdin="".join(json.dumps(event) + "\n" for event in events))
         s.ok(*consume("--from", "start", "--once", "--batch", "1000"))
         assert s.orders() == [str(n) for n in range(2100)] and s.sql("SELECT count(*) FROM core.kafka_inbox") == [("2100",)]
-
-
-def test_a_batch_of_ids_with_a_repeat_is_stored_whole_unless_its_effect_is_atomic():
-    with Service(Topic(1).settings(), postgres=True) as s:
-        def advance(to, first, strict):
-            ids = f"ARRAY(SELECT md5(n::text)::uuid FROM generate_series({first}, {first} + 49) n)"
-            return s.sql(f"SELECT coalesce(core.kafka_advance('stock', '', 't', 0, 1, {to}, {to}, 0, 0, false, false, {ids}, {strict}), -1)")[0][0]
-        s.sql("SELECT core.kafka_claim('stock', '', 't', 0, 1, 'member')")
-        assert [advance(50, 1, True), advance(100, 41, False)] == ["50", "100"] and s.sql("SELECT count(*) FROM core.kafka_inbox") == [("90",)]
-        assert advance(150, 90, True) == "-1"

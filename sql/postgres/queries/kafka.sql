@@ -52,7 +52,7 @@ SELECT core.kafka_finish($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::i
 
 -- name: fence
 -- Locks the position's row.
-SELECT core.kafka_advance($1::text, $2::text, $3::text, $4::int8, $5::int8, -1, 0, 0, 0, false, false, NULL, false);
+SELECT core.kafka_fence($1::text, $2::text, $3::text, $4::int8, $5::int8);
 
 -- name: holds
 -- No locks. Index: kafka_position_pkey, consumer_lease_pkey.

@@ -109,14 +109,6 @@ SELECT sequence_number, event_id, criado_em FROM (SELECT * FROM page WHERE day >
 WHERE day - 1.0 / 24 > julianday('now')
     OR day - 1.0 / 24 > (SELECT min(l.day) FROM page l WHERE l.sequence_number > b.sequence_number AND l.day < julianday(?2));
 
--- name: clearance
--- A row when no program of release 0.1.0 can have the database open. Index: the table itself.
-SELECT id FROM core_archive_clearance;
-
--- name: record_clearance
--- Index: the table itself.
-INSERT OR IGNORE INTO core_archive_clearance (id) VALUES (1);
-
 -- name: prepare
 -- Lets a row leave and return while core_archived_event has it, keeps archived ids unique, and replaces the foreign key of the dead letters, which cannot
 -- refer to two tables. Removing a constraint from the schema's text changes no stored row; the new triggers make every connection read the schema again.

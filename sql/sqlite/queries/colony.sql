@@ -23,11 +23,6 @@ UPDATE {colony}_consumer_offset SET last_sequence = ?2, updated_at = ?3 WHERE ti
 INSERT INTO {colony}_consumer_offset (tipo_evento, last_sequence, updated_at) VALUES (?1, ?2, ?3)
 ON CONFLICT (tipo_evento) DO UPDATE SET last_sequence = excluded.last_sequence, updated_at = excluded.updated_at;
 
--- name: forget_markers
--- Needs the write transaction. Index: the tables' own. Deletes the resolved dead letters that make release 0.2.0 skip the finished events of (?1, ?2).
-DELETE FROM core_dead_letter_queue WHERE colonia = ?1 AND +status = 'resolved' AND tentativas = 0
-    AND event_id IN (SELECT p.event_id FROM core_consumer_progress p WHERE p.colonia = ?1 AND p.tipo = ?2);
-
 -- name: forget_progress
 -- Needs the write transaction. Index: the table's own.
 DELETE FROM core_consumer_progress WHERE colonia = ?1 AND tipo = ?2;

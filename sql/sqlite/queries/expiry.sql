@@ -119,11 +119,3 @@ SELECT DISTINCT c.colonia FROM core_cursor_anchor c WHERE c.last_sequence < (SEL
     AND EXISTS (SELECT 1 FROM core_archive_part p, json_each(p.types) t WHERE p.last_sequence = (SELECT h.last_sequence FROM core_archive_horizon h)
         AND t.key = c.tipo AND json_extract(t.value, '$[1]') > c.last_sequence)
 ORDER BY 1;
-
--- name: expiry_clearance
--- A row when no program of release 0.2.0 can have the database open. Index: the table itself.
-SELECT id FROM core_expiry_clearance;
-
--- name: record_expiry_clearance
--- Index: the table itself.
-INSERT OR IGNORE INTO core_expiry_clearance (id) VALUES (1);

@@ -10,9 +10,6 @@ SELECT EXISTS (SELECT 1 FROM core_consumer_progress WHERE colonia = ?1)
 -- with the window of a previous holder that did not release the lease.
 SELECT NULL, iif(working_token = window_token, window_events, 0), 0, 0 FROM core_consumer_lease WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
 UPDATE core_consumer_lease SET window_token = token, window_events = ?5, concurrency = NULL WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
-DELETE FROM core_dead_letter_queue WHERE colonia = ?1 AND +status = 'resolved' AND tentativas = 0
-    AND event_id IN (SELECT p.event_id FROM core_consumer_progress p WHERE p.colonia = ?1 AND p.tipo IN (SELECT json_extract(j.value, '$[0]') FROM json_each(?4) j))
-    AND EXISTS (SELECT 1 FROM core_consumer_lease WHERE colonia = ?1 AND grupo = ?2 AND token = ?3);
 DELETE FROM core_consumer_progress AS p WHERE p.colonia = ?1 AND p.tipo IN (SELECT json_extract(j.value, '$[0]') FROM json_each(?4) j)
     AND EXISTS (SELECT 1 FROM core_consumer_lease WHERE colonia = ?1 AND grupo = ?2 AND token = ?3)
     AND NOT ((p.finished OR p.crashes > 0)

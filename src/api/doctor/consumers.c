@@ -125,7 +125,7 @@ static bool partition_is_stalled(const trilha_doctor *d, const trilha_consumer_s
   const trilha_consumer_state *c = &states->items[i];
   const trilha_kafka_health *own = trilha_kafka_health_at(states, i);
   if (own->due_seconds < STALLED_S) return false;
-  /* A member of release 0.3.0 records neither its limit nor, on SQLite, its progress. */
+  /* A member that has not recorded its time limit cannot be judged. */
   if (c->holder != NULL && trilha_consumer_details_at(states, i)->time_limit_ms < 0) return false;
   const int64_t written_s = trilha_doctor_age_s(trilha_text_of(c->updated_at));
   for (size_t k = 0; k < states->count; k++) {

@@ -199,7 +199,7 @@ static void check_reload(trilha_doctor *d, const trilha_instance_state *instance
                                       .code = trilha_text_of(instance->reload_code),
                                       .cause = trilha_text_of(instance->reload_cause),
                                       .since = trilha_text_of(instance->reload_at)};
-    /* The code is that of any invalid file, also from instances of earlier releases. */
+    /* The code is that of any invalid file. */
     if (instance->reload_cause != NULL && strstr(instance->reload_cause, "needs a restart") != NULL) {
       d->about.instance = trilha_text_of(instance->name);
       trilha_buffer_add_string(&d->fix, "systemctl restart trilha-serve");

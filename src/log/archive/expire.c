@@ -43,8 +43,7 @@ static trilha_status prepare(expiry *e, trilha_error *err) {
     return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_OBSTACLE",
                             "ids cannot expire until these obstacles are removed: %s",
                             trilha_buffer_text(&obstacles).data);
-  return e->job->dry_run ? TRILHA_OK
-                         : e->archive->port->exclude_key_readers(e->archive->store, trilha_archive_soon(), err);
+  return TRILHA_OK;
 }
 
 /* --- moving the horizon ------------------------------------------------------------------------------------------- */

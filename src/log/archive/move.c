@@ -108,8 +108,7 @@ static trilha_status prepare(run *r, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (int attempt = 1; status == TRILHA_OK && !r->prepared; attempt++) {
     trilha_error own = {0};
-    r->prepared = r->archive->port->exclude_older(r->archive->store, trilha_archive_soon(), &own) == TRILHA_OK &&
-                  trilha_archive_sql(r->archive, triggers, trilha_archive_soon(), &own) == TRILHA_OK;
+    r->prepared = trilha_archive_sql(r->archive, triggers, trilha_archive_soon(), &own) == TRILHA_OK;
     if (r->prepared) break;
     if (strcmp(own.code, "STORE_BUSY") != 0 || attempt == PREPARE_ATTEMPTS) {
       if (own.status != TRILHA_CONFLICT)

@@ -4,7 +4,7 @@
  *     live HOLDER                                the plain subscriptions of a process
  *     live kafka:GROUP_MARK:TYPES_MARK HOLDER    a member of a Kafka group
  *
- * The stores' SQL and earlier releases read these forms too, so they must never change. */
+ * The stores' SQL reads these forms too, and stored leases have them, so they must never change. */
 #ifndef TRILHA_CONSUMER_LEASE_NAME_H
 #define TRILHA_CONSUMER_LEASE_NAME_H
 

@@ -17,7 +17,6 @@ typedef struct batch {
   size_t *first;                  /* of each row: the position of the first row with its id */
   size_t *sent;                   /* positions of the rows sent, in order */
   size_t sent_count;
-  bool sealed; /* a row that is sent has sealed fields */
   trilha_append_result *results;
   trilha_arena *arena;
 } batch;
@@ -41,11 +40,8 @@ static bool find_firsts(batch *b) {
     bool again = i > 0 && memcmp(b->rows[at].event_id, b->rows[before].event_id, 16) == 0;
     b->first[at] = again ? b->first[before] : at;
   }
-  for (size_t i = 0; i < b->count; i++) {
-    if (b->first[i] != i) continue;
-    b->sent[b->sent_count++] = i;
-    b->sealed |= b->rows[i].sealed.data != NULL;
-  }
+  for (size_t i = 0; i < b->count; i++)
+    if (b->first[i] == i) b->sent[b->sent_count++] = i;
   return true;
 }
 
@@ -156,7 +152,7 @@ static void add_batch(const batch *b, const manner *m, trilha_pg_parameters *p) 
   add_texts(b, p, TRILHA_PG_TEXT, TEXT_OF(traceparent));
   add_texts(b, p, TRILHA_PG_TEXT, TEXT_OF(tracestate));
   add_texts(b, p, TRILHA_PG_TEXT, TEXT_OF(digest));
-  if (b->sealed) add_texts(b, p, TRILHA_PG_TEXT, TEXT_OF(sealed));
+  add_texts(b, p, TRILHA_PG_TEXT, TEXT_OF(sealed));
   add_manner(m, p);
 }
 
@@ -188,7 +184,7 @@ static void add_one(const trilha_event_row *row, const manner *m, trilha_pg_para
   trilha_pg_add_text(p, row->traceparent);
   trilha_pg_add_text(p, row->tracestate);
   trilha_pg_add_text(p, row->digest);
-  if (row->sealed.data != NULL) trilha_pg_add_text(p, row->sealed);
+  trilha_pg_add_text(p, row->sealed);
   add_manner(m, p);
 }
 
@@ -363,11 +359,6 @@ typedef struct appended {
   int64_t registry_revision;
 } appended;
 
-static const char *append_query(bool one, bool sealed) {
-  if (sealed) return one ? trilha_sql_postgres_event_append_one_sealed : trilha_sql_postgres_event_append_sealed;
-  return one ? trilha_sql_postgres_event_append_one : trilha_sql_postgres_event_append;
-}
-
 static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c, const batch *b,
                                     trilha_deadline deadline, appended *ret, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
@@ -382,7 +373,8 @@ static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c,
     add_batch(b, &m, &p);
   TRILHA_PG_RESULT_SCOPED *answer = NULL;
   trilha_pg_reach reach;
-  const trilha_pg_step step = {.sql = append_query(one, b->sealed), .parameters = &p};
+  const trilha_pg_step step = {.sql = one ? trilha_sql_postgres_event_append_one : trilha_sql_postgres_event_append,
+                               .parameters = &p};
   if (m.stay) c->profile = s->profile;
   status = trilha_pg_run(c, &step, 1, deadline, &answer, &reach, err);
   if (status != TRILHA_OK && strcmp(err->code, "SEQUENCE_BEHIND") == 0)

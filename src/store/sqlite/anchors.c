@@ -190,17 +190,13 @@ static trilha_status has_cursor(trilha_sqlite_connection *c, trilha_text colonia
 
 trilha_status trilha_sqlite_forget_finished(trilha_sqlite_connection *c, trilha_text colonia, const char *schema,
                                             trilha_text tipo, trilha_error *err) {
-  const char *const steps[] = {trilha_sql_sqlite_colony_forget_markers, trilha_sql_sqlite_colony_forget_progress};
-  trilha_status status = TRILHA_OK;
-  for (size_t i = 0; status == TRILHA_OK && i < sizeof steps / sizeof *steps; i++) {
-    sqlite3_stmt *s = NULL;
-    status = trilha_sqlite_prepare_colony(c, steps[i], schema, &s, err);
-    if (status != TRILHA_OK) break;
-    trilha_sqlite_bind(s, 1, colonia);
-    trilha_sqlite_bind(s, 2, tipo);
-    status = trilha_sqlite_execute(c, s, err);
-    sqlite3_finalize(s);
-  }
+  sqlite3_stmt *s = NULL;
+  trilha_status status = trilha_sqlite_prepare_colony(c, trilha_sql_sqlite_colony_forget_progress, schema, &s, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(s, 1, colonia);
+  trilha_sqlite_bind(s, 2, tipo);
+  status = trilha_sqlite_execute(c, s, err);
+  sqlite3_finalize(s);
   return status;
 }
 

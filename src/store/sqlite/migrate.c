@@ -4,7 +4,6 @@
 #include "base/error.h"
 #include "sqlite_migrations.h"
 #include "sqlite_queries.h"
-#include "store/sqlite/archive.h"
 #include "store/sqlite/setup.h"
 #include "store/sqlite/sqlite_internal.h"
 
@@ -214,7 +213,6 @@ static trilha_status migrate_in(trilha_sqlite_connection *c, const migration_run
     }
     if (status == TRILHA_OK) say(run, i, adopted ? "adopted" : run->dry_run ? "pending" : "applied");
   }
-  if (status == TRILHA_OK && state.count == 0 && !run->dry_run) status = trilha_sqlite_record_clearance(c, err);
   return status;
 }
 
@@ -246,12 +244,7 @@ trilha_status trilha_sqlite_migrate(trilha_store *store, bool is_dry_run,
     trilha_sqlite_write_abort(s);
     return status;
   }
-  status = trilha_sqlite_write_commit(s, err);
-  /* Only after the commit does release 0.1.0 refuse to start. The archiver repeats this step and reports its failure.
-   */
-  if (status == TRILHA_OK) (void)trilha_sqlite_archive.exclude_older(store, TRILHA_NO_DEADLINE, NULL);
-  if (status == TRILHA_OK) (void)trilha_sqlite_archive.exclude_key_readers(store, TRILHA_NO_DEADLINE, NULL);
-  return status;
+  return trilha_sqlite_write_commit(s, err);
 }
 
 /* --- as text -------------------------------------------------------------------------------------------------- */

@@ -316,8 +316,6 @@ void trilha_sqlite_read_end(trilha_sqlite_store *s, trilha_sqlite_connection *ta
 
 /* archive.c: reports the boundary of this read transaction's snapshot to s->archive_watch. */
 trilha_status trilha_sqlite_observe_archive(trilha_sqlite_store *s, trilha_sqlite_connection *c, trilha_error *err);
-/* In a write transaction: records that no program of release 0.1.0 has the database open. */
-trilha_status trilha_sqlite_record_clearance(trilha_sqlite_connection *c, trilha_error *err);
 
 /* wal.c: with the turn, after the commit. */
 void trilha_sqlite_wal_keep_small(trilha_sqlite_store *s, bool locked);

@@ -11,6 +11,8 @@ foreach store : stores_of_tests
     test('lifecycle-' + name + '-' + store, python, args : [files('test_' + name + '.py'), exe_trilha], protocol : 'tap', suite : 'lifecycle',
       depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   endforeach
+  test('lifecycle-old-backup-' + store, python, args : [files('test_old_backup.py'), store, exe_trilha], protocol : 'tap', suite : 'lifecycle',
+    depends : exe_trilha, timeout : 600)
   # The drill starts its own PostgreSQL server.
   test('lifecycle-drill-' + store, python, args : [files('drill.py'), exe_trilha, '--store', store, '--messages', '40', '--controls'],
     suite : ['lifecycle', 'plain'], depends : exe_trilha, timeout : 600)

@@ -12,6 +12,8 @@ foreach store : stores_of_tests
     env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
   test('archive-service-' + store, python, args : [files('test_service.py'), exe_trilha], protocol : 'tap', suite : 'archive',
     env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
+  test('archive-last-release-' + store, python, args : [files('test_last_release.py'), store, exe_trilha], protocol : 'tap', suite : ['archive', 'plain'],
+    timeout : 900)
 endforeach
 test('archive-bucket', python, args : [files('test_bucket.py'), exe_trilha], protocol : 'tap', suite : 'archive',
   env : ['TRILHA_TEST_STORE=sqlite'], timeout : 900)

@@ -9,7 +9,7 @@ import sys
 import uuid
 
 from support import program, tap
-from support.archive import TYPES, Scene, on_postgresql
+from support.archive import TYPES, Scene
 from support.stores import order, parsed
 
 ALL_TYPES = [word for name in TYPES for word in ("--type", name)]
@@ -143,17 +143,6 @@ def test_bad_input_changes_nothing():
         s.log.sql("ALTER TABLE {core}event_log ADD COLUMN mine TEXT")
         assert "ARCHIVE_COLUMN_UNKNOWN" in s.log.archive(status=1).err
         assert len(s.log.rows()) == 6 and not s.files()
-
-
-@on_postgresql
-def test_the_archiver_stops_when_its_guard_against_older_programs_does_not_work():
-    with Scene((3, 3)) as s:
-        s.log.archive("--before", "2024-02-01")
-        s.log.sql("CREATE OR REPLACE FUNCTION core.refuse_older_reader() RETURNS boolean LANGUAGE sql IMMUTABLE AS 'SELECT true'")
-        assert "ARCHIVE_OLDER_PROGRAM" in s.log.archive(status=1).err and len(s.log.rows()) == 6
-        s.log.sql("DROP FUNCTION core.refuse_older_reader CASCADE")
-        s.log.archive()
-        assert len(s.log.rows()) == 3
 
 
 tap.run(globals())

@@ -115,13 +115,12 @@ def test_a_running_consumer_pauses_resumes_and_follows_its_moved_cursor():
 
 
 def test_the_database_refuses_a_paused_colony_its_leases():
-    """This is what stops a consumer of version 0.1.0, which knows nothing of pauses."""
     with Checked() as server:
         server.succeed(*CONSUME, "true", "--once")
         server.succeed("consumers", "pause", "--colony", "D-4", "--reason", "maintenance")
         before = sql(server, "SELECT * FROM core.consumer_lease")
         if server.database:
-            sql(server, "SELECT core.lease_extend(colonia, grupo, token, 60000) FROM core.consumer_lease")
+            sql(server, "SELECT core.lease_renew(colonia, grupo, token, 60000, 0, 0) FROM core.consumer_lease")
             sql(server, "SELECT core.lease_acquire('D-4', 'other', 'old', '{a.b}', 60000)")
         else:
             sql(server, "UPDATE core.consumer_lease SET boot_us = 1 << 60")

@@ -78,11 +78,12 @@ static void a_publish_after_an_unsynced_move_is_synced(void **state) {
 /* 0: refused. 1: moved, with an asynchronous commit. */
 static int64_t step(const trilha_fixture *f, int token_offset, int writes, int sequence, int event) {
   char sql[512];
-  (void)snprintf(sql, sizeof sql,
-                 "SELECT CASE WHEN NOT core.cursor_step('D-4', '', (SELECT token FROM core.consumer_lease) + %d, %d, "
-                 "'teste.a', %d, (SELECT event_id FROM {log} WHERE sequence_number = %d), 60000) THEN 0 "
-                 "WHEN current_setting('synchronous_commit') = 'off' THEN 1 ELSE 2 END",
-                 token_offset, writes, sequence, event);
+  (void)snprintf(
+      sql, sizeof sql,
+      "SELECT CASE WHEN NOT moved THEN 0 WHEN current_setting('synchronous_commit') = 'off' THEN 1 ELSE 2 END "
+      "FROM core.cursor_step_at('D-4', '', (SELECT token FROM core.consumer_lease) + %d, %d, 'teste.a', %d, "
+      "(SELECT event_id FROM {log} WHERE sequence_number = %d), NULL, NULL, NULL, 60000)",
+      token_offset, writes, sequence, event);
   return trilha_fixture_count(f, sql);
 }
 

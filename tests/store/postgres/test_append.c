@@ -209,24 +209,27 @@ static void what_others_made_in_public_stands_in_for_nothing(void **state) {
   fixture_run(f->sql,
               "CALL core.event_append(ARRAY[gen_random_uuid()], ARRAY['a'], ARRAY['1.0.0'], ARRAY[now()], ARRAY['b'], "
               "ARRAY[NULL::uuid], ARRAY['{}'::jsonb], ARRAY[NULL], ARRAY[NULL], ARRAY[NULL], ARRAY[NULL], "
-              "ARRAY[NULL::int8], ARRAY[NULL::uuid], ARRAY[NULL], ARRAY[NULL], ARRAY[NULL], NULL, true, false, true, "
-              "NULL, NULL, NULL, NULL)");
+              "ARRAY[NULL::int8], ARRAY[NULL::uuid], ARRAY[NULL], ARRAY[NULL], ARRAY[NULL], ARRAY[NULL], NULL, true, "
+              "false, true, NULL, NULL, NULL, NULL)");
 }
 
 /* --- alone and in company ------------------------------------------------------------------------------------ */
 
 /* Notes how each single event is asked to be appended, then appends it. */
 static void watch_manners(const fixture *f) {
-  fixture_run(f->sql,
-              "CREATE TABLE public.manner (n serial, settled boolean, late boolean); "
-              "ALTER PROCEDURE core.event_append_one RENAME TO event_append_real; "
-              "CREATE PROCEDURE core.event_append_one(a uuid, b text, c text, d timestamptz, e text, f uuid, g jsonb, "
-              "h text, i text, j text, k text, l bigint, m uuid, n text, o text, p text, lock_timeout_ms bigint, "
-              "durable boolean, stay boolean, flush_late boolean, OUT x bigint, OUT y timestamptz, OUT z bigint) "
-              "LANGUAGE plpgsql AS $$ BEGIN "
-              "INSERT INTO public.manner (settled, late) VALUES (lock_timeout_ms IS NULL, flush_late); "
-              "CALL core.event_append_real(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, lock_timeout_ms, durable, "
-              "stay, flush_late, x, y, z); END $$");
+  fixture_run(
+      f->sql,
+      "CREATE TABLE public.manner (n serial, settled boolean, late boolean); "
+      "ALTER PROCEDURE core.event_append_one(uuid, text, text, timestamptz, text, uuid, jsonb, text, text, text, "
+      "text, bigint, uuid, text, text, text, text, bigint, boolean, boolean, boolean) RENAME TO event_append_real; "
+      "CREATE PROCEDURE core.event_append_one(a uuid, b text, c text, d timestamptz, e text, f uuid, g jsonb, "
+      "h text, i text, j text, k text, l bigint, m uuid, n text, o text, p text, q text, "
+      "lock_timeout_ms bigint, durable boolean, stay boolean, flush_late boolean, OUT x bigint, OUT y timestamptz, OUT "
+      "z bigint) "
+      "LANGUAGE plpgsql AS $$ BEGIN "
+      "INSERT INTO public.manner (settled, late) VALUES (lock_timeout_ms IS NULL, flush_late); "
+      "CALL core.event_append_real(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, lock_timeout_ms, durable, "
+      "stay, flush_late, x, y, z); END $$");
 }
 
 static bool was_late(const fixture *f) {

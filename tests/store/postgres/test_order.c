@@ -306,7 +306,7 @@ static void the_reader_role_reads_and_no_more(void **state) {
 static void the_operator_role_sees_all_asks_for_a_reprocess_and_appends_nothing(void **state) {
   static const char *const refused[] = {
       "CALL core.event_append(NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, "
-      "NULL, NULL, NULL, 1, true, false, true, NULL, NULL, NULL, NULL)",
+      "NULL, NULL, NULL, NULL, 1, true, false, true, NULL, NULL, NULL, NULL)",
       "INSERT INTO core.event_type_version (tipo, versao, status) VALUES ('x', '1.0.0', 'ativo')",
       "UPDATE core.event_type_version SET status = 'deprecated'",
       "UPDATE core.audit_log SET user_name = 'x'",
@@ -353,7 +353,7 @@ static void core_is_closed_to_everybody_else(void **state) {
   fixture_expect(sql, raw_insert, "42501");
   fixture_expect(sql,
                  "CALL core.event_append(NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, "
-                 "NULL, NULL, NULL, 1, true, false, true, NULL, NULL, NULL, NULL)",
+                 "NULL, NULL, NULL, NULL, 1, true, false, true, NULL, NULL, NULL, NULL)",
                  "42501");
   PQfinish(sql);
   trilha_store *store = NULL;

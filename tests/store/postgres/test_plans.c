@@ -233,7 +233,7 @@ static void ask_due_and_lag(fixture *f, int round) {
                 "VALUES ('D-4', 'd4')");
     PQclear(PQprepare(f->sql, "due", trilha_sql_postgres_events_due, 0, NULL));
   }
-  assert_int_equal(fixture_number(f->sql, "SELECT count(*) FROM core.consumers_list('D-4') WHERE lag = 0"), 1);
+  assert_int_equal(fixture_number(f->sql, "SELECT count(*) FROM core.consumers_status('D-4') WHERE lag = 0"), 1);
   fixture_run(f->sql,
               "SET plan_cache_mode = force_generic_plan; SET enable_seqscan = off; SET enable_bitmapscan = off; SET "
               "enable_hashjoin = off; SET enable_mergejoin = off; SET jit = off");

@@ -1,5 +1,5 @@
 -- Keeps the archive's running totals.
--- A trigger, because an archiver of release 0.2.0 may still be running. Only the newest part ever changes.
+-- Only the newest part ever changes.
 CREATE OR REPLACE FUNCTION core.archive_add_totals() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     previous core.archive_part;

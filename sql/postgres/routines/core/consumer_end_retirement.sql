@@ -1,4 +1,4 @@
--- A consumer that acquires its lease or claims a partition is no longer retired. Triggers also cover the processes of earlier releases.
+-- A consumer that acquires its lease or claims a partition is no longer retired.
 CREATE OR REPLACE FUNCTION core.consumer_end_retirement() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     started text;

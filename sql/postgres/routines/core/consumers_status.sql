@@ -1,4 +1,4 @@
--- consumers_list with each cursor's problem and running handler, followed by the plain subscriptions whose handler has been running for long.
+-- Lists each cursor with its lag, problem and running handler, followed by the plain subscriptions whose handler has been running for long.
 -- The lag is counted up to 10,000 in event_log_tipo_sequence_idx: ANY keeps the type in the ORDER BY, which then only that index gives.
 CREATE OR REPLACE FUNCTION core.consumers_status(p_colonia text) RETURNS TABLE (colonia text, grupo text, holder text, live boolean, token bigint,
     tipo text, last_sequence bigint, updated_at timestamptz, lag bigint, oldest timestamptz, problem text, resume_after bigint,

@@ -19,9 +19,7 @@ BEGIN
         'AND EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = $3 AND a.tipo = $1 AND a.last_sequence >= $2))', home)
         INTO replays USING p_tipo, p_sequence, p_colonia;
     IF replays THEN
-        WITH forgotten AS (DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = p_tipo RETURNING p.event_id)
-        DELETE FROM core.dead_letter_queue d USING forgotten f
-        WHERE d.event_id = f.event_id AND d.colonia = p_colonia AND d.status = 'resolved' AND d.tentativas = 0;
+        DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = p_tipo;
     END IF;
     INSERT INTO core.cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at)
     VALUES (p_colonia, p_tipo, p_sequence,

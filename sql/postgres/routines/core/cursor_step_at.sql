@@ -1,7 +1,9 @@
 -- core.cursors_advance for one event. While another session holds an old snapshot, no version of the anchor's and the cursor's row can be removed, and a
 -- lookup by key visits them all. So the caller passes the ctids that its last moves returned: p_anchor and p_cursor of this type, and p_last_anchor of
 -- its latest move of any type. A ctid that is stale or NULL only costs the lookup by key.
--- With p_lock_timeout_ms the commit is asynchronous, as in core.cursor_step; with NULL the caller's settings hold. moved false: nothing was changed.
+-- With p_lock_timeout_ms the commit is asynchronous. Other sessions see the move at once, so it survives the death of its consumer. A crash of the server may
+-- lose it, together with its anchor and its count of writes; the holder's next write is then refused. With NULL the caller's settings hold.
+-- moved false: nothing was changed.
 -- Locks: the lease's row FOR KEY SHARE, then the anchor's and the cursor's. `|| ''` keeps the planner from choosing an index.
 CREATE OR REPLACE FUNCTION core.cursor_step_at(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid,
     p_last_anchor tid, p_anchor tid, p_cursor tid, p_lock_timeout_ms bigint, OUT moved boolean, OUT anchor_at tid, OUT cursor_at tid)

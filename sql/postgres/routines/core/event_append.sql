@@ -11,7 +11,7 @@ CREATE OR REPLACE PROCEDURE core.event_append(
     IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
     IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
     IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
     IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
     OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
@@ -33,15 +33,15 @@ BEGIN
     LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
 
-    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() keeps a list for each array,
     -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
     WITH fresh AS (
         INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
             tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
-            tracestate, digest)
+            tracestate, digest, sealed)
         SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
             stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
-            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
         RETURNING event_log.event_id, event_log.sequence_number)
@@ -63,7 +63,7 @@ CREATE OR REPLACE PROCEDURE core.event_append(
     IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
     IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
     IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
     IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
     OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
@@ -85,15 +85,15 @@ BEGIN
     PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
 
-    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() keeps a list for each array,
     -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
     WITH fresh AS (
         INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
             tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
-            tracestate, digest)
+            tracestate, digest, sealed)
         SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
             stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
-            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
         RETURNING event_log.event_id, event_log.sequence_number)
@@ -115,7 +115,7 @@ CREATE OR REPLACE PROCEDURE core.event_append(
     IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
     IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
     IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
     IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
     OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
@@ -137,15 +137,15 @@ BEGIN
     LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
 
-    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() keeps a list for each array,
     -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
     WITH fresh AS (
         INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
             tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
-            tracestate, digest)
+            tracestate, digest, sealed)
         SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
             stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
-            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
         RETURNING event_log.event_id, event_log.sequence_number)
@@ -158,5 +158,22 @@ BEGIN
     IF late THEN
         PERFORM core.event_log_flush();
     END IF;
+END
+$$;
+
+-- For events without sealed fields.
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append(
+    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
+    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
+    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
+    IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+BEGIN
+    CALL core.event_append(event_ids, tipos, versoes_schema, timestamps, origens, correlacao_ids, payloads, tenant_ids, company_ids,
+        aggregate_types, aggregate_keys, aggregate_sequences, causation_ids, traceparents, tracestates, digests, '{}'::text[],
+        lock_timeout_ms, durable, stay, flush_late, stored_ids, stored_sequences, stored_criado_em, registry_revision);
 END
 $$;

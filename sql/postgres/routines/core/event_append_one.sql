@@ -4,7 +4,7 @@ CREATE OR REPLACE PROCEDURE core.event_append_one(
     IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
     IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
     IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
-    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
     IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
     OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
@@ -30,10 +30,10 @@ BEGIN
 
     INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
         tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
-        digest)
+        digest, sealed)
     SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
         stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
-        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
     WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
     RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
         INTO stored_sequence, stored_criado_em, registry_revision;
@@ -59,7 +59,7 @@ CREATE OR REPLACE PROCEDURE core.event_append_one(
     IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
     IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
     IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
-    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
     IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
     OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
@@ -85,10 +85,10 @@ BEGIN
 
     INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
         tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
-        digest)
+        digest, sealed)
     SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
         stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
-        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
     WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
     RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
         INTO stored_sequence, stored_criado_em, registry_revision;
@@ -114,7 +114,7 @@ CREATE OR REPLACE PROCEDURE core.event_append_one(
     IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
     IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
     IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
-    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
     IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
     OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
@@ -140,10 +140,10 @@ BEGIN
 
     INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
         tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
-        digest)
+        digest, sealed)
     SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
         stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
-        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
     WHERE NOT EXISTS (SELECT FROM core.event_key e WHERE e.event_id = new_event_id)
     RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
         INTO stored_sequence, stored_criado_em, registry_revision;
@@ -160,5 +160,22 @@ BEGIN
             unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
         END IF;
     END IF;
+END
+$$;
+
+-- For events without sealed fields.
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_one(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+BEGIN
+    CALL core.event_append_one(new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload, new_tenant_id,
+        new_company_id, new_aggregate_type, new_aggregate_key, new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, NULL::text,
+        lock_timeout_ms, durable, stay, flush_late, stored_sequence, stored_criado_em, registry_revision);
 END
 $$;

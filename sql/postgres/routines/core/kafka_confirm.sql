@@ -1,4 +1,4 @@
--- The part of core.delivery_confirm for a delivery from Kafka. A receipt of release 0.2.0 has no anchors.
+-- The part of core.delivery_confirm for a delivery from Kafka.
 CREATE OR REPLACE FUNCTION core.kafka_confirm(p_receipt jsonb) RETURNS boolean
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -9,8 +9,6 @@ BEGIN
         record_offset bigint, event_id uuid, tipo text, call_number bigint, deduplicate boolean);
     IF r.call_number IS NOT NULL THEN
         RETURN core.kafka_finish(r.colonia, r.grupo, r.topic, r.part, r.token, r.record_offset, r.event_id, r.tipo, r.call_number, r.deduplicate);
-    ELSIF r.anchors IS NULL THEN
-        RETURN core.kafka_advance(r.colonia, r.grupo, r.topic, r.part, r.token, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.events, true) IS NOT NULL;
     END IF;
     RETURN core.kafka_step(r.colonia, r.grupo, r.topic, r.part, r.token, r.from_offset, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.anchors,
         r.events, r.sequences, true);

@@ -28,11 +28,3 @@ BEGIN
     END IF;
 END
 $$;
-
--- For releases before 0.6.0.
-CREATE OR REPLACE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) RETURNS TABLE (ordinal bigint, block uuid[])
-    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    RETURN QUERY SELECT * FROM core.kafka_seen(p_colonia, p_grupo, p_ids, p_sequences, '{}', '{}', '{}');
-END
-$$;

@@ -1,5 +1,5 @@
 -- Forgets which type files were applied.
--- A trigger, so that changes by raw SQL and by older releases invalidate the digests too.
+-- A trigger, so that changes by raw SQL invalidate the digests too.
 CREATE OR REPLACE FUNCTION core.registry_forget_applied() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN

@@ -13,9 +13,6 @@ BEGIN
     UPDATE core.consumer_lease l SET window_token = p_token, window_events = p_window, concurrency = NULL
     WHERE l.colonia = p_colonia AND l.grupo = p_grupo;
     FOR c IN SELECT j ->> 0 AS tipo, (j ->> 1)::bigint AS at FROM jsonb_array_elements(p_cursors) j LOOP
-        DELETE FROM core.dead_letter_queue d USING core.consumer_progress p
-        WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND d.event_id = p.event_id AND d.colonia = p_colonia AND d.status = 'resolved'
-            AND d.tentativas = 0;
         DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND (p.sequence_number <= c.at
             OR NOT (p.finished OR p.crashes > 0)
             OR NOT EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = c.tipo AND a.progress_after <= c.at

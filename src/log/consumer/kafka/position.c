@@ -193,7 +193,7 @@ static void note_stopped(resumption *r) {
   trilha_fields_error(&fields, &r->problem);
   trilha_emit(&r->feed->consumer->diagnostics, TRILHA_ERROR, "kafka.partition_stopped",
               "reading on would skip events, so this partition is stopped; the others continue", &fields);
-  /* A former topic is left to the health checks: a job that ran without it under an earlier release must not fail. */
+  /* A former topic is left to the health checks: a job that is not configured for it must not fail. */
   if ((r->feed->configured >> r->a->topic & 1) != 0) trilha_error_copy(&r->feed->stopped, &r->problem);
 }
 

@@ -198,7 +198,6 @@ static const explained explanations[] = {
     {"ARCHIVE_AHEAD", "o arquivamento tem eventos que faltam neste banco", {NULL, NULL}},
     {"ARCHIVE_ID_REUSED", "o id de um evento arquivado expirou e foi publicado de novo", {NULL, NULL}},
     {"ARCHIVE_RESTORING", "uma restauração do arquivamento está inacabada", {NULL, NULL}},
-    {"ARCHIVE_OLDER_PROGRAM", "um programa anterior à atualização ainda usa o banco; reinicie-o", {NULL, NULL}},
     {"ARCHIVE_OBSTACLE", "objetos ligados ao log impedem mover os eventos", {NULL, NULL}},
     {"ARCHIVE_ROW_SECURITY",
      "este papel só pode ler parte do log, e o arquivamento não aplica essa restrição",

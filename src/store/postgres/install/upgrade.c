@@ -170,8 +170,7 @@ static void add_advice(const trilha_pg_upgrade *u, bool committed, trilha_error 
                                                                : "This outbox was not changed";
   trilha_error_clear(err);
   trilha_error_set(err, cause.status, cause.code,
-                   "%s. %s. Running processes keep working, but one of 0.2.0 or earlier cannot restart once the event "
-                   "log is upgraded. Remove the cause and run `trilha %s%s` again%s%s",
+                   "%s. %s. Running processes keep working. Remove the cause and run `trilha %s%s` again%s%s",
                    cause.text, state, u->outbox == NULL ? "init" : "outbox install --schema ",
                    u->outbox == NULL ? "" : u->outbox, *u->lock_hint == '\0' ? "" : ". ", u->lock_hint);
   memcpy(err->sqlstate, cause.sqlstate, sizeof err->sqlstate);

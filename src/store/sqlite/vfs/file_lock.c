@@ -19,7 +19,7 @@ int trilha_vfs_lock_of_others(int fd, off_t start, off_t bytes) {
 static int lock_shared(const trilha_vfs_database *d) {
   int rc = trilha_vfs_lock_range(d->lock_fd, F_RDLCK, TRILHA_VFS_PENDING_BYTE, 1);
   if (rc != SQLITE_OK) return rc;
-  rc = trilha_vfs_lock_range(d->lock_fd, F_RDLCK, TRILHA_VFS_SHARED_FIRST, TRILHA_VFS_SHARED_BYTES - 2);
+  rc = trilha_vfs_lock_range(d->lock_fd, F_RDLCK, TRILHA_VFS_SHARED_FIRST, TRILHA_VFS_SHARED_BYTES);
   trilha_vfs_lock_range(d->lock_fd, F_UNLCK, TRILHA_VFS_PENDING_BYTE, 1);
   return rc;
 }
@@ -50,9 +50,8 @@ int trilha_vfs_unlock(trilha_vfs_database *d, int level) {
   if (d->lock_level <= level) return SQLITE_OK;
   off_t released = TRILHA_VFS_LOCK_BYTES;
   if (level == SQLITE_LOCK_SHARED) {
-    if (trilha_vfs_lock_range(d->lock_fd, F_RDLCK, TRILHA_VFS_SHARED_FIRST, TRILHA_VFS_SHARED_BYTES - 2) != SQLITE_OK)
+    if (trilha_vfs_lock_range(d->lock_fd, F_RDLCK, TRILHA_VFS_SHARED_FIRST, TRILHA_VFS_SHARED_BYTES) != SQLITE_OK)
       return SQLITE_IOERR_RDLOCK;
-    if (trilha_vfs_lock_range(d->lock_fd, F_UNLCK, TRILHA_VFS_OLDER_BYTE, 2) != SQLITE_OK) return SQLITE_IOERR_UNLOCK;
     released -= TRILHA_VFS_SHARED_BYTES;
   }
   if (trilha_vfs_lock_range(d->lock_fd, F_UNLCK, TRILHA_VFS_PENDING_BYTE, released) != SQLITE_OK)

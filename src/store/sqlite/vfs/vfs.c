@@ -147,10 +147,6 @@ static int control(sqlite3_file *f, int operation, void *argument) {
     *(int *)argument = 1;
     return SQLITE_OK;
   }
-  if (d != NULL && operation == TRILHA_VFS_FCNTL_FOREIGN_LOCK) {
-    *(int *)argument = trilha_vfs_lock_of_others(d->lock_fd, *(int *)argument, 1);
-    return SQLITE_OK;
-  }
   return inner_of(f)->pMethods->xFileControl(inner_of(f), operation, argument);
 }
 

@@ -24,18 +24,10 @@ enum {
   TRILHA_VFS_SHARED_FIRST = TRILHA_VFS_PENDING_BYTE + 2,
   TRILHA_VFS_SHARED_BYTES = 510,
   TRILHA_VFS_LOCK_BYTES = 512,
-  /* Our shared locks leave out the range's last byte, so a lock on it belongs to a connection without this VFS. */
-  TRILHA_VFS_FOREIGN_BYTE = TRILHA_VFS_SHARED_FIRST + TRILHA_VFS_SHARED_BYTES - 1,
-  /* They leave out the byte before it too, which those of release 0.2.0 cover. */
-  TRILHA_VFS_OLDER_BYTE = TRILHA_VFS_FOREIGN_BYTE - 1,
 };
 
 /* Lock bytes of the -shm file. Every user of the index holds a shared lock on the last one. */
 enum { TRILHA_VFS_FIRST_SLOT_BYTE = 120, TRILHA_VFS_ATTACHED_BYTE = TRILHA_VFS_FIRST_SLOT_BYTE + SQLITE_SHM_NLOCK };
-
-/* A file control whose argument is an int with TRILHA_VFS_FOREIGN_BYTE or TRILHA_VFS_OLDER_BYTE. It receives
- * trilha_vfs_lock_of_others() for it. */
-enum { TRILHA_VFS_FCNTL_FOREIGN_LOCK = 0x54524c01 };
 
 typedef struct trilha_vfs_identity {
   dev_t device;
