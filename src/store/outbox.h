@@ -283,8 +283,9 @@ typedef struct trilha_outbox_operations {
   /* CONFLICT (LEASE_LOST), and nothing changed, when the lease is somebody else's. */
   trilha_status (*renew)(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,
                          int64_t lease_ms, trilha_error *err);
+  /* With a `set`, it stores the changed breakers in the same transaction, and `count` is not 0. */
   trilha_status (*settle)(trilha_outbox_store *store, trilha_text destination, trilha_lane_outcome *outcomes,
-                          size_t count, trilha_error *err);
+                          size_t count, trilha_breaker_set *set, trilha_error *err);
 
   /* Every destination, by name. */
   trilha_status (*breakers)(trilha_outbox_store *store, trilha_stored_breaker_visit visit, void *user,
@@ -292,10 +293,6 @@ typedef struct trilha_outbox_operations {
   /* Fills in the breakers whose tenant_id is set, and the destination's. */
   trilha_status (*breakers_read)(trilha_outbox_store *store, trilha_text destination, trilha_breaker_set *set,
                                  trilha_error *err);
-  /* As settle, and stores the changed breakers in the same transaction. `count` is not 0. */
-  trilha_status (*settle_with_breakers)(trilha_outbox_store *store, trilha_text destination,
-                                        trilha_lane_outcome *outcomes, size_t count, trilha_breaker_set *set,
-                                        trilha_error *err);
   /* Lists up to twice claim->lanes tenants, those that have waited longest first. Their names live in the arena. */
   trilha_status (*throttled_tenants)(trilha_outbox_store *store, const trilha_claim *claim, bool with_slow,
                                      trilha_arena *arena, trilha_throttled_tenant *tenants, size_t *ret_count,
@@ -379,7 +376,6 @@ typedef struct trilha_outbox_operations {
   trilha_status (*import_batch)(trilha_outbox_store *store, trilha_outbox_import_step *step, trilha_error *err);
 
   trilha_status (*gauges)(trilha_outbox_store *store, trilha_outbox_gauge_visit visit, void *user, trilha_error *err);
-  /* NOT_FOUND (OUTBOX_NOT_INSTALLED), too, when it was installed by a version that did not know quotas. */
   trilha_status (*quotas)(trilha_outbox_store *store, trilha_outbox_quota_visit visit, void *user, trilha_error *err);
 
   /* One transaction. */

@@ -131,25 +131,30 @@ static PGresult *counted(PGconn *sql, const char *schema, const char *text, int 
   return r;
 }
 
+/* A claim of `lanes` with a quota, and the tenants, floors and floors of leases that the worker knows. */
+#define CLAIM(lanes, quota, known)                                                                    \
+  "{p}outbox_claim(0::smallint, 'bench', " quota ", 600000, NULL, now(), NULL, '', " lanes ", " known \
+  ", NULL, NULL, NULL)"
+#define NO_FLOORS "NULL, NULL, NULL"
+
 static const char claim_sql[] =
-    "SELECT count(*), array_agg(c.tenant_id), array_agg(c.due_at), array_agg(c.aggregate_id), "
-    "array_agg(c.lease_token), array_agg(c.head_sequence), array_agg(c.place) FROM {p}outbox_claim(0::smallint, "
-    "'bench', '', $1::int8, "
-    "$2::int8, 600000) c WHERE c.aggregate_id IS NOT NULL";
+    "SELECT count(*), array_agg(c.tenant_id), array_agg(c.lease_until), array_agg(c.aggregate_id), "
+    "array_agg(c.lease_token), array_agg(c.head_sequence), array_agg(c.place), array_agg(c.aggregate_type), "
+    "array_agg(c.aggregate_key) FROM " CLAIM("$1::int8", "$2::int8", NO_FLOORS) " c WHERE c.kind = 'lease'";
 static const char fetch_sql[] =
     "SELECT count(*), max(f.aggregate_sequence) FROM {p}outbox_fetch(0::smallint, $1::int8[], $2::int8[], $3::int8, "
-    "1048576) f";
+    "1048576, $4::text[], $5::text[], $6::text[], $7::timestamptz[], pg_postmaster_start_time()) f";
 /* $1 tenants, $2 dues, $3 aggregates, $4 tokens, $5 heads, $6 run, $7 places. The run was full: nothing says that more
  * is not there. */
 static const char settle_sql[] =
-    "SELECT count(*) FILTER (WHERE s.settled) FROM {p}outbox_settle(0::smallint, $7::tid[], $1::text[], "
-    "$2::timestamptz[], "
-    "$3::int8[], $4::int8[], (SELECT array_agg(h + $6::int8 ORDER BY place) FROM unnest($5::int8[]) WITH ORDINALITY x "
-    "(h, place)), array_fill(0::int8, ARRAY[cardinality($3::int8[])]), array_fill(NULL::int8, "
-    "ARRAY[cardinality($3::int8[])]), array_fill(NULL::text, ARRAY[cardinality($3::int8[])]), array_fill(NULL::text, "
-    "ARRAY[cardinality($3::int8[])])) s";
+    "SELECT count(*) FILTER (WHERE s.settled) FROM {p}outbox_settle_lanes(0::smallint, $7::tid[], $1::text[], "
+    "$2::timestamptz[], $3::int8[], $4::int8[], "
+    "(SELECT array_agg(h + $6::int8 ORDER BY place) FROM unnest($5::int8[]) WITH ORDINALITY x (h, place)), "
+    "array_fill('released'::text, ARRAY[cardinality($3::int8[])]), array_fill(0::int8, "
+    "ARRAY[cardinality($3::int8[])]), "
+    "NULL, NULL, NULL, pg_postmaster_start_time()) s";
 
-enum { CLAIMED, TENANTS, DUES, AGGREGATES, TOKENS, HEADS, PLACES }; /* columns of claim_sql */
+enum { CLAIMED, TENANTS, DUES, AGGREGATES, TOKENS, HEADS, PLACES, TYPES, KEYS }; /* columns of claim_sql */
 
 static int64_t number_at(const PGresult *r, int column) {
   return strtoll(PQgetvalue(r, 0, column), NULL, 10);
@@ -157,8 +162,11 @@ static int64_t number_at(const PGresult *r, int column) {
 
 static bool read_and_settle(PGconn *sql, const char *schema, const PGresult *claimed, const char *run_text,
                             trilha_batch_cost *cost) {
-  const char *const wanted[] = {PQgetvalue(claimed, 0, AGGREGATES), PQgetvalue(claimed, 0, HEADS), run_text};
-  PGresult *fetched = counted(sql, schema, fetch_sql, 3, wanted, &cost->fetch, &cost->fetch_us);
+  const char *const wanted[] = {
+      PQgetvalue(claimed, 0, AGGREGATES), PQgetvalue(claimed, 0, HEADS), run_text,
+      PQgetvalue(claimed, 0, TENANTS),    PQgetvalue(claimed, 0, TYPES), PQgetvalue(claimed, 0, KEYS),
+      PQgetvalue(claimed, 0, DUES)};
+  PGresult *fetched = counted(sql, schema, fetch_sql, 7, wanted, &cost->fetch, &cost->fetch_us);
   if (fetched == NULL) return false;
   cost->messages = number_at(fetched, 0);
   PQclear(fetched);
@@ -189,10 +197,8 @@ bool trilha_backlog_batch(PGconn *sql, const char *schema, int64_t lanes, int64_
 }
 
 /* $1 lanes, $2 and $3 the floors, each NULL at first. */
-static const char claim_behind_sql[] =
-    "SELECT count(c.aggregate_id), max(c.since) FILTER (WHERE c.aggregate_id IS NULL), max(c.leased_since) FROM "
-    "{p}outbox_claim(0::smallint, 'bench', '', $1::int8, 1000000, 600000, ARRAY['tenant-000000'], "
-    "ARRAY[$2::timestamptz], ARRAY[$3::timestamptz]) c";
+static const char claim_behind_sql[] = "SELECT count(c.aggregate_id), max(c.due_from), max(c.leased_from) FROM " CLAIM(
+    "$1::int8", "1000000", "ARRAY['tenant-000000'], ARRAY[$2::timestamptz], ARRAY[$3::timestamptz]") " c";
 
 static const char *null_when_empty(const char *text) {
   return *text == '\0' ? NULL : text;
@@ -225,8 +231,7 @@ bool trilha_backlog_quotas(PGconn *sql, const char *schema, int64_t lanes, int64
       "$1::int8 FROM {p}outbox_destination d WHERE d.destination = 0 ON CONFLICT (worker) DO UPDATE SET tenant_quota = "
       "excluded.tenant_quota";
   if (!run(sql, schema, worker, 1, values) ||
-      !run(sql, schema, "SELECT count(*) FROM {p}outbox_claim(0::smallint, 'bench', '', $1::int8, $1::int8, 600000)", 1,
-           values))
+      !run(sql, schema, "SELECT count(*) FROM " CLAIM("$1::int8", "$1::int8", NO_FLOORS), 1, values))
     return false;
   PGresult *r = NULL;
   for (int i = 0; i < 2; i++) { /* the first reads what the session keeps of each index */

@@ -2,7 +2,7 @@
  * below is walked by spin; README.md says what is proved and what each mutant takes away.
  *
  * One statement of SQL is one atomic step, as row locks and READ COMMITTED make it; a transaction is several steps, and what it
- * wrote is visible at its commit. Sources: sql/postgres/outbox (outbox_enqueue, outbox_try_lease, outbox_claim_lanes, outbox_fetch,
+ * wrote is visible at its commit. Sources: sql/postgres/outbox (outbox_enqueue, outbox_try_lease, outbox_claim, outbox_fetch,
  * outbox_settle_lanes, outbox_count_crashes, outbox_operate), src/relay. Time appears as "the lease ran out", which may happen whenever it can matter. */
 
 #ifndef PRODUCERS
@@ -239,13 +239,10 @@ again:
     :: lane == leased ->                   /* outbox_count_crashes */
        attempts++; lane = ready; expired = false; orphan = false; saved = false;
        current[0] = false; current[1] = false;
-       if
-       :: goto again                       /* a transaction of its own: anybody may claim or discard next */
-       :: skip                             /* within the claim, for a worker of an earlier release */
-       fi
+       goto again                          /* a transaction of its own: anybody may claim or discard next */
     :: else -> assert(!current[0] && !current[1] && !saved) /* never a second holder beside one whose lease has not run out */
     fi;
-    /* outbox_claim_lanes */
+    /* outbox_claim */
     lane = leased; expired = false; orphan = false;
     current[0] = false; current[1] = false; current[me] = true;
     next = head

@@ -5,8 +5,8 @@
 SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.lease_until, c.place, c.failed_at,
     c.failing_since, c.expired_leases, c.error_code, c.has_breaker, c.due_from, c.leased_from, c.taken, c.more_due,
     c.next_after, c.gate, c.destination_failing, c.outage_since, c.any_throttled, c.server_started_at
-FROM {{p}}outbox_claim_lanes({{p}}outbox_destination_number($1::text), $2::text, $8::text, $9::int8, $3::int8, $4::int8, $10::text[], $11::timestamptz[],
-    $12::timestamptz[], $5::timestamptz, $6::timestamptz, $7::int8, $13::int8, $14::text[], $15::int8[], false) c;
+FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::int8, $4::int8, $5::timestamptz, $6::timestamptz, $7::int8, $8::text, $9::int8,
+    $10::text[], $11::timestamptz[], $12::timestamptz[], $13::int8, $14::text[], $15::int8[]) c;
 
 -- name: claim_throttled
 -- $1 to $7 as in claim, $8 the grants, $9 ms between two probes.
@@ -14,26 +14,8 @@ FROM {{p}}outbox_claim_lanes({{p}}outbox_destination_number($1::text), $2::text,
 SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.lease_until, c.place, c.failed_at,
     c.failing_since, c.expired_leases, c.error_code, c.has_breaker, c.due_from, c.leased_from, c.taken, c.more_due,
     c.next_after, c.gate, c.destination_failing, c.outage_since, c.any_throttled, c.server_started_at
-FROM {{p}}outbox_claim_granted({{p}}outbox_destination_number($1::text), $2::text, $8::jsonb, $3::int8, $4::int8, $5::timestamptz, $6::timestamptz,
-    $7::int8, $9::int8, false) c;
-
--- name: claim_before
--- As claim, for an outbox of 0.6.0 or earlier.
-/* acknowledges nothing */
-SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.lease_until, c.place, c.failed_at,
-    c.failing_since, c.expired_leases, c.error_code, c.has_breaker, c.due_from, c.leased_from, c.taken, c.more_due,
-    c.next_after, c.gate, c.destination_failing, c.outage_since, c.any_throttled, c.server_started_at
-FROM {{p}}outbox_claim_lanes({{p}}outbox_destination_number($1::text), $2::text, $8::text, $9::int8, $3::int8, $4::int8, $10::text[], $11::timestamptz[],
-    $12::timestamptz[], $5::timestamptz, $6::timestamptz, $7::int8, $13::int8, $14::text[], $15::int8[]) c;
-
--- name: claim_throttled_before
--- As claim_throttled, for an outbox of 0.6.0 or earlier.
-/* acknowledges nothing */
-SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.lease_until, c.place, c.failed_at,
-    c.failing_since, c.expired_leases, c.error_code, c.has_breaker, c.due_from, c.leased_from, c.taken, c.more_due,
-    c.next_after, c.gate, c.destination_failing, c.outage_since, c.any_throttled, c.server_started_at
-FROM {{p}}outbox_claim_granted({{p}}outbox_destination_number($1::text), $2::text, $8::jsonb, $3::int8, $4::int8, $5::timestamptz, $6::timestamptz,
-    $7::int8, $9::int8) c;
+FROM {{p}}outbox_claim_granted({{p}}outbox_destination_number($1::text), $2::text, $3::int8, $4::int8, $5::timestamptz, $6::timestamptz, $7::int8,
+    $8::jsonb, $9::int8) c;
 
 -- name: throttled_tenants
 -- $1 destination, $2 limit, $3 with slow ones, $4 the worker's start, $5 failed before.
@@ -82,27 +64,6 @@ SELECT s.settled FROM {{p}}outbox_settle_lanes({{p}}outbox_destination_number($1
 SELECT s.settled, w.revived FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $15::jsonb) w (revived)
 CROSS JOIN LATERAL (SELECT o.settled FROM {{p}}outbox_settle_lanes({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[],
     $6::int8[], $7::int8[], $8::text[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz, $14::text[]) o WHERE w.revived IS NOT NULL OFFSET 0) s;
-
--- name: settle_before
--- As settle, for an outbox of 0.6.0 or earlier. The source of outbox_settle explains its numbers.
-/* acknowledges nothing */
-SELECT s.settled FROM (SELECT
-        array_agg(CASE u.outcome WHEN 'released' THEN -u.delay WHEN 'drained' THEN 1 WHEN 'spared' THEN 2 ELSE 0 END ORDER BY u.place) AS drained,
-        array_agg(CASE u.outcome WHEN 'failed' THEN u.delay WHEN 'spared' THEN u.delay WHEN 'dead' THEN -1 WHEN 'held' THEN -2 END ORDER BY u.place) AS delays
-    FROM unnest($8::text[], $9::int8[]) WITH ORDINALITY u (outcome, delay, place)) n
-CROSS JOIN LATERAL {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[], $6::int8[],
-    $7::int8[], n.drained, n.delays, $10::text[], $11::text[], $12::uuid[], $13::timestamptz) s;
-
--- name: settle_with_breakers_before
--- As settle_with_breakers, for an outbox of 0.6.0 or earlier.
-/* acknowledges nothing */
-SELECT s.settled, w.revived FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $15::jsonb) w (revived)
-CROSS JOIN (SELECT
-        array_agg(CASE u.outcome WHEN 'released' THEN -u.delay WHEN 'drained' THEN 1 WHEN 'spared' THEN 2 ELSE 0 END ORDER BY u.place) AS drained,
-        array_agg(CASE u.outcome WHEN 'failed' THEN u.delay WHEN 'spared' THEN u.delay WHEN 'dead' THEN -1 WHEN 'held' THEN -2 END ORDER BY u.place) AS delays
-    FROM unnest($8::text[], $9::int8[]) WITH ORDINALITY u (outcome, delay, place)) n
-CROSS JOIN LATERAL (SELECT o.settled FROM {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[],
-    $6::int8[], $7::int8[], n.drained, n.delays, $10::text[], $11::text[], $12::uuid[], $13::timestamptz) o WHERE w.revived IS NOT NULL OFFSET 0) s;
 
 -- name: hint
 -- $1 the schema's name. In a transaction of its own: its commit takes a lock of the whole server.

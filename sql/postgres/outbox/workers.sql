@@ -4,10 +4,6 @@
 SELECT b.drain, {{p}}outbox_worker_quota_scope($1::text, $11::int8 <> 0)
 FROM {{p}}outbox_worker_beat($1::text, $2::text, $3::int8, $4::int8, $5::int8, $6::int8, $7::int8, $8::int8, $9::text, $10::int8) b (drain);
 
--- name: worker_beat_before
--- worker_beat, of an outbox that was not installed anew since workers tell their quota.
-SELECT {{p}}outbox_worker_beat($1::text, $2::text, $3::int8, $4::int8, $5::int8, $6::int8, $7::int8, $8::int8, $9::text);
-
 -- name: quotas
 /* only reads */
 SELECT q.destination, q.quota, q.tenants, q.tenant_id, q.leases FROM {{p}}outbox_quotas() q;

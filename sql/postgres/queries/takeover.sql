@@ -8,13 +8,6 @@
 SELECT CASE WHEN $1::text IS NOT NULL THEN {{p}}outbox_worker_died($1::text, $3::int8, $4::int8, $5::int8)
     ELSE {{p}}outbox_end_expired_leases($2::text, $3::int8, $4::int8, $5::int8) END;
 
--- name: count_crashes_before
--- statement: writes, postgres only
--- params: as count_crashes
--- row: lanes int
--- As count_crashes with a dead worker, for an outbox of 0.6.0.
-SELECT {{p}}outbox_worker_died($1::text, $3::int8, $4::int8, $5::int8) FROM (SELECT $2::text) one;
-
 -- name: suspect_messages
 -- statement: reads
 -- row: receiver text, id uuid, type text, crashes int, dead bool, next_at time, paused_until time

@@ -163,21 +163,15 @@ UPDATE {{p}}outbox_lane SET state = ?4, attempts = CASE WHEN head_sequence = ?5 
 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
 
 -- name: attempt_add
--- ?1 destination, ?2 aggregate, ?3 head, ?4 token, ?5 now_us, ?6 code, ?7 text. Run before the lane changes. Indexes: the primary keys.
-INSERT INTO {{p}}outbox_attempt (aggregate_id, aggregate_sequence, destination, attempt, at_us, worker, error_code, error_text)
+-- ?1 destination, ?2 aggregate, ?3 head, ?4 token, ?5 now_us, ?6 code, ?7 text, ?8 cause, ?9 class, ?10 location. Run before the lane changes. Indexes: the primary keys.
+INSERT INTO {{p}}outbox_attempt (aggregate_id, aggregate_sequence, destination, attempt, at_us, worker, error_code, error_text, cause, error_class, error_location)
 SELECT ?2, m.aggregate_sequence, ?1, (SELECT coalesce(max(a.attempt), 0) + 1 FROM {{p}}outbox_attempt a
         WHERE a.aggregate_id = ?2 AND a.aggregate_sequence = m.aggregate_sequence AND a.destination = ?1),
-    ?5, l.lease_owner, ?6, ?7
+    ?5, l.lease_owner, ?6, ?7, ?8, ?9, ?10
 FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m
 WHERE l.destination = ?1 AND l.aggregate_id = ?2 AND l.state = 'L' AND l.lease_token = ?4
     AND m.aggregate_id = ?2 AND m.aggregate_sequence >= ?3 AND (m.destinations >> ?1) & 1 = 1
 ORDER BY m.aggregate_sequence LIMIT 1;
-
--- name: attempt_set_cause
--- ?1 destination, ?2 aggregate, ?3 sequence, ?4 cause, ?5 class, ?6 location. Apart from attempt_add, which must also run before the upgrade. Index: the primary key.
-UPDATE {{p}}outbox_attempt SET cause = ?4, error_class = ?5, error_location = ?6
-WHERE aggregate_id = ?2 AND aggregate_sequence = ?3 AND destination = ?1
-    AND attempt = (SELECT max(a.attempt) FROM {{p}}outbox_attempt a WHERE a.aggregate_id = ?2 AND a.aggregate_sequence = ?3 AND a.destination = ?1);
 
 -- name: gate
 -- ?1 destination. Whether dispatch is held or the destination paused; its breaker; whether any tenant has a breaker or is paused; the end of a pause after crashes.

@@ -12,7 +12,7 @@ DELETE FROM {{p}}outbox_worker WHERE expected_us < ?1;
 INSERT INTO {{p}}outbox_worker (worker, destinations, threads, started_us, seen_us, expected_us, holds) VALUES (?1, ?2, ?3, ?4, ?4, ?5, ?6);
 
 -- name: worker_quota
--- ?1 worker, ?2 its quota for one tenant, ?3 whether each thread has that for itself. An outbox that has not been upgraded has no such column.
+-- ?1 worker, ?2 its quota for one tenant, ?3 whether each thread has that for itself.
 UPDATE {{p}}outbox_worker SET tenant_quota = ?2, quota_per_thread = ?3 WHERE worker = ?1 AND tenant_quota IS NOT ?2;
 
 -- name: quotas

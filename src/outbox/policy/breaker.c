@@ -101,7 +101,7 @@ static void move(const context *c, trilha_breaker *b, event e, const trilha_resu
     b->probes += from == HELD && r->probe;
     if (from != HELD || r->probe || b->probe_us <= b->retry_us) b->probe_us = next_probe_us(c, b, r);
   } else if (b->state != from && b == c->destination) {
-    b->probe_us = 0; /* earlier releases send nothing before this time */
+    b->probe_us = 0; /* a destination has a probe time only while it is held */
   } else if (b->state != from && b->state == OPEN) {
     b->probe_us = next_probe_us(c, b, r);
   }

@@ -16,11 +16,7 @@ trilha_status trilha_relay_end_leases_of(const trilha_relay_worker *worker, cons
                                          trilha_error *err) {
   trilha_sql_count_crashes_params params = limits_of(worker->relay);
   params.dead_worker = trilha_text_of(dead_owner);
-  trilha_error own = {0};
-  if (trilha_statement_on_outbox(worker->store, trilha_sql_count_crashes_into(&params, ret_lanes), &own) == TRILHA_OK)
-    return TRILHA_OK;
-  if (strcmp(own.code, "OUTBOX_NOT_INSTALLED") != 0) return trilha_error_copy(err, &own);
-  return trilha_statement_on_outbox(worker->store, trilha_sql_count_crashes_before_into(&params, ret_lanes), err);
+  return trilha_statement_on_outbox(worker->store, trilha_sql_count_crashes_into(&params, ret_lanes), err);
 }
 
 trilha_status trilha_relay_end_expired_leases(trilha_relay_round *round, trilha_error *err) {

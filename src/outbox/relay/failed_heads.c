@@ -12,7 +12,7 @@ void trilha_relay_wake_failed_heads(trilha_relay_worker *worker) {
   for (size_t i = 0; i < relay->options.transport_count; i++) {
     const trilha_sql_wake_failed_heads_params params = {.destination = relay->transports[i].destination,
                                                         .lanes = TRILHA_BUDGET_BURST_MAX};
-    /* After an error, as in an outbox that is not upgraded, the heads keep their backoff. */
+    /* After an error, the heads keep their backoff. */
     if (trilha_statement_on_outbox(worker->store, trilha_sql_wake_failed_heads(&params), NULL) != TRILHA_OK) return;
   }
 }

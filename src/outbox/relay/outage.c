@@ -231,7 +231,7 @@ trilha_status trilha_relay_store_outcomes(trilha_relay_round *round, trilha_erro
   trilha_outbox_store *store = round->worker->store;
   const trilha_text destination = round->transport->destination;
   const size_t count = round->finished.count;
-  if (!concerns_a_breaker(round)) return store->op->settle(store, destination, round->outcomes, count, err);
+  if (!concerns_a_breaker(round)) return store->op->settle(store, destination, round->outcomes, count, NULL, err);
   TRILHA_ARENA_SCOPED arena;
   trilha_arena_init(&arena, 0);
   batch b = {.round = round};
@@ -241,8 +241,8 @@ trilha_status trilha_relay_store_outcomes(trilha_relay_round *round, trilha_erro
     trilha_status status = store->op->breakers_read(store, destination, &b.set, err);
     if (status != TRILHA_OK) return status;
     decide(&b, asked_ns);
-    if (!has_changes(&b.set)) return store->op->settle(store, destination, round->outcomes, count, err);
-    status = store->op->settle_with_breakers(store, destination, round->outcomes, count, &b.set, err);
+    if (!has_changes(&b.set)) return store->op->settle(store, destination, round->outcomes, count, NULL, err);
+    status = store->op->settle(store, destination, round->outcomes, count, &b.set, err);
     if (status == TRILHA_OK && !b.set.stored) continue;
     if (status == TRILHA_OK) note_stored(&b);
     return status;

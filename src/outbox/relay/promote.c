@@ -42,9 +42,6 @@ trilha_status trilha_relay_promote(trilha_relay_worker *w, trilha_error *err) {
   if (status == TRILHA_OK) { /* a new message is found before it is due, unless its delay is below scan_ms */
     trilha_watch_arm(&p->watch, (scan_ms + WAKE_PAUSE_MS) * 1000, scan_ms);
     p->by = trilha_deadline_earlier(p->by, trilha_watch_recheck(&p->watch));
-  }
-  /* An outbox that is not upgraded has no delayed messages. */
-  if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) {
     p->failing = false;
     return TRILHA_OK;
   }

@@ -31,7 +31,7 @@ bool trilha_relay_fail_if_exhausted(trilha_sending *lane) {
   const trilha_relay *relay = lane->round->worker->relay;
   const int64_t crashes = lane->lease->expired_leases;
   const int64_t used = relay->policy.attempts_max != 0 ? lane->lease->attempts : crashes;
-  /* If no send has failed, every attempt was a crash. Workers of 0.3.0 and earlier count only the attempts. */
+  /* If no send has failed, every attempt was a crash. A lane left by 0.3.0 or earlier has no count of crashes. */
   const int64_t in_a_row = lane->lease->failed_us == 0 ? lane->lease->attempts : crashes;
   const bool may_be_bystander = crashes > 0 && in_a_row < TRILHA_CRASHES_BEFORE_BLAME;
   if (used < relay->options.attempts_max || may_be_bystander) return false;

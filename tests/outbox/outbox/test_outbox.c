@@ -403,7 +403,8 @@ static bool may(const trilha_producer *p, const char *role, const char *sql) {
 static const char *const duty_sql[] = {
     "SELECT * FROM {p}outbox_enqueue('acme', 'nota', '1', 'nota.emitida', '1.0.0', '{}', 'o', "
     "'a8767a61-82e6-4978-b826-563ee88b6727')",
-    "SELECT * FROM {p}outbox_claim({p}outbox_destination_number('everything'), 'o', '', 1, 1, 1000)",
+    "SELECT * FROM {p}outbox_claim({p}outbox_destination_number('everything'), 'o', 1, 1000, NULL, now(), NULL, '', 1, "
+    "NULL, NULL, NULL, NULL, NULL, NULL)",
     "SELECT * FROM {p}inbox_accept('acme', 'c', 'a8767a61-82e6-4978-b826-563ee88b6727', repeat('a', 64))",
     "SELECT * FROM {p}outbox_status()",
 };

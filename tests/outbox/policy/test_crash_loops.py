@@ -2,7 +2,6 @@
 """test_crash_loops.py STORE PROGRAM"""
 import dataclasses
 import itertools
-import json
 import signal
 import sys
 import time
@@ -29,16 +28,16 @@ class Loop:
 
 
 class Site(Deployment):
-    def __init__(self, installer=None):
+    def __init__(self):
         super().__init__(STORE, PROGRAM)
-        self.installer, self.keys = installer, itertools.count()
+        self.keys = itertools.count()
 
     def __enter__(self):
         super().__enter__()
-        self.run("outbox", "install", *OUTBOX, program=self.installer)
-        self.run("outbox", "route", "order.*", "app", *OUTBOX, program=self.installer)
+        self.run("outbox", "install", *OUTBOX)
+        self.run("outbox", "route", "order.*", "app", *OUTBOX)
         if self.postgres:
-            self.run("outbox", "grant", self.role("relay"), "--duty", "relay", *OUTBOX, program=self.installer)
+            self.run("outbox", "grant", self.role("relay"), "--duty", "relay", *OUTBOX)
         return self
 
     def enqueue(self, kind, count=1):
@@ -113,7 +112,7 @@ class Site(Deployment):
 
 
 def old_program():
-    return previous.build("0.6.0") / "trilha"
+    return previous.build("0.7.0") / "trilha"
 
 
 def test_one_bad_message_costs_less_than_a_minute_of_29_under_kubernetes_and_a_retry_ends_its_rest():
@@ -228,31 +227,20 @@ def test_a_held_tenants_probe_takes_an_expired_lease_in_the_same_run_and_leaves_
             assert site.handled() == handled, site.lanes()
 
 
-def test_a_worker_of_0_6_0_recovers_expired_leases_at_once_and_obeys_a_rest():
+def test_workers_of_the_previous_release_and_of_this_one_count_each_others_crashes_and_obey_a_rest():
     with Site() as site:
         site.enqueue("bad")
-        for crashes in range(4):
-            assert site.work(program=old_program())[0] and site.lanes()[0]["attempts"] == crashes
+        for crashes, program in enumerate((old_program(), None, old_program())):
+            assert site.work(program=program)[0] and site.lanes()[0]["attempts"] == crashes
             site.pass_time(LEASE_S + 1)
-        assert not site.work()[0] and site.lanes()[0]["crashes"] == 4
+        assert not site.work(program=old_program())[0] and site.lanes()[0]["crashes"] == 3
         site.write("fixed", "")
-        site.work(program=old_program())
+        for program in (None, old_program()):
+            site.work(program=program)
         assert site.handled() == 0
         site.pass_time(REST_S + 1)
         site.work(program=old_program())
         assert site.handled() == 1
-
-
-def test_a_worker_delivers_fails_and_recovers_on_an_outbox_of_0_6_0():
-    with Site(installer=old_program()) as site:
-        site.enqueue("bad")
-        site.crash(1)
-        site.run("worker", "run", *OUTBOX, "--destination", "app", "--once", "--exec", "false", role="relay", status=None)
-        assert [(lane["state"], lane["attempts"]) for lane in site.lanes()] == [("R", 2)]
-        site.pass_time(10)
-        site.write("fixed", "")
-        site.work()
-        assert json.loads(site.read("handled"))["message_type"] == "order.bad" and site.lanes() == []
 
 
 if __name__ == "__main__":

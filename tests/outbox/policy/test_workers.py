@@ -127,11 +127,23 @@ def test_nine_failing_tenants_do_not_stop_the_tenth():
             site.recover()
 
 
-def test_a_wait_that_one_tenant_asked_of_an_older_worker_binds_no_other_tenant():
+def test_a_worker_of_the_previous_release_serves_good_tenants_beside_a_throttled_one_and_recovers_it():
+    with Site(bad_gets(503)) as site:
+        site.enqueue("bad", 20)
+        site.start_worker(program=previous.build("0.7.0") / "trilha")
+        wait_until(lambda: site.count("outbox_tenant_breaker WHERE state = 'open'"), "the outage is recognised")
+        site.deliver_good(5, TENANTS)
+        site.recover()
+
+
+def test_a_wait_that_release_0_3_0_stored_for_a_whole_destination_binds_only_the_tenant_that_asked():
+    times = ("failing_since, opened_at, probe_at, retry_at", "now()", "now() + interval '1 hour'") if STORE == "postgresql" else (
+        "failing_since_us, opened_us, probe_us, retry_us", int(time.time() * 1e6), int((time.time() + 3600) * 1e6))
     with Site(bad_gets(429)) as site:
         site.enqueue("bad", 20)
-        site.start_worker(program=previous.build("0.3.0") / "trilha")
-        wait_until(lambda: site.json("outbox", "breakers", *OUTBOX)[0]["retry_at"], "the older worker holds the destination")
+        site.execute(f"DELETE FROM {{p}}outbox_breaker; INSERT INTO {{p}}outbox_breaker (destination, version, failures, lanes, error_code, {times[0]}) "
+                     f"SELECT destination, 1, 1, 1, 'WEBHOOK_STATUS', {times[1]}, {times[1]}, {times[2]}, {times[2]} FROM {{p}}outbox_destination")
+        assert site.json("outbox", "breakers", *OUTBOX)[0]["retry_at"]
         site.start_worker()
         site.deliver_good(5, TENANTS)
         assert site.receiver.offered["bad"] <= 16
@@ -193,8 +205,9 @@ def test_a_failing_backlog_is_tried_within_the_budget_and_new_messages_pass_it()
 
 @tap.only_if(STORE == "postgresql")
 def test_a_turn_reads_few_breakers_although_it_was_planned_before_thousands_of_tenants_failed():
-    turn = """PERFORM FROM {p}outbox_claim_throttled(erp, 'w', (SELECT jsonb_agg(jsonb_build_object('tenant', tenant_id, 'lanes', 1, 'retries', 1))
-        FROM {p}outbox_throttled_tenants(erp, 8, true, now(), NULL)), NULL, 30000, NULL, now(), NULL, 4000);"""
+    turn = """PERFORM FROM {p}outbox_claim_granted(erp, 'w', NULL, 30000, NULL, now(), NULL,
+        (SELECT jsonb_agg(jsonb_build_object('tenant', tenant_id, 'lanes', 1, 'retries', 1))
+        FROM {p}outbox_throttled_tenants(erp, 8, true, now(), NULL)), 4000);"""
     fail = """INSERT INTO {p}outbox_tenant_breaker (destination, tenant_id, changed_at, state, failures, lanes, throttled_until)
         SELECT erp, tenant_id, now(), 'open', 5, 5, now() + interval '1 day' FROM {p}outbox_lane WHERE tenant_id"""
     read = "(SELECT sum(pg_stat_get_xact_tuples_returned(oid)) FROM pg_class WHERE relname LIKE 'outbox_tenant_breaker%')"

@@ -28,11 +28,11 @@ static trilha_status read_saved_lane(trilha_outbox_store *store, trilha_saved_la
 }
 
 static trilha_status settle(trilha_outbox_store *store, trilha_text to, trilha_lane_outcome *outcomes, size_t count,
-                            trilha_error *err) {
+                            trilha_breaker_set *set, trilha_error *err) {
   handlers *h = handlers_of(store);
   h->settlements++;
   h->settled_lanes += (int)count;
-  return h->real->settle(store, to, outcomes, count, err);
+  return h->real->settle(store, to, outcomes, count, set, err);
 }
 
 /* The worker calls it before every claim. */

@@ -238,7 +238,7 @@ static void settle(model *m) {
   trilha_lane_outcome outcome = {
       .lease = &lease, .next_sequence = next, .kind = next > said ? TRILHA_LANE_DRAINED : TRILHA_LANE_RELEASED};
   trilha_error err = {0};
-  if (m->store->op->settle(m->store, TRILHA_TEXT("everything"), &outcome, 1, &err) != TRILHA_OK)
+  if (m->store->op->settle(m->store, TRILHA_TEXT("everything"), &outcome, 1, NULL, &err) != TRILHA_OK)
     fail_msg("%s: %s", err.code, err.text);
 }
 

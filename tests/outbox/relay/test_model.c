@@ -300,7 +300,8 @@ static void settle(model *m) {
   if (fails) o.next_sequence = f.sequences[delivered];
   if (fails) o.kind = roll(m, 2) == 0 ? TRILHA_LANE_DEAD : TRILHA_LANE_FAILED;
   if (o.kind == TRILHA_LANE_FAILED) o.delay_ms = roll(m, 2) * FAR_MS;
-  if (m->store->op->settle(m->store, destination, &o, 1, &err) != TRILHA_OK) fail_msg("%s: %s", err.code, err.text);
+  if (m->store->op->settle(m->store, destination, &o, 1, NULL, &err) != TRILHA_OK)
+    fail_msg("%s: %s", err.code, err.text);
   expect(m, o.settled == current,
          "a settlement under a lease that is not the current one, or none under the one that is");
   m->refused += !o.settled;

@@ -273,67 +273,13 @@ static void what_a_dead_worker_held_is_held_no_longer_than_its_next_word_was_exp
   trilha_producer_close(&p);
 }
 
-/* --- beside an earlier version --------------------------------------------------------------------------------------
- */
+/* --- an upgrade --------------------------------------------------------------------------------------------------- */
 
-/* The outbox as a version before quotas installed it. */
+/* A PostgreSQL outbox as it was before the migration that added quotas. */
 static void make_earlier(const trilha_producer *p) {
-  static const char *const postgres[] = {
-      "DROP FUNCTION {p}outbox_quotas()",
-      "DROP FUNCTION {p}outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text, bigint)"};
-  for (size_t i = 0; p->pg != NULL && i < sizeof postgres / sizeof postgres[0]; i++)
-    trilha_producer_run(p, postgres[i]);
+  trilha_producer_run(p, "DROP FUNCTION {p}outbox_quotas(), {p}outbox_worker_beat");
   trilha_producer_run(p, "ALTER TABLE {p}outbox_worker DROP COLUMN tenant_quota");
   trilha_producer_run(p, "DELETE FROM {p}outbox_migration WHERE name = '20261130030210_outbox_quotas'");
-}
-
-static int64_t workers(const trilha_producer *p) {
-  return trilha_producer_count(p, "SELECT count(*) FROM {p}outbox_worker");
-}
-
-static void a_worker_is_registered_in_an_outbox_that_an_earlier_version_installed(void **state) {
-  trilha_producer p = trilha_producer_open(*state, true);
-  make_earlier(&p);
-  trilha_outbox *outbox = trilha_producer_outbox(*state);
-  trilha_deadline patience = trilha_deadline_in_ms(PATIENCE_MS);
-  static running r;
-  r = (running){.open = false};
-  trilha_producer_say(&p, "acme", "a");
-  start(*state, &r, 1);
-  while (workers(&p) == 0 && !trilha_deadline_passed(patience)) trilha_clock_sleep_ms(10);
-  assert_int_equal(workers(&p), 1);
-  assert_int_equal(atomic_load(&r.unheard), 0);
-  told t = {0};
-  REFUSED(trilha_outbox_quotas(outbox, keep_quota, &t, error), "OUTBOX_NOT_INSTALLED");
-  assert_int_equal(look_at_gauges(outbox).quota, -1); /* and the other numbers came */
-  atomic_store(&r.open, true);
-  wait_until_empty(&p);
-  stop(&r);
-  assert_int_equal(workers(&p), 0);
-  CHECKED(trilha_outbox_install(outbox, false, NULL, NULL, error));
-  assert_int_equal(look(outbox).destinations, 0);
-  r = (running){.open = false};
-  trilha_producer_say(&p, "acme", "a");
-  start(*state, &r, 7);
-  t = wait_for_leases(&p, outbox, 1);
-  assert_int_equal(t.quota, 7);
-  stop(&r);
-  trilha_outbox_close(outbox);
-  trilha_producer_close(&p);
-}
-
-static void a_worker_of_an_earlier_version_is_registered_without_a_quota(void **state) {
-  trilha_producer p = trilha_producer_open(*state, true);
-  trilha_outbox *outbox = trilha_producer_outbox(*state);
-  trilha_producer_run(&p, p.pg != NULL ? "SELECT {p}outbox_worker_beat('old', 'everything', 1, 60000, 0, 0, 0, 0, "
-                                         "'{\"everything\": \"\"}')"
-                                       : "INSERT INTO {p}outbox_worker (worker, destinations, threads, started_us, "
-                                         "seen_us, expected_us, holds) VALUES ('old', 'everything', 1, 1, 1, "
-                                         "9000000000000000, '{\"everything\": \"\"}')");
-  assert_int_equal(workers(&p), 1);
-  assert_int_equal(look(outbox).destinations, 0);
-  trilha_outbox_close(outbox);
-  trilha_producer_close(&p);
 }
 
 static void who_had_a_duty_before_quotas_has_it_after(void **state) {
@@ -364,7 +310,7 @@ static void who_had_a_duty_before_quotas_has_it_after(void **state) {
   snprintf(sql, sizeof sql, may, role, 'o');
   assert_int_equal(trilha_producer_count(&p, sql), 1);
   snprintf(sql, sizeof sql, may, role, 'r');
-  assert_int_equal(trilha_producer_count(&p, sql), 2);
+  assert_int_equal(trilha_producer_count(&p, sql), 1);
   snprintf(sql, sizeof sql, may, role, 'n');
   assert_int_equal(trilha_producer_count(&p, sql), 0);
   for (const char *k = "orn"; *k != '\0'; k++) {
@@ -384,8 +330,6 @@ int main(void) {
       TEST(the_smallest_quota_of_those_that_take_lanes_counts),
       TEST(a_lease_that_ran_out_fills_no_quota),
       TEST(what_a_dead_worker_held_is_held_no_longer_than_its_next_word_was_expected),
-      TEST(a_worker_is_registered_in_an_outbox_that_an_earlier_version_installed),
-      TEST(a_worker_of_an_earlier_version_is_registered_without_a_quota),
       TEST(who_had_a_duty_before_quotas_has_it_after),
   };
   return cmocka_run_group_tests_name("quotas for tenants", tests, NULL, NULL);

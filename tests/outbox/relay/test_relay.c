@@ -379,8 +379,8 @@ static int64_t pages_of_one_claim(const trilha_producer *p) {
     trilha_producer_run(p, "UPDATE {p}outbox_lane SET state = 'R', due_at = now() WHERE state = 'L'");
     trilha_producer_run(p, "VACUUM {p}outbox_lane"); /* dead versions of the step above are not what is measured */
     trilha_producer_text(p,
-                         "EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) SELECT * FROM {p}outbox_claim(0::smallint, 'o', '', "
-                         "8, 8, 60000)",
+                         "EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) SELECT * FROM {p}outbox_claim(0::smallint, 'o', 8, "
+                         "60000, NULL, now(), NULL, '', 8, NULL, NULL, NULL, NULL, NULL, NULL)",
                          plan, sizeof plan);
   }
   const char *hit = strstr(plan, "\"Shared Hit Blocks\": "), *read = strstr(plan, "\"Shared Read Blocks\": ");

@@ -514,19 +514,23 @@ static void a_save_that_outlasts_the_shutdown_leases_nothing(void **state) {
   commit_refused(h, &s);
 }
 
-/* As after a kill. The claim is the overload that a worker of 0.6.0 calls. */
-static void a_lease_that_nobody_takes_up_expires_like_any_other_also_for_an_older_worker(void **state) {
-  static const char *const older_claim =
-      "SELECT count(*) FROM {p}outbox_claim_lanes(0::smallint, 'older', '', 16, NULL, 0, NULL, NULL, NULL, NULL, "
-      "now(), NULL, 8, NULL, NULL) WHERE kind = 'lease' AND attempts = 1";
+/* As after a kill. */
+static void a_lease_that_nobody_takes_up_expires_like_any_other(void **state) {
+  static const char *const end_expired = "SELECT {p}outbox_end_expired_leases('everything', 1000, 300000, 10)";
+  static const char *const claim =
+      "SELECT count(*) FROM {p}outbox_claim(0::smallint, 'other', NULL, 0, NULL, now(), NULL, '', 16, NULL, NULL, "
+      "NULL, "
+      "8, NULL, NULL) WHERE kind = 'lease' AND attempts = 1";
   ((handlers *)*state)->options.margin_ms = 100;
   handlers *h = started(state);
   (void)commit_leased(h, "1");
   handlers_stop(h);
-  assert_int_equal(trilha_producer_count(&h->producer, older_claim), 0);
-  assert_int_equal(handlers_lanes(h, "lease_owner <> 'older'"), 1);
+  assert_int_equal(trilha_producer_count(&h->producer, end_expired), 0);
+  assert_int_equal(trilha_producer_count(&h->producer, claim), 0);
+  assert_int_equal(handlers_lanes(h, "lease_owner <> 'other'"), 1);
   run(h, "UPDATE {p}outbox_lane SET due_at = now()");
-  assert_int_equal(trilha_producer_count(&h->producer, older_claim), 1);
+  assert_int_equal(trilha_producer_count(&h->producer, end_expired), 1);
+  assert_int_equal(trilha_producer_count(&h->producer, claim), 1);
 }
 
 static void a_lease_that_expired_before_its_hand_over_is_not_used(void **state) {
@@ -573,7 +577,7 @@ int main(void) {
       HANDLERS_TEST(a_save_that_was_slow_before_the_shutdown_is_not_left_behind),
       HANDLERS_TEST(a_relay_that_cannot_read_a_lease_warns_and_leaves_no_more_behind),
       HANDLERS_TEST(a_save_that_outlasts_the_shutdown_leases_nothing),
-      HANDLERS_TEST(a_lease_that_nobody_takes_up_expires_like_any_other_also_for_an_older_worker),
+      HANDLERS_TEST(a_lease_that_nobody_takes_up_expires_like_any_other),
       HANDLERS_TEST(a_lease_that_expired_before_its_hand_over_is_not_used),
   };
   return cmocka_run_group_tests_name("relay reservations", tests, NULL, NULL);

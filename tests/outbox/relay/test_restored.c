@@ -51,7 +51,7 @@ static bool settle(stale_worker *w) {
                            .next_sequence = w->last.aggregate_sequence + 1,
                            .kind = TRILHA_LANE_DRAINED,
                            .last = &w->last};
-  CHECKED(w->store->op->settle(w->store, EVERYTHING, &o, 1, error));
+  CHECKED(w->store->op->settle(w->store, EVERYTHING, &o, 1, NULL, error));
   return o.settled;
 }
 

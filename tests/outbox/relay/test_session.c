@@ -210,7 +210,7 @@ static void a_claim_whose_commit_is_refused_sends_nothing_and_says_why(void **st
 static trilha_status break_claims(void *producer, const trilha_envelope *e, trilha_error *error) {
   trilha_producer_run(
       producer,
-      "DO $$ DECLARE f regprocedure; BEGIN FOR f IN SELECT oid FROM pg_proc WHERE proname = 'outbox_claim_lanes' "
+      "DO $$ DECLARE f regprocedure; BEGIN FOR f IN SELECT oid FROM pg_proc WHERE proname = 'outbox_claim' "
       "LOOP EXECUTE format('ALTER FUNCTION %s RENAME TO gone', f); END LOOP; END $$");
   return TRILHA_OK;
 }

@@ -1,31 +1,191 @@
--- outbox_claim_lanes for the workers of 0.4.0, which expect the kinds of row to share columns.
-CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
-    p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint,
+-- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after p_after: each gives up to its
+-- share, until there are p_limit. The claim obeys dispatch_held and the breaker.
+-- It stops at an expired lease, which the worker must end with outbox_end_expired_leases. That may pause the destination, and needs locks that a claim
+-- cannot wait for.
+-- Locks: lanes, skipping locked ones. Indexes: outbox_lane_due (about 4 pages a tenant), outbox_lane_leased.
+--
+-- `kind` says which columns a row has. The others are NULL.
+--   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for outbox_settle_lanes.
+--   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`, and more_due.
+--   expired  At most one, just before the summary: the claim has met an expired lease. It has no columns.
+--   summary  The last row: next_after to server_started_at. next_after is the next claim's p_after, or '' after a whole round.
+--            `gate` is 'shut', 'probe' (one lane was allowed) or 'free'.
+--
+-- Low-water marks (docs/adr/0023-floors.md): while a snapshot is held open, the index entries of settled lanes stay, and a scan from a tenant's first lane
+-- walks them all. So the worker passes the marks back in p_since and p_leased_since, for p_tenants in the order of this round. NULL scans from the first
+-- lane, as do tenants that are not named. A transaction that commits late can leave a lane before a mark, so the worker needs such a scan now and then.
+-- Losing the marks costs buffers, never a message.
+--
+-- A tenant's share is p_share, or its entry of p_shares if p_share_tenants names it. p_quota limits a tenant's lanes in flight, and p_max_in_flight the
+-- destination's; both count all workers, and NULL is no limit. Paused tenants give nothing, and throttled ones are left to outbox_claim_granted.
+-- p_failed_before: skips lanes whose head failed then or later, for a relay that is to end. p_started: see outbox_claim_gate.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamptz,
+    p_started timestamptz, p_max_in_flight bigint, p_after text, p_limit bigint, p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[],
     p_share bigint, p_share_tenants text[], p_shares bigint[])
-    RETURNS TABLE (aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint,
-        lease_token bigint, due_at timestamptz, since timestamptz, leased_since timestamptz, taken bigint, more boolean, place tid,
-        failing_since timestamptz, expired_leases bigint, has_breaker boolean, outage_since timestamptz, any_throttled boolean, error_code text)
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+    RETURNS TABLE (kind text, tenant_id text,
+        aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
+        place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
+        next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_sort = off SET enable_hashjoin = off SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    slack constant interval := interval '250 ms'; -- between an enqueue and its commit, mostly
+    t text COLLATE "C" := p_after;
+    known integer := 1; -- the place in p_tenants of the next one
+    known_count integer := coalesce(cardinality(p_tenants), 0);
+    next_known text COLLATE "C";
+    found_tenant text COLLATE "C";
+    wrapped boolean := p_after = '';
+    left_over bigint := p_limit;
+    visits bigint := 0;
+    lowest timestamptz;       -- from where on this tenant is looked at
+    lowest_leased timestamptz;
+    begun timestamptz;
+    lease_end timestamptz;
+    in_flight bigint;
+    oldest_lease timestamptz;
+    share bigint;
+    rows_at tid[];            -- where the lanes lie that it gives
+    any_expired boolean := false;
+    last_due timestamptz;
+    cut_short boolean;        -- suspects or expired leases kept it from giving all that it selected
+    allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
+    failing boolean;
+    held boolean;
+    next_probe timestamptz;
+    open_since timestamptz;
+    probe_end timestamptz;
+    any_state boolean;        -- some tenant has a breaker or is paused; NULL: not read yet
+    watched boolean := false; -- this one has a breaker
+    passed_by boolean := false;
 BEGIN
-    RETURN QUERY SELECT c.aggregate_id, coalesce(c.tenant_id, c.next_after), c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token,
-        coalesce(c.lease_until, c.server_started_at), coalesce(c.failed_at, c.due_from), c.leased_from,
-        CASE c.gate WHEN 'shut' THEN 0 WHEN 'probe' THEN 1 ELSE c.taken END, coalesce(c.more_due, c.destination_failing), c.place,
-        c.failing_since, c.expired_leases, c.has_breaker, c.outage_since, c.any_throttled, c.error_code
-    FROM {{p}}outbox_claim_lanes(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since, p_failed_before,
-        p_started, p_max_in_flight, p_share, p_share_tenants, p_shares, true) c;
-END
-$$;
-
--- This overload serves the workers of 0.3.0 and earlier.
-CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
-    p_tenants text[] DEFAULT NULL, p_since timestamptz[] DEFAULT NULL, p_leased_since timestamptz[] DEFAULT NULL, p_failed_before timestamptz DEFAULT NULL)
-    RETURNS TABLE (aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint,
-        lease_token bigint, due_at timestamptz, since timestamptz, leased_since timestamptz, taken bigint, more boolean, place tid)
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan AS $$
-BEGIN
-    RETURN QUERY SELECT c.aggregate_id, c.tenant_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.due_at, c.since,
-        c.leased_since, c.taken, c.more, c.place
-    FROM {{p}}outbox_claim(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since, p_failed_before,
-        NULL, NULL, NULL, NULL, NULL) c;
+    begun := clock_timestamp();
+    SELECT s.paused, s.failing, s.probe_at, s.outage_since INTO held, failing, next_probe, open_since
+    FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
+    IF held THEN -- counted only after the pause, an expired lease would begin another
+        PERFORM FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at <= begun LIMIT 1 FOR UPDATE SKIP LOCKED;
+        any_expired := FOUND;
+    END IF;
+    IF held OR next_probe IS NOT NULL THEN
+        allowed := {{p}}outbox_claim_gate(p_destination, p_started);
+        left_over := least(left_over, allowed);
+    END IF;
+    IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
+        left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
+    END IF;
+    kind := 'tenant';
+    WHILE left_over > 0 AND NOT any_expired AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
+        -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
+        next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
+        found_tenant := NULL;
+        IF next_known IS NOT NULL THEN
+            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id < next_known ORDER BY l.tenant_id, l.due_at LIMIT 1;
+        ELSIF wrapped AND p_after <> '' THEN
+            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id <= p_after ORDER BY l.tenant_id, l.due_at LIMIT 1;
+        ELSE
+            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t ORDER BY l.tenant_id, l.due_at LIMIT 1;
+        END IF;
+        lowest := '-infinity';
+        lowest_leased := '-infinity';
+        IF found_tenant IS NOT NULL THEN
+            t := found_tenant;
+        ELSIF next_known IS NOT NULL THEN
+            t := next_known;
+            lowest := coalesce(p_since[known], lowest);
+            lowest_leased := coalesce(p_leased_since[known], lowest_leased);
+            known := known + 1;
+        ELSE
+            t := '';
+            EXIT WHEN wrapped;
+            wrapped := true;
+            CONTINUE;
+        END IF;
+        visits := visits + 1;
+        begun := clock_timestamp();
+        lease_end := begun + p_lease_ms * interval '1 ms';
+        IF any_state IS NULL THEN
+            any_state := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination)
+                OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
+        END IF;
+        IF any_state THEN
+            SELECT s.has_breaker, s.tenant_paused OR s.throttled INTO watched, passed_by
+            FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
+            IF passed_by THEN
+                tenant_id := t;
+                taken := 0;
+                more_due := false;
+                due_from := NULL;
+                leased_from := NULL;
+                RETURN NEXT;
+                CONTINUE;
+            END IF;
+        END IF;
+        share := least(left_over, coalesce(p_shares[array_position(p_share_tenants, t)], p_share));
+        IF p_quota IS NOT NULL THEN
+            SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
+            share := least(share, greatest(p_quota - in_flight, 0));
+        END IF;
+        -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
+        SELECT array_agg(p.row_at), bool_or(p.is_expired) IS TRUE, max(p.was_due), bool_or(p.is_expired OR p.crashes >= 2)
+        INTO rows_at, any_expired, last_due, cut_short
+        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.state = 'L' AS is_expired, l.expired_leases AS crashes FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
+                AND (l.failed_at >= p_failed_before) IS NOT TRUE
+                AND CASE WHEN l.state = 'R' AND l.attempts > 0 AND l.expired_leases > 0
+                    THEN l.expired_leases <= (SELECT {{p}}outbox_crashes_allowed(p_owner)) ELSE true END
+            ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
+        IF any_expired THEN
+            rows_at := '{}';
+        ELSIF cut_short THEN
+            rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
+        END IF;
+        taken := coalesce(cardinality(rows_at), 0);
+        IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
+            RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
+                expired_leases = CASE WHEN l.attempts > 0 THEN l.expired_leases END,
+                lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
+            WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+                l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, watched,
+                NULL::timestamptz, NULL::timestamptz, NULL::bigint, NULL::boolean,
+                NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean, NULL::timestamptz;
+            probe_end := lease_end;
+        END IF;
+        left_over := left_over - taken;
+        -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
+        tenant_id := t;
+        more_due := taken = share OR cut_short IS TRUE;
+        due_from := nullif(CASE WHEN share = 0 OR cut_short THEN lowest WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
+            ELSE greatest(lowest, begun - slack) END, '-infinity');
+        leased_from := greatest(lowest_leased, least(oldest_lease, lease_end));
+        RETURN NEXT;
+    END LOOP;
+    IF allowed = 1 AND probe_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, probe_end); END IF;
+    tenant_id := NULL;
+    due_from := NULL;
+    leased_from := NULL;
+    taken := NULL;
+    more_due := NULL;
+    IF any_expired THEN
+        kind := 'expired';
+        RETURN NEXT;
+    END IF;
+    IF any_state OR (visits = 0 AND left_over = 0) THEN
+        begun := clock_timestamp();
+        any_throttled := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun
+            AND EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
+    END IF;
+    kind := 'summary';
+    next_after := t;
+    gate := CASE allowed WHEN 0 THEN 'shut' WHEN 1 THEN 'probe' ELSE 'free' END;
+    server_started_at := pg_postmaster_start_time();
+    destination_failing := failing;
+    outage_since := open_since;
+    RETURN NEXT;
 END
 $$;

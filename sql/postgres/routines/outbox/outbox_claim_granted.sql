@@ -1,10 +1,10 @@
 -- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects with the members read below.
 -- A tenant first gives lanes that were never tried, then up to `retries` others in the order of their due times. A probe reserves one lane for those, and
 -- takes a lane out of its backoff if the breaker is open and nothing is due. It leaves a lane that rests after crashes.
--- The other parameters and the result are those of outbox_claim_lanes, without the tenants' rows.
+-- The other parameters and the result are those of outbox_claim, without the tenants' rows.
 -- Locks: the tenants' breakers in order, then lanes, skipping locked ones. Index: outbox_lane_due, at most 1,024 entries from each end of a tenant's due lanes.
-CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint,
-    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_probe_ms bigint, p_ends_expired boolean)
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamptz,
+    p_started timestamptz, p_max_in_flight bigint, p_grants jsonb, p_probe_ms bigint)
     RETURNS TABLE (kind text, tenant_id text,
         aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
         place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -23,7 +23,6 @@ DECLARE
     share bigint;
     untried bigint;
     rows_at tid[];
-    expired_at tid[];
 BEGIN
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
@@ -35,11 +34,9 @@ BEGIN
         EXIT WHEN left_over = 0;
         begun := clock_timestamp();
         -- Before the tenant's probe is used up.
-        expired_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
-            WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at <= begun FOR UPDATE SKIP LOCKED);
-        IF expired_at <> '{}' AND p_ends_expired THEN
-            PERFORM {{p}}outbox_count_crashes(expired_at, NULL, NULL, NULL);
-        ELSIF expired_at <> '{}' THEN
+        PERFORM FROM {{p}}outbox_lane l
+        WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at <= begun FOR UPDATE SKIP LOCKED;
+        IF FOUND THEN
             kind := 'expired';
             RETURN NEXT;
             EXIT;
@@ -101,9 +98,10 @@ BEGIN
 END
 $$;
 
--- This overload serves the workers of 0.6.0 and earlier.
+-- The same for the workers of 0.7.0, which always pass false for p_ends_expired.
+-- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint,
-    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_probe_ms bigint)
+    p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_probe_ms bigint, p_ends_expired boolean)
     RETURNS TABLE (kind text, tenant_id text,
         aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
         place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -111,7 +109,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_o
         next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 BEGIN
-    RETURN QUERY SELECT * FROM {{p}}outbox_claim_granted(p_destination, p_owner, p_grants, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight,
-        p_probe_ms, true);
+    RETURN QUERY SELECT * FROM {{p}}outbox_claim_granted(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight, p_grants,
+        p_probe_ms);
 END
 $$;

@@ -6,7 +6,6 @@
 -- Kubernetes, and the 10 minutes after which that delay is forgotten. At p_crashes_max a lane is due at once again,
 -- because the next claim only makes it a dead letter.
 --
--- The claims of 0.6.0 and earlier know no limits, and pass NULL: no lane rests, and no destination is paused.
 -- The caller has locked the lanes and set the search path. Further locks: as outbox_space_crashes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_count_crashes(p_rows tid[], p_backoff_ms bigint, p_backoff_max_ms bigint,
     p_crashes_max bigint) RETURNS tid[] LANGUAGE plpgsql AS $$
@@ -32,9 +31,7 @@ BEGIN
     SELECT array_agg(c.row_at), array_agg(DISTINCT c.destination) FILTER (WHERE c.expired_leases > 1)
     INTO rows_at, crashed_again
     FROM counted c;
-    PERFORM {{p}}outbox_space_crashes(d, p_backoff_ms, p_backoff_max_ms)
-    FROM unnest(crashed_again) d
-    WHERE p_backoff_ms IS NOT NULL;
+    PERFORM {{p}}outbox_space_crashes(d, p_backoff_ms, p_backoff_max_ms) FROM unnest(crashed_again) d;
     RETURN coalesce(rows_at, '{}');
 END
 $$;

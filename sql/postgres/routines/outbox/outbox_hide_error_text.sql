@@ -1,5 +1,5 @@
 -- Trigger that hides the error texts which may quote a payload.
--- Triggers also cover the workers of earlier releases. That of the lanes runs after the update, since one before it would lock every claimed row twice.
+-- The trigger of the lanes runs after the update, since one before it would lock every claimed row twice.
 CREATE OR REPLACE FUNCTION {{p}}outbox_hide_error_text() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
     SET jit = off AS $$
 DECLARE

@@ -1,5 +1,5 @@
 -- A lease that a save took, with its lane's head, as a JSON object that only the relay reads (src/store/postgres/outbox/saved_lane.c).
--- Relays of earlier releases read it too, so members may only be added. Times are microseconds since 1970. A payload of more than p_bytes is null.
+-- Relays of the previous release read it too, so members may only be added. Times are microseconds since 1970. A payload of more than p_bytes is null.
 -- No locks. Indexes: those of outbox_fetch. The caller has set the search path and the planner's settings.
 CREATE OR REPLACE FUNCTION {{p}}outbox_lease_report(p_destination smallint, p_tenant text, p_aggregate bigint, p_type text, p_key text, p_head bigint,
     p_token bigint, p_until timestamptz, p_place tid, p_is_free boolean, p_bytes bigint) RETURNS text

@@ -15,11 +15,3 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_only_refused(p_destination text, p_messag
             FROM {{p}}outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (m.aggregate_id, m.aggregate_sequence, l.destination))
         AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.action = 'trilha.outbox-message.resent' OFFSET 0)
 $$;
-
--- The same among all dead letters of the destination, for 0.6.0 and earlier.
-CREATE OR REPLACE FUNCTION {{p}}outbox_only_refused(p_destination text) RETURNS SETOF uuid
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
-    SELECT {{p}}outbox_only_refused(p_destination, (
-        SELECT jsonb_agg((SELECT m.message_id FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence = l.head_sequence))
-        FROM {{p}}outbox_lane l WHERE l.destination = (SELECT {{p}}outbox_destination_number(p_destination)) AND l.state = 'X'))
-$$;

@@ -4,5 +4,5 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_renew(p_destination smallint, p_tenant te
     RETURNS timestamptz LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
     UPDATE {{p}}outbox_lane SET due_at = clock_timestamp() + p_lease_ms * interval '1 ms'
     WHERE destination = p_destination AND tenant_id = p_tenant AND due_at = p_due AND aggregate_id = p_aggregate AND lease_token = p_token
-        AND state <> 'X' AND state <> 'R' RETURNING due_at -- not = 'L': see outbox_settle
+        AND state <> 'X' AND state <> 'R' RETURNING due_at -- not = 'L': see outbox_settle_lanes
 $$;

@@ -107,13 +107,6 @@ BEGIN
         WHERE p_nexts[x.place] > x.head
         ON CONFLICT DO NOTHING;
     END;
-    IF p_messages IS NULL AND FOUND THEN -- a worker of 0.1.0 delivered something, and does not close the breaker itself
-        UPDATE {{p}}outbox_breaker b
-        SET version = b.version + 1, failing_since = NULL, failures = 0, lanes = 0, opened_at = NULL, probes = 0,
-            probe_at = NULL, retry_at = NULL, requested = false
-        WHERE b.destination = p_destination AND b.failing_since IS NOT NULL
-            AND (b.retry_at > clock_timestamp()) IS NOT TRUE;
-    END IF;
 
     IF 'drained' = ANY (p_outcomes) THEN
         SELECT array_agg(x.place), array_agg(x.row_at), array_agg(a.row_at), array_agg(a.last_sequence),

@@ -1,4 +1,4 @@
-/* store/postgres/outbox/claim: calls outbox_claim_lanes or outbox_claim_granted, and decodes their rows. */
+/* store/postgres/outbox/claim: calls outbox_claim or outbox_claim_granted, and decodes their rows. */
 #include "base/assert.h"
 #include "base/error.h"
 #include "store/postgres/outbox/outbox.h"
@@ -131,8 +131,7 @@ static trilha_status call_claim(trilha_pg_outbox *o, const trilha_claim *claim, 
   add_limit(&p, claim->max_in_flight);
   if (claim->grant_count == 0) {
     add_round(&p, claim);
-    return trilha_pg_outbox_call_either(o, trilha_pg_outbox_call_often, trilha_sql_postgres_outbox_claim,
-                                        trilha_sql_postgres_outbox_claim_before, &p, ret_result, err);
+    return trilha_pg_outbox_call_often(o, trilha_sql_postgres_outbox_claim, &p, ret_result, err);
   }
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
@@ -141,8 +140,7 @@ static trilha_status call_claim(trilha_pg_outbox *o, const trilha_claim *claim, 
   if (status != TRILHA_OK) return status;
   trilha_pg_add_jsonb(&p, trilha_buffer_text(&json));
   trilha_pg_add_i64(&p, claim->probe_ms);
-  return trilha_pg_outbox_call_either(o, trilha_pg_outbox_call, trilha_sql_postgres_outbox_claim_throttled,
-                                      trilha_sql_postgres_outbox_claim_throttled_before, &p, ret_result, err);
+  return trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_claim_throttled, &p, ret_result, err);
 }
 
 trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,

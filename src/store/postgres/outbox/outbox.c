@@ -67,8 +67,7 @@ static trilha_status run_often(trilha_pg_outbox *o, const trilha_pg_step *step, 
 }
 
 static bool renews(const char *query) {
-  return query == trilha_sql_postgres_outbox_renew || query == trilha_sql_postgres_outbox_worker_beat ||
-         query == trilha_sql_postgres_outbox_worker_beat_before;
+  return query == trilha_sql_postgres_outbox_renew || query == trilha_sql_postgres_outbox_worker_beat;
 }
 
 /* Before the first statement, since opening does not connect. The check is itself a call. */
@@ -110,21 +109,6 @@ trilha_status trilha_pg_outbox_call(trilha_pg_outbox *o, const char *query, cons
 trilha_status trilha_pg_outbox_call_often(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
                                           PGresult **ret_result, trilha_error *err) {
   return call(o, query, true, p, ret_result, err);
-}
-
-trilha_status trilha_pg_outbox_call_either(trilha_pg_outbox *o, trilha_pg_outbox_caller caller, const char *query,
-                                           const char *before_upgrade, const trilha_pg_parameters *p,
-                                           PGresult **ret_result, trilha_error *err) {
-  enum { UPGRADE_POLL_MS = 60000 };
-  if (!trilha_deadline_passed(o->outdated_until)) return caller(o, before_upgrade, p, ret_result, err);
-  trilha_error own = {0};
-  trilha_status status = caller(o, query, p, ret_result, &own);
-  if (status == TRILHA_OK) return TRILHA_OK;
-  if (strcmp(own.code, "OUTBOX_NOT_INSTALLED") != 0) return trilha_error_copy(err, &own);
-  trilha_pg_clear(ret_result);
-  status = caller(o, before_upgrade, p, ret_result, err);
-  if (status == TRILHA_OK) o->outdated_until = trilha_deadline_in_ms(UPGRADE_POLL_MS);
-  return status;
 }
 
 static void close_outbox(trilha_outbox_store *store) {
@@ -196,7 +180,6 @@ static const trilha_outbox_operations operations = {.texts_are_utf8 = true, /* a
                                                     .settle = trilha_pg_outbox_settle,
                                                     .breakers = trilha_pg_outbox_breakers,
                                                     .breakers_read = trilha_pg_outbox_breakers_read,
-                                                    .settle_with_breakers = trilha_pg_outbox_settle_with_breakers,
                                                     .throttled_tenants = trilha_pg_outbox_throttled_tenants,
                                                     .hint = trilha_pg_outbox_hint,
                                                     .watch = trilha_pg_outbox_watch,

@@ -10,12 +10,10 @@ typedef struct trilha_pg_outbox {
   trilha_outbox_store port; /* first */
   trilha_pg_store *s;       /* connections */
   int64_t timeout_ms;       /* of one call */
-  bool before_quotas;       /* installed by a version whose workers told no quota: those of this one do not either */
   pid_t pid;                /* a child after fork() is refused: the connections are its parent's */
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE]; /* "schema". */
   atomic_bool release_checked;
-  trilha_deadline outdated_until; /* of trilha_pg_outbox_call_either() */
 } trilha_pg_outbox;
 
 static inline trilha_pg_outbox *trilha_pg_outbox_of(trilha_outbox_store *store) {
@@ -31,13 +29,6 @@ trilha_status trilha_pg_outbox_call(trilha_pg_outbox *o, const char *query, cons
  * settings and COMMIT: in a steady flow a batch is a lane or two, and each message waits for all of that. */
 trilha_status trilha_pg_outbox_call_often(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
                                           PGresult **ret_result, trilha_error *err) TRILHA_MUST_USE;
-typedef trilha_status (*trilha_pg_outbox_caller)(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
-                                                 PGresult **ret_result, trilha_error *err);
-/* For a worker's thread. Runs `query`, or `before_upgrade` if the outbox lacks its routine: an application that is
- * deployed before its migration must keep delivering. It looks for the upgrade once a minute. */
-trilha_status trilha_pg_outbox_call_either(trilha_pg_outbox *o, trilha_pg_outbox_caller caller, const char *query,
-                                           const char *before_upgrade, const trilha_pg_parameters *p,
-                                           PGresult **ret_result, trilha_error *err) TRILHA_MUST_USE;
 /* Where the schema has no outbox, that instead of PostgreSQL's words. Returns the status that is then right. */
 trilha_status trilha_pg_outbox_explain(trilha_status status, const char *schema, trilha_error *err);
 
@@ -75,11 +66,9 @@ trilha_status trilha_pg_outbox_read_saved_lane(trilha_outbox_store *store, trilh
                                                trilha_error *err);
 trilha_status trilha_pg_outbox_renew(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,
                                      int64_t lease_ms, trilha_error *err);
-trilha_status trilha_pg_outbox_settle_with_breakers(trilha_outbox_store *store, trilha_text destination,
-                                                    trilha_lane_outcome *outcomes, size_t count,
-                                                    trilha_breaker_set *set, trilha_error *err);
 trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text destination,
-                                      trilha_lane_outcome *outcomes, size_t count, trilha_error *err);
+                                      trilha_lane_outcome *outcomes, size_t count, trilha_breaker_set *set,
+                                      trilha_error *err);
 
 /* outbox_hints.c */
 trilha_status trilha_pg_outbox_hint(trilha_outbox_store *store, trilha_error *err);

@@ -206,21 +206,15 @@ static trilha_status call_with_breakers(trilha_pg_outbox *o, trilha_pg_parameter
   trilha_status status = trilha_buffer_check(&json, err);
   if (status != TRILHA_OK) return status;
   trilha_pg_add_jsonb(p, trilha_buffer_text(&json));
-  status = trilha_pg_outbox_call_either(o, trilha_pg_outbox_call, trilha_sql_postgres_outbox_settle_with_breakers,
-                                        trilha_sql_postgres_outbox_settle_with_breakers_before, p, ret_result, err);
+  status = trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_settle_with_breakers, p, ret_result, err);
   set->stored = status == TRILHA_OK && PQntuples(*ret_result) > 0;
   set->revived = set->stored ? trilha_pg_get_i64(*ret_result, 0, 1) : 0;
   return status;
 }
 
 trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text destination,
-                                      trilha_lane_outcome *outcomes, size_t count, trilha_error *err) {
-  return trilha_pg_outbox_settle_with_breakers(store, destination, outcomes, count, NULL, err);
-}
-
-trilha_status trilha_pg_outbox_settle_with_breakers(trilha_outbox_store *store, trilha_text destination,
-                                                    trilha_lane_outcome *outcomes, size_t count,
-                                                    trilha_breaker_set *set, trilha_error *err) {
+                                      trilha_lane_outcome *outcomes, size_t count, trilha_breaker_set *set,
+                                      trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   trilha_pg_parameters_init(&p);
@@ -242,11 +236,10 @@ trilha_status trilha_pg_outbox_settle_with_breakers(trilha_outbox_store *store, 
   add_errors(&p, outcomes, count);
   add_last_messages(&p, outcomes, count);
   add_causes(&p, outcomes, count);
-  trilha_status status = set != NULL
-                             ? call_with_breakers(trilha_pg_outbox_of(store), &p, set, &r, err)
-                             : trilha_pg_outbox_call_either(trilha_pg_outbox_of(store), trilha_pg_outbox_call_often,
-                                                            trilha_sql_postgres_outbox_settle,
-                                                            trilha_sql_postgres_outbox_settle_before, &p, &r, err);
+  trilha_pg_outbox *o = trilha_pg_outbox_of(store);
+  const trilha_status status = set != NULL
+                                   ? call_with_breakers(o, &p, set, &r, err)
+                                   : trilha_pg_outbox_call_often(o, trilha_sql_postgres_outbox_settle, &p, &r, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     outcomes[i].settled = (int)i < PQntuples(r) && trilha_pg_get_bool(r, (int)i, 0);
   return status;

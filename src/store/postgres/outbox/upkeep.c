@@ -1,7 +1,6 @@
 /* store/postgres/outbox/upkeep: who delivers, what the inbox holds, and purging. The rules are in sql/postgres/outbox.
  */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/error.h"
 #include "base/uuid.h"
@@ -131,9 +130,8 @@ static void add_counts(trilha_pg_parameters *p, const trilha_relay_counts *count
   trilha_pg_add_i64(p, counts->leases_lost);
 }
 
-static trilha_status say_beat(trilha_outbox_store *store, const trilha_worker_beat *beat, bool *ret_drain,
-                              trilha_error *err) {
-  bool before = trilha_pg_outbox_of(store)->before_quotas;
+trilha_status trilha_pg_outbox_worker_beat(trilha_outbox_store *store, const trilha_worker_beat *beat, bool *ret_drain,
+                                           trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   trilha_pg_parameters_init(&p);
@@ -143,25 +141,10 @@ static trilha_status say_beat(trilha_outbox_store *store, const trilha_worker_be
   trilha_pg_add_i64(&p, beat->expected_ms);
   add_counts(&p, &beat->since);
   trilha_pg_add_text(&p, beat->holds);
-  if (!before) trilha_pg_add_i64(&p, beat->tenant_quota);
-  if (!before) trilha_pg_add_i64(&p, beat->quota_per_thread);
-  trilha_status status =
-      call(store, before ? trilha_sql_postgres_outbox_worker_beat_before : trilha_sql_postgres_outbox_worker_beat, &p,
-           &r, err);
+  trilha_pg_add_i64(&p, beat->tenant_quota);
+  trilha_pg_add_i64(&p, beat->quota_per_thread);
+  trilha_status status = call(store, trilha_sql_postgres_outbox_worker_beat, &p, &r, err);
   if (status == TRILHA_OK) *ret_drain = trilha_pg_get_bool(r, 0, 0);
-  return status;
-}
-
-trilha_status trilha_pg_outbox_worker_beat(trilha_outbox_store *store, const trilha_worker_beat *beat, bool *ret_drain,
-                                           trilha_error *err) {
-  trilha_pg_outbox *o = trilha_pg_outbox_of(store);
-  trilha_error first = {0};
-  trilha_status status = say_beat(store, beat, ret_drain, &first);
-  if (status == TRILHA_OK || o->before_quotas || strcmp(first.code, "OUTBOX_NOT_INSTALLED") != 0)
-    return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &first);
-  o->before_quotas = true;
-  status = say_beat(store, beat, ret_drain, err);
-  o->before_quotas = status == TRILHA_OK;
   return status;
 }
 

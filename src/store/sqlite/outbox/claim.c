@@ -189,7 +189,7 @@ static trilha_status claim_granted(claiming *k, const trilha_throttled_tenant *g
   return status;
 }
 
-/* Tenants take turns, as on PostgreSQL: see outbox_claim_lanes in sql/postgres/routines. */
+/* Tenants take turns, as on PostgreSQL: see outbox_claim in sql/postgres/routines. */
 static trilha_status claim_round(claiming *k, trilha_text *ret_after, trilha_error *err) {
   const int64_t visits_max = k->any_state && k->claim->lanes < 128 ? 256 : 2 * k->claim->lanes;
   bool wrapped = k->claim->after.size == 0;

@@ -290,13 +290,8 @@ static void bind_position(sqlite3_stmt *statement, int first, const trilha_inbox
 static trilha_status classify_unknown(inbox *i, trilha_inbox_outcome *ret_outcome, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *find = NULL;
   bool purged = false;
-  trilha_error own = {0};
-  trilha_status status = prepare(i, trilha_sql_sqlite_outbox_inbox_was_purged, &find, &own);
-  if (status != TRILHA_OK && strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) {
-    *ret_outcome = TRILHA_INBOX_DUPLICATE; /* not upgraded yet, so purges are not recorded */
-    return TRILHA_OK;
-  }
-  if (status != TRILHA_OK) return trilha_error_copy(err, &own);
+  trilha_status status = prepare(i, trilha_sql_sqlite_outbox_inbox_was_purged, &find, err);
+  if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(find, 3, trilha_text_of(i->id));
   bind_position(find, 4, i->m);
   status = trilha_sqlite_step(&i->c, find, &purged, err);
@@ -306,16 +301,11 @@ static trilha_status classify_unknown(inbox *i, trilha_inbox_outcome *ret_outcom
 
 static trilha_status put(inbox *i, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *insert = NULL;
-  trilha_error own = {0};
-  bool ordered = i->m->aggregate_type.data != NULL;
-  trilha_status status = ordered ? prepare(i, trilha_sql_sqlite_outbox_inbox_put_ordered, &insert, &own) : TRILHA_OK;
-  if (insert != NULL)
-    bind_position(insert, 6, i->m);
-  else if (!ordered || strstr(sqlite3_errmsg(i->c.db), "no column named") != NULL) /* not upgraded yet */
-    status = prepare(i, trilha_sql_sqlite_outbox_inbox_put, &insert, err);
-  else
-    trilha_error_copy(err, &own);
+  const bool ordered = i->m->aggregate_type.data != NULL;
+  const char *query = ordered ? trilha_sql_sqlite_outbox_inbox_put_ordered : trilha_sql_sqlite_outbox_inbox_put;
+  const trilha_status status = prepare(i, query, &insert, err);
   if (status != TRILHA_OK) return status;
+  if (ordered) bind_position(insert, 6, i->m);
   trilha_sqlite_bind(insert, 3, trilha_text_of(i->id));
   trilha_sqlite_bind(insert, 4, trilha_text_of(i->digest));
   sqlite3_bind_int64(insert, 5, trilha_clock_wall_us());

@@ -21,8 +21,7 @@ static trilha_status read_book(trilha_sqlite_connection *c, const char *prefix, 
   return status == TRILHA_OK ? trilha_sqlite_compare_migrations(c, list, &found, err) : status;
 }
 
-trilha_status trilha_sqlite_outbox_run_script(trilha_sqlite_connection *c, const char *prefix, const char *sql,
-                                              trilha_error *err) {
+static trilha_status run_script(trilha_sqlite_connection *c, const char *prefix, const char *sql, trilha_error *err) {
   TRILHA_BUFFER_SCOPED text;
   trilha_buffer_init(&text, 0);
   trilha_outbox_sql(&text, sql, prefix);
@@ -35,7 +34,7 @@ trilha_status trilha_sqlite_outbox_run_script(trilha_sqlite_connection *c, const
 static trilha_status apply(trilha_sqlite_connection *c, const char *prefix, int i, trilha_error *err) {
   const trilha_sql_migration *migration = &trilha_sql_sqlite_outbox_migrations[i];
   TRILHA_SQLITE_SCOPED *record = NULL;
-  trilha_status status = trilha_sqlite_outbox_run_script(c, prefix, migration->sql, err);
+  trilha_status status = run_script(c, prefix, migration->sql, err);
   if (status == TRILHA_OK)
     status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_record, &record, err);
   if (status == TRILHA_OK) {
@@ -52,8 +51,7 @@ static trilha_status install_in(trilha_sqlite_connection *c, const char *prefix,
                                 trilha_error *err) {
   bool any = false;
   trilha_status status = read_book(c, prefix, present, &any, err);
-  if (status == TRILHA_OK && !any)
-    status = trilha_sqlite_outbox_run_script(c, prefix, trilha_sql_sqlite_outbox_book, err);
+  if (status == TRILHA_OK && !any) status = run_script(c, prefix, trilha_sql_sqlite_outbox_book, err);
   for (int i = 0; i < MIGRATIONS && status == TRILHA_OK; i++)
     if (!present[i]) status = apply(c, prefix, i, err);
   return status;

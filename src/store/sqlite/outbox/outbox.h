@@ -104,11 +104,9 @@ trilha_status trilha_sqlite_outbox_fetch(trilha_outbox_store *store, trilha_text
                                          trilha_error *err);
 trilha_status trilha_sqlite_outbox_renew(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,
                                          int64_t lease_ms, trilha_error *err);
-trilha_status trilha_sqlite_outbox_settle_with_breakers(trilha_outbox_store *store, trilha_text destination,
-                                                        trilha_lane_outcome *outcomes, size_t count,
-                                                        trilha_breaker_set *set, trilha_error *err);
 trilha_status trilha_sqlite_outbox_settle(trilha_outbox_store *store, trilha_text destination,
-                                          trilha_lane_outcome *outcomes, size_t count, trilha_error *err);
+                                          trilha_lane_outcome *outcomes, size_t count, trilha_breaker_set *set,
+                                          trilha_error *err);
 /* outbox_install.c */
 trilha_status trilha_sqlite_outbox_install(trilha_outbox_store *store, bool dry_run, trilha_migration_report report,
                                            void *user, trilha_error *err);
@@ -220,8 +218,5 @@ trilha_status trilha_sqlite_outbox_purge_inbox(trilha_outbox_store *store, trilh
 
 /* Copies `own`, the error of the statement that just failed, unless a trigger raised "CODE: text". */
 trilha_status trilha_sqlite_outbox_explain(trilha_sqlite_connection *c, trilha_error *own, trilha_error *err);
-/* Runs statements that change the schema, in the open write transaction. */
-trilha_status trilha_sqlite_outbox_run_script(trilha_sqlite_connection *c, const char *prefix, const char *sql,
-                                              trilha_error *err);
 
 #endif

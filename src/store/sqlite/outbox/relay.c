@@ -243,20 +243,8 @@ static trilha_status note_attempt(trilha_sqlite_connection *c, const char *prefi
   sqlite3_bind_int64(add, 5, now_us);
   trilha_sqlite_bind(add, 6, outcome->code);
   trilha_sqlite_bind(add, 7, outcome->text);
+  for (int i = 0; i < TRILHA_CAUSE_COLUMNS; i++) trilha_sqlite_bind(add, 8 + i, trilha_cause_column(outcome->cause, i));
   return trilha_sqlite_outbox_run(c, add, NULL, err);
-}
-
-static trilha_status note_cause(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
-                                const trilha_lane_outcome *outcome, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *set = NULL;
-  trilha_error own = {0};
-  if (trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_attempt_set_cause, &set, &own) != TRILHA_OK)
-    return trilha_outbox_lacks_causes(&own) ? TRILHA_OK : trilha_error_copy(err, &own);
-  sqlite3_bind_int64(set, 1, destination);
-  sqlite3_bind_int64(set, 2, outcome->lease->aggregate_id);
-  sqlite3_bind_int64(set, 3, outcome->next_sequence);
-  for (int i = 0; i < TRILHA_CAUSE_COLUMNS; i++) trilha_sqlite_bind(set, 4 + i, trilha_cause_column(outcome->cause, i));
-  return trilha_sqlite_outbox_run(c, set, NULL, err);
 }
 
 static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix, int64_t destination, int64_t now_us,
@@ -289,20 +277,13 @@ static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix,
   else
     sqlite3_bind_null(settle, 10);
   status = trilha_sqlite_outbox_run(c, settle, &changes, err);
-  if (status == TRILHA_OK && changes == 1 && failed && outcome->cause != NULL)
-    status = note_cause(c, prefix, destination, outcome, err);
   outcome->settled = status == TRILHA_OK && changes == 1;
   return status;
 }
 
 trilha_status trilha_sqlite_outbox_settle(trilha_outbox_store *store, trilha_text destination,
-                                          trilha_lane_outcome *outcomes, size_t count, trilha_error *err) {
-  return trilha_sqlite_outbox_settle_with_breakers(store, destination, outcomes, count, NULL, err);
-}
-
-trilha_status trilha_sqlite_outbox_settle_with_breakers(trilha_outbox_store *store, trilha_text destination,
-                                                        trilha_lane_outcome *outcomes, size_t count,
-                                                        trilha_breaker_set *set, trilha_error *err) {
+                                          trilha_lane_outcome *outcomes, size_t count, trilha_breaker_set *set,
+                                          trilha_error *err) {
   trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
   trilha_sqlite_connection *c = NULL;
   int64_t number = 0;

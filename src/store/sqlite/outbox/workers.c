@@ -41,15 +41,10 @@ static trilha_status add_counts(trilha_sqlite_connection *c, const char *prefix,
   return trilha_sqlite_outbox_run(c, add, NULL, err);
 }
 
-/* A file whose outbox a version before installed has no place for it, which is no failure. */
 static trilha_status say_quota(trilha_sqlite_connection *c, const char *prefix, const trilha_worker_beat *beat,
                                trilha_error *err) {
   TRILHA_SQLITE_SCOPED *quota = NULL;
   trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_worker_quota, &quota, err);
-  if (status == TRILHA_NOT_FOUND) {
-    trilha_error_clear(err);
-    return TRILHA_OK;
-  }
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(quota, 1, beat->worker);
   sqlite3_bind_int64(quota, 2, beat->tenant_quota);
