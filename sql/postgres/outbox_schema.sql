@@ -154,9 +154,6 @@ CREATE FUNCTION billing.outbox_breaker_forget_lane() RETURNS trigger
 CREATE FUNCTION billing.outbox_breaker_probe(p_destination text) RETURNS boolean
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_breaker_store(p_destination smallint, p_version bigint, p_failing_since timestamp with time zone, p_failures bigint, p_lanes bigint, p_opened_at timestamp with time zone, p_probes bigint, p_probe_at timestamp with time zone, p_retry_at timestamp with time zone, p_requested boolean, p_code text, p_text text, p_revive_since timestamp with time zone, p_wake boolean) RETURNS bigint
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_breakers() RETURNS TABLE(destination text, version bigint, failing_since timestamp with time zone, failures bigint, lanes bigint, opened_at timestamp with time zone, probes bigint, probe_at timestamp with time zone, retry_at timestamp with time zone, requested boolean, error_code text, error_text text, read_at timestamp with time zone)
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -184,23 +181,7 @@ CREATE FUNCTION billing.outbox_cancel_delayed_outcome(tenant_id text, delay_key 
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[] DEFAULT NULL::text[], p_since timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], p_leased_since timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], p_failed_before timestamp with time zone DEFAULT NULL::timestamp with time zone) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid)
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET plan_cache_mode TO 'force_generic_plan';
-CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_share bigint, p_share_tenants text[], p_shares bigint[]) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid, failing_since timestamp with time zone, expired_leases bigint, has_breaker boolean, outage_since timestamp with time zone, any_throttled boolean, error_code text)
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
-CREATE FUNCTION billing.outbox_claim_gate(p_destination smallint, p_started timestamp with time zone) RETURNS bigint
-    LANGUAGE plpgsql;
-CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_probe_ms bigint) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
-CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_probe_ms bigint, p_ends_expired boolean) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
+CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_after text, p_limit bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_share bigint, p_share_tenants text[], p_shares bigint[]) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -210,7 +191,19 @@ CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner tex
     SET enable_mergejoin TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_share bigint, p_share_tenants text[], p_shares bigint[]) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
+CREATE FUNCTION billing.outbox_claim_gate(p_destination smallint, p_started timestamp with time zone) RETURNS bigint
+    LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_grants jsonb, p_probe_ms bigint) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_probe_ms bigint, p_ends_expired boolean) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
@@ -218,22 +211,12 @@ CREATE FUNCTION billing.outbox_claim_lanes(p_destination smallint, p_owner text,
 CREATE FUNCTION billing.outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_share bigint, p_share_tenants text[], p_shares bigint[], p_ends_expired boolean) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET enable_sort TO 'off'
-    SET enable_hashjoin TO 'off'
-    SET enable_mergejoin TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_claim_probed(p_destination smallint, p_lease_end timestamp with time zone) RETURNS void
     LANGUAGE sql;
 CREATE FUNCTION billing.outbox_claim_room(p_destination smallint, p_max_in_flight bigint, p_throttled boolean) RETURNS bigint
     LANGUAGE plpgsql;
-CREATE FUNCTION billing.outbox_claim_throttled(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_probe_ms bigint) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid, failing_since timestamp with time zone, expired_leases bigint, has_breaker boolean, outage_since timestamp with time zone, any_throttled boolean, error_code text)
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_content(p_destination smallint, p_aggregate bigint, p_head bigint, p_sequence bigint, p_revision bigint, p_payload text, p_small bigint, p_bytes bigint) RETURNS text
     LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_copy_detach(p_dry_run boolean, p_user text, p_reason text, OUT messages bigint, OUT unsettled bigint) RETURNS record
@@ -351,15 +334,6 @@ CREATE TABLE billing.outbox_tenant_breaker (
 WITH (fillfactor='50');
 CREATE FUNCTION billing.outbox_failing_tenants() RETURNS SETOF billing.outbox_tenant_breaker
     LANGUAGE sql STABLE;
-CREATE FUNCTION billing.outbox_fetch(p_destination smallint, p_aggregates bigint[], p_heads bigint[], p_run bigint, p_bytes bigint) RETURNS TABLE(lane bigint, aggregate_sequence bigint, previous_sequence bigint, message_id uuid, company_id text, message_type text, version text, origin text, correlation_id uuid, causation_id uuid, traceparent text, occurred_at timestamp with time zone, payload text, revision bigint, guarded boolean, held_by text, created_at timestamp with time zone)
-    LANGUAGE plpgsql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET enable_hashjoin TO 'off'
-    SET enable_mergejoin TO 'off'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_fetch(p_destination smallint, p_aggregates bigint[], p_heads bigint[], p_run bigint, p_bytes bigint, p_tenants text[], p_types text[], p_keys text[], p_dues timestamp with time zone[], p_server timestamp with time zone) RETURNS TABLE(lane bigint, aggregate_sequence bigint, previous_sequence bigint, message_id uuid, company_id text, message_type text, version text, origin text, correlation_id uuid, causation_id uuid, traceparent text, occurred_at timestamp with time zone, payload text, revision bigint, guarded boolean, held_by text, created_at timestamp with time zone)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -601,10 +575,6 @@ CREATE FUNCTION billing.outbox_numbering(p_aggregates bigint[]) RETURNS bigint
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
-CREATE FUNCTION billing.outbox_only_refused(p_destination text) RETURNS SETOF uuid
-    LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_only_refused(p_destination text, p_messages jsonb) RETURNS SETOF uuid
     LANGUAGE sql STABLE SECURITY DEFINER
@@ -884,7 +854,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_lane_park(smallint, text, text, text, bigint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_breaker_forget_lane()', '', 'EXECUTE', ''),
     ('function', 'outbox_breakers()', 'relay,operator', 'EXECUTE', ''),
-    ('function', 'outbox_breaker_store(smallint, bigint, timestamptz, bigint, bigint, timestamptz, bigint, timestamptz, timestamptz, boolean, text, text, timestamptz, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breaker_probe(text)', 'operator', 'EXECUTE', ''),
     ('table', 'outbox_tenant_breaker', '', 'SELECT', ''),
     ('table', 'outbox_breaker_hold', '', 'SELECT', ''),
@@ -900,7 +869,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_claim_lanes(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[], boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint, boolean)', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_claim_throttled(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_claim_granted(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, jsonb, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_wake_failed_heads(text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_set_hung(text, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_throttled_tenants(smallint, bigint, boolean, timestamptz, timestamptz)', 'relay', 'EXECUTE', ''),
@@ -961,11 +930,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_destination_number(text)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_claim(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, text, bigint, text[], timestamptz[], timestamptz[], bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_fetch(smallint, bigint[], bigint[], bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_fetch(smallint, bigint[], bigint[], bigint, bigint, text[], text[], text[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_renew(smallint, text, timestamptz, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_settle(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], bigint[], bigint[], text[], text[])', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_settle(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], bigint[], bigint[], text[], text[], uuid[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_settle_lanes(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], text[], bigint[], text[], text[], uuid[], timestamptz, text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text, bigint)', 'relay', 'EXECUTE', ''),
@@ -1360,14 +1328,6 @@ CREATE FUNCTION billing.outbox_set_tenant_paused(p_tenant text, p_destination te
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_settle(p_destination smallint, p_places tid[], p_tenants text[], p_dues timestamp with time zone[], p_aggregates bigint[], p_tokens bigint[], p_nexts bigint[], p_drained bigint[], p_delays bigint[], p_codes text[], p_errors text[]) RETURNS TABLE(settled boolean)
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_settle(p_destination smallint, p_places tid[], p_tenants text[], p_dues timestamp with time zone[], p_aggregates bigint[], p_tokens bigint[], p_nexts bigint[], p_drained bigint[], p_delays bigint[], p_codes text[], p_errors text[], p_messages uuid[], p_server timestamp with time zone) RETURNS TABLE(settled boolean)
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_settle_lanes(p_destination smallint, p_places tid[], p_tenants text[], p_dues timestamp with time zone[], p_aggregates bigint[], p_tokens bigint[], p_nexts bigint[], p_outcomes text[], p_delays bigint[], p_codes text[], p_errors text[], p_messages uuid[], p_server timestamp with time zone, p_causes text[] DEFAULT NULL::text[]) RETURNS TABLE(settled boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1524,9 +1484,6 @@ CREATE FUNCTION billing.outbox_watcher_answers(p_questions integer[], p_kinds te
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_withdrawal_check() RETURNS trigger
     LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_worker_beat(p_worker text, p_destinations text, p_threads bigint, p_expected_ms bigint, p_sent bigint, p_failed bigint, p_dead_letters bigint, p_fenced bigint, p_holds text) RETURNS boolean
-    LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_worker_beat(p_worker text, p_destinations text, p_threads bigint, p_expected_ms bigint, p_sent bigint, p_failed bigint, p_dead_letters bigint, p_fenced bigint, p_holds text, p_quota bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
