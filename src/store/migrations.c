@@ -62,19 +62,49 @@ trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha
                           needed[0], needed[1], needed[2]);
 }
 
-static trilha_status check_mark(void *user, const trilha_sql_needed_release_row *row, trilha_error *err) {
+static trilha_status keep_mark(void *mark, const trilha_sql_needed_release_row *row, trilha_error *err) {
+  snprintf(mark, TRILHA_MIGRATION_NAME_SIZE, "%.*s", (int)row->migration.size, row->migration.data);
+  return TRILHA_OK;
+}
+
+/* A mark is the last migration of its release, so the newest one says which releases may use the outbox. */
+static trilha_status read_version(trilha_outbox_store *store, trilha_error *err) {
   trilha_migrations m = {.outbox = true};
-  (void)user;
-  snprintf(m.newer, sizeof m.newer, "%.*s", (int)row->migration.size, row->migration.data);
-  return trilha_migrations_check_release(&m, err);
+  const trilha_statement_call call = trilha_sql_needed_release(keep_mark, m.newer);
+  atomic_store(&store->version, TRILHA_OUTBOX_UNKNOWN); /* on PostgreSQL the statement would otherwise check again */
+  trilha_status status = store->op->statements->on_outbox(store, &call, err);
+  if (status == TRILHA_OK) status = trilha_migrations_check_release(&m, err);
+  if (status == TRILHA_DENIED && strcmp(err->sqlstate, "42501") == 0) {
+    atomic_store(&store->version, TRILHA_OUTBOX_USABLE);
+    return TRILHA_OK;
+  }
+  if (status == TRILHA_OK)
+    atomic_store(&store->version,
+                 strcmp(m.newer, store->last_migration) < 0 ? TRILHA_OUTBOX_OUTDATED : TRILHA_OUTBOX_USABLE);
+  else if (status != TRILHA_NOT_FOUND)
+    atomic_store(&store->version, TRILHA_OUTBOX_UNREAD);
+  return status;
 }
 
 trilha_status trilha_migrations_check_outbox(trilha_outbox_store *store, trilha_error *err) {
+  if (atomic_load(&store->version) != TRILHA_OUTBOX_UNREAD) return TRILHA_OK;
   trilha_error own = {0};
-  const trilha_statement_call call = trilha_sql_needed_release(check_mark, NULL);
-  const trilha_status status = store->op->statements->on_outbox(store, &call, &own);
+  const trilha_status status = read_version(store, &own);
   if (status == TRILHA_OK || status == TRILHA_NOT_FOUND || status == TRILHA_DENIED) return TRILHA_OK;
   return trilha_error_copy(err, &own);
+}
+
+trilha_status trilha_migrations_require_outbox(trilha_outbox_store *store, trilha_error *err) {
+  if (atomic_load(&store->version) == TRILHA_OUTBOX_USABLE) return TRILHA_OK;
+  trilha_error own = {0};
+  if (read_version(store, &own) != TRILHA_OK) return trilha_error_copy(err, &own);
+  return atomic_load(&store->version) == TRILHA_OUTBOX_USABLE ? TRILHA_OK : trilha_migrations_outdated(store, err);
+}
+
+trilha_status trilha_migrations_outdated(const trilha_outbox_store *store, trilha_error *err) {
+  return trilha_error_set(err, TRILHA_UNSUPPORTED, "OUTBOX_OUTDATED",
+                          "the outbox lacks migrations of Trilha " TRILHA_VERSION ": run `trilha outbox install%s%s`",
+                          store->schema == NULL ? "" : " --schema ", store->schema == NULL ? "" : store->schema);
 }
 
 const char *trilha_migrations_first_pending(const trilha_migrations *m) {

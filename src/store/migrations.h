@@ -30,9 +30,15 @@ trilha_status trilha_migrations_add(trilha_migrations *m, trilha_text name, tril
 /* Call it after the last row. Returns UNSUPPORTED (STORE_NEWER or OUTBOX_NEWER) if the database needs a later release.
  */
 trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha_error *err) TRILHA_MUST_USE;
-/* The same for whoever uses an outbox and does not install it. An outbox that is missing, or whose migrations the role
- * may not read, passes: the next statement reports what is wrong. */
+/* The same for whoever uses an outbox and does not install it; it reads once for each handle. An outbox that is missing
+ * or outdated, or whose migrations the role may not read, passes: the next statement reports what is wrong. */
 trilha_status trilha_migrations_check_outbox(trilha_outbox_store *store, trilha_error *err) TRILHA_MUST_USE;
+/* Before relay or repair work. It also refuses an outbox that is missing, or outdated: UNSUPPORTED (OUTBOX_OUTDATED).
+ * It reads at every call until it has passed, and never after. A role that may not read the migrations passes: it has
+ * neither duty, and its next statement says so. */
+trilha_status trilha_migrations_require_outbox(trilha_outbox_store *store, trilha_error *err) TRILHA_MUST_USE;
+/* Sets UNSUPPORTED (OUTBOX_OUTDATED). */
+trilha_status trilha_migrations_outdated(const trilha_outbox_store *store, trilha_error *err);
 /* The name of the first migration that the database lacks, or NULL. */
 const char *trilha_migrations_first_pending(const trilha_migrations *m);
 

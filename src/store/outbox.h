@@ -7,6 +7,8 @@
 #ifndef TRILHA_STORE_OUTBOX_H
 #define TRILHA_STORE_OUTBOX_H
 
+#include <stdatomic.h>
+
 #include "base/cause.h"
 #include "base/sql.h"
 #include "store/breaker.h"
@@ -382,8 +384,19 @@ typedef struct trilha_outbox_operations {
   trilha_status (*purge_inbox)(trilha_outbox_store *store, trilha_purge_batch *batch, trilha_error *err);
 } trilha_outbox_operations;
 
+/* What a handle knows of its outbox's migrations. */
+typedef enum trilha_outbox_version {
+  TRILHA_OUTBOX_UNREAD,
+  TRILHA_OUTBOX_UNKNOWN, /* it is being read, or there is no outbox */
+  TRILHA_OUTBOX_OUTDATED,
+  TRILHA_OUTBOX_USABLE
+} trilha_outbox_version;
+
 struct trilha_outbox_store { /* first member of an adapter's own struct */
   const trilha_outbox_operations *op;
+  const char *schema;         /* its name; NULL on SQLite without a prefix */
+  const char *last_migration; /* the mark that ends this release's migrations */
+  atomic_int version;         /* a trilha_outbox_version, kept by store/migrations */
 };
 
 /* USAGE (SCHEMA_INVALID_NAME) unless ^[a-z][a-z0-9_]*$ of at most TRILHA_OUTBOX_SCHEMA_BYTES_MAX bytes and not the

@@ -1,4 +1,4 @@
-/* release: an application, compiled against the 0.1.0 headers, that uses only its own connection to $TRILHA_STORE.
+/* release: an application that uses only its own connection to $TRILHA_STORE.
  *
  * In one transaction it enqueues a message and offers five to the inbox. It prints the outcome of each call. */
 #include <libpq-fe.h>
@@ -84,7 +84,7 @@ int main(void) {
     offer(&c, 1, 0);
     offer(&c, 2, 1);
     offer(&c, 2, 1);
-    offer(&c, 3, 1); /* an unknown id at a sequence that was accepted: as after a purge */
+    offer(&c, 3, 1); /* an unknown id at a sequence that was accepted */
     offer(&c, 4, 3);
     ok = run(&c, "COMMIT");
   }

@@ -45,6 +45,8 @@ function outage(code) {
       return t('The database of this source is unavailable.', 'O banco de dados desta fonte está indisponível.');
     case 'OUTBOX_NOT_INSTALLED':
       return t('This source has no outbox yet.', 'Esta fonte ainda não tem outbox.');
+    case 'OUTBOX_OUTDATED':
+      return t('This outbox needs its migrations.', 'Este outbox precisa de suas migrações.');
     case 'STORE_READ_ONLY':
       return t('The database is read-only.', 'O banco de dados está somente para leitura.');
     case 'STORE_FULL':

@@ -258,7 +258,7 @@ const char *trilha_advice_fix_of_host(trilha_advice_host host, trilha_text code,
   if (trilha_text_is(code, "STORE_FILE_MISSING"))
     return portuguese ? "confira o caminho, ou execute `dotnet ef migrations add NAME` e aplique a migração"
                       : "check the path, or " MIGRATE;
-  if (!trilha_text_is(code, "OUTBOX_NOT_INSTALLED")) return NULL;
+  if (!trilha_text_is(code, "OUTBOX_NOT_INSTALLED") && !trilha_text_is(code, "OUTBOX_OUTDATED")) return NULL;
   return portuguese ? "execute `dotnet ef migrations add NAME` e aplique a migração" : MIGRATE;
 }
 

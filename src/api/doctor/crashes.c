@@ -72,7 +72,7 @@ static trilha_status report_event(void *user, const trilha_suspect *suspect) {
   return TRILHA_OK;
 }
 
-/* Errors are left to the other checks, which report a database that is unreachable or not upgraded. */
+/* Errors are left to the other checks, which report a database that is unreachable. */
 
 void trilha_doctor_crashed_messages(trilha_doctor *d) {
   (void)!trilha_inspect_suspects(NULL, d->outbox, report_message, d, NULL);

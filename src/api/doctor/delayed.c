@@ -7,8 +7,7 @@ void trilha_doctor_delayed(trilha_doctor *d) {
   trilha_delayed_counts counts = {0};
   trilha_error error = {0};
   if (trilha_outbox_delayed_count(d->outbox, &counts, &error) != TRILHA_OK) {
-    /* An outbox that is not upgraded has none, and the check of its version reports it. */
-    if (strcmp(error.code, "OUTBOX_NOT_INSTALLED") != 0) trilha_doctor_report_error(d, &error);
+    trilha_doctor_report_error(d, &error);
     return;
   }
   if (counts.overdue > counts.id_taken) {
@@ -19,9 +18,9 @@ void trilha_doctor_delayed(trilha_doctor *d) {
     if (d->unserved.size > 0 ||
         !(trilha_doctor_explain_by_blocker(d, (trilha_stall){0}) || trilha_doctor_explain_by_suspect(d)))
       trilha_doctor_evidence(d,
-                             "Run a worker of version 0.3.0 or later, finish the restore, or end the transaction that "
+                             "Run a worker, finish the restore, or end the transaction that "
                              "holds their aggregate",
-                             "Execute um worker da versão 0.3.0 ou posterior, conclua a restauração ou encerre a "
+                             "Execute um worker, conclua a restauração ou encerre a "
                              "transação que retém o agregado");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%lld delayed {message is|messages are} overdue",
                          "%lld {mensagem adiada está|mensagens adiadas estão} em atraso", late);

@@ -109,12 +109,11 @@ static trilha_status report_table(void *user, const char *table, int64_t rows, i
 
 void trilha_doctor_growth(trilha_doctor *d) {
   growth g = {d, {.purge = {.messages_ms = -1, .inbox_ms = -1}}};
-  trilha_error error = {0}, ignored = {0};
+  trilha_error error = {0};
   d->reported++; /* a line only for a table that grows */
   if (d->options->quick) return;
-  /* An outbox that is not upgraded cannot answer, and another check reports that. */
-  if (d->outbox != NULL)
-    ignored.status = trilha_retention_scheduled(d->outbox, SCHEDULE_VALID_MS, &g.scheduled, &ignored);
-  if (trilha_inspect_growth(d->log, d->outbox, report_table, &g, &error) != TRILHA_OK)
-    trilha_doctor_report_error(d, &error);
+  trilha_status status =
+      d->outbox == NULL ? TRILHA_OK : trilha_retention_scheduled(d->outbox, SCHEDULE_VALID_MS, &g.scheduled, &error);
+  if (status == TRILHA_OK) status = trilha_inspect_growth(d->log, d->outbox, report_table, &g, &error);
+  if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
 }

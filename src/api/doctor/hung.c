@@ -47,6 +47,6 @@ static trilha_status report_worker(void *user, const trilha_hung_worker *hung) {
 }
 
 void trilha_doctor_hung_workers(trilha_doctor *d) {
-  /* An outbox that is not upgraded cannot answer. Other checks report that, and any error of the database. */
+  /* Other checks report any error of the database. */
   (void)!trilha_inspect_hung_workers(d->outbox, report_worker, d, NULL);
 }

@@ -13,7 +13,7 @@ static void fix_by_installing(trilha_doctor *d) {
 
 static bool needs_installing(const trilha_error *error) {
   static const char *const codes[] = {"STORE_NOT_INITIALIZED", "STORE_OUTDATED", "OUTBOX_NOT_INSTALLED",
-                                      "STORE_FILE_MISSING"};
+                                      "OUTBOX_OUTDATED", "STORE_FILE_MISSING"};
   for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
     if (strcmp(error->code, codes[i]) == 0) return true;
   return false;
@@ -38,15 +38,10 @@ static bool outbox_is_current(trilha_doctor *d) {
   return (status == TRILHA_OK || status == TRILHA_DENIED) && pending == 0;
 }
 
-static trilha_status ignore_route(void *user, trilha_text pattern, trilha_text destination) {
-  return TRILHA_OK;
-}
-
-/* An outbox opens also when it is not installed. Any other failure is left to the check that meets it. */
+/* An outbox opens also when it is missing or outdated. Any other failure is left to the check that meets it. */
 static trilha_status check_installed(trilha_doctor *d, trilha_error *error) {
   trilha_error own = {0};
-  if (trilha_outbox_routes(d->outbox, ignore_route, NULL, &own) == TRILHA_OK || !needs_installing(&own))
-    return TRILHA_OK;
+  if (trilha_outbox_check_schema(d->outbox, &own) == TRILHA_OK || !needs_installing(&own)) return TRILHA_OK;
   *error = own;
   return own.status;
 }

@@ -36,6 +36,7 @@ static const trilha_error_mapping OWN[] = {
     {"NO_MEMORY", 503, "the same request may succeed later"},
     {"OUTBOX_BUSY", 503, "too many requests are waiting for outboxes; retry later"},
     {"OUTBOX_NOT_INSTALLED", 503, "the registered source has no outbox yet"},
+    {"OUTBOX_OUTDATED", 503, "the source's outbox is waiting for its migrations"},
     {"OUTCOME_UNKNOWN", 503, "the database's answer was lost; a retry is safe"},
     {"PARAMETER_INVALID", 400, "an invalid query parameter is a bad request"},
     {"PATH_INVALID", 400, "a path that cannot be decoded is a bad request"},

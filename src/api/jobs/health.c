@@ -4,7 +4,7 @@
 #include "outbox/outbox.h"
 #include "store/operator.h"
 
-/* An outbox that is not upgraded cannot answer, and the other checks report that. */
+/* The other checks report any error of the database. */
 static void check_purged(const trilha_job *job, const trilha_doctor_options *options, const trilha_doctor_outbox *where,
                          trilha_outbox *outbox) {
   const trilha_sql_never_purged_params params = {.age_ms = TRILHA_DOCTOR_UNPURGED_DAYS * TRILHA_JOB_DAY_MS};

@@ -123,7 +123,7 @@ static unsigned status_of(const trilha_error_map *map, const trilha_error *error
 void trilha_answer_error(trilha_call *call, const trilha_error *error) {
   unsigned status = status_of(call->errors, error);
   const char *detail = status < 500 ? error->text : NULL; /* the text of a server error may name hosts and paths */
-  if (strcmp(error->code, "OUTBOX_NOT_INSTALLED") == 0)
+  if (strcmp(error->code, "OUTBOX_NOT_INSTALLED") == 0 || strcmp(error->code, "OUTBOX_OUTDATED") == 0)
     detail = "this source's outbox is missing or outdated: run `trilha outbox install` on its database and schema";
   if (detail == NULL && strcmp(error->code, "STORE_DENIED") == 0)
     detail =

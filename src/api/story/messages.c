@@ -75,10 +75,5 @@ trilha_status trilha_story_read_messages(trilha_outbox *outbox, trilha_text ids,
                                          trilha_arena *arena, trilha_story_step **steps, trilha_error *err) {
   const trilha_sql_story_messages_params params = {.ids = ids, .tenants = tenants};
   collector c = {.arena = arena, .steps = steps};
-  const trilha_status status =
-      trilha_statement_on_outbox(outbox->store, trilha_sql_story_messages(&params, add_row, &c), err);
-  if (status == TRILHA_OK || strcmp(err->code, "STORE_SCHEMA_DIFFERS") != 0) return status;
-  trilha_error_clear(err); /* before the upgrade SQLite lacks a column, where PostgreSQL lacks the function */
-  return trilha_error_set(err, TRILHA_NOT_FOUND, "OUTBOX_NOT_INSTALLED",
-                          "the outbox is of an earlier version: apply its migrations");
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_story_messages(&params, add_row, &c), err);
 }

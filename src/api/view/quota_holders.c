@@ -21,8 +21,7 @@ trilha_status trilha_quota_holders_read(trilha_outbox *outbox, trilha_quota_hold
   trilha_error own = {0};
   trilha_status status = trilha_outbox_quotas(outbox, keep, holders, &own);
   if (status == TRILHA_NO_MEMORY && own.status == TRILHA_OK) return trilha_error_no_memory(err);
-  if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK;
-  return trilha_error_copy(err, &own);
+  return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
 }
 
 void trilha_quota_holders_done(trilha_quota_holders *holders) {

@@ -15,7 +15,7 @@ typedef struct trilha_quota_holders {
 } trilha_quota_holders;
 
 /* Into one that is all zero; read before the rows that they are shown in, and given back by the second whatever came of
- * it. An outbox that an earlier version installed has none. */
+ * it. */
 trilha_status trilha_quota_holders_read(trilha_outbox *outbox, trilha_quota_holders *holders,
                                         trilha_error *err) TRILHA_MUST_USE;
 void trilha_quota_holders_done(trilha_quota_holders *holders);

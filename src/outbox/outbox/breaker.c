@@ -63,13 +63,8 @@ trilha_status trilha_outbox_breakers(trilha_outbox *outbox, trilha_outbox_breake
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   breaker_visitor visitor = {visit, user};
   const trilha_statement_call call = trilha_sql_outages(keep_outage, &visitor);
-  trilha_error own = {0};
-  trilha_status status = trilha_statement_on_outbox(outbox->store, call, &own);
-  /* An outbox that is not upgraded has no breakers of tenants. */
-  if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0)
-    status = outbox->store->op->breakers(outbox->store, visit_stored, &visitor, error);
-  else
-    status = trilha_error_copy(error, &own);
+  trilha_status status = trilha_statement_on_outbox(outbox->store, call, error);
+  if (status == TRILHA_OK) status = outbox->store->op->breakers(outbox->store, visit_stored, &visitor, error);
   trilha_arena_done(&visitor.arena);
   return status;
 }
@@ -82,7 +77,7 @@ trilha_status trilha_outbox_probe_as(trilha_outbox *outbox, trilha_text destinat
   int64_t asked = -1;
   const trilha_statement_call call = trilha_sql_destination_probe_into(&params, &asked);
   trilha_status status = trilha_outbox_check_destination(destination, error);
-  if (status == TRILHA_OK) status = trilha_outbox_check_who(user, reason, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_repair(outbox, user, reason, error);
   if (status == TRILHA_OK) status = trilha_statement_on_outbox(outbox->store, call, error);
   if (status != TRILHA_OK) return status;
   if (asked < 0)

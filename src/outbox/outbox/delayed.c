@@ -67,16 +67,11 @@ trilha_status trilha_outbox_delayed_count(trilha_outbox *outbox, trilha_delayed_
   return status;
 }
 
-static bool is_not_installed(const trilha_error *error) {
-  return strcmp(error->code, "OUTBOX_NOT_INSTALLED") == 0;
-}
-
 trilha_status trilha_outbox_delayed_gauges(trilha_outbox *outbox, trilha_outbox_gauge_visit visit, void *user,
                                            trilha_error *err) {
   trilha_delayed_counts counts = {0};
-  trilha_error own = {0};
-  trilha_status status = trilha_outbox_delayed_count(outbox, &counts, &own);
-  if (status != TRILHA_OK) return is_not_installed(&own) ? TRILHA_OK : trilha_error_copy(err, &own);
+  trilha_status status = trilha_outbox_delayed_count(outbox, &counts, err);
+  if (status != TRILHA_OK) return status;
   const trilha_outbox_gauge gauges[] = {{.name = TRILHA_TEXT("delayed"), .value = counts.waiting},
                                         {.name = TRILHA_TEXT("delayed_overdue"), .value = counts.overdue},
                                         {.name = TRILHA_TEXT("delayed_late_us"), .value = counts.late_us}};
@@ -172,7 +167,7 @@ trilha_status trilha_outbox_delayed_cancel(trilha_outbox *outbox, trilha_text me
   if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
   unsigned char id[16];
   int64_t cancelled = 0;
-  trilha_status status = trilha_outbox_check_who(user, reason, error);
+  trilha_status status = trilha_outbox_check_repair(outbox, user, reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(message_id, id, error);
   if (status != TRILHA_OK) return status;
   char text[TRILHA_UUID_TEXT_SIZE];
@@ -195,17 +190,16 @@ static trilha_status keep_payload(void *user, const trilha_sql_delayed_reveal_ro
 trilha_status trilha_outbox_reveal_delayed(trilha_outbox *outbox, const unsigned char id[16], trilha_text user,
                                            trilha_text reason, char **ret_payload, trilha_error *err) {
   char *payload = NULL;
-  trilha_error own = {0};
   char text[TRILHA_UUID_TEXT_SIZE];
   trilha_uuid_format(id, text);
   const trilha_sql_delayed_reveal_params params = {.message_id = trilha_text_of(text), .user = user, .reason = reason};
-  if (trilha_statement_on_outbox(outbox->store, trilha_sql_delayed_reveal(&params, keep_payload, &payload), &own) ==
-      TRILHA_OK) {
+  const trilha_status status =
+      trilha_statement_on_outbox(outbox->store, trilha_sql_delayed_reveal(&params, keep_payload, &payload), err);
+  if (status == TRILHA_OK)
     *ret_payload = payload;
-    return TRILHA_OK;
-  }
-  free(payload);
-  return is_not_installed(&own) ? TRILHA_OK : trilha_error_copy(err, &own);
+  else
+    free(payload);
+  return status;
 }
 
 trilha_status trilha_outbox_delayed_advance(trilha_outbox *outbox, int64_t ms, trilha_error *error) {

@@ -12,7 +12,7 @@ trilha_status trilha_outbox_check_delay_key(trilha_text tenant_id, trilha_text k
 /* Audits and returns the payload of a waiting message, which is the caller's. *ret_payload stays NULL if none waits. */
 trilha_status trilha_outbox_reveal_delayed(trilha_outbox *outbox, const unsigned char id[16], trilha_text user,
                                            trilha_text reason, char **ret_payload, trilha_error *err) TRILHA_MUST_USE;
-/* Visits the gauges of delayed messages. An outbox that is not upgraded yet has none. */
+/* Visits the gauges of delayed messages. */
 trilha_status trilha_outbox_delayed_gauges(trilha_outbox *outbox, trilha_outbox_gauge_visit visit, void *user,
                                            trilha_error *err) TRILHA_MUST_USE;
 

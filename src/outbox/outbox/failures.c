@@ -108,12 +108,7 @@ trilha_status trilha_outbox_last_answered(trilha_outbox *outbox, trilha_outbox_a
                                           trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   answered_visitor visitor = {visit, user};
-  const trilha_statement_call call = trilha_sql_last_answered(visit_answered, &visitor);
-  trilha_error own = {0};
-  const trilha_status status = trilha_statement_on_outbox(outbox->store, call, &own);
-  /* An outbox that is not upgraded has no answers. */
-  if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK;
-  return own.status == TRILHA_OK ? status : trilha_error_copy(error, &own);
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_last_answered(visit_answered, &visitor), error);
 }
 
 trilha_status trilha_outbox_was_refused(trilha_outbox *outbox, trilha_text destination, trilha_text message_id,

@@ -114,7 +114,7 @@ trilha_status trilha_outbox_find_lost(trilha_outbox *outbox, trilha_text destina
   comparison c = {
       .outbox = outbox, .range = {.destination = destination}, .user_name = user_name, .has = has, .user = user};
   trilha_status status = trilha_outbox_check_destination(destination, error);
-  if (status == TRILHA_OK) status = trilha_outbox_check_who(user_name, TRILHA_TEXT("comparison"), error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_repair(outbox, user_name, TRILHA_TEXT("comparison"), error);
   if (status == TRILHA_OK) status = trilha_resend_read_since(since, &c.since_us, error);
   if (status == TRILHA_OK) status = trilha_aggregate_range_next(outbox, &c.range, error);
   while (status == TRILHA_OK && !c.range.ended) {

@@ -32,6 +32,7 @@ trilha_status trilha_outbox_path_hold(trilha_outbox *outbox, const trilha_outbox
   bool is_new = false;
   if (outbox == NULL || path == NULL) return trilha_outbox_missing(error, "the outbox and the path");
   trilha_status status = check_path(path, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_schema(outbox, error);
   if (status == TRILHA_OK) status = outbox->store->op->path_hold(outbox->store, path, &is_new, error);
   if (status == TRILHA_OK && ret_new != NULL) *ret_new = is_new;
   return status;
@@ -42,7 +43,7 @@ trilha_status trilha_outbox_path_take(trilha_outbox *outbox, trilha_text type_pa
   int64_t woken = 0;
   if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
   trilha_status status = trilha_outbox_check_pattern(type_pattern, error);
-  if (status == TRILHA_OK) status = trilha_outbox_check_who(user, reason, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_repair(outbox, user, reason, error);
   if (status == TRILHA_OK)
     status = outbox->store->op->path_take(outbox->store, type_pattern, override, user, reason, &woken, error);
   if (status == TRILHA_OK && ret_woken != NULL) *ret_woken = woken;
@@ -225,6 +226,7 @@ trilha_status trilha_outbox_import(trilha_outbox *outbox, const trilha_import_op
   trilha_status status = check_options(options, error);
   if (status == TRILHA_OK) status = trilha_json_parse(options->mapping, &limits, &document, NULL, error);
   if (status == TRILHA_OK) status = trilha_json_check_storable(document, options->mapping, NULL, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_schema(outbox, error);
   const import im = {outbox, options, progress, user, &done};
   if (status == TRILHA_OK) status = run_document(&im, document, error);
   trilha_json_document_free(document);

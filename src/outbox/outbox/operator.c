@@ -183,7 +183,7 @@ static trilha_status operate(trilha_outbox *outbox, const trilha_outbox_operatio
                              trilha_error *error) {
   unsigned char id[16];
   if (outbox == NULL || operation == NULL) return trilha_outbox_missing(error, "the outbox and the operation");
-  trilha_status status = trilha_outbox_check_who(operation->user, operation->reason, error);
+  trilha_status status = trilha_outbox_check_repair(outbox, operation->user, operation->reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_destination(operation->destination, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(operation->message_id, id, error);
   if (status != TRILHA_OK) return status;
@@ -257,15 +257,13 @@ static trilha_status keep_refused(void *ids, const trilha_sql_only_refused_row *
   return trilha_buffer_check(ids, err);
 }
 
-/* If the statement fails, as in an outbox that is not upgraded, the age of every message counts. */
 static trilha_status find_refused(trilha_outbox *outbox, trilha_text destination, selected *s, trilha_error *error) {
   if (s->old_ids.size > 0) trilha_buffer_add_char(&s->old_ids, ']');
   const trilha_status status = trilha_buffer_check(&s->old_ids, error);
   if (status != TRILHA_OK || s->old_ids.size == 0) return status;
   const trilha_sql_only_refused_params params = {.destination = destination,
                                                  .message_ids = trilha_buffer_text(&s->old_ids)};
-  (void)!trilha_statement_on_outbox(outbox->store, trilha_sql_only_refused(&params, keep_refused, &s->refused), NULL);
-  return TRILHA_OK;
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_only_refused(&params, keep_refused, &s->refused), error);
 }
 
 /* Counts an old message, and returns whether it stays dead. */
@@ -346,11 +344,11 @@ static trilha_status operate_each(trilha_outbox *outbox, const selected *s, tril
   return trilha_error_copy(error, &first);
 }
 
-static trilha_status check_all(const trilha_outbox *outbox, const trilha_outbox_lanes_filter *selection,
+static trilha_status check_all(trilha_outbox *outbox, const trilha_outbox_lanes_filter *selection,
                                const trilha_outbox_operation *operation, trilha_error *error) {
   if (outbox == NULL || selection == NULL || operation == NULL)
     return trilha_outbox_missing(error, "the outbox, the selection, the operation and the output pointer");
-  trilha_status status = trilha_outbox_check_who(operation->user, operation->reason, error);
+  trilha_status status = trilha_outbox_check_repair(outbox, operation->user, operation->reason, error);
   return status == TRILHA_OK ? trilha_outbox_check_destination(selection->destination, error) : status;
 }
 
@@ -508,7 +506,7 @@ trilha_status trilha_outbox_correct(trilha_outbox *outbox, const trilha_outbox_c
   trilha_outbox_corrected corrected = {0};
   if (outbox == NULL || correction == NULL || ret_corrected == NULL)
     return trilha_outbox_missing(error, "the outbox, the correction and the output pointer");
-  trilha_status status = trilha_outbox_check_who(correction->user, correction->reason, error);
+  trilha_status status = trilha_outbox_check_repair(outbox, correction->user, correction->reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(correction->message_id, id, error);
   if (status == TRILHA_OK) status = correct(outbox, id, *correction, &corrected, error);
   if (status == TRILHA_OK)

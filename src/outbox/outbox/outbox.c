@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/exit.h"
+#include "store/migrations.h"
 
 enum { PATTERN_BYTES_MAX = 1024, DESTINATION_BYTES_MAX = 63 };
 
@@ -31,6 +32,17 @@ trilha_status trilha_outbox_install(trilha_outbox *outbox, bool dry_run, trilha_
                                     trilha_error *error) {
   if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
   return outbox->store->op->install(outbox->store, dry_run, report, user, error);
+}
+
+trilha_status trilha_outbox_check_schema(trilha_outbox *outbox, trilha_error *error) {
+  if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
+  return trilha_migrations_require_outbox(outbox->store, error);
+}
+
+trilha_status trilha_outbox_check_repair(trilha_outbox *outbox, trilha_text user, trilha_text reason,
+                                         trilha_error *error) {
+  const trilha_status status = trilha_outbox_check_who(user, reason, error);
+  return status == TRILHA_OK ? trilha_outbox_check_schema(outbox, error) : status;
 }
 
 trilha_status trilha_outbox_grant(trilha_outbox *outbox, trilha_text role, trilha_text duty, trilha_error *error) {

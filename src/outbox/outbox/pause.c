@@ -18,7 +18,7 @@ trilha_status trilha_outbox_set_paused(trilha_outbox *outbox, trilha_text destin
   int64_t changed = -1;
   const trilha_statement_call call = trilha_sql_destination_set_paused_into(&params, &changed);
   trilha_status status = trilha_outbox_check_destination(destination, error);
-  if (status == TRILHA_OK) status = trilha_outbox_check_who(user, reason, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_repair(outbox, user, reason, error);
   if (status == TRILHA_OK) status = trilha_statement_on_outbox(outbox->store, call, error);
   if (status != TRILHA_OK) return status;
   if (changed < 0) return unknown_destination(error);
@@ -47,7 +47,7 @@ trilha_status trilha_outbox_set_tenant_paused(trilha_outbox *outbox, trilha_text
   tenant_change change = {0};
   const trilha_statement_call call = trilha_sql_tenant_set_paused(&params, keep_change, &change);
   trilha_status status = destination.data == NULL ? TRILHA_OK : trilha_outbox_check_destination(destination, error);
-  if (status == TRILHA_OK) status = trilha_outbox_check_who(user, reason, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_repair(outbox, user, reason, error);
   if (status == TRILHA_OK) status = trilha_statement_on_outbox(outbox->store, call, error);
   if (status != TRILHA_OK) return status;
   if (!change.found) return unknown_destination(error);

@@ -304,7 +304,7 @@ trilha_status trilha_retention_apply(trilha_outbox *outbox, const trilha_retenti
   purge p = {outbox, retention, progress, user};
   trilha_status status = trilha_retention_check(retention, error);
   if (status == TRILHA_OK && !retention->purge.dry_run)
-    status = trilha_outbox_check_who(retention->purge.user, retention->purge.reason, error);
+    status = trilha_outbox_check_repair(outbox, retention->purge.user, retention->purge.reason, error);
   if (status == TRILHA_OK) status = is_scheduled(&p) ? run_scheduled(&p, error) : run_stages(&p, error);
   *ret_result = p.done;
   return status;

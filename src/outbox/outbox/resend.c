@@ -135,18 +135,13 @@ static trilha_status add_risks(void *user, const trilha_sql_resend_risks_row *ro
 
 static trilha_status count_risks(resend *r, trilha_error *err) {
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_error own = {0};
   write_lanes(r, &json);
   const trilha_sql_resend_risks_params params = {.destination = r->range.destination,
                                                  .lanes = trilha_buffer_text(&json),
                                                  .old_before_us = trilha_resend_old_before_us(r->options.retry_ms)};
-  trilha_status status = trilha_buffer_check(&json, &own);
-  if (status == TRILHA_OK)
-    status =
-        trilha_statement_on_outbox(r->outbox->store, trilha_sql_resend_risks(&params, add_risks, &r->counts), &own);
-  /* An outbox that is not upgraded cannot count them, and resends as release 0.3.0 did. */
-  if (strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK;
-  return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
+  const trilha_status status = trilha_buffer_check(&json, err);
+  if (status != TRILHA_OK) return status;
+  return trilha_statement_on_outbox(r->outbox->store, trilha_sql_resend_risks(&params, add_risks, &r->counts), err);
 }
 
 /* One transaction. It handles the first lane, and the others unless a producer holds their aggregates. */
@@ -246,7 +241,7 @@ static trilha_status read_options(resend *r, const trilha_outbox_resend_options 
   unsigned char bytes[16];
   r->options = given != NULL ? *given : (trilha_outbox_resend_options){0};
   trilha_status status = trilha_outbox_check_destination(o->destination, err);
-  if (status == TRILHA_OK && !o->dry_run) status = trilha_outbox_check_who(o->user, o->reason, err);
+  if (status == TRILHA_OK && !o->dry_run) status = trilha_outbox_check_repair(r->outbox, o->user, o->reason, err);
   if (status != TRILHA_OK) return status;
   if ((o->message_id.data != NULL) == (o->since.data != NULL || o->lost))
     return trilha_error_set(err, TRILHA_USAGE, "RESEND_OPTIONS",

@@ -111,11 +111,7 @@ trilha_status trilha_outbox_gauges(trilha_outbox *outbox, trilha_outbox_gauge_vi
                                    trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   gauge_listener listener = {visit, user};
-  trilha_error none = {0};
   trilha_status status = outbox->store->op->gauges(outbox->store, visit, user, error);
   if (status == TRILHA_OK) status = trilha_outbox_delayed_gauges(outbox, visit, user, error);
-  if (status != TRILHA_OK) return status;
-  status = outbox->store->op->quotas(outbox->store, tell_quota, &listener, &none);
-  if (status == TRILHA_OK || strcmp(none.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK; /* installed before */
-  return none.status == TRILHA_OK ? status : trilha_error_copy(error, &none);
+  return status == TRILHA_OK ? outbox->store->op->quotas(outbox->store, tell_quota, &listener, error) : status;
 }

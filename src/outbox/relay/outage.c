@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "relay/relay_internal.h"
+#include "store/migrations.h"
 
 enum { STORE_TRIES_MAX = 100 }; /* each conflict means that another worker stored its change */
 
@@ -63,13 +64,15 @@ static trilha_status log_if_open(void *user, trilha_text destination, const tril
   return TRILHA_OK;
 }
 
-trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_error *err) {
-  if (worker->version_checked) return TRILHA_OK;
+trilha_status trilha_relay_start_worker(trilha_relay_worker *worker, trilha_error *err) {
+  if (worker->has_started) return TRILHA_OK;
   trilha_outbox_store *store = worker->store;
+  trilha_status status = trilha_migrations_require_outbox(store, err);
+  if (status != TRILHA_OK) return status;
   trilha_breaker breaker = {0};
   trilha_breaker_set set = {.items = &breaker, .count = 1};
   trilha_error own = {0};
-  trilha_status status = store->op->breakers_read(store, worker->rounds[0].transport->destination, &set, &own);
+  status = store->op->breakers_read(store, worker->rounds[0].transport->destination, &set, &own);
   for (size_t i = 1; trilha_relay_awaits_route(worker->relay, &own); i++) {
     if (i == worker->relay->options.transport_count) return TRILHA_OK; /* there is nothing to claim yet */
     trilha_error_clear(&own);
@@ -80,8 +83,8 @@ trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_err
     status = store->op->breakers(store, log_if_open, worker, &own);
   }
   /* The claim reports a missing right, and names the worker's duty. */
-  worker->version_checked = status == TRILHA_OK || status == TRILHA_DENIED;
-  return worker->version_checked ? TRILHA_OK : trilha_error_copy(err, &own);
+  worker->has_started = status == TRILHA_OK || status == TRILHA_DENIED;
+  return worker->has_started ? TRILHA_OK : trilha_error_copy(err, &own);
 }
 
 /* --- settling ----------------------------------------------------------------------------------------------------- */

@@ -145,7 +145,7 @@ void trilha_relay_leave(trilha_relay *relay) {
   trilha_error why = {0};
   for (unsigned i = 0; i < relay->worker_count; i++) {
     trilha_outbox_store *store = relay->workers[i].store;
-    if (store == NULL) continue;
+    if (store == NULL || atomic_load(&store->version) == TRILHA_OUTBOX_OUTDATED) continue;
     const trilha_worker_beat said = {.worker = owner_of(relay), .since = untold(relay)};
     if (store->op->worker_end(store, &said, &why) != TRILHA_OK) tell_failure(relay, &why);
     return;

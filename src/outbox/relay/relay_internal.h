@@ -281,8 +281,8 @@ struct trilha_relay_worker {
   trilha_outbox_store *store;
   trilha_relay_outage outage;
   trilha_relay_promotion promotion;
-  bool claim_failed; /* and ended this turn: settlements may still pass */
-  bool version_checked;
+  bool claim_failed;                   /* and ended this turn: settlements may still pass */
+  bool has_started;                    /* trilha_relay_start_worker() has passed */
   char failure[TRILHA_ERROR_CODE_MAX]; /* that it has not recovered from; it writes this under the relay's lock */
   bool failure_is_transient;           /* likewise */
   trilha_relay_outage restarts;        /* since it last recovered */
@@ -518,9 +518,9 @@ trilha_lane_use trilha_relay_use_of(const trilha_sending *lane);
 /* outage.c */
 /* Settles round->outcomes, which are those of the finished lanes, after the policy has decided on their failures. */
 trilha_status trilha_relay_store_outcomes(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
-/* Before a worker's first claim. An outbox that is not upgraded yet could grant leases that the worker cannot settle,
- * and each would cost its message an attempt. Returns NOT_FOUND (OUTBOX_NOT_INSTALLED) for it. */
-trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
+/* Before a worker's first write. Checks the outbox's migrations, and reads its clock and open breakers. Returns
+ * UNSUPPORTED (OUTBOX_OUTDATED) until the outbox is upgraded. */
+trilha_status trilha_relay_start_worker(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
 
 /* grant.c. Whether the next messages of the first `lanes` that wait may be sent now, as far as the outbox asks for
  * grants: into lane->granted. Anything else than OK is that message's failure, and stands in the lane's result. */

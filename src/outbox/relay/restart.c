@@ -70,7 +70,7 @@ static void log_failure(trilha_relay_worker *w, const trilha_error *why) {
 static void forget_store(trilha_relay_worker *w) {
   if (w->store != NULL) w->store->op->close(w->store);
   w->store = NULL;
-  w->version_checked = false;
+  w->has_started = false;
   w->outage = (trilha_relay_outage){0};
   w->promotion = (trilha_relay_promotion){0};
 }

@@ -247,6 +247,10 @@ static bool passes_by_itself(const trilha_relay *relay, trilha_status status, co
   return status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
 }
 
+static bool is_outdated(const char *code) {
+  return strcmp(code, "OUTBOX_OUTDATED") == 0;
+}
+
 /* A restart would wait for the open calls, and a privilege can come back without one. */
 static bool postpones_restart(const trilha_relay_worker *w, const trilha_error *why) {
   return w->relay->restarts && sum_of(w, true) > 0 && strcmp(why->code, "STORE_DENIED") == 0;
@@ -259,17 +263,25 @@ bool trilha_relay_outage_is_told(trilha_relay_outage *outage, const char *code) 
   return (tries & (tries - 1)) == 0 || tries % TRILHA_RELAY_OUTAGE_TOLD_EVERY == 0;
 }
 
-static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
-  const trilha_relay_options *o = &w->relay->options;
-  w->outage.lanes_due = trilha_deadline_in_ms((int64_t)o->lease_ms + o->margin_ms + o->scan_ms);
+static void log_wait(const trilha_relay_worker *w, const trilha_error *why) {
+  const trilha_diagnostics *sink = &w->relay->options.outbox.diagnostics;
   trilha_fields fields = {0};
   trilha_fields_error(&fields, why);
-  if (trilha_relay_outage_is_told(&w->outage, why->code))
-    trilha_emit(&w->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.store_away",
+  if (is_outdated(why->code))
+    trilha_emit(sink, TRILHA_ERROR, "relay.outbox_outdated",
+                "the outbox needs an upgrade; the relay sends nothing, and starts by itself afterwards", &fields);
+  else
+    trilha_emit(sink, TRILHA_WARNING, "relay.store_away",
                 strcmp(why->code, "ERASURE_NOT_APPLIED") == 0
                     ? "the erasure ledger is not applied yet; the relay keeps retrying"
                     : "the outbox's database is unavailable; the relay keeps retrying",
                 &fields);
+}
+
+static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
+  const trilha_relay_options *o = &w->relay->options;
+  w->outage.lanes_due = trilha_deadline_in_ms((int64_t)o->lease_ms + o->margin_ms + o->scan_ms);
+  if (trilha_relay_outage_is_told(&w->outage, why->code)) log_wait(w, why);
   const trilha_deadline until = trilha_deadline_in_ms(TRILHA_RELAY_STORE_PAUSE_MS);
   while (!trilha_relay_stops(w->relay) && !trilha_deadline_passed(until)) sleep_until(w, until);
   look_now(w);
@@ -279,7 +291,9 @@ void trilha_relay_store_answered(trilha_relay_worker *worker) {
   if (worker->outage.tries == 0 || worker->outage.with_lanes) return;
   worker->outage.tries = 0;
   trilha_emit(&worker->relay->options.outbox.diagnostics, TRILHA_INFO, "relay.store_back",
-              "the outbox's database is reachable again", NULL);
+              is_outdated(worker->outage.code) ? "the outbox is upgraded, and the relay has started"
+                                               : "the outbox's database is reachable again",
+              NULL);
 }
 
 /* Lanes that were abandoned and have not come again went to others: no settlement of them will end the outage. */
@@ -309,7 +323,7 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
   while (!trilha_relay_stops(relay) || may_hold_leases(w)) {
     trilha_error own = {0};
     trilha_status status = w->store == NULL ? open_store(w, &own) : TRILHA_OK;
-    if (status == TRILHA_OK) status = trilha_relay_check_version(w, &own);
+    if (status == TRILHA_OK) status = trilha_relay_start_worker(w, &own);
     if (status == TRILHA_OK) trilha_relay_take_over(w);
     if (status == TRILHA_OK) trilha_relay_beat(w);
     if (status == TRILHA_OK && may_apply_erasures(w)) status = trilha_relay_apply_erasures(w, &own);
@@ -320,7 +334,7 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
       trilha_relay_worker_failed(w, &own, transient);
       trilha_relay_withdraw_offers(w);
       w->erasures.knows_server = false;
-      const bool goes_on = (transient || postpones_restart(w, &own)) && !relay->options.once;
+      const bool goes_on = (transient || is_outdated(own.code) || postpones_restart(w, &own)) && !relay->options.once;
       abandon(w, goes_on);
       if (!goes_on) return trilha_error_copy(err, &own);
       wait_for_store(w, &own);

@@ -87,6 +87,7 @@ static trilha_status keep(void *user, const trilha_outbox_gauge *g) {
 static trilha_status read_gauges(watched *w, look *l, trilha_error *err) {
   const trilha_outbox_options where = {.url = w->url, .schema = w->schema, .lock_timeout_ms = LOCK_TIMEOUT_MS};
   trilha_status status = w->outbox == NULL ? trilha_outbox_open(&where, &w->outbox, err) : TRILHA_OK;
+  if (status == TRILHA_OK) status = trilha_outbox_check_schema(w->outbox, err);
   if (status == TRILHA_OK) status = trilha_metrics_read_outbox(w->outbox, keep, l, err);
   return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : status;
 }
@@ -331,6 +332,7 @@ trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *all) {
     bool up = is_up(w);
     standing.known = standing.known && up;
     standing.any_reachable = standing.any_reachable || (w->reachable && is_recent(w));
+    standing.outdated = standing.outdated || strcmp(w->code, "OUTBOX_OUTDATED") == 0;
     if (!up) continue;
     standing.restoring = standing.restoring || sum_of(w, "restore_in_progress") > 0;
     standing.head_age_us = largest_of(w, "head_age_us", NULL, standing.head_age_us);

@@ -147,6 +147,7 @@ typedef struct trilha_outboxes_standing {
   int64_t at_quota;    /* tenants that hold all they may have of a destination while more of theirs is due */
   int64_t head_age_us; /* the largest */
   bool restoring;      /* one is between restore begin and finish */
+  bool outdated;       /* one lacks migrations of this release */
   bool any_reachable;
 } trilha_outboxes_standing;
 /* Any thread; NULL: none is registered. */

@@ -34,7 +34,7 @@ static bool is_ready(trilha_serve *serve) {
   pthread_mutex_lock(&serve->sample.mutex);
   bool ready = serve->handle == NULL ? outboxes.any_reachable : trilha_sample_is_ready(&serve->sample);
   pthread_mutex_unlock(&serve->sample.mutex);
-  return ready && !outboxes.restoring;
+  return ready && !outboxes.restoring && !outboxes.outdated;
 }
 
 void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {

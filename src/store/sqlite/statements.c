@@ -7,6 +7,7 @@
 #include "sqlite_operator_queries.h"
 #include "sqlite_subjects_queries.h"
 #include "store/fields.h"
+#include "store/migrations.h"
 #include "store/sqlite/delivery.h"
 #include "store/sqlite/outbox/outbox.h"
 
@@ -182,7 +183,12 @@ static trilha_status on_outbox(trilha_outbox_store *store, const trilha_statemen
   trilha_buffer_init(&sql, 0);
   trilha_outbox_sql(&sql, SCRIPTS[call->statement].sql, o->prefix);
   trilha_status status = trilha_buffer_check(&sql, err);
-  return status == TRILHA_OK ? run(o->s, sql.data, call, err) : status;
+  if (status == TRILHA_OK) status = run(o->s, sql.data, call, err);
+  if (status != TRILHA_CORRUPT || err == NULL || strcmp(err->code, "STORE_SCHEMA_DIFFERS") != 0 ||
+      atomic_load(&store->version) != TRILHA_OUTBOX_OUTDATED)
+    return status;
+  trilha_error_clear(err); /* nobody altered the tables: a later migration adds the column */
+  return trilha_migrations_outdated(store, err);
 }
 
 static trilha_status events(trilha_store *store, const trilha_event_key *keys, size_t count, trilha_event_visit visit,

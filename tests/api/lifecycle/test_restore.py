@@ -1,4 +1,5 @@
 # lifecycle: a database that goes back in time, with and without `trilha restore`.
+import time
 import uuid
 
 from support import postgres, tap, wait_until
@@ -75,8 +76,10 @@ def test_the_inbox_tells_a_purged_message_from_one_it_never_saw():
         assert [inbox.accept(message, n + 1, n) for n, message in enumerate(old)] == ["new"] * 4
         never_purged = scene.backup()
         age = "UPDATE {p}inbox_message SET " + ("accepted_us = 0" if inbox.is_sqlite else "accepted_at = '2000-01-01'")
-        inbox.sql(f"{age} WHERE message_id IN ('{old[0]}', '{old[1]}')")
-        inbox.run(*PURGE, "--inbox", "1d")
+        times = ("at_us, older_than_us", f"{time.time_ns() // 1000}, 1") if inbox.is_sqlite else ("at, older_than", "now(), now() - interval '1 day'")
+        inbox.sql(f"DELETE FROM {{p}}inbox_message WHERE message_id IN ('{old[0]}', '{old[1]}')",  # the purge of that release
+                  f"INSERT INTO {{p}}outbox_upkeep (action, subject, row_count, user_name, reason, {times[0]}) "
+                  f"VALUES ('trilha.inbox-message.purged', 'inbox', 2, 'ana', 'old', {times[1]})")
         for database in (inbox, never_purged):
             database.install()
         assert never_purged.accept(uuid.uuid4(), 2, 1) == "conflict"

@@ -198,7 +198,8 @@ def test_a_source_that_is_down_or_not_migrated_and_a_purge_are_named() -> None:
         story = shop.story(f"id={CORRELATION}")
         assert (list(stuck(story)), gaps(story)) == ([shop.invoice], [("purged", "sales"), ("cause_missing", None)])
         shop.sql("DROP FUNCTION billing.outbox_story_messages" if POSTGRES else "ALTER TABLE billing.outbox_attempt RENAME error_class TO absent")
-        assert shop.story(f"id={CORRELATION}")["gaps"] == [{"kind": "unsearched", "source": "billing", "code": "OUTBOX_NOT_INSTALLED"}]
+        code = "OUTBOX_NOT_INSTALLED" if POSTGRES else "STORE_SCHEMA_DIFFERS"
+        assert shop.story(f"id={CORRELATION}")["gaps"] == [{"kind": "unsearched", "source": "billing", "code": code}]
         assert len(shop.server.rows("/api/v1/outbox/billing/messages")) == 2
 
 

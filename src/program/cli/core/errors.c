@@ -69,6 +69,7 @@ static const explained explanations[] = {
     {"FIELD_INVALID", "um campo é inválido", {NULL, NULL}},
     {"FILTER_INVALID", "um filtro é inválido", {NULL, NULL}},
     {"OUTBOX_NOT_INSTALLED", "não há outbox nesse banco (com esse nome e versão)", {NULL, NULL}},
+    {"OUTBOX_OUTDATED", "faltam ao outbox migrações desta versão da Trilha", {REMEDY_UPGRADE_OUTBOX}},
     {"OUTBOX_NEWER", "o outbox foi criado por uma versão mais nova da Trilha", {REMEDY_NEWER}},
     {"SCHEMA_INVALID_NAME", "o nome do schema do produtor é inválido", {NULL, NULL}},
     {"SCHEMA_MISSING", "no PostgreSQL um outbox fica em um schema", {REMEDY_SCHEMA}},

@@ -61,12 +61,13 @@
       "'trilha help NOME' explica um comando ou grupo; 'trilha help --all' lista tudo."
 
 /* --- errors and what to do about them --------------------------------------------------------------------- */
-#define SAY_PLAIN           "%s", "%s"
-#define SAY_ERROR           "%s [%s]", "%s [%s]"
-#define SAY_ERROR_EXPLAINED "%s (%s) [%s]", "%s (%s) [%s]"
-#define REMEDY_INIT         "", "rode antes 'trilha init' (com o mesmo --store)" /* the library says it in English */
-#define REMEDY_INSTALL      "", "confira o caminho ou rode antes 'trilha outbox install'" /* likewise */
-#define REMEDY_NEWER        "use that newer version", "use essa versão mais nova"
+#define SAY_PLAIN             "%s", "%s"
+#define SAY_ERROR             "%s [%s]", "%s [%s]"
+#define SAY_ERROR_EXPLAINED   "%s (%s) [%s]", "%s (%s) [%s]"
+#define REMEDY_INIT           "", "rode antes 'trilha init' (com o mesmo --store)" /* the library says it in English */
+#define REMEDY_UPGRADE_OUTBOX "", "rode 'trilha outbox install'"                   /* likewise */
+#define REMEDY_INSTALL        "", "confira o caminho ou rode antes 'trilha outbox install'" /* likewise */
+#define REMEDY_NEWER          "use that newer version", "use essa versão mais nova"
 #define REMEDY_URL                                          \
   "give --store sqlite:PATH or postgresql://HOST/DATABASE", \
       "use --store sqlite:CAMINHO ou "                      \

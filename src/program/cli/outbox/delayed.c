@@ -10,8 +10,8 @@
 #define SAY_NONE      "No delayed message is waiting.", "Nenhuma mensagem adiada está à espera."
 #define SAY_COUNTS    "delayed messages: %lld waiting, %lld overdue; `trilha outbox delayed` lists them", \
                       "mensagens adiadas: %lld à espera, %lld atrasadas; `trilha outbox delayed` as lista"
-#define SAY_OVERDUE   "overdue: due for over a minute. Run a worker of version 0.3.0 or later, finish the restore, or end the transaction that holds the aggregate", \
-                      "atrasada: vencida há mais de um minuto. Execute um worker da versão 0.3.0 ou posterior, conclua a restauração ou encerre a transação que retém o agregado"
+#define SAY_OVERDUE   "overdue: due for over a minute. Run a worker, finish the restore, or end the transaction that holds the aggregate", \
+                      "atrasada: vencida há mais de um minuto. Execute um worker, conclua a restauração ou encerre a transação que retém o agregado"
 #define SAY_ID_TAKEN  "id_taken: another message got its id, so it is never sent. Enqueue it again if it is needed, then use `trilha outbox cancel ID --reason TEXT`", \
                       "id em uso: outra mensagem ficou com o id, e esta nunca será enviada. Enfileire-a de novo se for necessária e use `trilha outbox cancel ID --reason TEXT`"
 #define SAY_NEXT      "there may be more: add --after %s", "pode haver mais: acrescente --after %s"

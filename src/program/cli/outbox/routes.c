@@ -32,9 +32,7 @@ static trilha_status route(trilha_cli *cli, const trilha_cli_args *args, trilha_
     trilha_cli_tell(cli, SAY_ROUTE_ADDED, pattern, destination);
   trilha_cli_puts(&cli->out, "\n");
   removed_route removed = {cli, destination};
-  status = remove ? trilha_outbox_status(outbox, warn_of_lanes, &removed, error) : TRILHA_OK;
-  /* The route is gone, even if an outbox that is not upgraded yet cannot count its lanes. */
-  return status != TRILHA_OK && strcmp(error->code, "OUTBOX_NOT_INSTALLED") == 0 ? TRILHA_OK : status;
+  return remove ? trilha_outbox_status(outbox, warn_of_lanes, &removed, error) : TRILHA_OK;
 }
 
 static int trilha_cli_run_outbox_route(trilha_cli *cli, const trilha_cli_args *args) {

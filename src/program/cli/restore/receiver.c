@@ -38,16 +38,6 @@ trilha_cli_received *trilha_cli_receiver_find(const trilha_cli_receiver *r, tril
   return bsearch(key, r->received, r->count, sizeof *r->received, by_id);
 }
 
-/* A receiver that an older release installed cannot answer everything. */
-static trilha_status unless_outdated(trilha_status status, const trilha_error *own, trilha_error *error) {
-  return status == TRILHA_OK || status == TRILHA_NOT_FOUND ? TRILHA_OK : trilha_error_copy(error, own);
-}
-
-static trilha_status read_history(trilha_cli_receiver *r, trilha_error *error) {
-  trilha_error own = {0};
-  return unless_outdated(trilha_receiver_history_read(r->log, r->inbox, &r->history, &own), &own, error);
-}
-
 /* --- a Trilha inbox ------------------------------------------------------------------------------------------- */
 
 typedef struct inbox_visit {
@@ -98,7 +88,7 @@ static trilha_status open_inbox(trilha_cli_receiver *r, trilha_error *error) {
   where.schema = trilha_cli_value(r->args, "inbox-schema");
   trilha_status status = trilha_outbox_open(&where, &r->inbox, error);
   if (status == TRILHA_OK) status = check_consumer(r, error);
-  return status == TRILHA_OK ? read_history(r, error) : status;
+  return status == TRILHA_OK ? trilha_receiver_history_read(r->log, r->inbox, &r->history, error) : status;
 }
 
 static trilha_status ask_inbox(trilha_cli_receiver *r, trilha_text id, trilha_cli_answer *ret_answer,
@@ -148,7 +138,7 @@ static trilha_status open_log(trilha_cli_receiver *r, trilha_error *error) {
   trilha_events_page *page = NULL;
   trilha_status status = trilha_open(&options, &r->log, error);
   if (status == TRILHA_OK) trilha_cli_archive_offer(r->cli, r->log);
-  if (status == TRILHA_OK) status = read_history(r, error);
+  if (status == TRILHA_OK) status = trilha_receiver_history_read(r->log, r->inbox, &r->history, error);
   if (status != TRILHA_OK || any.origem.data == NULL) return status;
   status = trilha_events_query(r->log, &any, &page, error);
   if (status == TRILHA_OK && page->count == 0)
@@ -285,12 +275,11 @@ trilha_status trilha_cli_receiver_has(trilha_cli_receiver *r, const trilha_outbo
                                       trilha_error *error) {
   if (message->message_id.data == NULL) {
     int64_t last = 0;
-    trilha_error own = {0};
-    trilha_status status = r->inbox == NULL
-                               ? TRILHA_OK
-                               : trilha_inbox_last_sequence(r->inbox, filter_of(r).consumer, message, &last, &own);
+    const trilha_status status =
+        r->inbox == NULL ? TRILHA_OK
+                         : trilha_inbox_last_sequence(r->inbox, filter_of(r).consumer, message, &last, error);
     *ret_has = last >= message->aggregate_sequence;
-    return unless_outdated(status, &own, error);
+    return status;
   }
   trilha_cli_received *listed = trilha_cli_receiver_find(r, message->message_id);
   *ret_has = listed != NULL;

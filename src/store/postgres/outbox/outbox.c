@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "postgres_outbox_migrations.h"
 #include "store/migrations.h"
 #include "store/postgres/restore.h"
 #include "store/postgres/statements.h"
@@ -70,14 +71,6 @@ static bool renews(const char *query) {
   return query == trilha_sql_postgres_outbox_renew || query == trilha_sql_postgres_outbox_worker_beat;
 }
 
-/* Before the first statement, since opening does not connect. The check is itself a call. */
-static trilha_status check_release(trilha_pg_outbox *o, trilha_error *err) {
-  if (atomic_exchange(&o->release_checked, true)) return TRILHA_OK;
-  const trilha_status status = trilha_migrations_check_outbox(&o->port, err);
-  if (status != TRILHA_OK) atomic_store(&o->release_checked, false);
-  return status;
-}
-
 static trilha_status call(trilha_pg_outbox *o, const char *query, bool often, const trilha_pg_parameters *p,
                           PGresult **ret_result, trilha_error *err) {
   trilha_error own = {0}; /* its SQLSTATE is looked at, so there has to be one */
@@ -86,7 +79,7 @@ static trilha_status call(trilha_pg_outbox *o, const char *query, bool often, co
   trilha_outbox_sql(&sql, query, o->prefix);
   trilha_status status = trilha_pg_outbox_check_process(o->pid, &own);
   if (status == TRILHA_OK) status = trilha_buffer_check(&sql, &own);
-  if (status == TRILHA_OK) status = check_release(o, &own);
+  if (status == TRILHA_OK) status = trilha_migrations_check_outbox(&o->port, &own); /* opening does not connect */
   const trilha_pg_step step = {.sql = sql.data,
                                .parameters = p,
                                .made_from = query,
@@ -221,6 +214,8 @@ trilha_status trilha_postgres_outbox_open(const trilha_store_options *options, c
   trilha_pg_outbox *o = calloc(1, sizeof *o);
   if (o == NULL) return trilha_error_no_memory(err);
   o->port.op = &operations;
+  o->port.schema = o->schema;
+  o->port.last_migration = trilha_sql_postgres_outbox_migrations[TRILHA_SQL_POSTGRES_OUTBOX_MIGRATION_COUNT - 1].name;
   o->pid = getpid();
   snprintf(o->schema, sizeof o->schema, "%s", schema);
   trilha_pg_outbox_prefix(schema, o->prefix);

@@ -13,7 +13,6 @@ typedef struct trilha_pg_outbox {
   pid_t pid;                /* a child after fork() is refused: the connections are its parent's */
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE]; /* "schema". */
-  atomic_bool release_checked;
 } trilha_pg_outbox;
 
 static inline trilha_pg_outbox *trilha_pg_outbox_of(trilha_outbox_store *store) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sqlite_outbox_migrations.h"
 #include "store/migrations.h"
 #include "store/sqlite/restore.h"
 #include "store/sqlite/statements.h"
@@ -119,7 +120,11 @@ static const trilha_outbox_operations operations = {.close = close_outbox,
                                                     .purge_inbox = trilha_sqlite_outbox_purge_inbox};
 
 trilha_status trilha_sqlite_outbox_switch(trilha_outbox_store *store, const char *schema, trilha_error *err) {
-  trilha_sqlite_outbox_prefix(schema, trilha_sqlite_outbox_of(store)->prefix);
+  trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
+  trilha_sqlite_outbox_prefix(schema, o->prefix);
+  snprintf(o->schema, sizeof o->schema, "%s", schema == NULL ? "" : schema);
+  store->schema = schema == NULL ? NULL : o->schema;
+  atomic_store(&store->version, TRILHA_OUTBOX_UNREAD);
   return trilha_migrations_check_outbox(store, err);
 }
 
@@ -136,6 +141,7 @@ trilha_status trilha_sqlite_outbox_open(const trilha_store_options *options, con
     return status;
   }
   o->port.op = &operations;
+  o->port.last_migration = trilha_sql_sqlite_outbox_migrations[TRILHA_SQL_SQLITE_OUTBOX_MIGRATION_COUNT - 1].name;
   o->s = trilha_sqlite_of(store);
   o->s->of_outbox = true;
   status = trilha_sqlite_outbox_switch(&o->port, schema, err);

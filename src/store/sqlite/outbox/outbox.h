@@ -9,6 +9,7 @@
 typedef struct trilha_sqlite_outbox {
   trilha_outbox_store port; /* first */
   trilha_sqlite_store *s;
+  char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE]; /* "" or "schema_" */
 } trilha_sqlite_outbox;
 
