@@ -2605,7 +2605,7 @@ components:
             dry_run: {type: boolean}
     Me:
       type: object
-      required: [subject, role, all_tenants, tenants, lists_sources, sources, version]
+      required: [subject, role, all_tenants, tenants, lists_sources, capabilities, sources, version]
       additionalProperties: false
       properties:
         subject: {type: string}

@@ -17,7 +17,7 @@ import {
   loginFailureText,
   loginPrompt,
 } from './core/login.js';
-import { has, href, query, redraw, screenName, seesLog, state, stored } from './core/state.js';
+import { has, href, redraw, screenName, seesLog, state, stored } from './core/state.js';
 import { button, card, code, e, empty, facts, failure, h, heading, loaded } from './core/view.js';
 import { t } from './core/words.js';
 import { deadLetter, deadLetters } from './screens/dead-letters.js';
@@ -290,7 +290,6 @@ function page() {
     );
   state.me = me.data;
   if (first) resume();
-  followOldAddress();
   const screen = screens().find(({ name }) => name === screenName()),
     body = content(screen),
     error = transientError();
@@ -321,12 +320,6 @@ function page() {
     dialogView(loginEnded()),
     h('div.toasts', { role: 'status' }, state.toast && e('div.toast', state.toast)),
   );
-}
-
-/** Bookmarks of earlier releases name a trace, or messages by their correlation id. */
-function followOldAddress() {
-  const id = screenName() === 'trace' ? query().id : screenName() === 'messages' && query().correlation_id;
-  if (id) history.replaceState(null, '', href('story', { id }));
 }
 
 /** Returns to where the user was before the login. */

@@ -60,7 +60,7 @@ export interface Me {
   all_tenants: boolean;
   tenants: string[];
   lists_sources: boolean;
-  capabilities?: string[];
+  capabilities: string[];
   sources: string[];
   version: string;
 }

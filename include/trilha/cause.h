@@ -4,7 +4,7 @@
 
 #include "trilha/text.h"
 
-/** In place of a cause's id: the failures without a class, such as those of webhooks and of earlier releases. */
+/** In place of a cause's id: the failures without a class, such as those of webhooks. */
 #define TRILHA_CAUSE_NONE "none"
 
 enum { TRILHA_CAUSE_TEXT_MAX = 300 /**< bytes that are kept of a class, and of a location */ };

@@ -117,7 +117,7 @@ CREATE FUNCTION billing.outbox_attempt_add(p_destination smallint, p_aggregate b
 CREATE FUNCTION billing.outbox_attempt_causes(p_message uuid) RETURNS TABLE(destination text, attempt bigint, at timestamp with time zone, worker text, error_code text, error_text text, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_attempts(p_message uuid) RETURNS TABLE(destination text, attempt bigint, at timestamp with time zone, worker text, error_code text, error_text text)
+CREATE FUNCTION billing.outbox_attempts(p_message uuid, p_destination text DEFAULT NULL::text) RETURNS TABLE(destination text, attempt bigint, at timestamp with time zone, worker text, error_code text, error_text text, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_attempts_purge() RETURNS trigger
@@ -133,26 +133,20 @@ CREATE FUNCTION billing.outbox_backlog_types(p_all_delayed boolean) RETURNS TABL
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text)
+CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint, p_by_cause boolean DEFAULT false) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET enable_hashjoin TO 'on'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_blocked_causes(p_tenant text, p_limit bigint, p_by_cause boolean) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'on'
-    SET enable_hashjoin TO 'on'
-    SET jit TO 'off';
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_blocked_groups(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'on'
-    SET enable_hashjoin TO 'on'
-    SET jit TO 'off';
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_breaker_forget_lane() RETURNS trigger
     LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_breaker_probe(p_destination text) RETURNS boolean
-    LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_breakers() RETURNS TABLE(destination text, version bigint, failing_since timestamp with time zone, failures bigint, lanes bigint, opened_at timestamp with time zone, probes bigint, probe_at timestamp with time zone, retry_at timestamp with time zone, requested boolean, error_code text, error_text text, read_at timestamp with time zone)
     LANGUAGE sql SECURITY DEFINER
@@ -483,15 +477,12 @@ CREATE FUNCTION billing.outbox_jump_target(p_highest bigint) RETURNS bigint
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_lane_causes(p_tenant text, p_destination text, p_state text, p_code text, p_before timestamp with time zone, p_limit bigint, p_after bigint, p_cause text) RETURNS TABLE(destination text, tenant_id text, aggregate_type text, aggregate_key text, status text, head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamp with time zone, owner text, error_code text, error_text text, behind bigint, head_at timestamp with time zone, failed_at timestamp with time zone, place bigint, held text, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'on'
-    SET enable_hashjoin TO 'on'
-    SET jit TO 'off';
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_lane_park(p_destination smallint, p_tenant text, p_type text, p_key text, p_head bigint) RETURNS void
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_lane_park(p_destination smallint, p_tenant text, p_type text, p_key text, p_head bigint, p_due timestamp with time zone) RETURNS void
     LANGUAGE plpgsql;
-CREATE FUNCTION billing.outbox_lanes(p_tenant text, p_destination text, p_state text, p_code text, p_before timestamp with time zone, p_limit bigint, p_after bigint) RETURNS TABLE(destination text, tenant_id text, aggregate_type text, aggregate_key text, status text, head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamp with time zone, owner text, error_code text, error_text text, behind bigint, head_at timestamp with time zone, failed_at timestamp with time zone, place bigint, held text)
+CREATE FUNCTION billing.outbox_lanes(p_tenant text, p_destination text, p_state text, p_code text, p_before timestamp with time zone, p_limit bigint, p_after bigint, p_cause text DEFAULT NULL::text) RETURNS TABLE(destination text, tenant_id text, aggregate_type text, aggregate_key text, status text, head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamp with time zone, owner text, error_code text, error_text text, behind bigint, head_at timestamp with time zone, failed_at timestamp with time zone, place bigint, held text, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
@@ -544,14 +535,9 @@ CREATE FUNCTION billing.outbox_message_get(p_message uuid) RETURNS TABLE(tenant_
 CREATE FUNCTION billing.outbox_message_id() RETURNS uuid
     LANGUAGE sql;
 CREATE FUNCTION billing.outbox_message_search(p_low uuid, p_high uuid, p_limit bigint, p_tenant text, p_type text, p_key text, p_message_type text, p_correlation uuid, p_destination text, p_status text, p_from bigint, p_to bigint, p_ids jsonb, p_aggregate bigint, p_after bigint) RETURNS TABLE(message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text, correlation_id uuid, created_at timestamp with time zone, deliveries text)
-    LANGUAGE plpgsql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET enable_sort TO 'off'
-    SET jit TO 'off'
-    SET plan_cache_mode TO 'force_custom_plan';
-CREATE FUNCTION billing.outbox_messages(p_low uuid, p_high uuid, p_limit bigint, p_tenant text, p_type text, p_key text, p_message_type text, p_correlation uuid, p_destination text, p_aggregate bigint, p_after bigint) RETURNS TABLE(message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text, correlation_id uuid, created_at timestamp with time zone)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_messages(p_low uuid, p_high uuid, p_limit bigint, p_tenant text, p_type text, p_key text, p_message_type text, p_correlation uuid, p_destination text, p_aggregate bigint, p_after bigint, p_status text DEFAULT NULL::text, p_from bigint DEFAULT NULL::bigint, p_to bigint DEFAULT NULL::bigint, p_ids jsonb DEFAULT NULL::jsonb) RETURNS TABLE(message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text, correlation_id uuid, created_at timestamp with time zone, deliveries text)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -854,7 +840,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_lane_park(smallint, text, text, text, bigint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_breaker_forget_lane()', '', 'EXECUTE', ''),
     ('function', 'outbox_breakers()', 'relay,operator', 'EXECUTE', ''),
-    ('function', 'outbox_breaker_probe(text)', 'operator', 'EXECUTE', ''),
     ('table', 'outbox_tenant_breaker', '', 'SELECT', ''),
     ('table', 'outbox_breaker_hold', '', 'SELECT', ''),
     ('table', 'outbox_tenant_pause', '', 'SELECT', ''),
@@ -907,14 +892,18 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_lease_expired(smallint, bigint, bigint, timestamptz, text, integer)', '', 'EXECUTE', ''),
     ('function', 'outbox_attempts_purge()', '', 'EXECUTE', ''),
     ('function', 'outbox_attempts(uuid)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_attempts(uuid, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_set_paused(text, boolean, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_probe(text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_destinations()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_blocked(text, bigint)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_blocked(text, bigint, boolean)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_tenants(text, bigint)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_tenants(text, bigint, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_aggregate_id(text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_message_boundary(uuid, uuid, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_messages(uuid, uuid, bigint, text, text, text, text, uuid, text, bigint, bigint)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_messages(uuid, uuid, bigint, text, text, text, text, uuid, text, bigint, bigint, text, bigint, bigint, jsonb)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_trail(bigint, bigint, bigint, uuid)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_failing_tenants()', '', 'EXECUTE', ''),
     ('function', 'outbox_tenant_holds(text)', '', 'EXECUTE', ''),
@@ -953,6 +942,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_worker_drain(text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_status()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_lanes(text, text, text, text, timestamptz, bigint, bigint)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_lanes(text, text, text, text, timestamptz, bigint, bigint, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_message_get(uuid)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_purge_messages(bigint, bigint, bigint, bigint, boolean, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_gauges()', 'operator', 'EXECUTE', ''),
@@ -1021,8 +1011,11 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_gauges()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_quotas()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_tenants(text, bigint)', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_tenants(text, bigint, text)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_lanes(text, text, text, text, timestamptz, bigint, bigint)', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_lanes(text, text, text, text, timestamptz, bigint, bigint, text)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_blocked(text, bigint)', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_blocked(text, bigint, boolean)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_breakers()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_outages()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_hung_workers()', 'reader', 'EXECUTE', ''),
@@ -1036,8 +1029,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_aggregate_id(text, text, text)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_message_boundary(uuid, uuid, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_messages(uuid, uuid, bigint, text, text, text, text, uuid, text, bigint, bigint)', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_messages(uuid, uuid, bigint, text, text, text, text, uuid, text, bigint, bigint, text, bigint, bigint, jsonb)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_message_get(uuid)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_attempts(uuid)', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_attempts(uuid, text)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_receipts(uuid)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_restore_state()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_restore_destinations()', 'reader', 'EXECUTE', ''),
@@ -1428,12 +1423,7 @@ CREATE FUNCTION billing.outbox_tenant_audit_write(tenant_id text, entity text, e
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_tenant_backlogs(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
     LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'on'
-    SET enable_hashjoin TO 'on'
-    SET enable_nestloop TO 'off'
-    SET work_mem TO '16MB'
-    SET jit TO 'off';
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_tenant_holds(p_destination text) RETURNS jsonb
     LANGUAGE sql STABLE
     SET jit TO 'off';
@@ -1441,9 +1431,14 @@ CREATE FUNCTION billing.outbox_tenant_states(p_tenant text, p_limit bigint) RETU
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_tenants(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint)
+CREATE FUNCTION billing.outbox_tenants(p_tenant text, p_limit bigint, p_destination text DEFAULT NULL::text) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
     LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET enable_hashjoin TO 'on'
+    SET enable_nestloop TO 'off'
+    SET work_mem TO '16MB'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_text_behind(beginning text) RETURNS text
     LANGUAGE plpgsql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp';

@@ -189,11 +189,6 @@ typedef struct trilha_lane_outcome {
   const trilha_cause *cause; /* NULL: unknown */
 } trilha_lane_outcome;
 
-/* Whether a statement about causes failed because the outbox lacks their routines or columns until its upgrade. */
-static inline bool trilha_outbox_lacks_causes(const trilha_error *why) {
-  return strcmp(why->code, "OUTBOX_NOT_INSTALLED") == 0 || strcmp(why->code, "STORE_SCHEMA_DIFFERS") == 0;
-}
-
 typedef struct trilha_worker_beat {
   trilha_text worker, destinations; /* as trilha_outbox_worker */
   int64_t threads;
@@ -323,9 +318,6 @@ typedef struct trilha_outbox_operations {
 
   trilha_status (*status)(trilha_outbox_store *store, trilha_outbox_standing_visit visit, void *user,
                           trilha_error *err);
-  /* before_us stands for the filter's failed_before; INT64_MAX: whenever. */
-  trilha_status (*lanes)(trilha_outbox_store *store, const trilha_outbox_lanes_filter *filter, int64_t before_us,
-                         trilha_outbox_lane_visit visit, void *user, trilha_error *err);
   trilha_status (*message)(trilha_outbox_store *store, const unsigned char message_id[16],
                            trilha_outbox_entry_visit visit, void *user, trilha_error *err);
   trilha_status (*operate)(trilha_outbox_store *store, const unsigned char message_id[16],

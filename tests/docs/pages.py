@@ -7,7 +7,6 @@ import re
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 EXCEPTIONS = pathlib.Path(__file__).with_name("exceptions")
-PRINTED_LINKS = pathlib.Path(__file__).with_name("printed-links")
 COMMAND = re.compile(r"^(?:\$ |(?:trilha|make|psql|sqlite3|curl) [a-z-]|tools/)")  # how a line of a shell begins on these pages
 
 # text: what bash gets; shown: lines of expected output, or None; stores: where the unit has a meaning; loose: the lines may come in any order.
@@ -18,18 +17,7 @@ Exception_ = collections.namedtuple("Exception_", "kind status page start reason
 def names():
     """Every page that a reader may follow, by its path from the root."""
     found = [ROOT / "README.md", ROOT / "LEIA-ME.md", ROOT / "UPGRADING.md", ROOT / "examples/first-effect/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-    return [page for page in (path.relative_to(ROOT).as_posix() for path in found) if not forwards(page)]
-
-
-def forwards(page):
-    """Whether the page only leads on, from a path that a release prints."""
-    return read(page).startswith("This page has moved to ")
-
-
-def printed_links():
-    """(path, anchor) of each link that a release prints or ships. The anchor can be empty."""
-    lines = [line for line in PRINTED_LINKS.read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
-    return [line.split()[0].partition("#")[::2] for line in lines]
+    return [path.relative_to(ROOT).as_posix() for path in found]
 
 
 def links_of(page):

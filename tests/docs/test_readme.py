@@ -80,26 +80,15 @@ def test_the_index_lists_every_page_and_both_readmes_lead_to_it():
     assert all("](docs/README.md)" in pages.read(readme) for readme in ("README.md", "LEIA-ME.md"))
 
 
-def test_every_link_that_a_release_prints_leads_somewhere():
-    """A forwarding page answers for an anchor with a link to the section of that name."""
-    printed = pages.printed_links()
+def test_every_page_that_the_program_or_a_package_prints_exists():
+    """In help and error texts, installed headers, the console and the packages' READMEs. `trilha errors explain` prints the links of its page."""
+    folders = ("src", "include", "man", "packaging", "console/src", "sql/postgres/routines", "bindings/node/src", "bindings/node/native", "bindings/dotnet/src")
+    files = [path for folder in folders for path in (ROOT / folder).rglob("*") if path.is_file() and not {"bin", "obj"} & set(path.relative_to(ROOT).parts)]
+    printed = set(pages.links_of("docs/reference/error-codes.md"))
+    for path in [*files, *ROOT.glob("bindings/*/README.md")]:
+        printed.update(re.findall(r"\b(docs/[\w/.-]+\.(?:md|json|yaml))(?:#([\w-]+))?", path.read_text(encoding="utf-8", errors="replace")))
     assert len(printed) >= 40 and [path for path, _ in printed if not (ROOT / path).exists()] == []
-    for path, anchor in printed:
-        if anchor:
-            known = {each for _, each in pages.links_of(path)} if pages.forwards(path) else anchors_of(pages.read(path))
-            assert anchor in known, f"a release prints {path}#{anchor}: keep that heading, or add <a id=\"{anchor}\"></a>"
-
-
-def test_a_forwarding_page_is_printed_by_a_release_and_nothing_else_links_to_it():
-    forwarding = {page for page in (path.relative_to(ROOT).as_posix() for path in ROOT.glob("docs/**/*.md")) if pages.forwards(page)}
-    assert forwarding and forwarding <= {path for path, _ in pages.printed_links()}, forwarding
-    for page in forwarding:
-        assert len(pages.read(page).splitlines()) <= 2 and pages.links_of(page), page
-        for path, anchor in pages.links_of(page):
-            assert (ROOT / path).is_file() and path not in forwarding, (page, path)
-            assert not anchor or anchor in anchors_of(pages.read(path)), (page, path, anchor)
-    detours = [(page, path) for page in pages.names() for path, _ in pages.links_of(page) if path in forwarding]
-    assert not detours, detours
+    assert [(path, anchor) for path, anchor in printed if anchor and anchor not in anchors_of(pages.read(path))] == []
 
 
 def test_the_pages_with_figures_show_the_stored_results():

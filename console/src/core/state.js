@@ -19,7 +19,16 @@ export function stored(kind, key, value) {
 
 export const state = {
   /** @type {Me} */
-  me: { subject: '', role: 'viewer', all_tenants: false, tenants: [], lists_sources: false, sources: [], version: '' },
+  me: {
+    subject: '',
+    role: 'viewer',
+    all_tenants: false,
+    tenants: [],
+    lists_sources: false,
+    capabilities: [],
+    sources: [],
+    version: '',
+  },
   language: stored('localStorage', 'language') ?? (navigator.language.startsWith('pt') ? 'pt-BR' : 'en'),
   theme: stored('localStorage', 'theme') ?? 'auto',
   shortcuts: stored('localStorage', 'shortcuts') !== 'off',
@@ -37,8 +46,8 @@ export const state = {
   draw: () => {},
 };
 
-/** An instance before 0.6.0 lists no capabilities, and has them all. @param {'log' | 'service'} capability */
-export const has = (capability) => state.me.capabilities?.includes(capability) ?? true;
+/** @param {'log' | 'service'} capability */
+export const has = (capability) => state.me.capabilities.includes(capability);
 /** The log holds the events of all tenants. */
 export const seesLog = () => has('log') && state.me.all_tenants;
 

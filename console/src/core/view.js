@@ -42,7 +42,7 @@ export const prose = (text) =>
 /** A stored error in the reader's language, with the console's way to reveal a hidden one. @param {string | null | undefined} text */
 export const errorText = (text) =>
   prose(
-    localText(text)?.replace(/: \w+ `trilha outbox show ID --answers[^`]*`$/, () =>
+    localText(text)?.replace(/: \w+ `trilha outbox show ID [^`]*`$/, () =>
       t(': an operator can reveal it', ': um operador pode revelá-lo'),
     ),
   );

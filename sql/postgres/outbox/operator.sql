@@ -2,14 +2,6 @@
 /* only reads */
 SELECT s.destination, s.ready, s.waiting, s.leased, s.dead, s.head_at, s.held, s.held_because FROM {{p}}outbox_status() s;
 
--- name: lanes
--- $1 tenant, $2 destination, $3 status, $4 error code, NULL: any; $5 failed before, NULL: whenever; $6 limit; $7 by place, behind this; NULL: by
--- urgency.
-/* only reads */
-SELECT l.destination, l.tenant_id, l.aggregate_type, l.aggregate_key, l.status, l.head_sequence, l.message_id, l.message_type, l.attempts, l.due_at,
-    l.owner, l.error_code, l.error_text, l.behind, l.head_at, l.failed_at, l.place, l.held
-FROM {{p}}outbox_lanes($1::text, $2::text, $3::text, $4::text, $5::timestamptz, $6::int8, $7::int8) l;
-
 -- name: message
 -- $1 its id.
 /* only reads */

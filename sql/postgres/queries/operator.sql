@@ -165,16 +165,6 @@ FROM core.event_position e JOIN core.dead_letter_queue d ON d.event_id = e.event
     AND ($8::text IS NULL OR coalesce((SELECT c.cause FROM core.dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = $8::text)
 ORDER BY d.id + 0 DESC LIMIT $3::int8;
 
--- name: letter_groups
--- statement: reads
--- params: colonia text, limit int
--- row: colonia text, error text, letters int, failed_permanent int, first_at time, last_at time, newest_id int
--- No locks. Index: the one on status and colonia. Reads every unresolved dead letter.
-SELECT d.colonia COLLATE "C", substr(d.mensagem_erro, 1, 200) COLLATE "C", count(*), count(*) FILTER (WHERE d.status = 'failed_permanent'), min(d.criado_em),
-    max(d.ultima_tentativa), max(d.id)
-FROM core.dead_letter_queue d WHERE d.status IN ('pendente', 'retrying', 'failed_permanent') AND ($1::text IS NULL OR d.colonia = $1::text)
-GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT $2::int8;
-
 -- name: letters_to_retry
 -- statement: reads
 -- params: colonia text, error text, limit int, cause text, after_id int
@@ -234,15 +224,6 @@ SELECT l.colonia, l.grupo, l.holder, l.retry_tipo, l.retry_sequence, l.retry_fai
 FROM core.consumer_lease l
 WHERE l.retry_token = l.token AND l.expires_at > pg_catalog.clock_timestamp() AND ($1::text IS NULL OR l.colonia = $1::text);
 
--- name: attempts
--- statement: reads
--- params: message_id uuid
--- row: destination text, attempt int?, at time, worker text, error_code text, error_text text
--- A message without attempts gives one row of NULLs.
--- The function's migration names its locks and index.
-SELECT f.destination, f.attempt, f.at, f.worker, f.error_code, f.error_text
-FROM {{p}}outbox_attempts($1::uuid) f;
-
 -- name: destinations
 -- statement: reads
 -- row: destination text, paused_at time, paused_by text, pause_reason text
@@ -266,22 +247,13 @@ SELECT {{p}}outbox_set_paused($1::text, $2::int8 <> 0, $3::text, $4::text)::int:
 -- The function's migration names its locks and index.
 SELECT {{p}}outbox_probe($1::text, $2::text, $3::text)::int::int8;
 
--- name: blocked
--- statement: reads
--- params: tenant_id text, limit int
--- row: destination text, state text, code text, lanes int, since time, error_text text, tenants int, tenant_id text, message_type text,
--- row: failing_since time, next_at time
--- The function's migration names its locks and index.
-SELECT f.destination, f.state, f.code, f.lanes, f.since, f.error_text, f.tenants, f.tenant_id, f.message_type, f.failing_since, f.next_at
-FROM {{p}}outbox_blocked_groups($1::text, $2::int8) f;
-
 -- name: tenants
 -- statement: reads
 -- params: tenant_id text, limit int
 -- row: tenant_id text, destination text, lanes int, dead int, leased int, backlog int, failing int, paused bool
 -- The function's migration names its locks and index.
 SELECT f.tenant_id, f.destination, f.lanes, f.dead, f.leased, f.backlog, f.failing, f.paused::int::int8
-FROM {{p}}outbox_tenant_backlogs($1::text, $2::int8) f;
+FROM {{p}}outbox_tenants($1::text, $2::int8, NULL) f;
 
 -- name: tenant_states
 -- statement: reads
@@ -367,19 +339,21 @@ SELECT {{p}}outbox_messages_in_state($1::text, $2::int8);
 -- statement: reads
 -- params: as messages_of_aggregate
 -- row: as messages_of_aggregate
--- The function's migration names its locks and index.
-SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at, f.deliveries
-FROM {{p}}outbox_message_search($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, $10::text, $11::int8, $12::int8,
-    NULL, NULL, NULL) f;
+-- The routine's file names its locks and index.
+SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type,
+    f.correlation_id, f.created_at, f.deliveries
+FROM {{p}}outbox_messages($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text,
+    NULL, NULL, $10::text, $11::int8, $12::int8) f;
 
 -- name: messages_listed
 -- statement: reads
 -- params: as messages_of_aggregate
 -- row: as messages_of_aggregate
--- The function's migration names its locks and index.
-SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at, f.deliveries
-FROM {{p}}outbox_message_search($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, $10::text, $11::int8, $12::int8,
-    $13::text::jsonb, NULL, NULL) f;
+-- The routine's file names its locks and index.
+SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type,
+    f.correlation_id, f.created_at, f.deliveries
+FROM {{p}}outbox_messages($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text,
+    NULL, NULL, $10::text, $11::int8, $12::int8, $13::text::jsonb) f;
 
 -- name: messages_of_aggregate
 -- statement: reads
@@ -387,10 +361,11 @@ FROM {{p}}outbox_message_search($1::uuid, $2::uuid, $3::int8, $4::text, $5::text
 -- params: destination text, status text, from_us int?, to_us int?, ids json, aggregate_id int, after_sequence int
 -- row: message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence int, message_type text, correlation_id uuid,
 -- row: created_at time, deliveries text
--- The function's migration names its locks and index.
-SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at, f.deliveries
-FROM {{p}}outbox_message_search($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, $10::text, $11::int8, $12::int8,
-    $13::text::jsonb, $14::int8, $15::int8) f;
+-- The routine's file names its locks and index.
+SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type,
+    f.correlation_id, f.created_at, f.deliveries
+FROM {{p}}outbox_messages($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text,
+    $14::int8, $15::int8, $10::text, $11::int8, $12::int8, $13::text::jsonb) f;
 
 -- name: trail
 -- statement: reads

@@ -15,32 +15,6 @@ SELECT x.name, coalesce(sum(x.state = 'R' AND x.attempts = 0 AND x.held IS NULL)
     count(x.held), replace(group_concat(DISTINCT x.held), ',', ', ')
 FROM lane x GROUP BY x.name ORDER BY x.name;
 
--- name: lanes
--- ?1 tenant, ?2 destination, ?3 status, NULL: any; ?4 limit, ?5 now_us; ?6 error code, ?7 failed before, NULL: any; ?8 by place, behind this;
--- NULL: by urgency. held: as in status. Messages are read only for the lanes of the page.
-WITH hold (name, stop, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
-        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all), CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
-    LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?5 GROUP BY j.key) w ON w.key = h.name)
-SELECT x.name, x.tenant_id, x.aggregate_type, x.aggregate_key, x.status, coalesce(m.aggregate_sequence, x.head_sequence), m.message_id, m.message_type, x.attempts,
-    CASE WHEN x.state <> 'X' AND NOT x.aside THEN x.due_us END, x.lease_owner, x.error_code, x.error_text,
-    (SELECT count(*) FROM (SELECT 1 FROM {{p}}outbox_message b WHERE b.aggregate_id = x.aggregate_id AND b.aggregate_sequence > m.aggregate_sequence
-        AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000)), m.created_us, x.failed_us, x.place,
-    x.held
-FROM (SELECT x.* FROM (SELECT l.*, a.aggregate_type, a.aggregate_key, d.name, l.state = 'R' AND l.due_us >= 253402214400000000 AS aside,
-        CASE WHEN l.state = 'R' AND l.due_us >= 253402214400000000 THEN l.error_code WHEN l.state = 'R' OR (l.state = 'L' AND l.due_us <= ?5)
-            THEN coalesce(h.stop, (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) END AS held,
-        l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_us > ?5 THEN 'Dispatching'
-            WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
-        FROM {{p}}outbox_lane l JOIN {{p}}outbox_destination d ON d.destination = l.destination LEFT JOIN hold h ON h.name = d.name
-        CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id) x
-    WHERE (?1 IS NULL OR x.tenant_id = ?1) AND (?2 IS NULL OR x.name = ?2) AND (?3 IS NULL OR x.status = ?3)
-        AND (?6 IS NULL OR x.error_code = ?6 OR x.held = ?6) AND (?7 IS NULL OR x.failed_us < ?7)
-        AND (?8 IS NULL OR x.place > ?8)
-    ORDER BY CASE WHEN ?8 IS NOT NULL THEN x.place END, x.state = 'X' DESC, x.attempts > 0 DESC, x.failed_us, x.tenant_id, x.aggregate_type, x.aggregate_key, x.name LIMIT ?4) x
-LEFT JOIN {{p}}outbox_message m ON m.aggregate_id = x.aggregate_id AND m.aggregate_sequence = (SELECT o.aggregate_sequence FROM {{p}}outbox_message o
-    WHERE o.aggregate_id = x.aggregate_id AND o.aggregate_sequence >= x.head_sequence AND (o.destinations >> x.destination) & 1 = 1 ORDER BY 1 LIMIT 1)
-ORDER BY CASE WHEN ?8 IS NOT NULL THEN x.place END, x.state = 'X' DESC, x.attempts > 0 DESC, x.failed_us, x.tenant_id, x.aggregate_type, x.aggregate_key, x.name;
-
 -- name: message
 -- ?1 its id, ?2 now_us. A row for each destination. The payload of the last revision, for its size and digest. dispatched_revision: the one that was current when the
 -- destination acknowledged; a correction is refused while a lease on the message lives.

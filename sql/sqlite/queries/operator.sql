@@ -115,13 +115,6 @@ FROM core_event_position e CROSS JOIN core_dead_letter_queue d ON d.event_id = e
     AND (?8 IS NULL OR coalesce((SELECT c.cause FROM core_dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = ?8)
 ORDER BY +d.id DESC LIMIT ?3;
 
--- name: letter_groups
--- No locks. Index: the one on status and colonia. Reads every unresolved dead letter.
-SELECT d.colonia, substr(d.mensagem_erro, 1, 200), count(*), count(*) FILTER (WHERE d.status = 'failed_permanent'), min(d.criado_em),
-    max(d.ultima_tentativa), max(d.id)
-FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx WHERE d.status IN ('pendente', 'retrying', 'failed_permanent') AND (?1 IS NULL OR d.colonia = ?1)
-GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT ?2;
-
 -- name: letters_to_retry
 -- No locks. Index: the one on status and colonia.
 SELECT d.id FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx WHERE d.status IN ('pendente', 'failed_permanent') AND d.colonia = ?1
@@ -168,16 +161,6 @@ WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
 SELECT l.colonia, l.grupo, l.holder, l.retry_tipo, l.retry_sequence, l.retry_failures, (?22 - l.retry_since_us) / 1000000
 FROM core_consumer_lease l WHERE l.retry_token = l.token AND l.boot_id IS ?21 AND l.boot_us > ?22 AND (?1 IS NULL OR l.colonia = ?1);
 
--- name: attempts
--- No locks. Index: the unique one on message_id, then the primary key.
-SELECT d.name, a.attempt, a.at_us, a.worker, a.error_code,
-    coalesce((SELECT printf(c.cause, CAST(substr(a.error_text, c.number_at) AS INTEGER)) FROM {{p}}outbox_public_cause c
-        WHERE coalesce(a.error_code, '') GLOB c.code_pattern AND a.error_text GLOB c.text_pattern ORDER BY c.id LIMIT 1), a.error_text)
-FROM {{p}}outbox_message m
-LEFT JOIN {{p}}outbox_attempt a ON a.aggregate_id = m.aggregate_id AND a.aggregate_sequence = m.aggregate_sequence
-LEFT JOIN {{p}}outbox_destination d ON d.destination = a.destination
-WHERE m.message_id = ?1 ORDER BY a.at_us, d.name, a.attempt;
-
 -- name: destinations
 -- No locks. Reads at most 63 rows.
 SELECT d.name, p.paused_us, p.user_name, p.reason FROM {{p}}outbox_destination d LEFT JOIN {{p}}outbox_pause p ON p.destination = d.destination ORDER BY d.name;
@@ -209,28 +192,6 @@ UPDATE {{p}}outbox_destination SET crash_pause_until_us = NULL WHERE name = ?1 A
 UPDATE {{p}}outbox_lane SET due_us = ?20
 WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1)
     AND state <> 'X' AND state <> 'L' AND due_us > ?20 AND due_us < 253402214400000000;
-
--- name: blocked
--- No locks. Reads every lane, and the head of each that has failed. held: as in status. A lane stays in its group while it is being retried.
-WITH hold (destination, name, stop, code) AS MATERIALIZED (
-    SELECT d.destination, h.name, coalesce(h.dispatch, nullif(w.code, '')),
-        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all), CASE WHEN w.code IS NULL THEN h.route END)
-    FROM {{p}}outbox_hold h JOIN {{p}}outbox_destination d ON d.name = h.name
-    LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?20 GROUP BY j.key) w ON w.key = h.name)
-SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END, coalesce(x.held, x.error_code), count(*),
-    min(coalesce(x.failed_us, CASE WHEN x.due_us <= ?20 THEN x.due_us END)), min(x.error_text),
-    count(DISTINCT x.tenant_id), CASE WHEN min(x.tenant_id) = max(x.tenant_id) THEN min(x.tenant_id) END,
-    CASE WHEN min(x.message_type) = max(x.message_type) THEN min(x.message_type) END,
-    min(x.failing_since_us) FILTER (WHERE x.attempts > 0), min(x.due_us) FILTER (WHERE x.state = 'R' AND x.held IS NULL)
-FROM (SELECT h.name, l.*, CASE WHEN l.state = 'X' THEN NULL WHEN l.due_us >= 253402214400000000 THEN l.error_code
-            ELSE coalesce(h.stop, (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) END AS held,
-        CASE WHEN l.failed_us IS NOT NULL THEN (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id
-                AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
-    FROM hold h CROSS JOIN {{p}}outbox_lane l ON l.destination = h.destination
-    WHERE ?1 IS NULL OR l.tenant_id = ?1 LIMIT -1) x -- the limit keeps each subquery to one run
-WHERE x.state = 'X' OR x.failed_us IS NOT NULL OR x.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
-    OR ((x.held IS NOT NULL OR x.attempts > 0) AND (x.state = 'R' OR x.due_us <= ?20))
-GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, 1, 3 LIMIT ?2;
 
 -- name: tenants
 -- No locks. Reads every lane, and its aggregate by id. A lane may span the jump that a restore makes in the sequences.

@@ -38,7 +38,7 @@ static const struct {
 static const struct {
   const char *program, *node, *dotnet;
 } OPTIONS[] = {
-    {"run `trilha outbox show ID --answers --reason TEXT`", "call the operator's revealErrors()",
+    {"run `trilha outbox show ID --errors --reason TEXT`", "call the operator's revealErrors()",
      "call RevealErrorsAsync"},
     {"run `trilha init`; in .NET, add", NULL, "add"},
     {"; in .NET, add .WithAudit() to AddTrilha and then a new migration", "", NULL},
@@ -107,18 +107,12 @@ trilha_advice_scope trilha_advice_scope_of(trilha_text words) {
 /* --- one command -------------------------------------------------------------------------------------------------- */
 
 static void add_with_message_id(trilha_buffer *out, const trilha_advice *advice, trilha_text words) {
-  const bool shows = starts_with_words(words, "outbox show");
   const size_t id = find_word(words, "ID");
   const bool is_operand = id < words.size && memchr(words.data, '-', id) == NULL;
   if (is_operand && advice->message_id.size > 0) {
     trilha_buffer_append(out, words.data, id);
     trilha_doctor_add_word(out, advice->message_id);
     words = after(words, id + strlen(" ID"));
-  }
-  const size_t older = find_word(words, "--answers"); /* stored texts have this name of --errors */
-  if (shows && older < words.size) {
-    trilha_buffer_add_format(out, "%.*s --errors", (int)older, words.data);
-    words = after(words, older + strlen(" --answers"));
   }
   trilha_buffer_add_text(out, words);
 }

@@ -157,7 +157,8 @@ static bool is_stalled(const trilha_doctor *d, const trilha_consumer_states *sta
     moves |= details->running_sequence != 0 || details->in_flight > 0 || details->retry_failures > 0 ||
              trilha_doctor_age_s(trilha_text_of(other->updated_at)) < STALLED_S;
   }
-  if (!moves) (void)!trilha_dead_letter_groups(d->log, trilha_text_of(c->colonia), note_recent, &moves, NULL);
+  const trilha_dead_letter_groups_filter colony = {.colonia = trilha_text_of(c->colonia)};
+  if (!moves) (void)!trilha_dead_letter_groups(d->log, &colony, note_recent, &moves, NULL);
   return !moves;
 }
 

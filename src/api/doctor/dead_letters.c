@@ -118,7 +118,8 @@ static void report(trilha_doctor *d, const colony *one) {
 void trilha_doctor_dead_letters(trilha_doctor *d) {
   census c = {0};
   trilha_error error = {0};
-  trilha_status status = trilha_dead_letter_groups_by_cause(d->log, (trilha_text){0}, note_group, &c, &error);
+  const trilha_dead_letter_groups_filter filter = {.by_cause = true};
+  trilha_status status = trilha_dead_letter_groups(d->log, &filter, note_group, &c, &error);
   if (status == TRILHA_OK && c.first != NULL) status = count_pending(d, &c, &error);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (const colony *one = c.first; status == TRILHA_OK && one != NULL; one = one->next) report(d, one);

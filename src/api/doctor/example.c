@@ -15,16 +15,16 @@ static trilha_text keep(const example *e, trilha_text text) {
   return text.data == NULL ? text : trilha_text_of(trilha_arena_copy(e->arena, text));
 }
 
-static trilha_status note_lane(void *user, const trilha_outbox_lane *lane, const trilha_cause *cause) {
+static trilha_status note_lane(void *user, const trilha_outbox_lane *lane) {
   example *e = user;
   e->type = keep(e, lane->message_type);
   e->aggregate_type = keep(e, lane->aggregate_type);
   e->aggregate_key = keep(e, lane->aggregate_key);
   e->tenant = keep(e, lane->tenant_id);
   e->about->message_id = keep(e, lane->message_id);
-  if (cause == NULL) return TRILHA_OK;
-  e->about->error_class = keep(e, cause->error_class);
-  e->about->error_location = keep(e, cause->location);
+  if (lane->cause == NULL) return TRILHA_OK;
+  e->about->error_class = keep(e, lane->cause->error_class);
+  e->about->error_location = keep(e, lane->cause->location);
   return TRILHA_OK;
 }
 
@@ -42,9 +42,9 @@ static bool find(trilha_outbox *outbox, const char *status, example *e) {
                                              .status = trilha_text_of(status),
                                              .error_code = e->about->code,
                                              .limit = 1,
-                                             .by_place = true};
-  return trilha_outbox_lanes_by_cause(outbox, &filter, e->about->cause_id, note_lane, e, NULL) == TRILHA_OK &&
-         e->about->message_id.data != NULL;
+                                             .by_place = true,
+                                             .cause = e->about->cause_id};
+  return trilha_outbox_lanes(outbox, &filter, note_lane, e, NULL) == TRILHA_OK && e->about->message_id.data != NULL;
 }
 
 static void describe(trilha_doctor *d, trilha_extra which, const example *e) {

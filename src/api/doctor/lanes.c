@@ -461,8 +461,8 @@ static trilha_status keep_group(void *user, const trilha_outbox_blocked_group *r
 static trilha_status check_blocked(survey *s, trilha_error *error) {
   trilha_outbox *outbox = s->d->outbox;
   trilha_status status = trilha_outbox_tenant_states(outbox, s->tenant, TRILHA_BROWSE_ROWS_MAX, keep_tenant, s, error);
-  if (status == TRILHA_OK && s->has_lanes)
-    status = trilha_outbox_blocked_by_cause(outbox, s->tenant, keep_group, s, error);
+  const trilha_outbox_blocked_filter filter = {.tenant_id = s->tenant, .by_cause = true};
+  if (status == TRILHA_OK && s->has_lanes) status = trilha_outbox_blocked(outbox, &filter, keep_group, s, error);
   const trilha_outbox_tenant_state *tenants = (const void *)s->tenants.data;
   const trilha_outbox_blocked_group *group;
   for (size_t i = 0; i < s->tenants.size / sizeof *tenants; i++) check_tenant(s, &tenants[i]);

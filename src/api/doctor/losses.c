@@ -50,7 +50,7 @@ void trilha_doctor_losses(trilha_doctor *d, bool has_lanes) {
   const size_t before = d->reported;
   trilha_status status = trilha_outbox_losses(d->outbox, report_loss, d, &error);
   if (status == TRILHA_OK && d->reported == before && has_lanes)
-    status = trilha_outbox_blocked(d->outbox, (trilha_text){0}, report_gap, d, &error);
+    status = trilha_outbox_blocked(d->outbox, NULL, report_gap, d, &error);
   if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
 }
 

@@ -40,13 +40,11 @@ static trilha_status retry_dead_message(trilha_job *job, trilha_error *error) {
   const trilha_outbox_operation operation = {.message_id = trilha_job_text(job, "message_id"),
                                              .destination = trilha_job_text(job, "destination"),
                                              .user = trilha_job_text(job, "user"),
-                                             .reason = trilha_job_text(job, "reason")};
-  const trilha_outbox_retry_options options = {.operation = &operation,
-                                               .retry_ms = trilha_job_integer(job, "retryMs"),
-                                               .allow_old = trilha_job_flag(job, "allowOld")};
-  int64_t old = 0;
+                                             .reason = trilha_job_text(job, "reason"),
+                                             .retry_ms = trilha_job_integer(job, "retryMs"),
+                                             .allow_old = trilha_job_flag(job, "allowOld")};
   trilha_status status = trilha_job_open_outbox(job, error);
-  if (status == TRILHA_OK) status = trilha_outbox_retry_recent(job->outbox, &options, NULL, &old, error);
+  if (status == TRILHA_OK) status = trilha_outbox_retry(job->outbox, &operation, NULL, error);
   return status;
 }
 
@@ -168,7 +166,7 @@ static trilha_status discard_message(trilha_job *job, trilha_error *error) {
                                              .reconciliation = trilha_job_text(job, "reconciliation"),
                                              .override_reconciliation = trilha_job_flag(job, "override")};
   trilha_status status = trilha_job_open_outbox(job, error);
-  if (status == TRILHA_OK) status = trilha_outbox_discard(job->outbox, &operation, error);
+  if (status == TRILHA_OK) status = trilha_outbox_discard(job->outbox, &operation, NULL, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_operated, &operation, true);
   return status;
 }

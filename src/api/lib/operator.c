@@ -54,17 +54,12 @@ trilha_status trilha_dead_letters_browse(trilha *handle, const trilha_dead_lette
   return status == TRILHA_OK ? trilha_browse_dead_letters(handle->store, &own, visit, user, ret_next, error) : status;
 }
 
-trilha_status trilha_dead_letter_groups(trilha *handle, trilha_text colonia, trilha_dead_letter_group_visit visit,
-                                        void *user, trilha_error *error) {
+trilha_status trilha_dead_letter_groups(trilha *handle, const trilha_dead_letter_groups_filter *filter,
+                                        trilha_dead_letter_group_visit visit, void *user, trilha_error *error) {
+  const trilha_dead_letter_groups_filter all = {0};
   trilha_status status = check(handle, visit != NULL, "visit", error);
-  return status == TRILHA_OK ? trilha_browse_groups(handle->store, colonia, visit, user, error) : status;
-}
-
-trilha_status trilha_dead_letter_groups_by_cause(trilha *handle, trilha_text colonia,
-                                                 trilha_dead_letter_group_visit visit, void *user,
-                                                 trilha_error *error) {
-  trilha_status status = check(handle, visit != NULL, "visit", error);
-  return status == TRILHA_OK ? trilha_browse_causes(handle->store, colonia, visit, user, error) : status;
+  return status == TRILHA_OK ? trilha_browse_groups(handle->store, filter != NULL ? filter : &all, visit, user, error)
+                             : status;
 }
 
 /* --- retrying dead letters ---------------------------------------------------------------------------------------- */

@@ -175,9 +175,8 @@ void trilha_api_letter_groups(trilha_call *call) {
   if (out == NULL) return;
   trilha_error error = {0};
   trilha_status status = trilha_api_check_grouping(p[BY].text, &error);
-  if (status == TRILHA_OK)
-    status = (p[BY].given ? trilha_dead_letter_groups_by_cause : trilha_dead_letter_groups)(call->log, p[COLONY].text,
-                                                                                            add_group, out, &error);
+  const trilha_dead_letter_groups_filter filter = {.colonia = p[COLONY].text, .by_cause = p[BY].given};
+  if (status == TRILHA_OK) status = trilha_dead_letter_groups(call->log, &filter, add_group, out, &error);
   trilha_view_close_array(out);
   answer(call, status, &error);
 }

@@ -5,7 +5,6 @@
 
 #include "base/error.h"
 #include "routes/routes_internal.h"
-#include "trilha/resend.h"
 #include "view/outbox.h"
 #include "view/repair.h"
 
@@ -40,31 +39,26 @@ static const trilha_member ALLOW_OLD = {.name = "allow_old", .kind = TRILHA_MEMB
     }                                                                                                     \
   }
 
-static trilha_outbox_operation operation_of(const trilha_call *call, const trilha_member *m) {
-  return (trilha_outbox_operation){.destination = m[ONE_DESTINATION].text,
-                                   .user = subject_of(call),
-                                   .reason = m[ONE_REASON].text,
-                                   .reconciliation = m[ONE_RECONCILIATION].text,
-                                   .override_reconciliation = m[ONE_OVERRIDE].truth};
-}
-
-static trilha_outbox_retry_options retry_options_of(const trilha_call *call, const trilha_member *m,
-                                                    const trilha_outbox_operation *operation) {
-  return (trilha_outbox_retry_options){.operation = operation,
-                                       .retry_ms = trilha_api_source_named(call, call->operands[0]).retry_ms,
-                                       .allow_old = m[RETRY_ALLOW_OLD].truth};
+static trilha_outbox_operation operation_of(const trilha_call *call, const trilha_member *m, bool discard) {
+  trilha_outbox_operation operation = {
+      .destination = m[ONE_DESTINATION].text, .user = subject_of(call), .reason = m[ONE_REASON].text};
+  if (discard) {
+    operation.reconciliation = m[ONE_RECONCILIATION].text;
+    operation.override_reconciliation = m[ONE_OVERRIDE].truth;
+  } else {
+    operation.retry_ms = trilha_api_source_named(call, call->operands[0]).retry_ms;
+    operation.allow_old = m[RETRY_ALLOW_OLD].truth;
+  }
+  return operation;
 }
 
 static trilha_status operate_one(trilha_call *call, trilha_outbox *outbox, const trilha_member *m, bool discard,
                                  trilha_error *error) {
-  trilha_outbox_operation operation = operation_of(call, m);
+  trilha_outbox_operation operation = operation_of(call, m, discard);
   operation.message_id = call->operands[1];
-  const trilha_outbox_retry_options options = retry_options_of(call, m, &operation);
-  int64_t old = 0;
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK)
-    status = discard ? trilha_outbox_discard(outbox, &operation, error)
-                     : trilha_outbox_retry_recent(outbox, &options, NULL, &old, error);
+    status = (discard ? trilha_outbox_discard : trilha_outbox_retry)(outbox, &operation, NULL, error);
   if (status != TRILHA_OK) return status;
   TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_operated, &operation, discard);
   return TRILHA_OK;
@@ -114,37 +108,32 @@ static trilha_status add_selected(void *user, const trilha_outbox_lane *lane) {
 static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many *all, bool discard,
                                   trilha_error *error) {
   const trilha_member *m = all->m;
-  const trilha_outbox_operation operation = operation_of(call, m + MANY_ONE);
+  trilha_outbox_operation operation = operation_of(call, m + MANY_ONE, discard);
   trilha_outbox_lanes_filter selection = {.tenant_id = m[MANY_TENANT].text,
                                           .destination = operation.destination,
                                           .error_code = m[MANY_CODE].text,
                                           .failed_before = m[MANY_BEFORE].text,
                                           .limit = m[MANY_LIMIT].number,
-                                          .by_place = m[MANY_AFTER].given};
+                                          .by_place = m[MANY_AFTER].given,
+                                          .cause = m[MANY_CAUSE].text};
   bool dry_run = !m[MANY_DRY_RUN].given || m[MANY_DRY_RUN].truth;
   trilha_buffer *out = &call->answer->body;
   trilha_outbox_tally *t = &all->tally;
   selected_lanes *selected = calloc(1, sizeof *selected);
   if (selected == NULL) return trilha_error_no_memory(error);
   selected->out = out;
-  int64_t old = 0, next = 0;
-  const trilha_outbox_retry_options age = retry_options_of(call, m + MANY_ONE, &operation);
-  const trilha_outbox_repair_options options = {.operation = &operation,
-                                                .selection = &selection,
-                                                .cause = m[MANY_CAUSE].text,
-                                                .discard = discard,
-                                                .dry_run = dry_run,
-                                                .allow_old = age.allow_old,
-                                                .retry_ms = age.retry_ms,
-                                                .visit = add_selected,
-                                                .user = selected};
+  operation.dry_run = dry_run;
+  operation.selection = &selection;
+  operation.visit = add_selected;
+  operation.context = selected;
   trilha_view_open_list(out);
   trilha_status status = trilha_api_read_after(m[MANY_AFTER].text, &selection.after_place, error);
-  if (status == TRILHA_OK) status = trilha_outbox_repair(outbox, &options, t, &old, &next, error);
+  if (status == TRILHA_OK)
+    status = (discard ? trilha_outbox_discard : trilha_outbox_retry)(outbox, &operation, t, error);
   trilha_view_close_array(out);
   trilha_view_tally(out, t, dry_run);
-  if (old != 0) trilha_view_number(out, "old", old);
-  if (next != 0) trilha_view_sequence(out, "next", next);
+  if (t->old != 0) trilha_view_number(out, "old", t->old);
+  if (t->next_place != 0) trilha_view_sequence(out, "next", t->next_place);
   if (status == TRILHA_OK && discard && dry_run) {
     int64_t unreconciled = 0;
     status = trilha_outbox_count_unreconciled(outbox, operation.destination, selected->heads.ids, selected->heads.count,

@@ -146,8 +146,8 @@ static trilha_status list_blocked(trilha_call *call, trilha_outbox *outbox, void
   const trilha_parameter *tenant = user, *by = tenant + 1;
   const trilha_status status = trilha_api_check_grouping(by->text, error);
   if (status != TRILHA_OK) return status;
-  return end_rows(call, (by->given ? trilha_outbox_blocked_by_cause : trilha_outbox_blocked)(
-                            outbox, tenant->text, add_group, begin_rows(call), error));
+  const trilha_outbox_blocked_filter filter = {.tenant_id = tenant->text, .by_cause = by->given};
+  return end_rows(call, trilha_outbox_blocked(outbox, &filter, add_group, begin_rows(call), error));
 }
 
 /* Like the status, the groups name no tenant and no message, and are not audited. */
@@ -166,8 +166,9 @@ static trilha_status show_lane(trilha_call *call, trilha_outbox *outbox, void *u
   if (p[0].text.data == NULL || !p[1].given || !p[2].given)
     return trilha_error_set(error, TRILHA_USAGE, "PARAMETER_INVALID",
                             "tenant, aggregate_type and aggregate_key are required");
-  return end_page(
-      call, trilha_outbox_lanes_of(outbox, p[0].text, p[1].text, p[2].text, add_lane, begin_rows(call), error), "");
+  const trilha_outbox_lanes_filter filter = {
+      .tenant_id = p[0].text, .aggregate_type = p[1].text, .aggregate_key = p[2].text};
+  return end_page(call, trilha_outbox_lanes(outbox, &filter, add_lane, begin_rows(call), error), "");
 }
 
 void trilha_api_outbox_lane(trilha_call *call) {

@@ -44,25 +44,19 @@ void trilha_api_outbox_status(trilha_call *call) {
 
 /* --- lanes ------------------------------------------------------------------------------------------------------- */
 
-static trilha_status add_lane(void *user, const trilha_outbox_lane *lane, const trilha_cause *cause) {
+static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
   rows *r = user;
   r->count++;
   r->last = lane->place;
-  TRILHA_VIEW_OBJECT(r->out, trilha_view_lane_with_cause, lane, cause);
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_lane_with_cause, lane);
   return TRILHA_OK;
 }
 
-typedef struct lanes_query {
-  const trilha_outbox_lanes_filter *filter;
-  trilha_text cause;
-} lanes_query;
-
 /* A page that was full has a next one, which may be empty. */
 static trilha_status lanes(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const lanes_query *query = user;
-  const trilha_outbox_lanes_filter *filter = query->filter;
+  const trilha_outbox_lanes_filter *filter = user;
   rows r = rows_begin(call);
-  trilha_status status = trilha_outbox_lanes_by_cause(outbox, filter, query->cause, add_lane, &r, error);
+  trilha_status status = trilha_outbox_lanes(outbox, filter, add_lane, &r, error);
   trilha_view_close_array(r.out);
   trilha_view_next(r.out, filter->by_place && r.count == filter->limit ? r.last : 0);
   trilha_view_close(r.out);
@@ -98,8 +92,9 @@ void trilha_api_outbox_lanes(trilha_call *call) {
                                        .error_code = p[CODE].text,
                                        .limit = limit_of(&p[LIMITE], TRILHA_OUTBOX_LANES_MAX),
                                        .by_place = p[APOS].given,
-                                       .after_place = p[APOS].number};
-  trilha_api_with_outbox(call, lanes, &(lanes_query){&filter, p[CAUSE].text});
+                                       .after_place = p[APOS].number,
+                                       .cause = p[CAUSE].text};
+  trilha_api_with_outbox(call, lanes, &filter);
 }
 
 /* --- one message ---------------------------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ void trilha_view_cause(trilha_buffer *out, const trilha_cause *cause) {
   if (cause->location.data != NULL) trilha_view_text(out, "error_location", cause->location);
 }
 
-void trilha_view_lane_with_cause(trilha_buffer *out, const trilha_outbox_lane *lane, const trilha_cause *cause) {
+void trilha_view_lane_with_cause(trilha_buffer *out, const trilha_outbox_lane *lane) {
   trilha_view_lane(out, lane);
-  trilha_view_cause(out, cause);
+  trilha_view_cause(out, lane->cause);
 }

@@ -6,6 +6,6 @@
 #include "view/object.h"
 
 void trilha_view_cause(trilha_buffer *out, const trilha_cause *cause);
-void trilha_view_lane_with_cause(trilha_buffer *out, const trilha_outbox_lane *lane, const trilha_cause *cause);
+void trilha_view_lane_with_cause(trilha_buffer *out, const trilha_outbox_lane *lane);
 
 #endif

@@ -242,29 +242,10 @@ trilha_status trilha_browse_dead_letters(trilha_store *store, const trilha_dead_
 typedef struct group_visitor {
   trilha_dead_letter_group_visit visit;
   void *user;
+  bool by_cause;
 } group_visitor;
 
 static trilha_status visit_group(void *user, const trilha_sql_letter_groups_row *row, trilha_error *err) {
-  const group_visitor *v = user;
-  const trilha_dead_letter_group group = {.colonia = row->colonia,
-                                          .error = row->error,
-                                          .count = row->letters,
-                                          .failed_permanent = row->failed_permanent,
-                                          .first_at = row->first_at,
-                                          .last_at = row->last_at,
-                                          .newest_id = row->newest_id};
-  return v->visit(v->user, &group);
-}
-
-trilha_status trilha_browse_groups(trilha_store *store, trilha_text colonia, trilha_dead_letter_group_visit visit,
-                                   void *user, trilha_error *err) {
-  const trilha_sql_letter_groups_params params = {.colonia = colonia, .limit = TRILHA_BROWSE_ROWS_MAX};
-  group_visitor visitor = {visit, user};
-  const trilha_statement_call call = trilha_sql_letter_groups(&params, visit_group, &visitor);
-  return trilha_statement_on_log(store, call, err);
-}
-
-static trilha_status visit_cause(void *user, const trilha_sql_letter_groups_by_cause_row *row, trilha_error *err) {
   const group_visitor *v = user;
   const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
   const trilha_dead_letter_group group = {.colonia = row->colonia,
@@ -274,14 +255,15 @@ static trilha_status visit_cause(void *user, const trilha_sql_letter_groups_by_c
                                           .first_at = row->first_at,
                                           .last_at = row->last_at,
                                           .newest_id = row->newest_id,
-                                          .cause = &cause};
+                                          .cause = v->by_cause ? &cause : NULL};
   return v->visit(v->user, &group);
 }
 
-trilha_status trilha_browse_causes(trilha_store *store, trilha_text colonia, trilha_dead_letter_group_visit visit,
-                                   void *user, trilha_error *err) {
-  const trilha_sql_letter_groups_by_cause_params params = {.colonia = colonia, .limit = TRILHA_BROWSE_ROWS_MAX};
-  group_visitor visitor = {visit, user};
-  const trilha_statement_call call = trilha_sql_letter_groups_by_cause(&params, visit_cause, &visitor);
+trilha_status trilha_browse_groups(trilha_store *store, const trilha_dead_letter_groups_filter *filter,
+                                   trilha_dead_letter_group_visit visit, void *user, trilha_error *err) {
+  const trilha_sql_letter_groups_params params = {
+      .colonia = filter->colonia, .limit = TRILHA_BROWSE_ROWS_MAX, .by_cause = filter->by_cause};
+  group_visitor visitor = {visit, user, filter->by_cause};
+  const trilha_statement_call call = trilha_sql_letter_groups(&params, visit_group, &visitor);
   return trilha_statement_on_log(store, call, err);
 }

@@ -14,9 +14,7 @@ trilha_status trilha_browse_audit(trilha_store *store, const trilha_audit_browse
 trilha_status trilha_browse_dead_letters(trilha_store *store, const trilha_dead_letters_browse_filter *filter,
                                          trilha_dead_letter_record_visit visit, void *user, int64_t *ret_next,
                                          trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_browse_groups(trilha_store *store, trilha_text colonia, trilha_dead_letter_group_visit visit,
-                                   void *user, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_browse_causes(trilha_store *store, trilha_text colonia, trilha_dead_letter_group_visit visit,
-                                   void *user, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_browse_groups(trilha_store *store, const trilha_dead_letter_groups_filter *filter,
+                                   trilha_dead_letter_group_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
 
 #endif

@@ -43,17 +43,18 @@ static trilha_text time_text(int64_t us, char out[TRILHA_TIMESTAMP_SIZE]) {
 
 static trilha_status visit_stored(void *user, trilha_text destination, const trilha_stored_breaker *b) {
   const breaker_visitor *visitor = user;
-  char times[4][TRILHA_TIMESTAMP_SIZE];
+  char times[4][TRILHA_TIMESTAMP_SIZE], text[TRILHA_OUTBOX_NOTICE_SIZE];
   bool has_error = b->failing_since_us != 0 && b->code[0] != '\0';
-  trilha_outbox_breaker breaker = {.destination = destination,
-                                   .open = b->opened_us != 0,
-                                   .failures = b->failures,
-                                   .failing_since = time_text(b->failing_since_us, times[0]),
-                                   .opened_at = time_text(b->opened_us, times[1]),
-                                   .probe_at = time_text(b->probe_us, times[2]),
-                                   .retry_at = time_text(b->retry_us > b->now_us ? b->retry_us : 0, times[3]),
-                                   .error_code = has_error ? trilha_text_of(b->code) : (trilha_text){0},
-                                   .error_text = has_error ? trilha_text_of(b->text) : (trilha_text){0}};
+  trilha_outbox_breaker breaker = {
+      .destination = destination,
+      .open = b->opened_us != 0,
+      .failures = b->failures,
+      .failing_since = time_text(b->failing_since_us, times[0]),
+      .opened_at = time_text(b->opened_us, times[1]),
+      .probe_at = time_text(b->probe_us, times[2]),
+      .retry_at = time_text(b->retry_us > b->now_us ? b->retry_us : 0, times[3]),
+      .error_code = has_error ? trilha_text_of(b->code) : (trilha_text){0},
+      .error_text = trilha_outbox_advise_on_hidden(trilha_text_of(has_error ? b->text : NULL), text)};
   if (breaker.open && b->probe_us == 0) add_tenants(visitor, &breaker);
   return visitor->visit(visitor->user, &breaker);
 }

@@ -38,35 +38,17 @@ typedef struct attempt_visitor {
 
 static trilha_status visit_attempt(void *user, const trilha_sql_attempts_row *row, trilha_error *err) {
   attempt_visitor *v = user;
-  const trilha_outbox_attempt attempt = {row->destination, row->attempt,    row->at,
-                                         row->worker,      row->error_code, row->error_text};
-  v->found = true;
-  return !row->has_attempt ? TRILHA_OK : v->visit(v->user, &attempt);
-}
-
-static trilha_status visit_attempt_with_cause(void *user, const trilha_sql_attempt_causes_row *row, trilha_error *err) {
-  attempt_visitor *v = user;
+  char text[TRILHA_OUTBOX_NOTICE_SIZE];
   const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
-  const trilha_outbox_attempt attempt = {row->destination,
-                                         row->attempt,
-                                         row->at,
-                                         row->worker,
-                                         row->error_code,
-                                         row->error_text,
-                                         cause.id.data == NULL ? NULL : &cause};
+  const trilha_outbox_attempt attempt = {.destination = row->destination,
+                                         .attempt = row->attempt,
+                                         .at = row->at,
+                                         .worker = row->worker,
+                                         .error_code = row->error_code,
+                                         .error_text = trilha_outbox_advise_on_hidden(row->error_text, text),
+                                         .cause = cause.id.data == NULL ? NULL : &cause};
   v->found = true;
   return !row->has_attempt ? TRILHA_OK : v->visit(v->user, &attempt);
-}
-
-static trilha_status read_attempts(trilha_outbox *outbox, const trilha_sql_attempts_params *params,
-                                   attempt_visitor *visitor, trilha_error *error) {
-  const trilha_sql_attempt_causes_params same = {.message_id = params->message_id};
-  trilha_error own = {0};
-  const trilha_status status = trilha_statement_on_outbox(
-      outbox->store, trilha_sql_attempt_causes(&same, visit_attempt_with_cause, visitor), &own);
-  if (trilha_outbox_lacks_causes(&own))
-    return trilha_statement_on_outbox(outbox->store, trilha_sql_attempts(params, visit_attempt, visitor), error);
-  return own.status == TRILHA_OK ? status : trilha_error_copy(error, &own);
 }
 
 trilha_status trilha_outbox_attempts(trilha_outbox *outbox, trilha_text message_id, trilha_outbox_attempt_visit visit,
@@ -76,33 +58,14 @@ trilha_status trilha_outbox_attempts(trilha_outbox *outbox, trilha_text message_
   trilha_sql_attempts_params params = {0};
   attempt_visitor visitor = {visit, user, false};
   trilha_status status = message_value(message_id, id, &params.message_id, error);
-  if (status == TRILHA_OK) status = read_attempts(outbox, &params, &visitor, error);
+  if (status == TRILHA_OK)
+    status = trilha_statement_on_outbox(outbox->store, trilha_sql_attempts(&params, visit_attempt, &visitor), error);
   if (status != TRILHA_OK || visitor.found) return status;
   return trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND", "this outbox has no message with this id");
 }
 
-/* --- lanes -------------------------------------------------------------------------------------------------------- */
-
-typedef struct group_visitor {
-  trilha_outbox_blocked_visit visit;
-  void *user;
-} group_visitor;
-
-static trilha_status visit_group(void *user, const trilha_sql_blocked_row *row, trilha_error *err) {
-  const group_visitor *v = user;
-  const trilha_outbox_blocked_group group = {row->destination,  row->state,         row->code,    row->lanes,
-                                             row->since,        row->error_text,    row->tenants, row->tenant_id,
-                                             row->message_type, row->failing_since, row->next_at};
-  return v->visit(v->user, &group);
-}
-
-trilha_status trilha_outbox_blocked(trilha_outbox *outbox, trilha_text tenant_id, trilha_outbox_blocked_visit visit,
-                                    void *user, trilha_error *error) {
-  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
-  const trilha_sql_blocked_params params = {.tenant_id = tenant_id, .limit = TRILHA_BROWSE_ROWS_MAX};
-  group_visitor visitor = {visit, user};
-  return trilha_statement_on_outbox(outbox->store, trilha_sql_blocked(&params, visit_group, &visitor), error);
-}
+/* --- tenants and aggregates ------------------------------------------------------------------------------------------
+ */
 
 typedef struct tenant_visitor {
   trilha_outbox_tenant_visit visit;
@@ -131,10 +94,21 @@ typedef struct state_visitor {
 
 static trilha_status visit_state(void *user, const trilha_sql_tenant_states_row *row, trilha_error *err) {
   const state_visitor *v = user;
-  const trilha_outbox_tenant_state state = {row->tenant_id,  row->destination,   row->breaker,      row->lanes,
-                                            row->failures,   row->failing_since, row->probe_at,     row->retry_at,
-                                            row->error_code, row->error_text,    row->message_type, row->paused_at,
-                                            row->paused_by,  row->pause_reason};
+  char text[TRILHA_OUTBOX_NOTICE_SIZE];
+  const trilha_outbox_tenant_state state = {.tenant_id = row->tenant_id,
+                                            .destination = row->destination,
+                                            .breaker = row->breaker,
+                                            .lanes = row->lanes,
+                                            .failures = row->failures,
+                                            .failing_since = row->failing_since,
+                                            .probe_at = row->probe_at,
+                                            .retry_at = row->retry_at,
+                                            .error_code = row->error_code,
+                                            .error_text = trilha_outbox_advise_on_hidden(row->error_text, text),
+                                            .message_type = row->message_type,
+                                            .paused_at = row->paused_at,
+                                            .paused_by = row->paused_by,
+                                            .pause_reason = row->pause_reason};
   return v->visit(v->user, &state);
 }
 
@@ -146,11 +120,10 @@ trilha_status trilha_outbox_tenant_states(trilha_outbox *outbox, trilha_text ten
   return trilha_statement_on_outbox(outbox->store, trilha_sql_tenant_states(&params, visit_state, &visitor), error);
 }
 
-/* *ret_id stays as it is if there is no such aggregate. */
-static trilha_status find_aggregate(trilha_outbox *outbox, trilha_text tenant, trilha_text type, trilha_text key,
-                                    int64_t *ret_id, trilha_error *err) {
+trilha_status trilha_outbox_find_aggregate(trilha_outbox *outbox, trilha_text tenant, trilha_text type, trilha_text key,
+                                           int64_t *ret_id, trilha_error *error) {
   const trilha_sql_aggregate_id_params params = {.tenant_id = tenant, .aggregate_type = type, .aggregate_key = key};
-  return trilha_statement_on_outbox(outbox->store, trilha_sql_aggregate_id_into(&params, ret_id), err);
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_aggregate_id_into(&params, ret_id), error);
 }
 
 typedef struct aggregate_visitor {
@@ -175,35 +148,6 @@ trilha_status trilha_outbox_aggregates(trilha_outbox *outbox, trilha_text tenant
   aggregate_visitor visitor = {visit, user};
   return trilha_statement_on_outbox(outbox->store, trilha_sql_aggregates_of_key(&params, visit_aggregate, &visitor),
                                     error);
-}
-
-enum { PLACES = 64 }; /* a lane's place is its aggregate's id times this, plus its destination's number */
-
-typedef struct lane_visitor {
-  trilha_outbox_lane_visit visit;
-  void *user;
-  int64_t aggregate_id;
-} lane_visitor;
-
-static trilha_status visit_own_lane(void *user, const trilha_outbox_lane *lane) {
-  const lane_visitor *v = user;
-  return lane->place / PLACES == v->aggregate_id ? v->visit(v->user, lane) : TRILHA_OK;
-}
-
-trilha_status trilha_outbox_lanes_of(trilha_outbox *outbox, trilha_text tenant_id, trilha_text aggregate_type,
-                                     trilha_text aggregate_key, trilha_outbox_lane_visit visit, void *user,
-                                     trilha_error *error) {
-  if (outbox == NULL || visit == NULL || tenant_id.data == NULL || aggregate_type.data == NULL ||
-      aggregate_key.data == NULL)
-    return trilha_outbox_missing(error, "the outbox, tenant, aggregate type, aggregate key and visitor");
-  lane_visitor visitor = {visit, user, 0};
-  trilha_status status = find_aggregate(outbox, tenant_id, aggregate_type, aggregate_key, &visitor.aggregate_id, error);
-  if (status != TRILHA_OK || visitor.aggregate_id == 0) return status;
-  const trilha_outbox_lanes_filter filter = {.tenant_id = tenant_id,
-                                             .limit = TRILHA_OUTBOX_DESTINATIONS_MAX,
-                                             .by_place = true,
-                                             .after_place = visitor.aggregate_id * PLACES - 1};
-  return trilha_outbox_lanes(outbox, &filter, visit_own_lane, &visitor, error);
 }
 
 /* --- messages ----------------------------------------------------------------------------------------------------- */
@@ -357,8 +301,8 @@ static trilha_status search_aggregate(trilha_outbox *outbox, const trilha_outbox
                                       message_query *query, message_page *page, trilha_error *err) {
   const trilha_text after = filter->after;
   if (after.data != NULL && !trilha_inbox_place_number(after, &query->after_sequence)) return bad_cursor(err);
-  trilha_status status =
-      find_aggregate(outbox, query->tenant_id, query->aggregate_type, query->aggregate_key, &query->aggregate_id, err);
+  trilha_status status = trilha_outbox_find_aggregate(outbox, query->tenant_id, query->aggregate_type,
+                                                      query->aggregate_key, &query->aggregate_id, err);
   if (status != TRILHA_OK) return status;
   return trilha_statement_on_outbox(outbox->store, trilha_sql_messages_of_aggregate(query, visit_message, page), err);
 }

@@ -1,9 +1,29 @@
 /* outbox/failures: reveals a message's error texts and answers, and finds out what a discard needs. */
+#include <stdio.h>
+
 #include "base/error.h"
 #include "base/uuid.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
 #include "trilha/repair.h"
+
+#define HIDDEN "the error text is hidden"
+
+trilha_text trilha_outbox_advise_on_hidden(trilha_text stored, char out[TRILHA_OUTBOX_NOTICE_SIZE]) {
+  /* What outbox_public_cause stores, and what lanes and breakers hold that failed before the upgrade to 0.8.0. */
+  static const char *const notices[] = {HIDDEN " [ERROR_TEXT_HIDDEN]",
+                                        HIDDEN ": run `trilha outbox show ID --answers --reason TEXT`"};
+  for (size_t i = 0; i < sizeof notices / sizeof notices[0]; i++) {
+    const size_t size = strlen(notices[i]);
+    if (stored.size < size || memcmp(stored.data + stored.size - size, notices[i], size) != 0) continue;
+    /* A program's exit status may precede the notice. */
+    const int length =
+        snprintf(out, TRILHA_OUTBOX_NOTICE_SIZE, "%.*s" HIDDEN ": run `trilha outbox show ID --errors --reason TEXT`",
+                 (int)(stored.size - size), stored.data);
+    if (length < TRILHA_OUTBOX_NOTICE_SIZE) return trilha_text_of(out);
+  }
+  return stored;
+}
 
 typedef struct revealer {
   trilha_outbox_attempt_visit visit_attempt;

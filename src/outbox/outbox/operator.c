@@ -5,16 +5,11 @@
 #include "base/arena.h"
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/moment.h"
 #include "base/uuid.h"
 #include "json/json.h"
 #include "outbox/delayed.h"
 #include "outbox/outbox.h"
 #include "outbox/resend.h"
-#include "trilha/repair.h"
-#include "trilha/resend.h"
-
-enum { LANES_DEFAULT = 100 };
 
 trilha_status trilha_outbox_read_id(trilha_text text, unsigned char id[16], trilha_error *error) {
   if (trilha_uuid_parse(text, id)) return TRILHA_OK;
@@ -26,14 +21,6 @@ static trilha_status read_time(trilha_text text, int64_t absent, int64_t *ret_us
   *ret_us = absent;
   if (text.data == NULL || trilha_timestamp_parse(text, ret_us)) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_INVALID, "TIMESTAMP_INVALID", "a time must be ISO-8601 with Z or an offset");
-}
-
-/* The upper bound of a selection, which may also be a date or a duration. */
-static trilha_status read_bound(trilha_text text, int64_t *ret_us, trilha_error *error) {
-  *ret_us = INT64_MAX;
-  if (text.data == NULL || trilha_moment_parse(text, trilha_clock_wall_us(), ret_us)) return TRILHA_OK;
-  return trilha_error_set(error, TRILHA_INVALID, "TIMESTAMP_INVALID", "before must be %s",
-                          trilha_moment_expected(text));
 }
 
 trilha_status trilha_outbox_check_who(trilha_text user, trilha_text reason, trilha_error *error) {
@@ -48,85 +35,6 @@ trilha_status trilha_outbox_status(trilha_outbox *outbox, trilha_outbox_standing
                                    trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   return outbox->store->op->status(outbox->store, visit, user, error);
-}
-
-static trilha_status check_state(trilha_text status, trilha_error *error) {
-  static const char *const states[] = {"Pending", "Dispatching", "Failed", "DeadLettered", "ready", "waiting", "held"};
-  if (status.data == NULL) return TRILHA_OK;
-  for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
-    if (trilha_text_is(status, states[i])) return TRILHA_OK;
-  return trilha_error_set(error, TRILHA_USAGE, "STATUS_UNKNOWN",
-                          "status must be Pending, Dispatching, Failed, DeadLettered, ready, waiting or held");
-}
-
-/* The lanes that trilha_outbox_status() counts as ready, waiting or held. */
-typedef struct lanes_by_hold {
-  trilha_outbox_lane_cause_visit visit;
-  void *user;
-  bool held;
-  int64_t left, rows, place;
-} lanes_by_hold;
-
-static trilha_status visit_by_hold(void *user, const trilha_outbox_lane *lane, const trilha_cause *cause) {
-  lanes_by_hold *l = user;
-  l->rows++;
-  l->place = lane->place;
-  if (l->left == 0 || (lane->held.data != NULL) != l->held) return TRILHA_OK;
-  l->left--;
-  return l->visit(l->user, lane, cause);
-}
-
-static trilha_status list_by_hold(trilha_outbox *outbox, trilha_outbox_lanes_filter page, int64_t before_us,
-                                  trilha_text cause_id, trilha_outbox_lane_cause_visit visit, void *user,
-                                  trilha_error *error) {
-  lanes_by_hold l = {visit,      user, trilha_text_is(page.status, "held"),
-                     page.limit, 0,    page.by_place ? page.after_place : 0};
-  page.status = trilha_text_of(l.held ? NULL : trilha_text_is(page.status, "ready") ? "Pending" : "Failed");
-  page.by_place = true;
-  page.limit = TRILHA_OUTBOX_LANES_MAX;
-  trilha_status status;
-  do {
-    page.after_place = l.place;
-    l.rows = 0;
-    status = trilha_outbox_read_lanes(outbox, &page, before_us, cause_id, visit_by_hold, &l, error);
-  } while (status == TRILHA_OK && l.left > 0 && l.rows == page.limit);
-  return status;
-}
-
-trilha_status trilha_outbox_lanes_by_cause(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter,
-                                           trilha_text cause_id, trilha_outbox_lane_cause_visit visit, void *user,
-                                           trilha_error *error) {
-  trilha_outbox_lanes_filter asked = {0};
-  int64_t before_us;
-  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
-  if (filter != NULL) asked = *filter;
-  if (asked.limit <= 0) asked.limit = LANES_DEFAULT;
-  if (asked.limit > TRILHA_OUTBOX_LANES_MAX) asked.limit = TRILHA_OUTBOX_LANES_MAX;
-  trilha_status status = check_state(asked.status, error);
-  if (status == TRILHA_OK) status = trilha_cause_check_id(cause_id, error);
-  if (status == TRILHA_OK) status = read_bound(asked.failed_before, &before_us, error);
-  if (status != TRILHA_OK) return status;
-  if (trilha_text_is(asked.status, "ready") || trilha_text_is(asked.status, "waiting") ||
-      trilha_text_is(asked.status, "held"))
-    return list_by_hold(outbox, asked, before_us, cause_id, visit, user, error);
-  return trilha_outbox_read_lanes(outbox, &asked, before_us, cause_id, visit, user, error);
-}
-
-typedef struct lane_visitor {
-  trilha_outbox_lane_visit visit;
-  void *user;
-} lane_visitor;
-
-static trilha_status visit_lane(void *user, const trilha_outbox_lane *lane, const trilha_cause *cause) {
-  const lane_visitor *v = user;
-  return v->visit(v->user, lane);
-}
-
-trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter,
-                                  trilha_outbox_lane_visit visit, void *user, trilha_error *error) {
-  lane_visitor visitor = {visit, user};
-  return trilha_outbox_lanes_by_cause(outbox, filter, (trilha_text){0}, visit == NULL ? NULL : visit_lane, &visitor,
-                                      error);
 }
 
 trilha_status trilha_outbox_message(trilha_outbox *outbox, trilha_text message_id, trilha_outbox_entry_visit visit,
@@ -182,7 +90,6 @@ trilha_status trilha_outbox_reveal(trilha_outbox *outbox, trilha_text message_id
 static trilha_status operate(trilha_outbox *outbox, const trilha_outbox_operation *operation, bool discard,
                              trilha_error *error) {
   unsigned char id[16];
-  if (outbox == NULL || operation == NULL) return trilha_outbox_missing(error, "the outbox and the operation");
   trilha_status status = trilha_outbox_check_repair(outbox, operation->user, operation->reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_destination(operation->destination, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(operation->message_id, id, error);
@@ -203,27 +110,14 @@ static trilha_status operate(trilha_outbox *outbox, const trilha_outbox_operatio
   return outbox->store->op->operate(outbox->store, id, &reconciled, discard, error);
 }
 
-trilha_status trilha_outbox_retry(trilha_outbox *outbox, const trilha_outbox_operation *operation,
-                                  trilha_error *error) {
-  return operate(outbox, operation, false, error);
-}
-
-trilha_status trilha_outbox_discard(trilha_outbox *outbox, const trilha_outbox_operation *operation,
-                                    trilha_error *error) {
-  return operate(outbox, operation, true, error);
-}
-
 /* Dead heads, kept until the reading that found them is over. */
 typedef struct selected {
   char (*ids)[TRILHA_UUID_TEXT_SIZE];
   size_t count;
-  trilha_outbox_lane_visit visit;
-  void *user;
+  const trilha_outbox_operation *operation;
   size_t limit;
   int64_t old_before_us, old; /* 0: no message is old; how many were */
   bool leaves_old;
-  bool is_paged; /* the caller goes on from next_place */
-  trilha_text cause_id;
   trilha_buffer old_ids; /* of the page: the start of a JSON array */
   trilha_buffer refused; /* those of them that had no effect, so that their age does not matter */
   trilha_buffer lanes;   /* the page, as trilha_outbox_lane */
@@ -275,12 +169,19 @@ static bool is_left(selected *s, trilha_text id, trilha_text created_at) {
   return s->leaves_old;
 }
 
-static trilha_status keep_lane(void *user, const trilha_outbox_lane *lane, const trilha_cause *cause) {
+static trilha_status keep_lane(void *user, const trilha_outbox_lane *lane) {
   selected *s = user;
   trilha_outbox_lane l = *lane;
-  trilha_text *const texts[] = {&l.destination, &l.tenant_id,    &l.aggregate_type, &l.aggregate_key, &l.status,
-                                &l.message_id,  &l.message_type, &l.due_at,         &l.held,          &l.owner,
-                                &l.error_code,  &l.error_text,   &l.head_at,        &l.failed_at};
+  trilha_cause *cause = trilha_arena_zalloc(&s->texts, sizeof *cause);
+  if (cause == NULL) return TRILHA_NO_MEMORY;
+  if (lane->cause != NULL) {
+    *cause = *lane->cause;
+    l.cause = cause;
+  }
+  trilha_text *const texts[] = {&l.destination,      &l.tenant_id,    &l.aggregate_type, &l.aggregate_key, &l.status,
+                                &l.message_id,       &l.message_type, &l.due_at,         &l.held,          &l.owner,
+                                &l.error_code,       &l.error_text,   &l.head_at,        &l.failed_at,     &cause->id,
+                                &cause->error_class, &cause->location};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
     if (texts[i]->data != NULL && (texts[i]->data = trilha_arena_copy(&s->texts, *texts[i])) == NULL)
       return TRILHA_NO_MEMORY;
@@ -294,18 +195,18 @@ static trilha_status select_lane(selected *s, const trilha_outbox_lane *lane) {
   if (s->count == s->limit || is_left(s, lane->message_id, lane->head_at)) return TRILHA_OK;
   memcpy(s->ids[s->count], lane->message_id.data, lane->message_id.size);
   s->ids[s->count++][lane->message_id.size] = '\0';
-  return s->visit == NULL ? TRILHA_OK : s->visit(s->user, lane);
+  return s->operation->visit == NULL ? TRILHA_OK : s->operation->visit(s->operation->context, lane);
 }
 
 static trilha_status select_page(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter, selected *s,
                                  trilha_error *error) {
-  trilha_status status = trilha_outbox_lanes_by_cause(outbox, filter, s->cause_id, keep_lane, s, error);
+  trilha_status status = trilha_outbox_lanes(outbox, filter, keep_lane, s, error);
   if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(error);
   if (status == TRILHA_OK) status = find_refused(outbox, filter->destination, s, error);
   const trilha_outbox_lane *lanes = (const trilha_outbox_lane *)(const void *)s->lanes.data;
   const size_t count = s->lanes.size / sizeof *lanes;
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = select_lane(s, &lanes[i]);
-  if (s->is_paged && count == s->limit) s->next_place = lanes[count - 1].place;
+  if (filter->by_place && count == s->limit) s->next_place = lanes[count - 1].place;
   return status;
 }
 
@@ -344,23 +245,15 @@ static trilha_status operate_each(trilha_outbox *outbox, const selected *s, tril
   return trilha_error_copy(error, &first);
 }
 
-static trilha_status check_all(trilha_outbox *outbox, const trilha_outbox_lanes_filter *selection,
-                               const trilha_outbox_operation *operation, trilha_error *error) {
-  if (outbox == NULL || selection == NULL || operation == NULL)
-    return trilha_outbox_missing(error, "the outbox, the selection, the operation and the output pointer");
-  trilha_status status = trilha_outbox_check_repair(outbox, operation->user, operation->reason, error);
-  return status == TRILHA_OK ? trilha_outbox_check_destination(selection->destination, error) : status;
-}
-
-static trilha_status operate_all(trilha_outbox *outbox, const trilha_outbox_lanes_filter *selection,
-                                 const trilha_outbox_operation *operation, bool discard, bool dry_run, selected *s,
-                                 trilha_outbox_tally *ret_tally, trilha_error *error) {
-  if (ret_tally == NULL) return check_all(NULL, NULL, NULL, error);
-  *ret_tally = (trilha_outbox_tally){0};
-  trilha_status status = check_all(outbox, selection, operation, error);
+static trilha_status operate_on_selection(trilha_outbox *outbox, selected *s, bool discard, trilha_outbox_tally *tally,
+                                          trilha_error *error) {
+  trilha_outbox_operation each = *s->operation;
+  trilha_outbox_lanes_filter asked = *each.selection;
+  if (each.message_id.data != NULL)
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "set message_id or selection, not both");
+  trilha_status status = trilha_outbox_check_repair(outbox, each.user, each.reason, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_destination(asked.destination, error);
   if (status != TRILHA_OK) return status;
-  trilha_outbox_lanes_filter asked = *selection;
-  trilha_outbox_operation each = *operation;
   bool of_removed_route = discard && trilha_text_is(asked.error_code, "ROUTE_REMOVED");
   asked.status = of_removed_route ? (trilha_text){0} : TRILHA_TEXT("DeadLettered");
   if (asked.limit <= 0 || asked.limit > TRILHA_OUTBOX_LANES_MAX) asked.limit = TRILHA_OUTBOX_LANES_MAX;
@@ -368,90 +261,61 @@ static trilha_status operate_all(trilha_outbox *outbox, const trilha_outbox_lane
   s->ids = calloc((size_t)asked.limit, sizeof *s->ids);
   if (s->ids == NULL) return trilha_error_no_memory(error);
   s->limit = (size_t)asked.limit;
-  if (s->leaves_old && !s->is_paged) asked.limit = TRILHA_OUTBOX_LANES_MAX; /* old heads must not use up the limit */
+  if (s->leaves_old && !asked.by_place) asked.limit = TRILHA_OUTBOX_LANES_MAX; /* old heads must not use up the limit */
   status = select_page(outbox, &asked, s, error);
-  if (status == TRILHA_OK) {
-    ret_tally->selected = (int64_t)s->count;
-    *(dry_run ? &ret_tally->done : &ret_tally->untried) = (int64_t)s->count;
-  }
-  if (status == TRILHA_OK && !dry_run) status = operate_each(outbox, s, each, discard, ret_tally, error);
-  selected_done(s);
-  return status;
+  if (status != TRILHA_OK) return status;
+  tally->selected = (int64_t)s->count;
+  *(each.dry_run ? &tally->done : &tally->untried) = (int64_t)s->count;
+  if (each.dry_run) return TRILHA_OK;
+  if (s->count == 0 && s->old != 0 && !asked.by_place) return trilha_resend_refuse_old(s->old, error);
+  return operate_each(outbox, s, each, discard, tally, error);
 }
-
-trilha_status trilha_outbox_retry_all(trilha_outbox *outbox, const trilha_outbox_lanes_filter *selection,
-                                      const trilha_outbox_operation *operation, bool dry_run,
-                                      trilha_outbox_lane_visit visit, void *user, trilha_outbox_tally *ret_tally,
-                                      trilha_error *error) {
-  selected s = {.visit = visit, .user = user};
-  return operate_all(outbox, selection, operation, false, dry_run, &s, ret_tally, error);
-}
-
-typedef struct one_message {
-  selected *s;
-  trilha_text destination, id;
-} one_message;
 
 static trilha_status note_age(void *user, const trilha_outbox_entry *entry) {
-  one_message *one = user;
-  if (trilha_text_equal(entry->destination, one->destination) && trilha_text_is(entry->status, "DeadLettered"))
-    note_if_old(one->s, one->id, entry->created_at);
+  selected *s = user;
+  if (trilha_text_equal(entry->destination, s->operation->destination) && trilha_text_is(entry->status, "DeadLettered"))
+    note_if_old(s, s->operation->message_id, entry->created_at);
   return TRILHA_OK;
 }
 
-trilha_status trilha_outbox_retry_recent(trilha_outbox *outbox, const trilha_outbox_retry_options *options,
-                                         trilha_outbox_tally *ret_tally, int64_t *ret_old, trilha_error *error) {
-  trilha_outbox_retry_options o = options != NULL ? *options : (trilha_outbox_retry_options){0};
-  if (o.operation == NULL || ret_old == NULL) return trilha_outbox_missing(error, "the operation and ret_old");
-  selected s = {.visit = o.visit,
-                .user = o.user,
-                .old_before_us = trilha_resend_old_before_us(o.retry_ms),
-                .leaves_old = !o.allow_old};
-  one_message one = {&s, o.operation->destination, o.operation->message_id};
-  trilha_status status = o.selection != NULL
-                             ? operate_all(outbox, o.selection, o.operation, false, o.dry_run, &s, ret_tally, error)
-                             : trilha_outbox_message(outbox, o.operation->message_id, note_age, &one, error);
-  if (o.selection == NULL) {
-    if (status == TRILHA_OK) status = find_refused(outbox, one.destination, &s, error);
-    s.old = s.old_ids.size > 0 && s.refused.size == 0;
-    selected_done(&s);
-  }
-  *ret_old = s.old;
-  if (status == TRILHA_NOT_FOUND && o.selection == NULL && !o.dry_run) { /* the retry says what is unknown */
-    trilha_error_clear(error);
-    status = TRILHA_OK;
-  }
-  if (status != TRILHA_OK || o.dry_run) return status;
-  if (o.selection == NULL)
-    return s.old != 0 && s.leaves_old ? trilha_resend_refuse_old(1, error) : operate(outbox, o.operation, false, error);
-  return s.count == 0 && s.old != 0 ? trilha_resend_refuse_old(s.old, error) : TRILHA_OK;
+static trilha_status operate_on_message(trilha_outbox *outbox, selected *s, bool discard, trilha_error *error) {
+  const trilha_outbox_operation *operation = s->operation;
+  trilha_status status = TRILHA_OK;
+  if (operation->dry_run || s->old_before_us != 0)
+    status = trilha_outbox_message(outbox, operation->message_id, note_age, s, error);
+  if (status == TRILHA_OK) status = find_refused(outbox, operation->destination, s, error);
+  s->old = s->old_ids.size > 0 && s->refused.size == 0;
+  if (operation->dry_run || (status != TRILHA_OK && status != TRILHA_NOT_FOUND)) return status;
+  if (status == TRILHA_NOT_FOUND) trilha_error_clear(error); /* the operation reports what is unknown */
+  if (s->old != 0 && s->leaves_old) return trilha_resend_refuse_old(1, error);
+  return operate(outbox, operation, discard, error);
 }
 
-trilha_status trilha_outbox_discard_all(trilha_outbox *outbox, const trilha_outbox_lanes_filter *selection,
-                                        const trilha_outbox_operation *operation, bool dry_run,
-                                        trilha_outbox_lane_visit visit, void *user, trilha_outbox_tally *ret_tally,
-                                        trilha_error *error) {
-  selected s = {.visit = visit, .user = user};
-  return operate_all(outbox, selection, operation, true, dry_run, &s, ret_tally, error);
+static trilha_status repair(trilha_outbox *outbox, const trilha_outbox_operation *operation, bool discard,
+                            trilha_outbox_tally *ret_tally, trilha_error *error) {
+  trilha_outbox_tally unwanted;
+  trilha_outbox_tally *tally = ret_tally != NULL ? ret_tally : &unwanted;
+  *tally = (trilha_outbox_tally){0};
+  if (outbox == NULL || operation == NULL) return trilha_outbox_missing(error, "the outbox and the operation");
+  selected s = {.operation = operation,
+                .old_before_us = discard ? 0 : trilha_resend_old_before_us(operation->retry_ms)};
+  s.leaves_old = s.old_before_us != 0 && !operation->allow_old;
+  const trilha_status status = operation->selection != NULL ? operate_on_selection(outbox, &s, discard, tally, error)
+                                                            : operate_on_message(outbox, &s, discard, error);
+  tally->old = s.old;
+  tally->next_place = s.next_place;
+  selected_done(&s);
+  return status;
 }
 
-trilha_status trilha_outbox_repair(trilha_outbox *outbox, const trilha_outbox_repair_options *options,
-                                   trilha_outbox_tally *ret_tally, int64_t *ret_old, int64_t *ret_next,
-                                   trilha_error *error) {
-  trilha_outbox_repair_options o = options != NULL ? *options : (trilha_outbox_repair_options){0};
-  if (o.selection == NULL || ret_old == NULL || ret_next == NULL)
-    return trilha_outbox_missing(error, "the selection, ret_old and ret_next");
-  selected s = {.visit = o.visit,
-                .user = o.user,
-                .old_before_us = o.discard ? 0 : trilha_resend_old_before_us(o.retry_ms),
-                .leaves_old = !o.discard && !o.allow_old,
-                .is_paged = o.selection->by_place,
-                .cause_id = o.cause};
-  trilha_status status = operate_all(outbox, o.selection, o.operation, o.discard, o.dry_run, &s, ret_tally, error);
-  *ret_old = s.old;
-  *ret_next = s.next_place;
-  if (status != TRILHA_OK || o.dry_run || s.is_paged) return status;
-  return s.count == 0 && s.old != 0 ? trilha_resend_refuse_old(s.old, error) : TRILHA_OK;
+trilha_status trilha_outbox_retry(trilha_outbox *outbox, const trilha_outbox_operation *operation,
+                                  trilha_outbox_tally *ret_tally, trilha_error *error) {
+  return repair(outbox, operation, false, ret_tally, error);
+}
+
+trilha_status trilha_outbox_discard(trilha_outbox *outbox, const trilha_outbox_operation *operation,
+                                    trilha_outbox_tally *ret_tally, trilha_error *error) {
+  return repair(outbox, operation, true, ret_tally, error);
 }
 
 /* --- correcting -------------------------------------------------------------------------------------------------- */

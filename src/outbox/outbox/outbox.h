@@ -27,10 +27,13 @@ trilha_status trilha_outbox_check_call(const void *connection, const char *schem
 /* Whether the event log has refused this lane head at every attempt, and so cannot have it. */
 trilha_status trilha_outbox_was_refused(trilha_outbox *outbox, trilha_text destination, trilha_text message_id,
                                         bool *ret_refused, trilha_error *error) TRILHA_MUST_USE;
-/* One page of the store's lanes, with their causes. The filter is checked; `before_us` is INT64_MAX for any time. */
-trilha_status trilha_outbox_read_lanes(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter,
-                                       int64_t before_us, trilha_text cause_id, trilha_outbox_lane_cause_visit visit,
-                                       void *user, trilha_error *error) TRILHA_MUST_USE;
+/* *ret_id stays as it is if there is no such aggregate. */
+trilha_status trilha_outbox_find_aggregate(trilha_outbox *outbox, trilha_text tenant, trilha_text type, trilha_text key,
+                                           int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
+enum { TRILHA_OUTBOX_NOTICE_SIZE = 128 };
+/* Returns a stored error text for its reader. The notice that stands for a hidden text gets the command that reveals
+ * it, and is then in `out`. Every error_text of a public record passes through here. */
+trilha_text trilha_outbox_advise_on_hidden(trilha_text stored, char out[TRILHA_OUTBOX_NOTICE_SIZE]);
 /* INVALID (MESSAGE_REFUSED). */
 trilha_status trilha_outbox_check_inbox(const trilha_inbox_message *m, trilha_error *error) TRILHA_MUST_USE;
 

@@ -122,7 +122,8 @@ def test_a_backlog_counts_only_the_destinations_own_messages():
                 i.enqueue(kind=message_type)
             assert {row["destination"]: row["backlog"] for row in json.loads(i.ok("status", "--json"))["destinations"]} == {"erp": 1, "mail": 2}
             if kind == "postgresql":
-                assert "erp=1,mail=2" in str(i.sql("SELECT string_agg(destination || '=' || backlog, ',') FROM billing.outbox_tenant_backlogs(NULL, 9)"))
+                assert "erp=1,mail=2" in str(i.sql("SELECT string_agg(destination || '=' || backlog, ',') FROM billing.outbox_tenants(NULL, 9)"))
+                assert "erp" not in str(i.sql("SELECT destination FROM billing.outbox_tenants(NULL, 9, 'mail')"))
 
 
 def log_faults_are_found_and_repaired(kind):

@@ -460,13 +460,13 @@ static void a_discard_rests_on_what_the_destination_said_since_the_failure_or_on
   trilha_enqueued second = say_dead(&s, "2", "GONE");
   trilha_outbox_operation operation = {
       .message_id = trilha_text_of(first.message_id), .destination = TRILHA_TEXT("everything"), ANA};
-  REFUSED(trilha_outbox_discard(s.outbox, &operation, error), "RECONCILIATION_MISSING");
+  REFUSED(trilha_outbox_discard(s.outbox, &operation, NULL, error), "RECONCILIATION_MISSING");
   CHECKED(record(&s, first.message_id, "Unknown", NULL, NULL, error));
-  CHECKED(trilha_outbox_discard(s.outbox, &operation, error));
+  CHECKED(trilha_outbox_discard(s.outbox, &operation, NULL, error));
   assert_string_equal(look(&s, first.message_id, "everything").status, "Discarded");
   operation.message_id = trilha_text_of(second.message_id);
   operation.override_reconciliation = true;
-  CHECKED(trilha_outbox_discard(s.outbox, &operation, error));
+  CHECKED(trilha_outbox_discard(s.outbox, &operation, NULL, error));
   assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_operation WHERE reconciliation = 'Unknown'"), 1);
   assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_operation WHERE reconciliation LIKE '%(override)'"), 1);
   close_scene(&s);
@@ -487,25 +487,29 @@ static void a_retry_of_many_takes_those_of_one_code_and_leaves_one_row_each(void
     snprintf(key, sizeof key, "%d", i);
     say_dead(&s, key, i < 3 ? "AWAY" : "WRONG_CUSTOMER");
   }
-  const trilha_outbox_operation operation = {ANA};
   trilha_outbox_lanes_filter selection = {.destination = TRILHA_TEXT("everything"), .error_code = TRILHA_TEXT("AWAY")};
+  trilha_outbox_operation operation = {ANA, .selection = &selection};
   int told = 0;
+  const trilha_outbox_operation preview = {ANA, .selection = &selection, .dry_run = true, .visit = count_lane,
+                                           .context = &told};
   trilha_outbox_tally changed;
-  CHECKED(trilha_outbox_retry_all(s.outbox, &selection, &operation, true, count_lane, &told, &changed, error));
+  CHECKED(trilha_outbox_retry(s.outbox, &preview, &changed, error));
   assert_true(told == 3 && changed.selected == 3 && changed.done == 3 && changed.untried == 0);
   assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_operation"), 0);
   selection.failed_before = TRILHA_TEXT("2020-01-01T00:00:00Z");
-  CHECKED(trilha_outbox_retry_all(s.outbox, &selection, &operation, false, NULL, NULL, &changed, error));
+  CHECKED(trilha_outbox_retry(s.outbox, &operation, &changed, error));
   assert_true(changed.selected == 0 && changed.done == 0);
   selection.failed_before = (trilha_text){0};
-  CHECKED(trilha_outbox_retry_all(s.outbox, &selection, &operation, false, NULL, NULL, &changed, error));
+  CHECKED(trilha_outbox_retry(s.outbox, &operation, &changed, error));
   assert_int_equal(changed.done, 3);
   assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_operation WHERE action = 'trilha.outbox-message.retried'"),
                    3);
   assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_lane WHERE state = 'X'"), 1);
+  operation.message_id = TRILHA_TEXT("019b5469-0000-7000-8000-000000000071");
+  REFUSED(trilha_outbox_retry(s.outbox, &operation, NULL, error), "ARGUMENT_INVALID");
+  operation.message_id = (trilha_text){0};
   selection.destination = (trilha_text){0};
-  REFUSED(trilha_outbox_retry_all(s.outbox, &selection, &operation, false, NULL, NULL, &changed, error),
-          "DESTINATION_INVALID");
+  REFUSED(trilha_outbox_retry(s.outbox, &operation, &changed, error), "DESTINATION_INVALID");
   close_scene(&s);
 }
 
@@ -513,18 +517,17 @@ static void a_discard_of_many_keeps_to_its_limit_and_needs_its_reconciliation(vo
   scene s = open_scene(state);
   say_dead(&s, "1", "GONE");
   say_dead(&s, "2", "GONE");
-  trilha_outbox_operation operation = {ANA};
   const trilha_outbox_lanes_filter selection = {.destination = TRILHA_TEXT("everything"), .limit = 1};
+  trilha_outbox_operation operation = {ANA, .selection = &selection};
   trilha_outbox_tally changed;
-  REFUSED(trilha_outbox_discard_all(s.outbox, &selection, &operation, false, NULL, NULL, &changed, error),
-          "RECONCILIATION_MISSING");
+  REFUSED(trilha_outbox_discard(s.outbox, &operation, &changed, error), "RECONCILIATION_MISSING");
   assert_true(changed.selected == 1 && changed.done == 0 && changed.failed == 1);
   operation.reconciliation = TRILHA_TEXT("o destino foi desligado");
   for (int i = 0; i < 2; i++) { /* the limit is kept */
-    CHECKED(trilha_outbox_discard_all(s.outbox, &selection, &operation, false, NULL, NULL, &changed, error));
+    CHECKED(trilha_outbox_discard(s.outbox, &operation, &changed, error));
     assert_int_equal(changed.done, 1);
   }
-  CHECKED(trilha_outbox_discard_all(s.outbox, &selection, &operation, false, NULL, NULL, &changed, error));
+  CHECKED(trilha_outbox_discard(s.outbox, &operation, &changed, error));
   assert_int_equal(changed.selected, 0);
   close_scene(&s);
 }
@@ -549,10 +552,12 @@ static void one_that_is_refused_keeps_none_of_the_others_from_being_discarded_an
     snprintf(key, sizeof key, "%d", i);
     say_dead(&s, key, "GONE");
   }
-  const trilha_outbox_operation operation = {ANA};
   const trilha_outbox_lanes_filter selection = {.destination = TRILHA_TEXT("everything")};
+  const trilha_outbox_operation operation = {ANA, .selection = &selection};
+  const trilha_outbox_operation preview = {ANA, .selection = &selection, .dry_run = true, .visit = keep_head,
+                                           .context = &dead};
   trilha_outbox_tally tally;
-  CHECKED(trilha_outbox_discard_all(s.outbox, &selection, &operation, true, keep_head, &dead, &tally, error));
+  CHECKED(trilha_outbox_discard(s.outbox, &preview, &tally, error));
   assert_int_equal(dead.count, 4);
   for (size_t i = 0; i < 4; i++) {
     if (i == 1) continue; /* of this one nothing is known */
@@ -564,8 +569,7 @@ static void one_that_is_refused_keeps_none_of_the_others_from_being_discarded_an
     CHECKED(trilha_outbox_record(s.outbox, &refused, NULL, error));
   }
   trilha_error err = {0};
-  assert_int_equal(trilha_outbox_discard_all(s.outbox, &selection, &operation, false, NULL, NULL, &tally, &err),
-                   TRILHA_CONFLICT);
+  assert_int_equal(trilha_outbox_discard(s.outbox, &operation, &tally, &err), TRILHA_CONFLICT);
   assert_string_equal(err.code, "RECONCILIATION_MISSING");
   assert_non_null(strstr(err.text, dead.ids[1]));
   assert_true(tally.selected == 4 && tally.done == 3 && tally.failed == 1 && tally.passed == 0 && tally.untried == 0);
@@ -584,15 +588,52 @@ static void a_database_that_fails_in_the_middle_leaves_a_count_of_what_was_not_t
   say_dead(&s, "2", "AWAY");
   say_dead(&s, "3", "AWAY");
   trilha_producer_run(&s.p, "ALTER TABLE {p}outbox_operation RENAME TO aside");
-  const trilha_outbox_operation operation = {ANA};
   const trilha_outbox_lanes_filter selection = {.destination = TRILHA_TEXT("everything")};
+  const trilha_outbox_operation operation = {ANA, .selection = &selection, .visit = keep_head, .context = &dead};
   trilha_outbox_tally tally;
   trilha_error err = {0};
-  assert_int_not_equal(trilha_outbox_retry_all(s.outbox, &selection, &operation, false, keep_head, &dead, &tally, &err),
-                       TRILHA_OK);
+  assert_int_not_equal(trilha_outbox_retry(s.outbox, &operation, &tally, &err), TRILHA_OK);
   assert_true(tally.selected == 3 && tally.done == 0 && tally.failed == 1 && tally.untried == 2);
   assert_string_equal(tally.first_failed, dead.ids[0]);
   assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_lane WHERE state = 'X'"), 3); /* none without its row */
+  close_scene(&s);
+}
+
+static void a_dry_run_of_one_message_changes_nothing(void **state) {
+  scene s = open_scene(state);
+  const trilha_enqueued dead = say_dead(&s, "1", "GONE");
+  trilha_outbox_operation operation = {.message_id = trilha_text_of(dead.message_id),
+                                       .destination = TRILHA_TEXT("everything"),
+                                       ANA,
+                                       .override_reconciliation = true,
+                                       .dry_run = true};
+  CHECKED(trilha_outbox_retry(s.outbox, &operation, NULL, error));
+  CHECKED(trilha_outbox_discard(s.outbox, &operation, NULL, error));
+  assert_string_equal(look(&s, dead.message_id, "everything").status, "DeadLettered");
+  assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_operation"), 0);
+  operation.message_id = TRILHA_TEXT("019b5469-0000-7000-8000-000000000071");
+  REFUSED(trilha_outbox_discard(s.outbox, &operation, NULL, error), "MESSAGE_NOT_FOUND");
+  close_scene(&s);
+}
+
+static void lanes_are_selected_by_all_three_names_of_their_aggregate(void **state) {
+  scene s = open_scene(state);
+  say_dead(&s, "1", "GONE");
+  const trilha_enqueued second = say_dead(&s, "2", "GONE");
+  say_dead(&s, "3", "GONE");
+  heads found = {.count = 0};
+  trilha_outbox_lanes_filter filter = {.tenant_id = TRILHA_TEXT("acme"), .aggregate_key = TRILHA_TEXT("2")};
+  REFUSED(trilha_outbox_lanes(s.outbox, &filter, keep_head, &found, error), "FILTER_INVALID");
+  filter.aggregate_type = TRILHA_TEXT("nota");
+  CHECKED(trilha_outbox_lanes(s.outbox, &filter, keep_head, &found, error));
+  assert_int_equal(found.count, 1);
+  assert_string_equal(found.ids[0], second.message_id);
+  filter.status = TRILHA_TEXT("Pending");
+  CHECKED(trilha_outbox_lanes(s.outbox, &filter, keep_head, &found, error));
+  filter.status = (trilha_text){0};
+  filter.aggregate_key = TRILHA_TEXT("unknown");
+  CHECKED(trilha_outbox_lanes(s.outbox, &filter, keep_head, &found, error));
+  assert_int_equal(found.count, 1);
   close_scene(&s);
 }
 
@@ -665,6 +706,8 @@ int main(void) {
       TEST(a_discard_of_many_keeps_to_its_limit_and_needs_its_reconciliation),
       TEST(one_that_is_refused_keeps_none_of_the_others_from_being_discarded_and_is_named),
       TEST(a_database_that_fails_in_the_middle_leaves_a_count_of_what_was_not_tried),
+      TEST(a_dry_run_of_one_message_changes_nothing),
+      TEST(lanes_are_selected_by_all_three_names_of_their_aggregate),
       TEST(pages_of_lanes_by_place_meet_however_lanes_change_meanwhile),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -525,7 +525,7 @@ static void an_ordered_consumer_is_told_what_came_before_although_it_was_purged(
                                            .destination = TRILHA_TEXT("everything"),
                                            .reconciliation = TRILHA_TEXT("unknown there"),
                                            ANA};
-  CHECKED(trilha_outbox_discard(s.outbox, &discard, error));
+  CHECKED(trilha_outbox_discard(s.outbox, &discard, NULL, error));
   deliver(&s, "everything", false);
   assert_int_equal(purge(&s, (trilha_purge_options){.messages_ms = 0, .inbox_ms = -1, .batch = 2, ANA}).messages.rows,
                    3);
@@ -671,7 +671,7 @@ static void step(scene *s, unsigned what) {
   snprintf(key, sizeof key, "%u", what / 8 % 4);
   const trilha_outbox_lanes_filter dead = {.destination =
                                                what % 2 == 0 ? TRILHA_TEXT("everything") : TRILHA_TEXT("other")};
-  const trilha_outbox_operation give_up = {.override_reconciliation = true, ANA};
+  const trilha_outbox_operation give_up = {.selection = &dead, .override_reconciliation = true, ANA};
   trilha_outbox_tally changed;
   switch (what % 8) {
     case 0:
@@ -689,10 +689,10 @@ static void step(scene *s, unsigned what) {
       deliver(s, what % 16 < 8 ? "other" : "everything", true);
       break;
     case 6:
-      CHECKED(trilha_outbox_discard_all(s->outbox, &dead, &give_up, false, NULL, NULL, &changed, error));
+      CHECKED(trilha_outbox_discard(s->outbox, &give_up, &changed, error));
       break;
     default:
-      CHECKED(trilha_outbox_retry_all(s->outbox, &dead, &give_up, false, NULL, NULL, &changed, error));
+      CHECKED(trilha_outbox_retry(s->outbox, &give_up, &changed, error));
       break;
   }
 }

@@ -85,9 +85,9 @@ static void retry_all(scene *s, const char *code) {
   const trilha_outbox_lanes_filter dead = {.destination = TRILHA_TEXT("everything"),
                                            .error_code = trilha_text_of(code)};
   const trilha_outbox_operation how = {
-      .destination = TRILHA_TEXT("everything"), .user = TRILHA_TEXT("ana"), .reason = TRILHA_TEXT("concedido")};
+      .selection = &dead, .user = TRILHA_TEXT("ana"), .reason = TRILHA_TEXT("concedido")};
   trilha_outbox_tally tally = {0};
-  CHECKED(trilha_outbox_retry_all(s->outbox, &dead, &how, false, NULL, NULL, &tally, error));
+  CHECKED(trilha_outbox_retry(s->outbox, &how, &tally, error));
 }
 
 static void assert_dead(scene *s, const char *aggregate, int64_t sequence, const char *code) {

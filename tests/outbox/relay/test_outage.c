@@ -347,11 +347,11 @@ static void a_late_refusal_kills_if_the_breaker_was_not_open(void **state) {
 static void a_retried_message_counts_as_one_lane(void **state) {
   scene *s = open_scene(*state, "", TRILHA_INVALID);
   const trilha_outbox_lanes_filter all = {.destination = TRILHA_TEXT("everything")};
-  const trilha_outbox_operation retry = {.user = TRILHA_TEXT("ana"), .reason = TRILHA_TEXT("again")};
+  const trilha_outbox_operation retry = {.selection = &all, .user = TRILHA_TEXT("ana"), .reason = TRILHA_TEXT("again")};
   trilha_outbox_tally tally;
   fill(s, "", 3, 1);
   assert_int_equal(drain_with(s->options, 1).dead, 3);
-  CHECKED(trilha_outbox_retry_all(s->outbox, &all, &retry, false, NULL, NULL, &tally, error));
+  CHECKED(trilha_outbox_retry(s->outbox, &retry, &tally, error));
   assert_int_equal(drain_with(s->options, 1).dead, 3);
   close_scene(s);
 }
@@ -635,7 +635,7 @@ static trilha_status discard(const scene *s, const trilha_enqueued *m, bool over
                                              .user = TRILHA_TEXT("ana"),
                                              .reason = TRILHA_TEXT("cancelled"),
                                              .override_reconciliation = override};
-  return trilha_outbox_discard(s->outbox, &operation, error);
+  return trilha_outbox_discard(s->outbox, &operation, NULL, error);
 }
 
 static void a_waiting_head_can_be_discarded_but_not_one_in_flight(void **state) {

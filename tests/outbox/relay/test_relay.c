@@ -158,9 +158,9 @@ static void a_refused_message_is_dead_at_once_and_a_retry_sends_it_under_the_sam
                                        .destination = TRILHA_TEXT("everything"),
                                        .user = TRILHA_TEXT("ana"),
                                        .reason = TRILHA_TEXT("o destino voltou")};
-  CHECKED(trilha_outbox_retry(outbox, &operation, error));
+  CHECKED(trilha_outbox_retry(outbox, &operation, NULL, error));
   trilha_error err = {0};
-  assert_int_equal(trilha_outbox_retry(outbox, &operation, &err), TRILHA_CONFLICT); /* it is not dead any more */
+  assert_int_equal(trilha_outbox_retry(outbox, &operation, NULL, &err), TRILHA_CONFLICT); /* it is not dead any more */
   assert_string_equal(err.code, "LANE_NOT_DEAD");
   assert_int_equal(drain(*state, &d, 1).sent, 2);
   assert_string_equal(d.items[0].id, d.items[1].id);
@@ -190,11 +190,11 @@ static void a_discard_needs_reason_and_reconciliation_and_is_no_gap_to_an_ordere
   trilha_outbox_operation operation = {.message_id = trilha_text_of(said.message_id),
                                        .destination = TRILHA_TEXT("everything"),
                                        .user = TRILHA_TEXT("ana")};
-  assert_int_equal(trilha_outbox_discard(outbox, &operation, NULL), TRILHA_USAGE);
+  assert_int_equal(trilha_outbox_discard(outbox, &operation, NULL, NULL), TRILHA_USAGE);
   operation.reason = TRILHA_TEXT("nota cancelada");
-  assert_int_equal(trilha_outbox_discard(outbox, &operation, NULL), TRILHA_CONFLICT);
+  assert_int_equal(trilha_outbox_discard(outbox, &operation, NULL, NULL), TRILHA_CONFLICT);
   operation.reconciliation = TRILHA_TEXT("o destino não a conhece");
-  CHECKED(trilha_outbox_discard(outbox, &operation, error));
+  CHECKED(trilha_outbox_discard(outbox, &operation, NULL, error));
   assert_status(&p, "1", 2, "Discarded");
   assert_int_equal(drain(*state, &d, 1).sent, 1);
   assert_int_equal(d.items[2].sequence, 3);
@@ -202,7 +202,7 @@ static void a_discard_needs_reason_and_reconciliation_and_is_no_gap_to_an_ordere
   assert_int_equal(times_seen(&d, "1", 2), 1);
   assert_int_equal(trilha_producer_count(&p, "SELECT count(*) FROM {p}outbox_lane"), 0);
   operation.message_id = TRILHA_TEXT("01a22b42-62b6-70d6-925b-e4ab243a1dc6");
-  assert_int_equal(trilha_outbox_discard(outbox, &operation, NULL), TRILHA_NOT_FOUND);
+  assert_int_equal(trilha_outbox_discard(outbox, &operation, NULL, NULL), TRILHA_NOT_FOUND);
   trilha_outbox_close(outbox);
   trilha_producer_close(&p);
 }
@@ -240,7 +240,7 @@ static void each_destination_has_a_head_of_its_own_and_gets_its_types_only(void 
                                          .destination = TRILHA_TEXT("erp"),
                                          .user = TRILHA_TEXT("ana"),
                                          .reason = TRILHA_TEXT("x")};
-  CHECKED(trilha_outbox_retry(outbox, &retry, error));
+  CHECKED(trilha_outbox_retry(outbox, &retry, NULL, error));
   drain_with(fast(*state, transports, 2), 1);
   assert_int_equal(erp.count, 3);
   assert_true(erp.items[2].sequence == 3 && erp.items[2].previous == 1); /* 2 went elsewhere: no gap */
@@ -619,7 +619,7 @@ static void what_the_log_refuses_is_dead_at_once_and_waits_for_an_operator(void 
                                          .destination = TRILHA_TEXT("everything"),
                                          .user = TRILHA_TEXT("ana"),
                                          .reason = TRILHA_TEXT("tipo registrado")};
-  CHECKED(trilha_outbox_retry(outbox, &retry, error));
+  CHECKED(trilha_outbox_retry(outbox, &retry, NULL, error));
   assert_int_equal(drain_with(fast(f, &transport, 1), 1).sent, 1);
   trilha_outbox_close(outbox);
   trilha_producer_close(&p);

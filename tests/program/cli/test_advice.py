@@ -73,11 +73,10 @@ def test_status_leads_to_the_error_and_the_retry_of_a_failed_or_dead_message():
 
 def test_two_commands_read_the_error_with_an_audit_row_and_end_the_backoff():
     with failing(1) as store:
-        assert ERROR in ok(store, "status", "--reveal", "--store", store.source)
         assert ERROR in ok(store, "status", "--errors", "--store", store.source)
         ok(store, "retry", IDS[0], "--store", store.source)
         trail = ok(store, "audit", "list", "--outboxes", "--json", "--config", "my site.yaml")
-        assert "status --reveal" in trail and "backoff ended" in trail and ERROR not in trail, trail
+        assert "status --errors" in trail and "backoff ended" in trail and ERROR not in trail, trail
         assert IDS[0] in deliver(store)
         refusal = shell(store, f"{LAUNCHER} retry {IDS[0]} --store {shlex.quote(store.source)}", succeeds=False)
         follow(store, refusal, "resend")

@@ -216,7 +216,7 @@ def test_a_payload_on_a_programs_standard_error_is_masked():
         log = work(producer, "--exec", "sh", "-c", "printf 'rejected Conceição: ' >&2; sed 's/.*\"payload\"://' >&2; exit 1").err
         lane, = lanes(producer)
         assert lane["error_text"] == breaker(producer)["error_text"] and lane["error_text"].startswith("exit status 1; the error text is hidden"), lane
-        for text in (log, outbox(producer, "show", lane["message_id"], "--answers", "--reason", "why").out.partition("\n")[2]):
+        for text in (log, outbox(producer, "show", lane["message_id"], "--errors", "--reason", "why").out.partition("\n")[2]):
             assert "rejected […]" in text and not any(word in text for word in ("456", "Concei", "Albuquerque")), text
 
 

@@ -111,7 +111,7 @@ def test_a_program_that_refuses_blocks_the_lane_until_an_operator_retries():
         table = producer.outbox("lanes").out
         assert "DeadLettered" in table and "exit status 65" in table and "no such customer" not in table
         message = lane["message_id"]
-        assert "exit status 65: no such customer" in producer.outbox("show", message, "--answers", "--reason", "why").out
+        assert "exit status 65: no such customer" in producer.outbox("show", message, "--errors", "--reason", "why").out
         assert producer.outbox("retry", message, "--destination", "erp").status == 2  # a reason is needed
         told = producer.outbox("retry", message, "--destination", "erp", "--reason", "customer made", "--dry-run")
         assert told.status == 0 and "would be changed" in told.out and producer.lanes("--status", "DeadLettered") == [lane]

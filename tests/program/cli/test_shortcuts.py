@@ -11,7 +11,7 @@ def test_a_missing_schema_means_the_only_outbox_and_a_wrong_one_is_answered_with
         where = ("--store", store.source)
         assert "already has" not in store.run("outbox", "lanes", *where).err
         ok(store, "outbox", "install")
-        for words in (("outbox", "lanes"), ("outbox", "status"), ("outbox", "show", IDS[0], "--answers", "--reason", "x"),
+        for words in (("outbox", "lanes"), ("outbox", "status"), ("outbox", "show", IDS[0], "--errors", "--reason", "x"),
                       ("outbox", "show", "abcd1111"), ("outbox", "probe", "--destination", "erp"), ("worker", "list"), ("inbox", "list")):
             outcome = store.run(*words, *where, "--schema", "biling")
             assert outcome.status != 0 and outcome.err.endswith("already has, pass --schema billing\n"), outcome

@@ -9,39 +9,65 @@ import { gzipSync } from 'node:zlib';
 import { CORRELATION, Site, TIMEOUT_MS, launchBrowser, psql, show, until, violations } from './site.mjs';
 
 const [program, postgresUrl, adminUrl] = process.argv.slice(2);
-const HOSTILE = `=1+1<img src=x onerror=alert(1)>"'&#/?%\u202eé`, BIG = '12345678901234567891';
-const BULK_LANES = 1010, PAGE_AND_MORE = 55;
+const HOSTILE = `=1+1<img src=x onerror=alert(1)>"'&#/?%\u202eé`,
+  BIG = '12345678901234567891';
+const BULK_LANES = 1010,
+  PAGE_AND_MORE = 55;
 const source = new URL('../../../console/src/', import.meta.url);
 const browser = await launchBrowser();
 
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
 const see = (scope, text) => scope.getByText(text).first().waitFor();
-const refresh = (page, text) => until(async () => {
-  if (await page.getByText(text).count()) return true;
-  await button(page, 'Refresh').click();
-  await page.getByText(text).first().waitFor({ timeout: 300 }).catch(() => {});
-});
+const refresh = (page, text) =>
+  until(async () => {
+    if (await page.getByText(text).count()) return true;
+    await button(page, 'Refresh').click();
+    await page
+      .getByText(text)
+      .first()
+      .waitFor({ timeout: 300 })
+      .catch(() => {});
+  });
 
 /** Submits the dialog, and waits for `result` in a notification that came since, or on the page. */
 async function confirm(page, label, reason, result) {
   await page.getByLabel('Reason').fill(reason);
   await page.evaluate(() => (globalThis.toasts = []));
   await button(page.locator('dialog'), label).click();
-  await until(() => page.evaluate((text) => !document.querySelector('dialog [aria-busy=true]') &&
-    [...globalThis.toasts, ...[...document.querySelectorAll('main, dialog')].map((part) => part.textContent)].some((seen) => seen.includes(text)), result));
+  await until(() =>
+    page.evaluate(
+      (text) =>
+        !document.querySelector('dialog [aria-busy=true]') &&
+        [...globalThis.toasts, ...[...document.querySelectorAll('main, dialog')].map((part) => part.textContent)].some(
+          (seen) => seen.includes(text),
+        ),
+      result,
+    ),
+  );
 }
 
 /** Script errors, policy violations, alerts and requests to other origins go to `site.offences`. */
 async function newPage(site, options) {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en', ...options }), page = await context.newPage();
+  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en', ...options }),
+    page = await context.newPage();
   context.setDefaultTimeout(TIMEOUT_MS);
   page.on('pageerror', (error) => site.offences.push(error.stack));
   page.on('dialog', (dialog) => site.offences.push('alert') && dialog.dismiss());
   page.on('console', (line) => /Content Security|Trusted/i.test(line.text()) && site.offences.push(line.text()));
-  page.on('request', (request) => [site.origin, site.issuer, site.localOrigin].includes(new URL(request.url()).origin) || site.offences.push(request.url()));
+  page.on(
+    'request',
+    (request) =>
+      [site.origin, site.issuer, site.localOrigin].includes(new URL(request.url()).origin) ||
+      site.offences.push(request.url()),
+  );
   // A notification disappears by the clock, so a slow test could miss it.
-  await page.addInitScript(() => new MutationObserver((changes) => changes.some(({ target }) => (target.closest ? target : target.parentElement)?.closest('.toasts')) &&
-    globalThis.toasts?.push(document.querySelector('.toasts').textContent)).observe(document, { subtree: true, childList: true, characterData: true }));
+  await page.addInitScript(() =>
+    new MutationObserver(
+      (changes) =>
+        changes.some(({ target }) => (target.closest ? target : target.parentElement)?.closest('.toasts')) &&
+        globalThis.toasts?.push(document.querySelector('.toasts').textContent),
+    ).observe(document, { subtree: true, childList: true, characterData: true }),
+  );
   return page;
 }
 
@@ -65,14 +91,18 @@ async function filter(page, values) {
   return page.locator('main tbody tr').count();
 }
 
-const capture = (page, name) => process.env.TRILHA_SCREENSHOTS && page.screenshot({ path: `${process.env.TRILHA_SCREENSHOTS}/${name}.png` });
+const capture = (page, name) =>
+  process.env.TRILHA_SCREENSHOTS && page.screenshot({ path: `${process.env.TRILHA_SCREENSHOTS}/${name}.png` });
 
 /** Follows a link to another page of the list, and returns its rows without their times. */
 async function turnPage(page, label) {
-  const link = page.getByRole('link', { name: label, exact: true }), target = await link.getAttribute('href');
+  const link = page.getByRole('link', { name: label, exact: true }),
+    target = await link.getAttribute('href');
   await link.click();
   await page.locator(`main[aria-busy=false][data-route="${target}"]`).waitFor();
-  return page.locator('.card:has(footer) tbody tr').evaluateAll((rows) => rows.map((row) => row.textContent.replace(/\d+ (s|min)( ago)?/g, '')));
+  return page
+    .locator('.card:has(footer) tbody tr')
+    .evaluateAll((rows) => rows.map((row) => row.textContent.replace(/\d+ (s|min)( ago)?/g, '')));
 }
 
 /** Fills every screen, with `text` wherever a user's text can go. Returns each route and whether it shows that text. */
@@ -83,13 +113,31 @@ async function fill(site, page, text) {
   site.enqueue(text, text, '{"n": 2}');
   site.delay(text, text);
   const cause = site.publish('{"n": 1}', '--correlation-id', CORRELATION, '--timestamp', '3s');
-  const event = site.publish(payload, '--correlation-id', CORRELATION, '--causation-id', cause, '--tenant', text, '--aggregate-type', 'invoice', '--aggregate-key', text);
+  const event = site.publish(
+    payload,
+    '--correlation-id',
+    CORRELATION,
+    '--causation-id',
+    cause,
+    '--tenant',
+    text,
+    '--aggregate-type',
+    'invoice',
+    '--aggregate-key',
+    text,
+  );
   for (const digit of 'ab') site.accept(text, 'stock', id, digit.repeat(64));
   await show(page, 'lanes');
   await refresh(page, 'Retry all');
   await show(page, `dead-letters`);
   await refresh(page, 'Retry group');
-  const letter = (await page.getByRole('link', { name: /^#\d+$/ }).first().innerText()).slice(1), name = encodeURIComponent(text);
+  const letter = (
+      await page
+        .getByRole('link', { name: /^#\d+$/ })
+        .first()
+        .innerText()
+    ).slice(1),
+    name = encodeURIComponent(text);
   await show(page, `message?id=${id}`);
   await button(page, 'Reconcile').click();
   await page.getByRole('combobox', { name: 'At the destination' }).selectOption('Unknown');
@@ -97,9 +145,30 @@ async function fill(site, page, text) {
   await button(page, 'Reveal payload').click();
   await confirm(page, 'Reveal', text, BIG);
   await page.keyboard.press('Escape');
-  return { '': true, lanes: true, [`lane?tenant=${name}&aggregate_type=invoice&aggregate_key=${name}`]: true, messages: true, [`message?id=${id}`]: true, delayed: true, workers: false, tenants: true,
-    inbox: true, 'inbox?view=accepted': true, events: false, [`event?id=${event}`]: true, [`story?aggregate_key=${name}`]: true, 'dead-letters': true, [`dead-letter?id=${letter}`]: true,
-    consumers: false, types: false, 'types?tipo=invoice.issued': false, audit: true, 'audit?view=log': false, [`find?id=${id}`]: true, service: false };
+  return {
+    '': true,
+    lanes: true,
+    [`lane?tenant=${name}&aggregate_type=invoice&aggregate_key=${name}`]: true,
+    messages: true,
+    [`message?id=${id}`]: true,
+    delayed: true,
+    workers: false,
+    tenants: true,
+    inbox: true,
+    'inbox?view=accepted': true,
+    events: false,
+    [`event?id=${event}`]: true,
+    [`story?aggregate_key=${name}`]: true,
+    'dead-letters': true,
+    [`dead-letter?id=${letter}`]: true,
+    consumers: false,
+    types: false,
+    'types?tipo=invoice.issued': false,
+    audit: true,
+    'audit?view=log': false,
+    [`find?id=${id}`]: true,
+    service: false,
+  };
 }
 
 const cases = {
@@ -109,13 +178,17 @@ const cases = {
     site.enqueue('acme', '42', `{"n":${BIG},"2":1.10,"1":1e2,"note":"refused"}`);
     site.enqueue('acme', '42', '{"n":2}');
     await refresh(page, '1 problem');
-    await page.locator('.issue.bad', { hasText: 'COMMAND_REFUSED' }).getByRole('link', { name: 'billing → erp' }).click();
+    await page
+      .locator('.issue.bad', { hasText: 'COMMAND_REFUSED' })
+      .getByRole('link', { name: 'billing → erp' })
+      .click();
     await page.getByRole('link', { name: 'invoice / 42' }).click();
     await see(page, '1 message');
     await button(page, 'Correct').click();
     await confirm(page, 'Open the editor', 'tax id added', 'keeps its id');
     await see(page.locator('dialog'), 'customer 4711 has no tax id');
-    const editor = page.locator('textarea'), text = await editor.inputValue();
+    const editor = page.locator('textarea'),
+      text = await editor.inputValue();
     await editor.fill(text + ',');
     await button(page, 'Preview').click();
     await page.locator('dialog .failure').waitFor();
@@ -127,7 +200,10 @@ const cases = {
     await button(page, 'Save and send').click();
     await see(page, 'Nothing is waiting');
     const [first, second] = site.read('erp.got').split('\n');
-    assert.ok(first.includes(`{"n":${BIG},"2":1.10,"1":1e2,"note":"fine"}`) && second.includes('{"n":2}'), first + second);
+    assert.ok(
+      first.includes(`{"n":${BIG},"2":1.10,"1":1e2,"note":"fine"}`) && second.includes('{"n":2}'),
+      first + second,
+    );
     await show(page, 'audit');
     await page.getByRole('row', { name: /ana@example.com.*correct.*tax id added/ }).waitFor();
   },
@@ -243,7 +319,9 @@ const cases = {
     await show(page, 'audit');
     await page.getByRole('row', { name: /ana@example.com.*probed.*erp.*is it back/ }).waitFor();
     rmSync(`${site.folder}/down`);
-    await until(() => site.run('outbox probe --destination erp'.split(' ')) && site.run('outbox lanes --json'.split(' ')) === '');
+    await until(
+      () => site.run('outbox probe --destination erp'.split(' ')) && site.run('outbox lanes --json'.split(' ')) === '',
+    );
   },
 
   async hostile_text_stays_text_on_every_screen_and_in_exports_and_axe_finds_nothing(site, page) {
@@ -252,9 +330,19 @@ const cases = {
     await page.setViewportSize({ width: 375, height: 800 });
     for (const [route, showsText] of Object.entries(routes)) {
       await show(page, route);
-      const seen = await page.locator('main').evaluate((main) => ({ text: main.textContent, images: main.querySelectorAll('img').length,
-        failure: main.querySelector('.failure')?.textContent, overflows: document.documentElement.scrollWidth > innerWidth }));
-      assert.deepEqual({ ...seen, text: !showsText || seen.text.includes(unmasked) || seen.text }, { text: true, images: 0, failure: undefined, overflows: false }, `${route}: ${JSON.stringify(seen)}`);
+      const seen = await page
+        .locator('main')
+        .evaluate((main) => ({
+          text: main.textContent,
+          images: main.querySelectorAll('img').length,
+          failure: main.querySelector('.failure')?.textContent,
+          overflows: document.documentElement.scrollWidth > innerWidth,
+        }));
+      assert.deepEqual(
+        { ...seen, text: !showsText || seen.text.includes(unmasked) || seen.text },
+        { text: true, images: 0, failure: undefined, overflows: false },
+        `${route}: ${JSON.stringify(seen)}`,
+      );
     }
     await page.setViewportSize({ width: 1280, height: 800 });
     const found = [];
@@ -285,18 +373,27 @@ const cases = {
   },
 
   async a_payload_is_searched_and_its_value_is_in_no_url(site, page) {
-    const urls = [], record = (request) => urls.push(request.url()), rows = page.locator('main tbody tr');
+    const urls = [],
+      record = (request) => urls.push(request.url()),
+      rows = page.locator('main tbody tr');
     site.publish('{"n": 8101, "note": "needle"}');
     site.publish('{"n": 8102, "note": "needle"}');
     await show(page, 'events');
     page.on('request', record);
-    for (const [condition, count] of [['note=needle', 2], ['n=8101', 1]]) {
+    for (const [condition, count] of [
+      ['note=needle', 2],
+      ['n=8101', 1],
+    ]) {
       await page.getByLabel('Payload').fill(condition);
       await page.keyboard.press('Enter');
-      await until(async () => await rows.count() === count && await rows.filter({ hasText: 'needle' }).count() === count);
+      await until(
+        async () => (await rows.count()) === count && (await rows.filter({ hasText: 'needle' }).count()) === count,
+      );
     }
     await see(rows, '8101');
-    const kept = await page.evaluate(() => JSON.stringify([navigation.entries().map((entry) => entry.url), sessionStorage, localStorage]));
+    const kept = await page.evaluate(() =>
+      JSON.stringify([navigation.entries().map((entry) => entry.url), sessionStorage, localStorage]),
+    );
     assert.doesNotMatch(kept + urls.join() + site.read('serve.log'), /needle/);
     page.off('request', record);
     await button(page, 'Remove n=8101').click();
@@ -306,33 +403,55 @@ const cases = {
 
   async times_are_typed_and_shown_in_the_readers_zone(site) {
     const page = await logIn(site, 'ana', { timezoneId: 'America/Sao_Paulo', locale: 'en-GB' });
-    const [, late] = ['2025-03-04T02:59:59.99Z', '2025-03-05T02:30:10.25Z', '2025-03-05T03:00:00Z'].map((time) => site.publish('{"n": 3}', '--timestamp', time));
+    const [, late] = ['2025-03-04T02:59:59.99Z', '2025-03-05T02:30:10.25Z', '2025-03-05T03:00:00Z'].map((time) =>
+      site.publish('{"n": 3}', '--timestamp', time),
+    );
     await show(page, `event?id=${late}`);
     const copied = await page.locator('dd:has(time)').first().innerText();
     assert.match(copied, /^2025-03-04 23:30:10.25 -03:00 \(/);
     await show(page, 'events');
-    for (const [time, rows] of [['2025-03-04', 1], ['05/03/2025', 1], [copied, 1], ['2025-03-05 02:30 UTC', 1], ['2025-03-04 23:29', 0]])
+    for (const [time, rows] of [
+      ['2025-03-04', 1],
+      ['05/03/2025', 1],
+      [copied, 1],
+      ['2025-03-05 02:30 UTC', 1],
+      ['2025-03-04 23:29', 0],
+    ])
       assert.equal(await filter(page, { timestamp_inicio: time, timestamp_fim: time }), rows, time);
     await page.getByLabel('Calendar: From').fill('2025-03-03');
     assert.equal(await filter(page, { timestamp_fim: '2025-03-04' }), 2);
-    assert.deepEqual(await page.locator('.calendar [name]').evaluateAll((inputs) => inputs.map((input) => input.value)), ['2025-03-03', '2025-03-04']);
+    assert.deepEqual(
+      await page.locator('.calendar [name]').evaluateAll((inputs) => inputs.map((input) => input.value)),
+      ['2025-03-03', '2025-03-04'],
+    );
     await page.locator('[name=timestamp_fim]').fill('2025-02-30');
-    assert.match(await page.locator('[name=timestamp_fim]').evaluate((input) => input.validationMessage), /Enter a date/);
+    assert.match(
+      await page.locator('[name=timestamp_fim]').evaluate((input) => input.validationMessage),
+      /Enter a date/,
+    );
     await page.context().close();
   },
 
   async a_day_keeps_the_hour_that_the_clocks_repeat(site) {
     const page = await newPage(site, { timezoneId: 'America/Santiago' });
     await page.goto(`${site.origin}/console/`);
-    assert.deepEqual(await page.evaluate(async () => {
-      const { formatBound, parseBound } = await import('./core/time.js');
-      return [parseBound('2025-04-05', true), formatBound('2025-04-06T03:59:59.999999Z', true), formatBound('2025-04-06T03:30:00Z', false)];
-    }), ['2025-04-06T03:59:59.999999Z', '2025-04-05', '2025-04-05 23:30:00 -04:00']);
+    assert.deepEqual(
+      await page.evaluate(async () => {
+        const { formatBound, parseBound } = await import('./core/time.js');
+        return [
+          parseBound('2025-04-05', true),
+          formatBound('2025-04-06T03:59:59.999999Z', true),
+          formatBound('2025-04-06T03:30:00Z', false),
+        ];
+      }),
+      ['2025-04-06T03:59:59.999999Z', '2025-04-05', '2025-04-05 23:30:00 -04:00'],
+    );
     await page.context().close();
   },
 
   async the_search_takes_a_short_id_or_an_aggregate_key_and_messages_show_their_state(site, page) {
-    const id = site.enqueue('acme', 'INV 7', '{}'), event = site.publish('{"n": 4}', '--tenant', 'acme', '--aggregate-type', 'invoice', '--aggregate-key', 'INV 7');
+    const id = site.enqueue('acme', 'INV 7', '{}'),
+      event = site.publish('{"n": 4}', '--tenant', 'acme', '--aggregate-type', 'invoice', '--aggregate-key', 'INV 7');
     const search = async (text, name) => {
       await page.locator('#find').fill(text);
       await page.keyboard.press('Enter');
@@ -348,11 +467,6 @@ const cases = {
     await search('INV 7', 'Events of this aggregate key');
     await search(CORRELATION, 'Story');
     await see(page.locator('.story'), 'invoice / INV 7');
-    for (const old of [`trace?id=${CORRELATION}`, `messages?source=billing&correlation_id=${CORRELATION}`]) {
-      await show(page, 'types');
-      await show(page, old);
-      assert.equal(new URL(page.url()).hash, `#/story?id=${CORRELATION}`);
-    }
     for (const key of ['INV 8', 'INV 9', 'INV 10', 'INV 11']) {
       const further = site.enqueue('acme', key, '{}');
       await until(() => site.read('erp.got').includes(further));
@@ -393,20 +507,38 @@ const cases = {
     await viewer.getByLabel('Language').selectOption('pt-BR');
     for (const route of ['dead-letters', 'consumers', 'workers', 'lanes']) {
       await show(viewer, route);
-      assert.deepEqual((await viewer.locator('main button').allTextContents()).filter((text) => !['Filtrar', 'Exportar CSV'].includes(text)), []);
+      assert.deepEqual(
+        (await viewer.locator('main button').allTextContents()).filter(
+          (text) => !['Filtrar', 'Exportar CSV'].includes(text),
+        ),
+        [],
+      );
     }
     await see(viewer, 'Bloqueios por causa');
     await see(viewer, 'Faixas com mensagens');
-    assert.deepEqual(await viewer.evaluate(async () => {
-      const { localText } = await import(new URL('core/texts.js', location.href).href);
-      return ['WEBHOOK_REFUSED: the receiver answered 422: it refuses the message', 'division by zero'].map(localText);
-    }), ['WEBHOOK_REFUSED: o receptor respondeu 422: ele recusa a mensagem', 'division by zero']);
+    assert.deepEqual(
+      await viewer.evaluate(async () => {
+        const { localText } = await import(new URL('core/texts.js', location.href).href);
+        return ['WEBHOOK_REFUSED: the receiver answered 422: it refuses the message', 'division by zero'].map(
+          localText,
+        );
+      }),
+      ['WEBHOOK_REFUSED: o receptor respondeu 422: ele recusa a mensagem', 'division by zero'],
+    );
     await show(viewer, '');
     await see(viewer.locator('.verdict'), 'ledger não conseguiu tratar');
     assert.equal(await viewer.locator('main button').count(), 0);
     await viewer.context().close();
     const tenant = await logIn(site, 'tito');
-    assert.deepEqual(await tenant.locator('nav a').allTextContents(), ['Overview', 'Lanes', 'Messages', 'Delayed', 'Tenants', 'Inbox', 'Types']);
+    assert.deepEqual(await tenant.locator('nav a').allTextContents(), [
+      'Overview',
+      'Lanes',
+      'Messages',
+      'Delayed',
+      'Tenants',
+      'Inbox',
+      'Types',
+    ]);
     for (const route of ['', 'lanes', 'tenants', 'inbox', 'messages']) {
       await show(tenant, route);
       assert.equal(await tenant.locator('.failure').or(tenant.getByText('<img')).count(), 0, route);
@@ -417,10 +549,24 @@ const cases = {
 
   async every_long_list_has_a_second_page(site, page) {
     site.addRows(BULK_LANES, PAGE_AND_MORE);
-    for (const route of ['lanes?view=all', 'lane?tenant=bulk&aggregate_type=order&aggregate_key=1', 'messages', 'events', 'dead-letters', 'inbox', 'inbox?view=accepted', 'audit?view=log']) {
+    for (const route of [
+      'lanes?view=all',
+      'lane?tenant=bulk&aggregate_type=order&aggregate_key=1',
+      'messages',
+      'events',
+      'dead-letters',
+      'inbox',
+      'inbox?view=accepted',
+      'audit?view=log',
+    ]) {
       await show(page, route);
-      const second = await turnPage(page, 'Next page'), first = await turnPage(page, 'First page');
-      assert.deepEqual([first.length, second.length > 0, second.filter((row) => first.includes(row))], [50, true, []], route);
+      const second = await turnPage(page, 'Next page'),
+        first = await turnPage(page, 'First page');
+      assert.deepEqual(
+        [first.length, second.length > 0, second.filter((row) => first.includes(row))],
+        [50, true, []],
+        route,
+      );
     }
     await show(page, 'lanes');
     assert.deepEqual([...new Set(await page.locator('.card:has(footer) .badge').allTextContents())], ['Dead']);
@@ -446,15 +592,30 @@ const cases = {
   },
 
   async a_jump_of_the_sequence_is_no_traffic(_, page) {
-    assert.deepEqual(await page.evaluate(async (module) => (await import(module)).rate({ times: [0, 5, 10, 15].map((s) => new Date(s * 1000).toISOString()),
-      series: [{ name: 'last_sequence', of: null, values: [10, 20, 1e9 + 1, 1e9 + 16] }] }, 'last_sequence'), '/console/core/plot.js'), [null, 2, null, 3]);
+    assert.deepEqual(
+      await page.evaluate(
+        async (module) =>
+          (await import(module)).rate(
+            {
+              times: [0, 5, 10, 15].map((s) => new Date(s * 1000).toISOString()),
+              series: [{ name: 'last_sequence', of: null, values: [10, 20, 1e9 + 1, 1e9 + 16] }],
+            },
+            'last_sequence',
+          ),
+        '/console/core/plot.js',
+      ),
+      [null, 2, null, 3],
+    );
   },
 
   async a_worker_is_drained_and_started_again(site, page) {
     await show(page, 'workers');
     await button(page, 'Drain').click();
     await confirm(page, 'Drain', 'new host', 'The worker is draining.');
-    await refresh(page, process.env.TRILHA_ALL_CASES ? 'No worker is running' : /ana@example.com: new host|No worker is running/);
+    await refresh(
+      page,
+      process.env.TRILHA_ALL_CASES ? 'No worker is running' : /ana@example.com: new host|No worker is running/,
+    );
     await show(page, 'audit');
     await page.getByRole('row', { name: /drained.*new host/ }).waitFor();
     await show(page, 'service');
@@ -469,7 +630,9 @@ const cases = {
     await see(page, 'Your account has no role');
     await capture(page, 'login');
     const started = await page.request.get(`${site.origin}/console/login`, { maxRedirects: 0 });
-    await page.goto(`${site.origin}/console/callback?error=access_denied&state=${new URL(started.headers().location).searchParams.get('state')}`);
+    await page.goto(
+      `${site.origin}/console/callback?error=access_denied&state=${new URL(started.headers().location).searchParams.get('state')}`,
+    );
     await see(page, 'The identity provider refused');
     await page.goto(`${site.origin}/console/callback?code=old&state=old`);
     await see(page, 'took too long');
@@ -477,7 +640,8 @@ const cases = {
   },
 
   async trilha_console_shows_every_screen_until_the_logout(site) {
-    const link = await site.startLocalConsole(), page = await newPage(site);
+    const link = await site.startLocalConsole(),
+      page = await newPage(site);
     await page.goto(link);
     await page.locator('nav').waitFor();
     const routes = await page.locator('nav a').evaluateAll((links) => links.map((one) => one.hash.slice(2)));
@@ -502,7 +666,10 @@ const cases = {
   async an_unreachable_database_is_named_and_the_page_recovers(site, page) {
     const name = psql(site.url, 'SELECT current_database()').trim();
     await show(page, 'dead-letters');
-    psql(adminUrl, `ALTER DATABASE "${name}" ALLOW_CONNECTIONS false; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '${name}'`);
+    psql(
+      adminUrl,
+      `ALTER DATABASE "${name}" ALLOW_CONNECTIONS false; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '${name}'`,
+    );
     try {
       await refresh(page, 'The database is unavailable.');
       await see(page.locator('.stale'), 'ledger');
@@ -530,18 +697,27 @@ async function manySources() {
   try {
     await once(receiver, 'listening');
     site.prefix = '/ops/trilha';
-    site.moreSources = Array.from({ length: 49 }, (_, i) => `, {name: module-${i}, store: 'sqlite:${site.folder}/module-${i}.db', schema: billing}`).join('');
+    site.moreSources = Array.from(
+      { length: 49 },
+      (_, i) => `, {name: module-${i}, store: 'sqlite:${site.folder}/module-${i}.db', schema: billing}`,
+    ).join('');
     site.destination = `{name: erp, sources: [billing], types: ['invoice.*'], webhook: {url: 'http://127.0.0.1:${receiver.address().port}/', allow_networks: [127.0.0.0/8]}}`;
     site.run(['outbox', 'install', '--store', `sqlite:${site.folder}/module-0.db`, '--schema', 'billing']);
     for (let i = 1; i < 49; i++) copyFileSync(`${site.folder}/module-0.db`, `${site.folder}/module-${i}.db`);
     await site.start('An invoice was issued');
-    const page = await logIn(site, 'ana', { viewport: { width: 1366, height: 768 } }), paths = new Set();
+    const page = await logIn(site, 'ana', { viewport: { width: 1366, height: 768 } }),
+      paths = new Set();
     page.on('request', (request) => paths.add(new URL(request.url()).pathname));
     await show(page, '');
     await see(page, 'Nothing is stuck');
     await capture(page, 'sources');
-    assert.deepEqual([...paths].filter((path) => path.includes('/api/')), ['/ops/trilha/api/v1/overview']);
-    const bottoms = await page.locator('.tile.good').evaluateAll((tiles) => tiles.map((tile) => tile.getBoundingClientRect().bottom));
+    assert.deepEqual(
+      [...paths].filter((path) => path.includes('/api/')),
+      ['/ops/trilha/api/v1/overview'],
+    );
+    const bottoms = await page
+      .locator('.tile.good')
+      .evaluateAll((tiles) => tiles.map((tile) => tile.getBoundingClientRect().bottom));
     assert.deepEqual([bottoms.length, Math.max(...bottoms) <= 768], [50, true]);
     for (const key of 'abcdef') site.enqueue('acme', key, '{}');
     await page.locator('.issue', { hasText: 'answered 401' }).getByRole('button', { name: 'Probe now' }).waitFor();
@@ -561,20 +737,28 @@ async function manySources() {
 
 async function onlyAnOutbox() {
   const site = new Site(program);
-  const receiver = createServer((request, response) => request.once('data', (body) => response.writeHead(JSON.parse(body).status).end('{"error": "no"}'))).listen(0, '127.0.0.1');
+  const receiver = createServer((request, response) =>
+    request.once('data', (body) => response.writeHead(JSON.parse(body).status).end('{"error": "no"}')),
+  ).listen(0, '127.0.0.1');
   await once(receiver, 'listening');
   try {
     site.consumer = '';
     site.destination = `{name: erp, types: ['invoice.*'], webhook: {url: 'http://127.0.0.1:${receiver.address().port}/', allow_networks: [127.0.0.0/8]}}`;
     await site.start('An invoice was issued');
-    const id = site.enqueue('beta', '1', '{"status": 422}'), page = await logIn(site, 'ana', { viewport: { width: 850, height: 600 } });
+    const id = site.enqueue('beta', '1', '{"status": 422}'),
+      page = await logIn(site, 'ana', { viewport: { width: 850, height: 600 } });
     await show(page, '');
     await see(page.locator('.issue strong'), '1 message refused by erp (422)');
     for (const key of 'abcdef') site.enqueue('acme', key, '{"status": 503}');
     await see(page.locator('.issue strong'), 'tenant acme keeps failing at erp (503)');
     await see(page.locator('figure').first(), 'Backlog');
     assert.doesNotMatch((await page.locator('figure').allInnerTexts()).join(), /dead letters|events/i);
-    for (const [route, text] of [['', 'next try'], ['lanes', 'Next try'], ['workers', '1 tenant is failing'], ['tenants', 'Failing']]) {
+    for (const [route, text] of [
+      ['', 'next try'],
+      ['lanes', 'Next try'],
+      ['workers', '1 tenant is failing'],
+      ['tenants', 'Failing'],
+    ]) {
       await show(page, route);
       await see(page, text);
       await capture(page, `outbox-${route}`);
@@ -594,12 +778,23 @@ async function onlyAnOutbox() {
 
 const ONLY_ON = { an_unreachable_database_is_named_and_the_page_recovers: 'postgresql' };
 for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys(cases))
-  if (/^(times_are|a_day_keeps|the_search|a_login_without|a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
+  if (
+    /^(times_are|a_day_keeps|the_search|a_login_without|a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(
+      name,
+    )
+  )
+    ONLY_ON[name] = 'sqlite';
 
 async function screenshots(site, page) {
   const routes = await fill(site, page, 'northwind');
   await page.locator('.toast').waitFor({ state: 'detached' });
-  for (const [variant, width, colorScheme, language] of [['dark', 1280, 'dark', 'en'], ['pt', 1280, 'light', 'pt-BR'], ['phone', 390, 'light', 'pt-BR'], ['light', 1400, 'light', 'en'], ['narrow', 850, 'light', 'en']]) {
+  for (const [variant, width, colorScheme, language] of [
+    ['dark', 1280, 'dark', 'en'],
+    ['pt', 1280, 'light', 'pt-BR'],
+    ['phone', 390, 'light', 'pt-BR'],
+    ['light', 1400, 'light', 'en'],
+    ['narrow', 850, 'light', 'en'],
+  ]) {
     await page.setViewportSize({ width: 1280, height: 800 });
     await page.locator('.preferences select').first().selectOption(language);
     await page.setViewportSize({ width, height: width < 850 ? 1400 : 800 });
@@ -629,12 +824,17 @@ await report('the_console_is_small_and_its_library_is_unchanged', () => {
   const bytes = files.reduce((sum, name) => sum + gzipSync(readFileSync(new URL(name, source))).length, 0);
   console.log(`# ${bytes} bytes compressed`);
   assert.ok(files.includes('main.js') && bytes <= 300_000);
-  assert.ok(readFileSync(new URL('vendor/preact.js', source)).equals(readFileSync(new URL('../../../tools/node/node_modules/preact/dist/preact.module.js', import.meta.url))));
+  assert.ok(
+    readFileSync(new URL('vendor/preact.js', source)).equals(
+      readFileSync(new URL('../../../tools/node/node_modules/preact/dist/preact.module.js', import.meta.url)),
+    ),
+  );
 });
 
 // The cases of a store build on each other, so the first failure ends them.
 for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
-  const site = Object.assign(new Site(program, url), { offences: [] }), store = url ? 'postgresql' : 'sqlite';
+  const site = Object.assign(new Site(program, url), { offences: [] }),
+    store = url ? 'postgresql' : 'sqlite';
   try {
     await site.start(process.env.TRILHA_SCREENSHOTS ? 'An invoice was issued to a customer' : HOSTILE);
     const page = await logIn(site, 'ana');
@@ -644,8 +844,11 @@ for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
         await screenshots(site, page);
         continue;
       }
-      if (await report(`${name} ${store}`, () => run(site, page).then(() => assert.deepEqual(site.offences, [])))) continue;
-      console.log([...site.offences, await page.locator('body').innerText()].join('\n').replace(/\n+/g, ' | ').replace(/^/, '# '));
+      if (await report(`${name} ${store}`, () => run(site, page).then(() => assert.deepEqual(site.offences, []))))
+        continue;
+      console.log(
+        [...site.offences, await page.locator('body').innerText()].join('\n').replace(/\n+/g, ' | ').replace(/^/, '# '),
+      );
       break;
     }
     await page.context().close();
@@ -653,7 +856,9 @@ for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
     await site.stop();
   }
 }
-if ('only_an_outbox'.match(process.env.TRILHA_TEST)) await report('with_only_an_outbox_its_plots_show_and_failures_have_headlines', onlyAnOutbox);
-if ('fifty_sources'.match(process.env.TRILHA_TEST)) await report('fifty_sources_fit_on_a_screen_from_one_request_and_held_lanes_show_the_401', manySources);
+if ('only_an_outbox'.match(process.env.TRILHA_TEST))
+  await report('with_only_an_outbox_its_plots_show_and_failures_have_headlines', onlyAnOutbox);
+if ('fifty_sources'.match(process.env.TRILHA_TEST))
+  await report('fifty_sources_fit_on_a_screen_from_one_request_and_held_lanes_show_the_401', manySources);
 await browser.close();
 console.log(`1..${number}`);

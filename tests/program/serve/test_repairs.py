@@ -10,7 +10,7 @@ from support.stores import order, parsed
 BASE = "/api/v1/outbox/billing"
 SECRET = "529.982.247-25"
 ANSWER = json.dumps({"error": "invalid currency", "field": "currency", "customer": SECRET})
-HIDDEN = "the error text is hidden: run `trilha outbox show ID --answers --reason TEXT`"
+HIDDEN = "the error text is hidden: run `trilha outbox show ID --errors --reason TEXT`"
 CONSUME = ("consume", "-t", "pedido.criado", "--from", "start", "--each", "-c")
 
 
@@ -42,6 +42,24 @@ def letters(server, status):
     return [row["id"] for row in parsed(ok(server, "dlq", "list", "--status", status, "--json"))]
 
 
+def test_a_hidden_error_is_stored_as_a_code_and_every_stored_notice_names_the_command():
+    with Server() as server:
+        outbox = Outbox(server)
+        message = outbox.say("acme", "1")
+        outbox.work("--exec", "sh", "-c", f"echo no customer {SECRET} >&2; exit 65")
+        assert [row[0] for row in outbox.ask("SELECT error_text FROM {p}outbox_lane")] == ["exit status 65; the error text is hidden [ERROR_TEXT_HIDDEN]"]
+
+        def check(start):
+            rows = [row for path in ("lanes", "blocked", "blocked?by=cause") for row in server.get(f"{BASE}/{path}").json()["linhas"]]
+            assert [row["error_text"] for row in rows] == [start + HIDDEN] * 3, rows
+            assert f"trilha outbox show {message} --errors --reason TEXT" in ok(server, "outbox", "lanes")
+        check("exit status 65; ")
+        outbox.ask("DROP TRIGGER " + ("outbox_lane_hides_error_text ON {p}outbox_lane" if KIND == "postgresql" else "{p}outbox_lane_hides_error_text"))
+        for start in ("", "ended by signal 9; "):  # lanes that failed before 0.8.0
+            outbox.ask(f"UPDATE {{p}}outbox_lane SET error_text = '{start}{HIDDEN.replace('--errors', '--answers')}'")
+            check(start)
+
+
 def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_the_payload():
     with Server(access=", viewer_role: viewer, tenant_claim: tenant") as server, Receiver() as receiver:
         outbox = Outbox(server)
@@ -67,9 +85,11 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         if KIND == "postgresql":
             rows = outbox.ask(f"SELECT error_text FROM {{p}}outbox_attempts('{printed}') UNION SELECT error_text FROM {{p}}outbox_lane")
             assert SECRET not in str(rows), rows
+            attempts = [outbox.ask(f"SELECT count(attempt) FROM {{p}}outbox_attempts('{printed}', '{name}')")[0][0] for name in ("erp", "other")]
+            assert [int(count) for count in attempts] == [1, 0], attempts
         post(server, f"{BASE}/messages/{refused}/attempts/reveal", 403, viewer)
         post(server, f"{BASE}/messages/{refused}/attempts/reveal", 404, server.issue("--tenant", "other"))
-        assert server.store.run("outbox", "show", refused, "--answers").status == 2 and outbox.trail() == []
+        assert server.store.run("outbox", "show", refused, "--errors").status == 2 and outbox.trail() == []
 
         def reveal(message):
             return post(server, f"{BASE}/messages/{message}/attempts/reveal", token=operator)
@@ -81,10 +101,10 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         assert server.get(f"{BASE}/breakers", token=server.issue("--tenant", "*")).json()["last_answered"] == [{"destination": "erp", "message_id": held}]
         assert f"trilha outbox show {held} --errors" in server.store.run("outbox", "status").err
         assert [row["error_text"] for row in reveal(printed)["attempts"]] == [f"exit status 65: no customer {SECRET}"]
-        shown = ok(server, "outbox", "show", refused, "--answers", "--reason", "x")
+        shown = ok(server, "outbox", "show", refused, "--errors", "--reason", "x")
         assert "HTTP 422" in shown and ANSWER in shown, shown
-        assert parsed(ok(server, "outbox", "show", refused, "--answers", "--reason", "x", "--json"))[-1] == answer
-        assert ok(server, "outbox", "show", refused, "--attempts", "--reveal", "--reason", "x") == "{}\n"  # the payload, as in release 0.2.0
+        assert parsed(ok(server, "outbox", "show", refused, "--errors", "--reason", "x", "--json"))[-1] == answer
+        assert ok(server, "outbox", "show", refused, "--attempts", "--reveal", "--reason", "x") == "{}\n"  # the payload
 
         outbox.ask(f"""UPDATE {{p}}outbox_message SET payload = '{{{{"trilha_apagado":{{{{}}}}}}}}' WHERE message_id = '{binary}'""")  # as an erasure does
         assert reveal(binary)["answers"] == [] and len(reveal(refused)["answers"]) == 1

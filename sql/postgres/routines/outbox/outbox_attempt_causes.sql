@@ -1,10 +1,8 @@
--- A message's failed attempts with their causes, oldest first. One row of NULLs if it has none; no row if there is no such message.
+-- The name under which 0.7.0 calls outbox_attempts.
+-- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_attempt_causes(p_message uuid)
-    RETURNS TABLE (destination text, attempt bigint, at timestamptz, worker text, error_code text, error_text text, cause text, error_class text, error_location text)
+    RETURNS TABLE (destination text, attempt bigint, at timestamptz, worker text, error_code text, error_text text,
+        cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT d.name, a.attempt, a.at, a.worker, a.error_code, {{p}}outbox_public_cause(a.error_code, a.error_text), a.cause, a.error_class, a.error_location
-    FROM {{p}}outbox_message m
-    LEFT JOIN {{p}}outbox_attempt a ON a.aggregate_id = m.aggregate_id AND a.aggregate_sequence = m.aggregate_sequence
-    LEFT JOIN {{p}}outbox_destination d ON d.destination = a.destination
-    WHERE m.message_id = p_message ORDER BY a.at, d.name, a.attempt
+    SELECT a.* FROM {{p}}outbox_attempts(p_message) a
 $$;

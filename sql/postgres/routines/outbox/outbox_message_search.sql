@@ -1,30 +1,12 @@
--- As outbox_messages, which earlier releases call, with more filters. p_ids limits the search to these messages. p_from and p_to are microseconds since 1970.
--- deliveries: "DESTINATION STATUS" for each destination, separated by commas.
-CREATE OR REPLACE FUNCTION {{p}}outbox_message_search(p_low uuid, p_high uuid, p_limit bigint, p_tenant text, p_type text, p_key text, p_message_type text,
-    p_correlation uuid, p_destination text, p_status text, p_from bigint, p_to bigint, p_ids jsonb, p_aggregate bigint, p_after bigint)
-    RETURNS TABLE (message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text,
-        correlation_id uuid, created_at timestamptz, deliveries text)
-    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
-    SET enable_sort = off SET jit = off SET plan_cache_mode = force_custom_plan AS $$
-DECLARE
-    bit_number smallint := (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = p_destination);
-    ids uuid[] := CASE WHEN p_ids IS NOT NULL THEN ARRAY(SELECT jsonb_array_elements_text(p_ids)::uuid) END;
-    earliest timestamptz := timestamptz 'epoch' + (p_from || ' microseconds')::interval;
-    latest timestamptz := timestamptz 'epoch' + (p_to || ' microseconds')::interval;
-BEGIN
-    -- Planned with its values, so that the conditions and sort keys that do not apply fold away. OFFSET 0 keeps the status a lookup for each row.
-    RETURN QUERY SELECT m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.correlation_id, m.created_at,
-        (SELECT string_agg(v.destination || ' ' || v.status, ',' ORDER BY v.destination COLLATE "C") FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id)
-    FROM {{p}}outbox_message m
-    WHERE m.message_id BETWEEN p_low AND p_high AND (ids IS NULL OR m.message_id = ANY (ids))
-        AND (p_aggregate IS NULL OR (m.aggregate_id = p_aggregate AND m.aggregate_sequence > p_after))
-        AND (p_tenant IS NULL OR m.tenant_id = p_tenant COLLATE "C") AND (p_type IS NULL OR m.aggregate_type = p_type COLLATE "C")
-        AND (p_key IS NULL OR m.aggregate_key = p_key COLLATE "C") AND (p_message_type IS NULL OR m.message_type = p_message_type)
-        AND (p_correlation IS NULL OR m.correlation_id = p_correlation)
-        AND (p_destination IS NULL OR p_status = 'Discarded' OR (m.destinations >> bit_number) & 1 = 1)
-        AND (earliest IS NULL OR m.created_at >= earliest) AND (latest IS NULL OR m.created_at <= latest)
-        AND (p_status IS NULL OR EXISTS (SELECT 1 FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id AND v.status = p_status
-            AND (p_destination IS NULL OR v.destination = p_destination) OFFSET 0))
-    ORDER BY CASE WHEN p_aggregate IS NOT NULL THEN m.aggregate_sequence END, CASE WHEN p_aggregate IS NULL THEN m.message_id END DESC LIMIT p_limit;
-END
+-- The name under which 0.7.0 calls outbox_messages.
+-- replaced in: 0.8.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_message_search(p_low uuid, p_high uuid, p_limit bigint, p_tenant text,
+    p_type text, p_key text, p_message_type text, p_correlation uuid, p_destination text, p_status text, p_from bigint,
+    p_to bigint, p_ids jsonb, p_aggregate bigint, p_after bigint)
+    RETURNS TABLE (message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint,
+        message_type text, correlation_id uuid, created_at timestamptz, deliveries text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT m.*
+    FROM {{p}}outbox_messages(p_low, p_high, p_limit, p_tenant, p_type, p_key, p_message_type, p_correlation,
+        p_destination, p_aggregate, p_after, p_status, p_from, p_to, p_ids) m
 $$;

@@ -1,4 +1,5 @@
 -- What every reader may see of an error text: all of it if Trilha wrote it, which the code shows, and a program's exit status. Applying it twice changes nothing.
+-- The library replaces the code ERROR_TEXT_HIDDEN with the command that reveals the text.
 CREATE OR REPLACE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RETURNS text LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
     SELECT CASE WHEN coalesce(p_text, '') = '' OR p_code IN (
             'WEBHOOK_ADDRESS', 'WEBHOOK_ANSWER', 'WEBHOOK_CLOSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_DESCRIPTORS', 'WEBHOOK_FAILED', 'WEBHOOK_FORBIDDEN',
@@ -19,5 +20,5 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RE
         OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^(exit status|ended by signal) [0-9]{1,3}$')
         OR (p_code = 'COMMAND_FAILED' AND p_text LIKE 'cannot run %: %') THEN p_text
     ELSE coalesce(CASE WHEN p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') THEN substring(p_text FROM '^((?:exit status|ended by signal) [0-9]{1,3})[:;] ') END || '; ', '')
-        || 'the error text is hidden: run `trilha outbox show ID --answers --reason TEXT`' END
+        || 'the error text is hidden [ERROR_TEXT_HIDDEN]' END
 $$;

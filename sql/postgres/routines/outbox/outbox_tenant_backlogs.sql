@@ -1,22 +1,8 @@
--- Lanes, failures and backlog by tenant and destination. No locks. Reads every lane, and their aggregates in one scan of the unique index on aggregate_id.
--- A plain join could also read the aggregates whose messages were all delivered.
--- A lane's span of sequences includes messages for other destinations, so its own are counted while all spans together are at most 10,000.
+-- The name under which 0.7.0 calls outbox_tenants.
+-- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_backlogs(p_tenant text, p_limit bigint)
-    RETURNS TABLE (tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on
-    SET enable_nestloop = off SET work_mem = '16MB' SET jit = off AS $$
-    WITH open AS MATERIALIZED (SELECT a.aggregate_id, a.last_sequence FROM {{p}}outbox_aggregate a
-        WHERE a.aggregate_id = ANY (ARRAY(SELECT l.aggregate_id FROM {{p}}outbox_lane l WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")))
-    SELECT x.tenant_id, d.name, x.lanes, x.dead, x.leased, x.backlog, x.failing,
-        (x.destination, x.tenant_id) IN (SELECT p.destination, p.tenant_id FROM {{p}}outbox_tenant_pause p)
-    FROM (SELECT l.tenant_id, l.destination, count(*) AS lanes, count(*) FILTER (WHERE l.state = 'X') AS dead,
-            count(*) FILTER (WHERE l.state = 'L' AND l.due_at > statement_timestamp()) AS leased,
-            count(*) FILTER (WHERE l.state <> 'X' AND (l.attempts > 0 OR l.failed_at IS NOT NULL) AND l.due_at < '9999-12-31 00:00:00+00') AS failing,
-            sum(CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
-                    OR (a.last_sequence > l.head_sequence AND (SELECT sum(b.last_sequence - o.head_sequence) FROM {{p}}outbox_lane o JOIN open b USING (aggregate_id)) <= 10000)
-                THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1)
-                ELSE greatest(a.last_sequence - l.head_sequence + 1, 0) END)::bigint AS backlog
-        FROM {{p}}outbox_lane l LEFT JOIN open a ON a.aggregate_id = l.aggregate_id
-        WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C" GROUP BY l.tenant_id, l.destination) x
-    JOIN {{p}}outbox_destination d ON d.destination = x.destination ORDER BY x.lanes DESC, x.tenant_id, d.name COLLATE "C" LIMIT p_limit
+    RETURNS TABLE (tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint,
+        failing bigint, paused boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT t.* FROM {{p}}outbox_tenants(p_tenant, p_limit) t
 $$;

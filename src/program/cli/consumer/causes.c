@@ -24,13 +24,14 @@ static trilha_status add_group(void *table, const trilha_dead_letter_group *grou
   return TRILHA_OK;
 }
 
-static trilha_status print_table(trilha_cli *cli, trilha *log, trilha_text colony, trilha_error *error) {
+static trilha_status print_table(trilha_cli *cli, trilha *log, const trilha_dead_letter_groups_filter *filter,
+                                 trilha_error *error) {
   enum { COLONY, CAUSE, COUNT, NOTE, COLUMNS };
   static const char *const headings[COLUMNS] = {"COLONIA", "CAUSE", "COUNT", ""};
   trilha_cli_table table;
   trilha_cli_table_init(&table, headings, COLUMNS);
   table.firm[CAUSE] = table.right[COUNT] = true;
-  const trilha_status status = trilha_dead_letter_groups_by_cause(log, colony, add_group, &table, error);
+  const trilha_status status = trilha_dead_letter_groups(log, filter, add_group, &table, error);
   if (status == TRILHA_OK && table.added > COLUMNS) {
     trilha_cli_table_print_with_notes(cli, &table, cli->out.terminal ? cli->width : WIDTH);
   } else if (status == TRILHA_OK) {
@@ -49,10 +50,10 @@ int trilha_cli_list_dead_letter_causes(trilha_cli *cli, const trilha_cli_args *a
   trilha *log = NULL;
   const int code = trilha_cli_open(cli, &log);
   if (code != TRILHA_EXIT_OK) return code;
-  const trilha_text colony = trilha_cli_text(args, "colony");
+  const trilha_dead_letter_groups_filter filter = {.colonia = trilha_cli_text(args, "colony"), .by_cause = true};
   trilha_error error = {0};
-  const trilha_status status = cli->json ? trilha_dead_letter_groups_by_cause(log, colony, put_group, cli, &error)
-                                         : print_table(cli, log, colony, &error);
+  const trilha_status status = cli->json ? trilha_dead_letter_groups(log, &filter, put_group, cli, &error)
+                                         : print_table(cli, log, &filter, &error);
   trilha_close(log);
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
 }

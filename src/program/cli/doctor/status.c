@@ -117,10 +117,9 @@ static void (*const sections[])(const trilha_cli_overview *overview) = {
 };
 
 static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
-  const char *flag = trilha_cli_has(args, "reveal") ? "reveal" : "errors";
-  const bool reveals = trilha_cli_has(args, flag);
+  const bool reveals = trilha_cli_has(args, "errors");
   bool is_used = false;
-  if (reveals && cli->json) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, flag, "json");
+  if (reveals && cli->json) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "errors", "json");
   trilha_cli_installation in;
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
@@ -129,7 +128,7 @@ static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
       .cli = cli, .options = &in.options, .installation = &in, .json = cli->json ? &json : NULL, .is_used = &is_used};
   if (reveals)
     overview.reveal_reason =
-        trilha_cli_has(args, "reason") ? trilha_cli_text(args, "reason") : TRILHA_TEXT("status --reveal");
+        trilha_cli_has(args, "reason") ? trilha_cli_text(args, "reason") : TRILHA_TEXT("status --errors");
   trilha_error error = {0};
   if (!cli->out.terminal || cli->width > SCREEN_COLUMNS) cli->width = SCREEN_COLUMNS;
   if (status == TRILHA_EXIT_OK) {
@@ -155,7 +154,6 @@ static const trilha_cli_option status_options[] = {
     {"source", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"show only this outbox", "mostrar só este outbox"}},
     {"errors", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"show the errors of failed messages, which can quote a payload; audited", "mostrar os erros das mensagens que falharam, que podem citar um payload; auditado"}},
-    {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"the same as --errors", "o mesmo que --errors"}},
     {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --errors: the reason, for the audit trail", "com --errors: o motivo, para a trilha de auditoria"}},
     TRILHA_CLI_OPTIONS_END,
 };

@@ -1,4 +1,4 @@
-/* cli/doctor/status_errors: `trilha status --reveal`: reads the hidden error of a finding's message. */
+/* cli/doctor/status_errors: `trilha status --errors`: reads the hidden error of a finding's message. */
 #include "cli/doctor/status.h"
 #include "trilha/repair.h"
 

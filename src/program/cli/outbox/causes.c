@@ -44,8 +44,8 @@ static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   trilha_cli_table_init(&rows.table, headings, COLUMNS);
   rows.table.firm[CODE] = rows.table.firm[CAUSE] = rows.table.right[COUNT] = true;
   trilha_status status = trilha_cause_check_id(trilha_cli_text(args, "cause"), error);
-  if (status == TRILHA_OK)
-    status = trilha_outbox_blocked_by_cause(outbox, trilha_cli_text(args, "tenant"), put_group, &rows, error);
+  const trilha_outbox_blocked_filter filter = {.tenant_id = trilha_cli_text(args, "tenant"), .by_cause = true};
+  if (status == TRILHA_OK) status = trilha_outbox_blocked(outbox, &filter, put_group, &rows, error);
   if (status == TRILHA_OK && rows.table.added > COLUMNS)
     trilha_cli_table_print_with_notes(cli, &rows.table, cli->out.terminal ? cli->width : WIDTH);
   else if (status == TRILHA_OK && !cli->json)

@@ -148,7 +148,7 @@ static trilha_status discard_head(sweep *s, const candidate *head, trilha_error 
   operation.destination = head->destination;
   if (operation.reconciliation.size == 0 && head->is_untried)
     operation.reconciliation = TRILHA_TEXT("it was waiting for a handler");
-  if (status == TRILHA_OK) status = trilha_outbox_discard(s->outbox, &operation, &own);
+  if (status == TRILHA_OK) status = trilha_outbox_discard(s->outbox, &operation, NULL, &own);
   s->discarded += status == TRILHA_OK;
   if (status == TRILHA_OK || status == TRILHA_NOT_FOUND) return TRILHA_OK;
   if (status != TRILHA_CONFLICT) return trilha_error_copy(error, &own);

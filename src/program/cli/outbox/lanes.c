@@ -52,18 +52,18 @@ static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *
   if (l->other) trilha_cli_hint(cli, SAY_HELD_OTHER);
 }
 
-static trilha_status put_lane(void *user, const trilha_outbox_lane *lane, const trilha_cause *thrown) {
+static trilha_status put_lane(void *user, const trilha_outbox_lane *lane) {
   lane_rows *l = user;
   trilha_cli_rows *r = &l->rows;
   r->count++;
   l->last = lane->place;
   note_hold(l, lane->held);
   if (r->cli->json) {
-    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_lane_with_cause, lane, thrown);
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_lane_with_cause, lane);
     return TRILHA_OK;
   }
   if (l->narrow != NULL) {
-    trilha_cli_lanes_table_add(r->cli, l->narrow, lane, thrown);
+    trilha_cli_lanes_table_add(r->cli, l->narrow, lane);
     return TRILHA_OK;
   }
   trilha_cli_table_add(&r->table, lane->status);
@@ -78,8 +78,8 @@ static trilha_status put_lane(void *user, const trilha_outbox_lane *lane, const 
   trilha_cli_table_add(&r->table, lane->held);
   trilha_cli_table_add(&r->table, lane->error_code);
   TRILHA_BUFFER_SCOPED cause = {0};
-  trilha_cause_describe(&cause, thrown);
-  if (thrown != NULL) trilha_buffer_add_string(&cause, ": ");
+  trilha_cause_describe(&cause, lane->cause);
+  if (lane->cause != NULL) trilha_buffer_add_string(&cause, ": ");
   trilha_cli_add_error_of(&cause, lane->message_id, lane->error_text);
   trilha_cli_table_add(&r->table, cause.size == 0 ? lane->error_text : trilha_buffer_text(&cause));
   return TRILHA_OK;
@@ -94,14 +94,14 @@ static trilha_status lanes(trilha_cli *cli, const trilha_cli_args *args, trilha_
                                              .error_code = trilha_cli_text(args, "code"),
                                              .limit = trilha_cli_number(args, "limit", LANES_DEFAULT),
                                              .by_place = trilha_cli_has(args, "after"),
-                                             .after_place = trilha_cli_number(args, "after", 0)};
+                                             .after_place = trilha_cli_number(args, "after", 0),
+                                             .cause = trilha_cli_text(args, "cause")};
   trilha_cli_table narrow;
   trilha_cli_lanes_table_init(&narrow);
   lane_rows l = {.narrow = cli->json || trilha_cli_has(args, "wide") ? NULL : &narrow};
   trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
   l.rows.table.right[5] = l.rows.table.right[6] = l.rows.table.right[7] = l.rows.table.firm[8] = true;
-  trilha_status status =
-      trilha_outbox_lanes_by_cause(outbox, &filter, trilha_cli_text(args, "cause"), put_lane, &l, error);
+  trilha_status status = trilha_outbox_lanes(outbox, &filter, put_lane, &l, error);
   if (status == TRILHA_OK && l.narrow != NULL && l.rows.count > 0) {
     trilha_cli_lanes_table_print(cli, outbox, &narrow);
     trilha_cli_table_done(&l.rows.table);
@@ -131,7 +131,7 @@ static const trilha_cli_option outbox_lanes_options[] = {
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
      {"only lanes that failed or are held with this error code", "só faixas que falharam ou estão retidas com este código de erro"}},
     {"cause", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only lanes of this cause", "só faixas desta causa"}},
-    {"by-cause", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one row for each cause: the exception's class and where it was thrown", "uma linha por causa: a classe da exceção e onde ela foi lançada"}},
+    {"by-cause", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one row for each cause: the exception's class and where it was lane->cause", "uma linha por causa: a classe da exceção e onde ela foi lançada"}},
     {"wide", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one line for each lane, with all columns and whole ids", "uma linha por faixa, com todas as colunas e ids inteiros"}},
     {"after", 0, TRILHA_CLI_NUMBER, false, 0, "PLACE",
      {"paginate: pass 0, then the `place` of the last row, shown by --json", "paginar: informe 0 e depois o `place` da última linha, que --json mostra"}},

@@ -27,8 +27,7 @@ static bool has_only_crashed(const trilha_outbox_lane *lane) {
   return lane->attempts > 0 && lane->error_code.data == NULL && lane->failed_at.data == NULL;
 }
 
-void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, const trilha_outbox_lane *lane,
-                                const trilha_cause *thrown) {
+void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, const trilha_outbox_lane *lane) {
   TRILHA_BUFFER_SCOPED aggregate = {0}, cause = {0};
   add_word(&aggregate, "", lane->aggregate_type);
   add_word(&aggregate, "/", lane->aggregate_key);
@@ -39,8 +38,8 @@ void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, 
     add_word(&cause, "; ",
              trilha_text_of(cli->portuguese ? "LEASE_EXPIRED: um processo morreu ou travou com esta mensagem"
                                             : "LEASE_EXPIRED: a process died or stalled while it held this message"));
-  if (thrown != NULL) trilha_buffer_add_string(&cause, ": ");
-  trilha_cause_describe(&cause, thrown);
+  if (lane->cause != NULL) trilha_buffer_add_string(&cause, ": ");
+  trilha_cause_describe(&cause, lane->cause);
   if (lane->error_text.data != NULL) add_word(&cause, ": ", TRILHA_TEXT(""));
   trilha_cli_add_error_of(&cause, lane->message_id, lane->error_text);
   trilha_cli_table_add(table, lane->status);

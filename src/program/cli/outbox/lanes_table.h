@@ -7,8 +7,7 @@
 #include "trilha/outbox.h"
 
 void trilha_cli_lanes_table_init(trilha_cli_table *table);
-void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, const trilha_outbox_lane *lane,
-                                const trilha_cause *thrown);
+void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, const trilha_outbox_lane *lane);
 /* Shortens each message id that stays unambiguous in the outbox, and puts a lane's error on a line below it. */
 void trilha_cli_lanes_table_print(trilha_cli *cli, trilha_outbox *outbox, const trilha_cli_table *table);
 

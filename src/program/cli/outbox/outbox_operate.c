@@ -136,17 +136,13 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
 
 static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                  const trilha_outbox_operation *operation, bool discard, trilha_error *error) {
-  const trilha_outbox_retry_options one = {.operation = operation,
-                                           .retry_ms = discard ? 0 : trilha_cli_retry_ms(cli, args),
-                                           .allow_old = !discard && trilha_cli_has(args, "allow-old"),
-                                           .dry_run = cli->dry_run};
-  int64_t old = 0;
-  trilha_status status = discard ? TRILHA_OK : trilha_outbox_retry_recent(outbox, &one, NULL, &old, error);
-  if (status == TRILHA_OK) print_old(cli, args, old);
-  if (status == TRILHA_OK && cli->dry_run)
-    return foretell(cli, outbox, operation, discard, old > 0 && !trilha_cli_has(args, "allow-old"), error);
-  if (discard) status = trilha_outbox_discard(outbox, operation, error);
+  trilha_outbox_tally tally;
+  const trilha_status status =
+      (discard ? trilha_outbox_discard : trilha_outbox_retry)(outbox, operation, &tally, error);
   if (status != TRILHA_OK) return status;
+  print_old(cli, args, tally.old);
+  if (operation->dry_run)
+    return foretell(cli, outbox, operation, discard, tally.old > 0 && !operation->allow_old, error);
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_operated, operation, discard);
     return TRILHA_OK;
@@ -181,15 +177,15 @@ static trilha_status put_selected(void *user, const trilha_outbox_lane *lane) {
   return TRILHA_OK;
 }
 
-static void tally_members(trilha_buffer *out, const trilha_outbox_tally *t, bool dry_run, int64_t old) {
+static void tally_members(trilha_buffer *out, const trilha_outbox_tally *t, bool dry_run) {
   trilha_view_tally(out, t, dry_run);
-  if (old != 0) trilha_view_number(out, "old", old);
+  if (t->old != 0) trilha_view_number(out, "old", t->old);
 }
 
 /* What was done and what not, also when it ends with an error, which follows. */
-static void tell_tally(trilha_cli *cli, const trilha_outbox_tally *t, bool dry_run, int64_t old) {
+static void tell_tally(trilha_cli *cli, const trilha_outbox_tally *t, bool dry_run) {
   if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, tally_members, t, dry_run, old);
+    TRILHA_CLI_PUT_RECORD(cli, tally_members, t, dry_run);
     return;
   }
   if (dry_run)
@@ -208,6 +204,7 @@ static void add_tally(trilha_outbox_tally *sum, const trilha_outbox_tally *page)
   sum->passed += page->passed;
   sum->failed += page->failed;
   sum->untried += page->untried;
+  sum->old += page->old;
   memcpy(sum->first_failed, page->first_failed, sizeof sum->first_failed); /* a failure ends the run */
 }
 
@@ -219,39 +216,35 @@ static trilha_status operate_many(trilha_cli *cli, const trilha_cli_args *args, 
   trilha_outbox_lanes_filter selection = {.destination = operation->destination,
                                           .error_code = trilha_cli_text(args, "code"),
                                           .failed_before = trilha_cli_text(args, "before"),
-                                          .by_place = whole};
+                                          .by_place = whole,
+                                          .cause = trilha_cli_text(args, "cause")};
   selection_printer printer = {.cli = cli, .only_counts = whole};
-  const trilha_outbox_repair_options options = {.operation = operation,
-                                                .selection = &selection,
-                                                .cause = trilha_cli_text(args, "cause"),
-                                                .discard = discard,
-                                                .dry_run = dry_run,
-                                                .allow_old = !discard && trilha_cli_has(args, "allow-old"),
-                                                .retry_ms = discard ? 0 : trilha_cli_retry_ms(cli, args),
-                                                .visit = put_selected,
-                                                .user = &printer};
+  trilha_outbox_operation many = *operation;
+  many.dry_run = dry_run;
+  many.selection = &selection;
+  many.visit = put_selected;
+  many.context = &printer;
   trilha_outbox_tally tally = {0};
-  int64_t old = 0, unreconciled = 0;
+  int64_t unreconciled = 0;
   trilha_status status;
   trilha_cli_progress_begin(cli);
   do {
-    trilha_outbox_tally page = {0};
-    int64_t page_old = 0;
+    trilha_outbox_tally page;
     printer.heads.count = 0;
-    status = trilha_outbox_repair(outbox, &options, &page, &page_old, &selection.after_place, error);
+    status = (discard ? trilha_outbox_discard : trilha_outbox_retry)(outbox, &many, &page, error);
     add_tally(&tally, &page);
-    old += page_old;
+    selection.after_place = page.next_place;
     if (status == TRILHA_OK && discard && dry_run)
       status = count_needs(cli, outbox, operation, &printer.heads, &unreconciled, error);
     if (whole && !cli->json) trilha_cli_progress_show(cli, tally.done, (trilha_cli_words){"messages", "mensagens"});
   } while (status == TRILHA_OK && selection.after_place != 0);
   trilha_cli_progress_hide(cli);
-  if (status == TRILHA_OK) print_old(cli, args, old);
-  if (status == TRILHA_OK || (tally.selected > 0 && !dry_run)) tell_tally(cli, &tally, dry_run, old);
+  if (status == TRILHA_OK) print_old(cli, args, tally.old);
+  if (status == TRILHA_OK || (tally.selected > 0 && !dry_run)) tell_tally(cli, &tally, dry_run);
   if (status != TRILHA_OK) return status;
   print_needs(cli, unreconciled);
   trilha_cli_flush(&cli->out);
-  if (!whole && !cli->json && tally.selected + old >= TRILHA_OUTBOX_LANES_MAX)
+  if (!whole && !cli->json && tally.selected + tally.old >= TRILHA_OUTBOX_LANES_MAX)
     trilha_cli_hint(cli, "there may be more; add --all to take them all",
                     "pode haver mais; acrescente --all para incluir todas");
   return TRILHA_OK;
@@ -266,7 +259,10 @@ static trilha_status operate(trilha_cli *cli, const trilha_cli_args *args, trilh
       .user = trilha_cli_user(user, sizeof user),
       .reason = trilha_cli_text(args, "reason"),
       .reconciliation = discard ? trilha_cli_text(args, "reconciliation") : (trilha_text){0},
-      .override_reconciliation = discard && trilha_cli_has(args, "override")};
+      .override_reconciliation = discard && trilha_cli_has(args, "override"),
+      .retry_ms = discard ? 0 : trilha_cli_retry_ms(cli, args),
+      .allow_old = !discard && trilha_cli_has(args, "allow-old"),
+      .dry_run = cli->dry_run};
   if (discard && trilha_cli_has(args, "all-of-type"))
     return trilha_cli_discard_type(cli, args, outbox, &operation, error);
   return args->operand_count > 0 ? operate_one(cli, args, outbox, &operation, discard, error)

@@ -135,14 +135,11 @@ static trilha_status reveal(trilha_cli *cli, const trilha_cli_args *args, trilha
   return TRILHA_OK;
 }
 
-static bool wants_errors(const trilha_cli_args *args) {
-  return trilha_cli_has(args, "errors") || trilha_cli_has(args, "answers");
-}
-
 static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   const trilha_text id = trilha_text_of(args->operands[0]);
   shown s = {.cli = cli};
-  if (wants_errors(args)) return trilha_cli_reveal_attempts(cli, outbox, id, trilha_cli_text(args, "reason"), error);
+  if (trilha_cli_has(args, "errors"))
+    return trilha_cli_reveal_attempts(cli, outbox, id, trilha_cli_text(args, "reason"), error);
   if (trilha_cli_has(args, "reveal")) return reveal(cli, args, outbox, error);
   if (trilha_cli_has(args, "revisions")) return trilha_outbox_revisions(outbox, id, put_revision, cli, error);
   if (trilha_cli_has(args, "receipts")) return trilha_outbox_receipts(outbox, id, put_receipt, cli, error);
@@ -156,7 +153,7 @@ static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *ar
   const int code = trilha_cli_check_story_options(cli, args);
   if (code != TRILHA_EXIT_OK) return code;
   if (trilha_cli_has(args, "story")) return trilha_cli_run_story(cli, args);
-  const bool audited = trilha_cli_has(args, "reveal") || wants_errors(args);
+  const bool audited = trilha_cli_has(args, "reveal") || trilha_cli_has(args, "errors");
   if (audited && trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return trilha_cli_with_outbox(cli, args, show);
 }
@@ -178,7 +175,6 @@ static const trilha_cli_option outbox_show_options[] = {
     {"errors", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"print its error texts and the receivers' answers; needs --reason, and is audited",
       "mostrar os textos de erro e as respostas dos destinos; exige --reason e é auditado"}},
-    {"answers", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"the same as --errors", "o mesmo que --errors"}},
     REVISION("which revision to reveal; default the last", "qual revisão revelar; padrão a última"),
     {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal or --errors: the reason, for the audit trail", "com --reveal ou --errors: o motivo, para a trilha de auditoria"}},
     TRILHA_CLI_OPTIONS_END};

@@ -77,53 +77,6 @@ trilha_status trilha_pg_outbox_status(trilha_outbox_store *store, trilha_outbox_
   return status;
 }
 
-static void read_lane(const PGresult *r, int i, row_texts *texts, trilha_outbox_lane *out) {
-  *out = (trilha_outbox_lane){.destination = trilha_pg_get_text(r, i, 0),
-                              .tenant_id = trilha_pg_get_text(r, i, 1),
-                              .aggregate_type = trilha_pg_get_text(r, i, 2),
-                              .aggregate_key = trilha_pg_get_text(r, i, 3),
-                              .status = trilha_pg_get_text(r, i, 4),
-                              .head_sequence = trilha_pg_get_i64(r, i, 5),
-                              .message_id = id_text(r, i, 6, texts->ids[0]),
-                              .message_type = trilha_pg_get_text(r, i, 7),
-                              .attempts = trilha_pg_get_i64(r, i, 8),
-                              .due_at = time_text(r, i, 9, texts->times[0]),
-                              .owner = trilha_pg_get_text(r, i, 10),
-                              .error_code = trilha_pg_get_text(r, i, 11),
-                              .error_text = trilha_pg_get_text(r, i, 12),
-                              .behind = trilha_pg_get_i64(r, i, 13),
-                              .head_at = time_text(r, i, 14, texts->times[1]),
-                              .failed_at = time_text(r, i, 15, texts->times[2]),
-                              .place = trilha_pg_get_i64(r, i, 16),
-                              .held = trilha_pg_get_text(r, i, 17)};
-}
-
-trilha_status trilha_pg_outbox_lanes(trilha_outbox_store *store, const trilha_outbox_lanes_filter *filter,
-                                     int64_t before_us, trilha_outbox_lane_visit visit, void *user, trilha_error *err) {
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  TRILHA_PG_RESULT_SCOPED *r = NULL;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, filter->tenant_id);
-  trilha_pg_add_text(&p, filter->destination);
-  trilha_pg_add_text(&p, filter->status);
-  trilha_pg_add_text(&p, filter->error_code);
-  add_time(&p, before_us, INT64_MAX);
-  trilha_pg_add_i64(&p, filter->limit);
-  if (filter->by_place)
-    trilha_pg_add_i64(&p, filter->after_place);
-  else
-    trilha_pg_add_null(&p, TRILHA_PG_INT8);
-  trilha_status status =
-      trilha_pg_outbox_call(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_lanes, &p, &r, err);
-  for (int i = 0; status == TRILHA_OK && i < PQntuples(r); i++) {
-    row_texts texts;
-    trilha_outbox_lane lane;
-    read_lane(r, i, &texts, &lane);
-    status = visit(user, &lane);
-  }
-  return status;
-}
-
 static void read_entry(const PGresult *r, int i, row_texts *texts, trilha_outbox_entry *out) {
   *out = (trilha_outbox_entry){.tenant_id = trilha_pg_get_text(r, i, 0),
                                .company_id = trilha_pg_get_text(r, i, 1),

@@ -182,7 +182,6 @@ static const trilha_outbox_operations operations = {.texts_are_utf8 = true, /* a
                                                     .handler_declare = trilha_pg_outbox_handler_declare,
                                                     .handlers = trilha_pg_outbox_handlers,
                                                     .status = trilha_pg_outbox_status,
-                                                    .lanes = trilha_pg_outbox_lanes,
                                                     .message = trilha_pg_outbox_message,
                                                     .operate = trilha_pg_outbox_operate,
                                                     .revisions = trilha_pg_outbox_revisions,

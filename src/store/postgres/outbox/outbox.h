@@ -80,8 +80,6 @@ trilha_status trilha_pg_outbox_install(trilha_outbox_store *store, bool dry_run,
 /* outbox_operator.c */
 trilha_status trilha_pg_outbox_status(trilha_outbox_store *store, trilha_outbox_standing_visit visit, void *user,
                                       trilha_error *err);
-trilha_status trilha_pg_outbox_lanes(trilha_outbox_store *store, const trilha_outbox_lanes_filter *filter,
-                                     int64_t before_us, trilha_outbox_lane_visit visit, void *user, trilha_error *err);
 trilha_status trilha_pg_outbox_message(trilha_outbox_store *store, const unsigned char message_id[16],
                                        trilha_outbox_entry_visit visit, void *user, trilha_error *err);
 trilha_status trilha_pg_outbox_operate(trilha_outbox_store *store, const unsigned char message_id[16],

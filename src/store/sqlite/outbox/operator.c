@@ -88,69 +88,6 @@ trilha_status trilha_sqlite_outbox_status(trilha_outbox_store *store, trilha_out
   return trilha_sqlite_outbox_read(store, &r, err);
 }
 
-/* --- lanes ---------------------------------------------------------------------------------------------------------
- */
-
-typedef struct lane_listener {
-  trilha_outbox_lane_visit visit;
-  void *user;
-} lane_listener;
-
-typedef struct lanes_asked {
-  const trilha_outbox_lanes_filter *filter;
-  int64_t before_us; /* INT64_MAX: whenever */
-} lanes_asked;
-
-static void bind_filter(sqlite3_stmt *statement, const void *values) {
-  const lanes_asked *asked = values;
-  const trilha_outbox_lanes_filter *filter = asked->filter;
-  trilha_sqlite_bind(statement, 1, filter->tenant_id);
-  trilha_sqlite_bind(statement, 2, filter->destination);
-  trilha_sqlite_bind(statement, 3, filter->status);
-  sqlite3_bind_int64(statement, 4, filter->limit);
-  sqlite3_bind_int64(statement, 5, trilha_clock_wall_us());
-  trilha_sqlite_bind(statement, 6, filter->error_code);
-  if (asked->before_us != INT64_MAX) sqlite3_bind_int64(statement, 7, asked->before_us);
-  if (filter->by_place) sqlite3_bind_int64(statement, 8, filter->after_place);
-}
-
-static trilha_status tell_lane(sqlite3_stmt *row, void *user) {
-  const lane_listener *l = user;
-  char times[3][TRILHA_TIMESTAMP_SIZE];
-  const trilha_outbox_lane lane = {.destination = trilha_sqlite_borrow(row, 0),
-                                   .tenant_id = trilha_sqlite_borrow(row, 1),
-                                   .aggregate_type = trilha_sqlite_borrow(row, 2),
-                                   .aggregate_key = trilha_sqlite_borrow(row, 3),
-                                   .status = trilha_sqlite_borrow(row, 4),
-                                   .head_sequence = sqlite3_column_int64(row, 5),
-                                   .message_id = trilha_sqlite_borrow(row, 6),
-                                   .message_type = trilha_sqlite_borrow(row, 7),
-                                   .attempts = sqlite3_column_int64(row, 8),
-                                   .due_at = trilha_sqlite_time_text(row, 9, times[0]),
-                                   .owner = trilha_sqlite_borrow(row, 10),
-                                   .error_code = trilha_sqlite_borrow(row, 11),
-                                   .error_text = trilha_sqlite_borrow(row, 12),
-                                   .behind = sqlite3_column_int64(row, 13),
-                                   .head_at = trilha_sqlite_time_text(row, 14, times[1]),
-                                   .failed_at = trilha_sqlite_time_text(row, 15, times[2]),
-                                   .place = sqlite3_column_int64(row, 16),
-                                   .held = trilha_sqlite_borrow(row, 17)};
-  return l->visit(l->user, &lane);
-}
-
-trilha_status trilha_sqlite_outbox_lanes(trilha_outbox_store *store, const trilha_outbox_lanes_filter *filter,
-                                         int64_t before_us, trilha_outbox_lane_visit visit, void *user,
-                                         trilha_error *err) {
-  lane_listener listener = {visit, user};
-  const lanes_asked asked = {filter, before_us};
-  trilha_sqlite_reading r = {.query = trilha_sql_sqlite_outbox_lanes,
-                             .bind = bind_filter,
-                             .values = &asked,
-                             .tell = tell_lane,
-                             .user = &listener};
-  return trilha_sqlite_outbox_read(store, &r, err);
-}
-
 /* --- one message ---------------------------------------------------------------------------------------------------
  */
 

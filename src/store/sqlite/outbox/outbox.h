@@ -120,9 +120,6 @@ trilha_status trilha_sqlite_outbox_routes(trilha_outbox_store *store, trilha_out
                                           trilha_error *err);
 trilha_status trilha_sqlite_outbox_status(trilha_outbox_store *store, trilha_outbox_standing_visit visit, void *user,
                                           trilha_error *err);
-trilha_status trilha_sqlite_outbox_lanes(trilha_outbox_store *store, const trilha_outbox_lanes_filter *filter,
-                                         int64_t before_us, trilha_outbox_lane_visit visit, void *user,
-                                         trilha_error *err);
 trilha_status trilha_sqlite_outbox_message(trilha_outbox_store *store, const unsigned char message_id[16],
                                            trilha_outbox_entry_visit visit, void *user, trilha_error *err);
 trilha_status trilha_sqlite_outbox_operate(trilha_outbox_store *store, const unsigned char message_id[16],
