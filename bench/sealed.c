@@ -123,10 +123,10 @@ static trilha_status count_event(void *user, const trilha_event *event, trilha_e
 
 static double replay(bench *b, const trilha_stream_options *range, bool opens) {
   long counts[2] = {0};
+  trilha_stream_options options = *range;
+  if (opens) options.colonia = trilha_text_of("bench");
   const int64_t began_ns = trilha_clock_monotonic_ns();
-  must(b, opens
-              ? trilha_replay_stream_as(b->handle, trilha_text_of("bench"), range, count_event, counts, NULL, &b->error)
-              : trilha_replay_stream(b->handle, range, count_event, counts, NULL, &b->error));
+  must(b, trilha_replay_stream(b->handle, &options, count_event, counts, NULL, &b->error));
   const double seconds = trilha_judge_seconds_since(began_ns);
   if (counts[opens] == REPLAYED) return seconds;
   (void)fprintf(stderr, "the replay delivered %ld events as expected, of %d\n", counts[opens], REPLAYED);

@@ -15,17 +15,13 @@ typedef struct trilha_due {
 trilha_status trilha_postgres_enqueue_delayed(struct pg_conn *pg, const char *schema, const trilha_message *message,
                                               const trilha_due *due, trilha_delayed *ret_delayed,
                                               trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_postgres_cancel_delayed(struct pg_conn *pg, const char *schema, trilha_text tenant_id,
-                                             trilha_text key, bool *ret_cancelled, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sqlite_enqueue_delayed(struct sqlite3 *db, const char *schema, const trilha_message *message,
                                             const trilha_due *due, trilha_delayed *ret_delayed,
                                             trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_sqlite_cancel_delayed(struct sqlite3 *db, const char *schema, trilha_text tenant_id,
-                                           trilha_text key, bool *ret_cancelled, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_postgres_cancel_outcome(struct pg_conn *pg, const char *schema, trilha_text tenant_id,
+trilha_status trilha_postgres_cancel_delayed(struct pg_conn *pg, const char *schema, trilha_text tenant_id,
                                              trilha_text key, trilha_cancel_outcome *ret_outcome,
                                              trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_sqlite_cancel_outcome(struct sqlite3 *db, const char *schema, trilha_text tenant_id,
+trilha_status trilha_sqlite_cancel_delayed(struct sqlite3 *db, const char *schema, trilha_text tenant_id,
                                            trilha_text key, trilha_cancel_outcome *ret_outcome,
                                            trilha_error *err) TRILHA_MUST_USE;
 

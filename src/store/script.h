@@ -21,6 +21,7 @@ typedef struct trilha_script_source {
   const trilha_sql_migration *migrations;
   size_t count;
   const char *begin, *commit; /* statements without their semicolon */
+  const char *set_wal;        /* likewise; NULL: there is no such mode to set */
   /* Appends SQL that has no transaction control and leaves no session state. */
   void (*add_part)(trilha_buffer *out, const trilha_script_part *part);
 } trilha_script_source;

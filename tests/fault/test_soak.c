@@ -29,6 +29,7 @@
 #include "fault/history.h"
 #include "fault/server.h"
 #include "fault/signed.h"
+#include "trilha/purge.h"
 
 enum {
   ROUNDS = 8,

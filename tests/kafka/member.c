@@ -149,8 +149,8 @@ int main(int argc, char **argv) {
                                        .max_attempts = 50,
                                        .lease_ms = 6000,
                                        .guarantee = atomic ? TRILHA_GUARANTEE_ATOMIC : TRILHA_GUARANTEE_DURABLE,
-                                       .once = once};
-  const trilha_handler_options more = {.retry_attempts = number_of("RETRY_ATTEMPTS"),
+                                       .once = once,
+                                       .retry_attempts = number_of("RETRY_ATTEMPTS"),
                                        .retry_delay_ms = number_of("RETRY_DELAY_MS"),
                                        .retry_max_delay_ms = number_of("RETRY_DELAY_MS"),
                                        .concurrency = number_of("CONCURRENCY")};
@@ -158,12 +158,12 @@ int main(int argc, char **argv) {
   trilha_error error = {0};
   trilha_status status = trilha_open(&options, &store, &error);
   static connection connections[64];
-  const size_t count = more.concurrency == 0 ? 1 : more.concurrency;
+  const size_t count = how.concurrency == 0 ? 1 : how.concurrency;
   if (count > sizeof connections / sizeof *connections) abort();
   for (size_t i = 0; i < count; i++) connect_to(argv[1], &connections[i]);
   if (status == TRILHA_OK && limit_ms != NULL)
     status = trilha_set_handler_timeout(store, how.colonia, (unsigned)strtol(limit_ms, NULL, 10), &error);
-  if (status == TRILHA_OK) status = trilha_consumer_new_with(store, &how, &more, &consumer, &error);
+  if (status == TRILHA_OK) status = trilha_consumer_new(store, &how, &consumer, &error);
   (void)signal(SIGTERM, stop);
   if (status == TRILHA_OK) status = trilha_consumer_run(consumer, &error);
   if (status != TRILHA_OK) (void)fprintf(stderr, "%s: %s\n", error.code, error.text);

@@ -16,8 +16,9 @@
 #include "base/text.h"
 #include "conformance/publishing.h"
 #include "support/failing_heap.h"
-#include "trilha/async.h"
 #include "trilha/delivery.h"
+#include "trilha/private/bindings.h"
+#include "trilha/setup.h"
 
 /* No call needs more; a loop that never ends is a fault of its own. */
 enum { ALLOCATIONS_MAX = 300000, ATTEMPTS_MAX = 1000000000 };
@@ -519,7 +520,8 @@ static trilha_status run_job(bench *b, trilha_error *err) {
 
 static trilha_status print_migrations(bench *b, trilha_error *err) {
   char *sql = NULL;
-  trilha_status status = trilha_migrations_sql(b->fixture->is_postgres ? "postgresql" : "sqlite", &sql, err);
+  const trilha_script_options options = {.store_url = b->fixture->url};
+  trilha_status status = trilha_migration_script(&options, &sql, err);
   if (status == TRILHA_OK) trilha_free(sql);
   return status;
 }

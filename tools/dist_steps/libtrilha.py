@@ -14,7 +14,7 @@ BESIDE = ("idn2", "pcre2", "fyaml", "zstd")
 
 def exports() -> list[str]:
     """Without the functions that take or return a connection: one copy of libpq or SQLite cannot use another's."""
-    headers = "".join(path.read_text() for path in (ROOT / "include/trilha").glob("*.h"))
+    headers = "".join(path.read_text() for path in (ROOT / "include/trilha").rglob("*.h"))
     left_out = {name for declaration in re.findall(r"(?m)^TRILHA_API [^;]+;", headers)
                 if re.search(r"struct (pg_conn|sqlite3) \*|void \*connection", declaration) for name in re.findall(r"(trilha_\w+)\(", declaration)}
     return [name for name in (ROOT / "src/api/lib/exports.txt").read_text().split() if name not in left_out]
@@ -33,7 +33,7 @@ def stage(target: Target, prefix: pathlib.Path, built: pathlib.Path, folder: pat
     linked = ["pq"] if target.mac else list(LINKED_IN)
     write_if_changed(table, linked_functions(linked))
     write_if_changed(script, f"{{ global: {''.join(f'{name}; ' for name in exports())}local: *; }};\n")
-    shutil.copytree(ROOT / "include/trilha", folder / "include/trilha", ignore=shutil.ignore_patterns("meson.build"))
+    shutil.copytree(ROOT / "include/trilha", folder / "include/trilha", ignore=shutil.ignore_patterns("meson.build", "private"))
     lib.mkdir()
     for name in BESIDE:
         shutil.copy(prefix / "lib" / target.library(name), lib)

@@ -17,5 +17,7 @@ def fill(root: pathlib.Path, page: Page) -> None:
             rows.append([f"`{name}`", *page.described(name, [first_sentence(re.sub(r"\n \*", " ", comment))])])
         if rows:
             listed += [[f"**[trilha/{header.name}](../../include/trilha/{header.name})**", ""], *merged(rows)]
+    for header in (root / "include/trilha/private").glob("*.h"):  # exported for the language packages alone
+        unlisted -= {name for _, name in DECLARATION.findall(header.read_text(encoding="utf-8"))}
     page.undescribed += sorted(unlisted)
     page.replace("functions", table(["functions", "purpose"], listed))

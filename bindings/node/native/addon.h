@@ -1,4 +1,5 @@
-/* The Node-API addon: trilha/async.h for JavaScript. src/session/native.ts declares the same functions for TypeScript.
+/* The Node-API addon: Trilha's asynchronous API for JavaScript. src/session/native.ts declares the same functions for
+ * TypeScript.
  *
  * Functions that take a napi_env run on the JavaScript thread and never wait for I/O. They return a failure as a
  * string, the JSON of its trilha_error. Calls that block are jobs, which run on threads of their own. */
@@ -9,7 +10,7 @@
 #include <node_api.h>
 #include <pthread.h>
 
-#include "trilha/async.h"
+#include "trilha/private/bindings.h"
 #include "trilha/subject.h"
 
 /* --- values.c ---------------------------------------------------------------------------------------------------- */

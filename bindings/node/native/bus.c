@@ -84,24 +84,19 @@ static napi_value register_handler(napi_env env, napi_callback_info info, regist
   return status == TRILHA_OK ? node_number_value(env, (double)id) : outcome(env, status, &error);
 }
 
-static trilha_handler_options handler_options(node_arguments *arguments) {
-  return (trilha_handler_options){.retry_attempts = node_flag(arguments, "retryForever")
-                                                        ? TRILHA_RETRY_FOREVER
-                                                        : node_unsigned(arguments, "retryAttempts"),
-                                  .retry_delay_ms = node_unsigned(arguments, "retryDelayMs"),
-                                  .retry_max_delay_ms = node_unsigned(arguments, "retryMaxDelayMs"),
-                                  .concurrency = node_unsigned(arguments, "concurrency"),
-                                  .window = node_unsigned(arguments, "window"),
-                                  .order_by = node_text(arguments, "orderBy")};
+static unsigned retry_attempts(node_arguments *arguments) {
+  return node_flag(arguments, "retryForever") ? TRILHA_RETRY_FOREVER : node_unsigned(arguments, "retryAttempts");
 }
 
 static trilha_status subscribe(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
                                trilha_error *error) {
   const trilha_subscription subscription = {.tipo = node_text(arguments, "tipo"),
                                             .colonia = node_text(arguments, "colonia"),
-                                            .handler_nome = node_text(arguments, "name")};
-  const trilha_handler_options more = handler_options(arguments);
-  return trilha_async_subscribe_with(async, &subscription, &more, token, ret_id, error);
+                                            .handler_nome = node_text(arguments, "name"),
+                                            .retry_attempts = retry_attempts(arguments),
+                                            .retry_delay_ms = node_unsigned(arguments, "retryDelayMs"),
+                                            .retry_max_delay_ms = node_unsigned(arguments, "retryMaxDelayMs")};
+  return trilha_async_subscribe(async, &subscription, token, ret_id, error);
 }
 
 napi_value node_subscribe(napi_env env, napi_callback_info info) {
@@ -131,8 +126,13 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
       .once = node_flag(arguments, "once"),
       .guarantee = read_guarantee(arguments),
       .because = node_text(arguments, "because"),
+      .retry_attempts = retry_attempts(arguments),
+      .retry_delay_ms = node_unsigned(arguments, "retryDelayMs"),
+      .retry_max_delay_ms = node_unsigned(arguments, "retryMaxDelayMs"),
+      .concurrency = node_unsigned(arguments, "concurrency"),
+      .window = node_unsigned(arguments, "window"),
+      .order_by = node_text(arguments, "orderBy"),
   };
-  const trilha_handler_options more = handler_options(arguments);
   const bool require_full = node_flag(arguments, "requireFullPayload");
   trilha_text from = node_text(arguments, "from");
   if (node_text_is(from, "start")) {
@@ -150,7 +150,7 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
   for (size_t i = 0; status == TRILHA_OK && require_full && i < options.type_count; i++)
     status = trilha_require_full_payload(trilha_async_handle(async), options.colonia, types[i], error);
   if (status == TRILHA_OK)
-    status = trilha_async_consume_with(async, &options, &more, node_flag(arguments, "batches"), token, ret_id, error);
+    status = trilha_async_consume(async, &options, node_flag(arguments, "batches"), token, ret_id, error);
   free(types);
   return status;
 }

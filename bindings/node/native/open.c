@@ -17,6 +17,9 @@ trilha_status node_open(node_session *session, node_arguments *arguments, trilha
       .dead_letter_attempts_max = node_unsigned(arguments, "maxAttempts"),
       .dead_letter_alert_at = node_unsigned(arguments, "deadLetterAlertAt"),
       .unsafe_no_fsync = node_flag(arguments, "unsafeNoFsync"),
+      .keys = node_text(arguments, "keys"),
+      .lookup = variable,
+      .lookup_user = arguments,
   };
   const trilha_async_options async_options = {
       .publishes_max = node_unsigned(arguments, "maxPendingPublishes"),
@@ -25,9 +28,6 @@ trilha_status node_open(node_session *session, node_arguments *arguments, trilha
       .delivery_bytes_max = (size_t)node_integer(arguments, "maxPendingDeliveryBytes"),
       .diagnostics = true,
       .level = (trilha_level)node_unsigned(arguments, "level"),
-      .keys = node_text(arguments, "keys"),
-      .lookup = variable,
-      .lookup_user = arguments,
       .explicit_begin = true,
   };
   trilha_status status = node_check(arguments, error);

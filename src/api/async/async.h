@@ -7,7 +7,7 @@
 
 #include "base/exit.h"
 #include "consumer/service.h"
-#include "trilha/async.h"
+#include "trilha/private/bindings.h"
 
 /* Limits (docs/reference/limits.md). */
 enum {
@@ -40,9 +40,9 @@ void trilha_async_free(trilha_async *take_async);
 
 /* --- for hosted relays --- */
 
-/* As trilha_async_transport(), for a relay that renews the leases of open deliveries. A delivery may wait `wait_ms`
- * for its start, and may run late. A relay that runs `once` keeps its deliveries while the caller is blocked, or it
- * would end early. */
+/* Makes a transport whose messages become deliveries; set its `destination` and `guarantee` first. Its relay renews the
+ * leases of open deliveries. A delivery may wait `wait_ms` for its start, and may run late. A relay that runs `once`
+ * keeps its deliveries while the caller is blocked, or it would end early. */
 trilha_status trilha_async_hosted_transport(trilha_async *async, uint64_t token, unsigned wait_ms, bool once,
                                             trilha_transport *transport, trilha_error *err) TRILHA_MUST_USE;
 

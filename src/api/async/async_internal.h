@@ -100,7 +100,6 @@ struct trilha_async_delivery {
   int64_t started_ns, took_ns;             /* started_ns 0: not running yet */
   int64_t take_by_ns;                      /* of a consumer's: it is withdrawn unless taken by then; 0: no limit */
   unsigned lease_ms;                       /* of a consumer's */
-  int64_t end_by_ns;                       /* of an outbox message: its lease covers it until then; 0: no limit */
   int64_t begin_by_ns; /* of a hosted relay's: it is withdrawn unless it has begun by then; 0: no limit */
   int64_t offered_ns;  /* of a delivery that is withdrawn from a blocked caller; 0: any other */
   bool may_run_late, overdue;

@@ -193,12 +193,6 @@ static trilha_status start(trilha_status status, trilha_async_task *task, trilha
 
 trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_options *options, bool batches,
                                    uint64_t token, int64_t *ret_id, trilha_error *error) {
-  return trilha_async_consume_with(async, options, NULL, batches, token, ret_id, error);
-}
-
-trilha_status trilha_async_consume_with(trilha_async *async, const trilha_consumer_options *options,
-                                        const trilha_handler_options *more, bool batches, uint64_t token,
-                                        int64_t *ret_id, trilha_error *error) {
   trilha_status status = trilha_async_check_log(async, options != NULL, "the options", error);
   if (status != TRILHA_OK) return status;
   trilha_async_task *task = trilha_async_task_new(async, token);
@@ -208,7 +202,7 @@ trilha_status trilha_async_consume_with(trilha_async *async, const trilha_consum
   own.handler = batches ? NULL : trilha_async_handle_one;
   own.batch_handler = batches ? trilha_async_handle_batch : NULL;
   own.user = task;
-  status = trilha_consumer_new_with(trilha_async_handle(async), &own, more, &consumer, error);
+  status = trilha_consumer_new(trilha_async_handle(async), &own, &consumer, error);
   if (status == TRILHA_OK) trilha_consumer_defer(consumer, &concurrent_handler);
   task->consumer = consumer;
   task->lease_ms = own.lease_ms == 0 ? TRILHA_CONSUMER_LEASE_MS : own.lease_ms;

@@ -326,35 +326,23 @@ trilha_status trilha_async_no_delivery(trilha_error *err) {
                           "this delivery is over: it was acknowledged before, passed its time limit or was cancelled");
 }
 
-/* An outbox message may always wait for a tenth of the relay's time, or a limit as long as that time would never fit.
- */
-static bool waited_too_long(const trilha_async_delivery *d, unsigned timeout_ms) {
-  if (d->end_by_ns == 0 || d->started_ns != 0) return false;
-  const int64_t left_ms = (d->end_by_ns - trilha_clock_monotonic_ns()) / 1000000;
-  return left_ms < timeout_ms && left_ms < (int64_t)d->default_timeout_ms * 9 / 10;
-}
-
 trilha_status trilha_async_begin(trilha_async *async, uint64_t delivery, int timeout_ms, unsigned *ret_timeout_ms,
                                  trilha_error *error) {
-  trilha_async_ended ended = {0};
   const trilha_status status = trilha_async_check(async, true, "", error);
   if (status != TRILHA_OK) return status;
   pthread_mutex_lock(&async->mutex);
   trilha_async_delivery *d = trilha_async_find(async, delivery);
-  if (d != NULL && !d->overdue) d->timeout_ms = timeout_ms < 0 ? d->default_timeout_ms : (unsigned)timeout_ms;
-  if (d != NULL && d->end_by_ns != 0 && d->timeout_ms > d->default_timeout_ms) d->timeout_ms = d->default_timeout_ms;
-  const bool begins = d != NULL && !waited_too_long(d, d->timeout_ms);
+  const bool begins = d != NULL;
+  if (begins && !d->overdue) d->timeout_ms = timeout_ms < 0 ? d->default_timeout_ms : (unsigned)timeout_ms;
   if (begins && !d->overdue) restart_clock(async, d);
   if (begins && d->sending != NULL) trilha_sending_set_queued(d->sending, false);
   if (begins && ret_timeout_ms != NULL) *ret_timeout_ms = d->timeout_ms;
-  if (!begins && d != NULL) trilha_async_abandon(async, d, TRILHA_ASYNC_CANCELLED, &ended);
   TRILHA_BUFFER_SCOPED extended = {0}; /* the colony, if a consumer's call may take longer than the colony's limit */
   if (begins && d->lease_ms != 0 && d->timeout_ms > d->default_timeout_ms)
     trilha_buffer_add_text(&extended, d->colonia);
   pthread_mutex_unlock(&async->mutex);
   const trilha_text colonia = trilha_buffer_text(&extended);
   if (colonia.size > 0) trilha_bus_note_call_timeout(async->parts.bus, colonia, (unsigned)timeout_ms);
-  trilha_async_finish(async, &ended);
   return begins ? TRILHA_OK : trilha_async_no_delivery(error);
 }
 

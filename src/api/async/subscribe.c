@@ -112,15 +112,9 @@ static trilha_status check_subscription(trilha_async *async, const trilha_subscr
 
 trilha_status trilha_async_subscribe(trilha_async *async, const trilha_subscription *subscription, uint64_t token,
                                      int64_t *ret_id, trilha_error *error) {
-  return trilha_async_subscribe_with(async, subscription, NULL, token, ret_id, error);
-}
-
-trilha_status trilha_async_subscribe_with(trilha_async *async, const trilha_subscription *subscription,
-                                          const trilha_handler_options *more, uint64_t token, int64_t *ret_id,
-                                          trilha_error *error) {
   trilha_retry_policy policy;
   trilha_status status = trilha_async_check_log(async, subscription != NULL, "the subscription", error);
-  if (status == TRILHA_OK) status = trilha_retry_policy_read(more, &policy, error);
+  if (status == TRILHA_OK) status = trilha_retry_policy_of(subscription, &policy, error);
   if (status == TRILHA_OK) status = check_subscription(async, subscription, error);
   if (status != TRILHA_OK) return status;
   pthread_mutex_lock(&async->mutex);

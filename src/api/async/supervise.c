@@ -10,7 +10,7 @@ static int64_t limit_of(const trilha_async *async, const trilha_async_delivery *
   if (d->started_ns == 0 && d->begin_by_ns != 0) limit_ns = d->begin_by_ns;
   if (d->started_ns == 0 && d->take_by_ns != 0)
     limit_ns = d->taken ? async->caller_seen_ns + (int64_t)d->lease_ms * 1000000 : d->take_by_ns;
-  return d->end_by_ns != 0 && d->end_by_ns < limit_ns ? d->end_by_ns : limit_ns;
+  return limit_ns;
 }
 
 /* Locked. Abandons the deliveries that have passed their limit, and returns the earliest limit of the others. */

@@ -6,7 +6,6 @@
 
 #include "async/async_internal.h"
 #include "base/error.h"
-#include "relay/relay.h"
 
 static void task_free(trilha_async_node *take_node) {
   free(take_node);
@@ -108,18 +107,3 @@ void trilha_async_visit(trilha_async *async, const trilha_async_work *work,
 }
 
 /* --- relays ------------------------------------------------------------------------------------------------------ */
-
-static trilha_status run_relay(void *relay, trilha_error *err) {
-  return trilha_relay_work(relay, err);
-}
-
-static void stop_relay(void *relay) {
-  trilha_relay_ask_to_stop(relay);
-}
-
-trilha_status trilha_async_relay(trilha_async *async, trilha_relay *relay, uint64_t token, int64_t *ret_id,
-                                 trilha_error *error) {
-  const trilha_status status = trilha_async_check(async, relay != NULL, "the relay", error);
-  if (status != TRILHA_OK) return status;
-  return trilha_async_run(async, &(trilha_async_work){run_relay, stop_relay, NULL}, relay, token, ret_id, error);
-}

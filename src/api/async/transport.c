@@ -15,7 +15,7 @@ typedef struct trilha_async_destination {
   struct trilha_async_destination *next;
   trilha_async *async;
   uint64_t token;
-  unsigned wait_ms; /* of a hosted relay; 0: a delivery must end within the relay's time limit */
+  unsigned wait_ms; /* for the start of a delivery */
   bool yields;      /* it leaves the messages to other processes while the caller is blocked */
 } destination;
 
@@ -107,16 +107,10 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
 /* Locked. */
 static void set_limits(const destination *to, trilha_async_delivery *d, unsigned timeout_ms) {
   d->timeout_ms = d->default_timeout_ms = timeout_ms;
-  d->may_run_late = to->wait_ms != 0;
-  if (d->may_run_late) {
-    d->begin_by_ns = trilha_deadline_in_ms(to->wait_ms).monotonic_ns;
-    trilha_async_supervise_at(to->async, d->begin_by_ns);
-    if (to->yields) trilha_async_watch_start(to->async, d);
-  } else {
-    d->end_by_ns = trilha_deadline_in_ms(timeout_ms).monotonic_ns;
-    trilha_async_supervise_at(to->async, d->end_by_ns);
-    trilha_async_start_clock(to->async, d); /* the lease runs, whenever the delivery is taken */
-  }
+  d->may_run_late = true;
+  d->begin_by_ns = trilha_deadline_in_ms(to->wait_ms).monotonic_ns;
+  trilha_async_supervise_at(to->async, d->begin_by_ns);
+  if (to->yields) trilha_async_watch_start(to->async, d);
 }
 
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
@@ -177,19 +171,12 @@ static const char *holding(void *user) {
   return full ? "DESTINATION_HELD" : NULL;
 }
 
-trilha_status trilha_async_transport(trilha_async *async, uint64_t token, trilha_transport *transport,
-                                     trilha_error *error) {
-  const trilha_status status = trilha_async_check(async, transport != NULL, "the transport", error);
-  return status == TRILHA_OK ? trilha_async_hosted_transport(async, token, 0, false, transport, error) : status;
-}
-
 trilha_status trilha_async_hosted_transport(trilha_async *async, uint64_t token, unsigned wait_ms, bool once,
                                             trilha_transport *transport, trilha_error *err) {
   destination *to = malloc(sizeof *to);
   if (to == NULL) return trilha_error_no_memory(err);
   pthread_mutex_lock(&async->mutex);
-  *to = (destination){
-      .next = async->destinations, .async = async, .token = token, .wait_ms = wait_ms, .yields = wait_ms != 0 && !once};
+  *to = (destination){.next = async->destinations, .async = async, .token = token, .wait_ms = wait_ms, .yields = !once};
   async->destinations = to;
   pthread_mutex_unlock(&async->mutex);
   *transport = (trilha_transport){.destination = transport->destination,

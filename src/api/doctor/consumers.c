@@ -86,21 +86,18 @@ typedef enum condition {
 typedef struct trouble {
   condition condition;
   const trilha_consumer_state *first;
-  const trilha_consumer_details *details; /* of the first */
   int64_t cursors, lag_events, lag_seconds;
   int64_t due_seconds; /* a partition counts only while it is stalled */
 } trouble;
 
 /* While all calls are busy, a full window is only a backlog. */
-static bool window_blocks(const trilha_consumer_details *details) {
-  return details->window > 0 && details->window_used >= details->window && details->in_flight < details->concurrency;
+static bool window_blocks(const trilha_consumer_state *c) {
+  return c->window > 0 && c->window_used >= c->window && c->in_flight < c->concurrency;
 }
 
-static int64_t stuck_after_s(const trilha_doctor *d, const trilha_consumer_state *c,
-                             const trilha_consumer_details *details) {
+static int64_t stuck_after_s(const trilha_doctor *d, const trilha_consumer_state *c) {
   const trilha_doctor_consumer *declared = declared_for(d, c);
-  const int64_t limit_s =
-      (declared != NULL ? declared->timeout_ms : details->time_limit_ms) / 1000 + TRILHA_DOCTOR_GRACE_S;
+  const int64_t limit_s = (declared != NULL ? declared->timeout_ms : c->time_limit_ms) / 1000 + TRILHA_DOCTOR_GRACE_S;
   return limit_s > STUCK_S ? limit_s : STUCK_S;
 }
 
@@ -123,20 +120,18 @@ static bool restarts(const trilha_doctor *d, const trilha_consumer_state *c) {
  * during a rebalance: just after the partition changed hands, or while it waits for a call that began before that. */
 static bool partition_is_stalled(const trilha_doctor *d, const trilha_consumer_states *states, size_t i) {
   const trilha_consumer_state *c = &states->items[i];
-  const trilha_kafka_health *own = trilha_kafka_health_at(states, i);
+  const trilha_kafka_health *own = c->kafka;
   if (own->due_seconds < STALLED_S) return false;
   /* A member that has not recorded its time limit cannot be judged. */
-  if (c->holder != NULL && trilha_consumer_details_at(states, i)->time_limit_ms < 0) return false;
+  if (c->holder != NULL && c->time_limit_ms < 0) return false;
   const int64_t written_s = trilha_doctor_age_s(trilha_text_of(c->updated_at));
   for (size_t k = 0; k < states->count; k++) {
     const trilha_consumer_state *other = &states->items[k];
-    const trilha_consumer_details *details = trilha_consumer_details_at(states, k);
-    const trilha_kafka_health *health = trilha_kafka_health_at(states, k);
+    const trilha_kafka_health *health = other->kafka;
     if (health == NULL || strcmp(other->colonia, c->colonia) != 0 || strcmp(other->grupo, c->grupo) != 0) continue;
-    const bool works =
-        details->running_sequence != 0 || details->retry_failures > 0 || health->moved_seconds < STALLED_S;
+    const bool works = other->running_sequence != 0 || other->retry_failures > 0 || health->moved_seconds < STALLED_S;
     const bool same_member = trilha_text_equal(trilha_text_of(c->holder), trilha_text_of(other->holder));
-    const bool rebalances = written_s < STALLED_S + (c->holder == NULL ? details->running_seconds : 0);
+    const bool rebalances = written_s < STALLED_S + (c->holder == NULL ? other->running_seconds : 0);
     if (works && (same_member || rebalances)) return false;
   }
   return true;
@@ -146,15 +141,14 @@ static bool partition_is_stalled(const trilha_doctor *d, const trilha_consumer_s
  * show only from its first renewal on, which one that keeps restarting after an error never reaches. */
 static bool is_stalled(const trilha_doctor *d, const trilha_consumer_states *states, size_t i) {
   const trilha_consumer_state *c = &states->items[i];
-  if (trilha_kafka_health_at(states, i) != NULL) return partition_is_stalled(d, states, i);
+  if (c->kafka != NULL) return partition_is_stalled(d, states, i);
   if (c->lag_events <= 0 || c->lag_seconds < STALLED_S) return false;
-  if (trilha_consumer_details_at(states, i)->time_limit_ms < 0 && !restarts(d, c)) return false;
+  if (c->time_limit_ms < 0 && !restarts(d, c)) return false;
   bool moves = false;
   for (size_t k = 0; k < states->count; k++) {
     const trilha_consumer_state *other = &states->items[k];
-    const trilha_consumer_details *details = trilha_consumer_details_at(states, k);
     if (strcmp(other->colonia, c->colonia) != 0 || strcmp(other->grupo, c->grupo) != 0) continue;
-    moves |= details->running_sequence != 0 || details->in_flight > 0 || details->retry_failures > 0 ||
+    moves |= other->running_sequence != 0 || other->in_flight > 0 || other->retry_failures > 0 ||
              trilha_doctor_age_s(trilha_text_of(other->updated_at)) < STALLED_S;
   }
   const trilha_dead_letter_groups_filter colony = {.colonia = trilha_text_of(c->colonia)};
@@ -164,18 +158,17 @@ static bool is_stalled(const trilha_doctor *d, const trilha_consumer_states *sta
 
 static condition condition_of(const trilha_doctor *d, const trilha_consumer_states *states, size_t i) {
   const trilha_consumer_state *c = &states->items[i];
-  const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
-  const trilha_kafka_health *health = trilha_kafka_health_at(states, i);
+  const trilha_kafka_health *health = c->kafka;
   if (health != NULL && health->problem != NULL) return FINE; /* reported with its cause */
-  if (details->needs_repair) return INVALID;
-  if (details->running_seconds >= stuck_after_s(d, c, details)) return STUCK;
-  if (details->retry_failures != 0) return RETRYING;
+  if (c->needs_repair) return INVALID;
+  if (c->running_seconds >= stuck_after_s(d, c)) return STUCK;
+  if (c->retry_failures != 0) return RETRYING;
   if (strcmp(c->state, "paused") == 0) return PAUSED;
   if (strcmp(c->state, "held") == 0) return FINE; /* the restore is reported */
   /* Failing brokers are reported. They cost a running member its partitions, so it would look stopped. */
   if (health != NULL && health->check_code != NULL) return FINE;
   if (c->holder == NULL && c->lag_events > 0 && (health == NULL || health->members == 0)) return STOPPED;
-  if (window_blocks(details) && details->oldest_unfinished_seconds >= STUCK_S) return WINDOW_FULL;
+  if (window_blocks(c) && c->oldest_unfinished_seconds >= STUCK_S) return WINDOW_FULL;
   if (is_stalled(d, states, i)) return STALLED;
   if (c->lag_events > 0 && c->lag_seconds >= LATE_S) return BEHIND;
   const char *star = strrchr(c->tipo, '*');
@@ -306,19 +299,18 @@ static void report_stopped(trilha_doctor *d, const trilha_consumer_states *state
 }
 
 static void report_retry(trilha_doctor *d, const trouble *t) {
-  const trilha_consumer_details *details = t->details;
-  const trilha_finding_level level =
-      details->retry_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING;
+  const trilha_consumer_state *c = t->first;
+  const trilha_finding_level level = c->retry_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING;
   const char *colony = t->first->colonia;
-  const long long event = details->retry_sequence, seconds = details->retry_seconds, failures = details->retry_failures;
-  if (window_blocks(details))
+  const long long event = c->retry_sequence, seconds = c->retry_seconds, failures = c->retry_failures;
+  if (window_blocks(c))
     trilha_doctor_report(d, level,
                          "a handler of %s has been retrying event %lld for %lld s (failures: %lld). The window is "
                          "full, so all keys wait. Check what the handler depends on",
                          "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld). A janela está cheia, "
                          "então todas as chaves esperam. Verifique as dependências do handler",
                          colony, event, seconds, failures);
-  else if (details->concurrency > 1)
+  else if (c->concurrency > 1)
     trilha_doctor_report(d, level,
                          "a handler of %s has been retrying event %lld for %lld s (failures: %lld). Later events of "
                          "its key wait. Check what the handler depends on",
@@ -335,15 +327,15 @@ static void report_retry(trilha_doctor *d, const trouble *t) {
 }
 
 static void report_behind(trilha_doctor *d, const trouble *t, const char *types) {
-  const trilha_consumer_details *details = t->details;
-  if (details->concurrency > 1)
+  const trilha_consumer_state *c = t->first;
+  if (c->concurrency > 1)
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                          "%s is %lld s behind on %s, with %lld of %lld calls busy. If all are busy, raise its "
                          "concurrency; otherwise a few keys have most of the events",
                          "%s está %lld s atrasado em %s, com %lld de %lld chamadas ocupadas. Se todas estão ocupadas, "
                          "aumente a concorrência; senão, poucas chaves têm a maioria dos eventos",
-                         t->first->colonia, (long long)t->lag_seconds, types, (long long)details->in_flight,
-                         (long long)details->concurrency);
+                         t->first->colonia, (long long)t->lag_seconds, types, (long long)c->in_flight,
+                         (long long)c->concurrency);
   else
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                          "%s is %lld s behind on %s. Handle events concurrently or in batches, or divide its types "
@@ -354,26 +346,25 @@ static void report_behind(trilha_doctor *d, const trouble *t, const char *types)
 }
 
 static void report_handler(trilha_doctor *d, const trouble *t) {
-  const trilha_consumer_details *details = t->details;
+  const trilha_consumer_state *c = t->first;
   if (t->condition == WINDOW_FULL)
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                          "the window of %s is full behind event %lld, so one key delays all others. Speed up that "
                          "key's events, or widen the window",
                          "a janela de %s está cheia atrás do evento %lld, e uma chave atrasa todas as outras. Acelere "
                          "os eventos dessa chave ou amplie a janela",
-                         t->first->colonia, (long long)details->oldest_unfinished);
-  else if (t->condition == STUCK &&
-           trilha_doctor_explain_by_blocker(d, (trilha_stall){.seconds = details->running_seconds}))
+                         t->first->colonia, (long long)c->oldest_unfinished);
+  else if (t->condition == STUCK && trilha_doctor_explain_by_blocker(d, (trilha_stall){.seconds = c->running_seconds}))
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "a handler of %s has been running for %lld s on event %lld",
                          "um handler de %s executa há %lld s no evento %lld", t->first->colonia,
-                         (long long)details->running_seconds, (long long)details->running_sequence);
+                         (long long)c->running_seconds, (long long)c->running_sequence);
   else if (t->condition == STUCK)
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "a handler of %s has been running for %lld s on event %lld. Restart its process, and set a "
                          "time limit",
                          "um handler de %s executa há %lld s no evento %lld. Reinicie o processo e defina um limite de "
                          "tempo",
-                         t->first->colonia, (long long)details->running_seconds, (long long)details->running_sequence);
+                         t->first->colonia, (long long)c->running_seconds, (long long)c->running_sequence);
   else
     report_retry(d, t);
 }
@@ -405,8 +396,8 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
         d, TRILHA_FINDING_PROBLEM, "the cursor of %s for %s does not fit the log (%s), so its consumer does not start",
         "o cursor de %s para %s não corresponde ao log (%s), e seu consumidor não inicia", c->colonia, types, c->state);
   } else if (t->condition == PAUSED) {
-    d->about.cause = trilha_text_of(t->details->pause_reason);
-    d->about.since = trilha_text_of(t->details->paused_at);
+    d->about.cause = trilha_text_of(t->first->pause_reason);
+    d->about.since = trilha_text_of(t->first->paused_at);
     d->about.actions = TRILHA_ACTION_RESUME_CONSUMER;
     trilha_doctor_report(
         d, TRILHA_FINDING_WARNING,
@@ -433,22 +424,21 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
 static size_t gather(const trilha_doctor *d, const trilha_consumer_states *states, trouble *troubles, size_t count) {
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
-    if (trilha_kafka_health_at(states, i) != NULL && d->partitions != NULL && states != d->partitions) continue;
+    if (c->kafka != NULL && d->partitions != NULL && states != d->partitions) continue;
     const condition what = condition_of(d, states, i);
     if (what == FINE) continue;
     trouble *t = troubles;
     while (t < troubles + count && !belongs_to(d, t, what, c)) t++;
-    if (t == troubles + count) troubles[count++] = (trouble){what, c, trilha_consumer_details_at(states, i)};
+    if (t == troubles + count) troubles[count++] = (trouble){what, c};
     t->cursors++;
     if (c->lag_events > 0) t->lag_events += c->lag_events;
     if (c->lag_seconds > t->lag_seconds) t->lag_seconds = c->lag_seconds;
-    const trilha_kafka_health *health = trilha_kafka_health_at(states, i);
+    const trilha_kafka_health *health = c->kafka;
     const int64_t due_s = health == NULL                       ? c->lag_seconds
                           : partition_is_stalled(d, states, i) ? health->due_seconds
                                                                : 0;
     /* A scheduled job is not late between two runs. */
-    const bool between_runs =
-        trilha_consumer_details_at(states, i)->ran_once && part_for(d, c) == NULL && due_s < LATE_S;
+    const bool between_runs = c->ran_once && part_for(d, c) == NULL && due_s < LATE_S;
     if (due_s > t->due_seconds && !between_runs) t->due_seconds = due_s;
   }
   return count;

@@ -32,12 +32,12 @@ static const bound bounds[] = {{"event_log", "archive", "to", false},
 
 typedef struct growth {
   trilha_doctor *doctor;
-  trilha_retention scheduled; /* by any process, such as an application's relay */
+  trilha_purge_options scheduled; /* by any process, such as an application's relay */
 } growth;
 
-static bool is_applied(const trilha_retention *r, const char *setting) {
-  if (strcmp(setting, "messages_days") == 0) return r->purge.messages_ms >= 0;
-  if (strcmp(setting, "inbox_days") == 0) return r->purge.inbox_ms >= 0;
+static bool is_applied(const trilha_purge_options *r, const char *setting) {
+  if (strcmp(setting, "messages_days") == 0) return r->messages_ms >= 0;
+  if (strcmp(setting, "inbox_days") == 0) return r->inbox_ms >= 0;
   if (strcmp(setting, "receipts_days") == 0) return r->receipts_ms > 0;
   return (strcmp(setting, "aggregates_days") == 0 ? r->aggregates_ms : r->inbox_marks_ms) > 0;
 }
@@ -59,7 +59,7 @@ static const char *missing_setting(const growth *g, const bound *b) {
   if (!b->has_default && !is_set(d, b, b->setting)) return b->setting;
   const char *job = b->section == NULL ? "purge_interval_s" : strcmp(b->section, "archive") == 0 ? "to" : b->setting;
   if (is_set(d, b, job)) return NULL;
-  const bool others_purge = g->scheduled.purge.messages_ms >= 0 || g->scheduled.purge.inbox_ms >= 0;
+  const bool others_purge = g->scheduled.messages_ms >= 0 || g->scheduled.inbox_ms >= 0;
   return b->section == NULL && others_purge ? b->setting : job;
 }
 
@@ -108,12 +108,12 @@ static trilha_status report_table(void *user, const char *table, int64_t rows, i
 }
 
 void trilha_doctor_growth(trilha_doctor *d) {
-  growth g = {d, {.purge = {.messages_ms = -1, .inbox_ms = -1}}};
+  growth g = {d, {.messages_ms = -1, .inbox_ms = -1}};
   trilha_error error = {0};
   d->reported++; /* a line only for a table that grows */
   if (d->options->quick) return;
   trilha_status status =
-      d->outbox == NULL ? TRILHA_OK : trilha_retention_scheduled(d->outbox, SCHEDULE_VALID_MS, &g.scheduled, &error);
+      d->outbox == NULL ? TRILHA_OK : trilha_purge_scheduled(d->outbox, SCHEDULE_VALID_MS, &g.scheduled, &error);
   if (status == TRILHA_OK) status = trilha_inspect_growth(d->log, d->outbox, report_table, &g, &error);
   if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
 }

@@ -124,7 +124,7 @@ void trilha_doctor_kafka_consumers(trilha_doctor *d) {
   bool unasked = false;
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
-    const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+    const trilha_kafka_health *h = states->items[i].kafka;
     if (h->problem != NULL) check_position(d, c, h);
     check_waiting(d, c, h);
     if (h->expiring_records > 0) check_expiring(d, c, h);
@@ -153,7 +153,7 @@ static trilha_status count_record(void *user, const trilha_kafka_set_aside *reco
 void trilha_doctor_set_aside(trilha_doctor *d) {
   trilha_error error = {0};
   tally t = {0};
-  if (trilha_kafka_set_aside_list(d->log, (trilha_text){0}, SET_ASIDE_ROWS, count_record, &t, &error) != TRILHA_OK)
+  if (trilha_kafka_set_aside_list(d->log, NULL, SET_ASIDE_ROWS, count_record, &t, &error) != TRILHA_OK)
     trilha_doctor_report_error(d, &error);
   if (t.gone > 0) {
     trilha_doctor_fix(d, "kafka set-aside --discard --code KAFKA_RECORD_GONE --reason 'loss accepted'");

@@ -288,8 +288,8 @@ void trilha_doctor_counters(trilha_doctor *d) {
   if (d->outbox == NULL || d->options->quick) return;
   trilha_error error = {0};
   int64_t behind = 0;
-  trilha_status status = trilha_inspect_aggregates_sample(d->outbox, &behind, &error);
-  if (status == TRILHA_OK && behind > 0) status = trilha_inspect_aggregates(d->outbox, &behind, &error);
+  trilha_status status = trilha_inspect_aggregates(d->outbox, true, &behind, &error);
+  if (status == TRILHA_OK && behind > 0) status = trilha_inspect_aggregates(d->outbox, false, &behind, &error);
   if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
   if (behind == 0) return;
   trilha_doctor_fix(d, "restore begin --reason 'counters were behind'");

@@ -10,10 +10,13 @@
 
 static trilha_status open_at(const trilha_hosted *h, const char *url, trilha **ret_log, trilha_error *err) {
   const trilha_hosted_erasures *e = &h->erasures;
-  const trilha_options options = {
-      .store_url = url, .keyring = e->keyring, .user = "application", .diagnostics = h->outbox.diagnostics};
+  const trilha_options options = {.store_url = url,
+                                  .keyring = e->keyring,
+                                  .keys = e->keys,
+                                  .user = "application",
+                                  .diagnostics = h->outbox.diagnostics};
   const trilha_sealing_options sealing = {.erasure_ledger = e->ledger.data};
-  const trilha_status status = e->open(&options, e->keys, ret_log, err);
+  const trilha_status status = trilha_open(&options, ret_log, err);
   return status == TRILHA_OK ? trilha_sealing_configure(*ret_log, &sealing, err) : status;
 }
 
@@ -63,15 +66,16 @@ static void check_keyring(const trilha_hosted *h) {
               &fields);
 }
 
-trilha_status trilha_hosted_use_ledger(trilha_hosted *hosted, trilha_error *err) {
+trilha_status trilha_hosted_read_ledger(trilha_hosted *hosted, trilha_relay_ledger *ret_ledger, trilha_error *err) {
   const trilha_hosted_erasures *e = &hosted->erasures;
-  trilha_relay_ledger ledger = {.log = hosted->job.handle, .open = open_log, .user = hosted};
-  if (ledger.log != NULL) return trilha_relay_use_ledger(hosted->relay, &ledger, err);
+  *ret_ledger = (trilha_relay_ledger){.log = hosted->job.handle};
+  if (ret_ledger->log != NULL) return TRILHA_OK;
   const trilha_status status = read_option(hosted, err);
   const bool has_keys = e->keyring != NULL || e->keys.data != NULL;
   if (status != TRILHA_OK || (!has_keys && e->ledger.size == 0)) return status;
   check_keyring(hosted);
   /* Without keys it can only warn, so it has no reason to wait. */
-  ledger.erasure_ledger = has_keys ? e->ledger.data : NULL;
-  return trilha_relay_use_ledger(hosted->relay, &ledger, err);
+  *ret_ledger =
+      (trilha_relay_ledger){.open = open_log, .user = hosted, .erasure_ledger = has_keys ? e->ledger.data : NULL};
+  return TRILHA_OK;
 }

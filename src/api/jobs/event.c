@@ -77,16 +77,13 @@ static trilha_status replay_event(void *user, const trilha_event *event, trilha_
 
 static trilha_status replay_events(trilha_job *job, trilha_error *error) {
   replaying replay = {.job = job, .left = trilha_job_integer(job, "limit")};
-  const trilha_text colonia = trilha_job_text(job, "colonia");
-  trilha_stream_options options = {.after = trilha_job_integer(job, "deSequence")};
+  trilha_stream_options options = {.after = trilha_job_integer(job, "deSequence"),
+                                   .colonia = trilha_job_text(job, "colonia")};
   const trilha_text *types = trilha_job_list(job, "tipos", &options.type_count);
   options.types = types;
   trilha_buffer_add_char(&job->out, '[');
   trilha_status status = trilha_error_copy(error, &job->invalid);
-  if (status == TRILHA_OK && colonia.data != NULL)
-    status = trilha_replay_stream_as(job->handle, colonia, &options, replay_event, &replay, NULL, error);
-  else if (status == TRILHA_OK)
-    status = trilha_replay_stream(job->handle, &options, replay_event, &replay, NULL, error);
+  if (status == TRILHA_OK) status = trilha_replay_stream(job->handle, &options, replay_event, &replay, NULL, error);
   trilha_buffer_add_char(&job->out, ']');
   return replay.at_limit ? TRILHA_OK : status;
 }

@@ -28,7 +28,7 @@ trilha_diagnostics trilha_hosted_diagnostics(trilha_hosted *hosted) {
 
 /* --- the purge ---------------------------------------------------------------------------------------------------- */
 
-static bool goes_on(void *user, const trilha_retention_result *so_far) {
+static bool goes_on(void *user, const trilha_purged *so_far) {
   trilha_hosted *h = user;
   pthread_mutex_lock(&h->mutex);
   const bool stopping = h->stopping;
@@ -39,12 +39,12 @@ static bool goes_on(void *user, const trilha_retention_result *so_far) {
 /* The outbox lets one process purge in each interval. */
 static trilha_status purge(trilha_hosted *h, trilha_error *err) {
   trilha_outbox_options where = h->outbox;
-  trilha_retention_result result = {0};
+  trilha_purged result = {0};
   trilha_outbox *outbox = NULL;
   trilha_fields fields = {0};
   where.url = h->purge_url;
   trilha_status status = trilha_outbox_open(&where, &outbox, err);
-  if (status == TRILHA_OK) status = trilha_retention_apply(outbox, &h->retention, goes_on, h, &result, err);
+  if (status == TRILHA_OK) status = trilha_outbox_purge(outbox, &h->retention, goes_on, h, &result, err);
   trilha_outbox_close(outbox);
   if (trilha_view_purged_fields(&fields, &result))
     trilha_emit(&where.diagnostics, TRILHA_INFO, "relay.purged", "a scheduled purge deleted rows", &fields);

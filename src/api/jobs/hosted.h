@@ -12,7 +12,6 @@
 
 /* How a relay whose handle has no log opens one, to apply the erasure ledger. Each text may be absent. */
 typedef struct trilha_hosted_erasures {
-  trilha_log_opener open;
   const char *keyring;
   trilha_text keys;     /* a keyring's content, in place of `keyring` */
   const char *log_url;  /* used if the outbox's database has no log */
@@ -28,7 +27,7 @@ typedef struct trilha_hosted {
   trilha_relay *relay; /* NULL: it only purges */
   bool once, purges;
   const char *purge_url;
-  trilha_retention retention;
+  trilha_purge_options retention;
   trilha_hosted_erasures erasures;
 
   trilha_periodic purger;
@@ -57,6 +56,7 @@ trilha_status trilha_hosted_add_webhook(trilha_hosted *hosted, trilha_job *item,
 
 #define TRILHA_HOSTED_ERASURES "erasures erasures.keyring erasures.keys erasures.ledger erasures.logUrl "
 /* Gives `hosted->relay` the ledger of the handle's log, or else that of the option `erasures`. */
-trilha_status trilha_hosted_use_ledger(trilha_hosted *hosted, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_hosted_read_ledger(trilha_hosted *hosted, trilha_relay_ledger *ret_ledger,
+                                        trilha_error *err) TRILHA_MUST_USE;
 
 #endif

@@ -84,7 +84,7 @@ void trilha_job_check_outbox(const trilha_job *job, const trilha_doctor_options 
   "retention retention.messagesMs retention.inboxMs retention.receiptsMs retention.aggregatesMs " \
   "retention.inboxMarksMs retention.retryMs retention.restoreMs "
 /* Reads and validates the periods, as a getter does. False: the argument is absent or false. */
-bool trilha_job_retention(trilha_job *job, trilha_retention *ret_retention);
+bool trilha_job_retention(trilha_job *job, trilha_purge_options *ret_retention);
 
 /* --- json.c --- */
 

@@ -66,8 +66,8 @@ static void read_retention(trilha_hosted *h) {
   const trilha_text user = trilha_job_text(&h->job, "retention.user");
   h->purges = trilha_job_retention(&h->job, &h->retention);
   h->purge_url = url != NULL ? url : h->outbox.url;
-  h->retention.purge.user = user.size > 0 ? user : TRILHA_TEXT("application");
-  h->retention.purge.reason = TRILHA_TEXT("scheduled purge");
+  h->retention.user = user.size > 0 ? user : TRILHA_TEXT("application");
+  h->retention.reason = TRILHA_TEXT("scheduled purge");
   if (h->retention.interval_ms == 0) h->retention.interval_ms = PURGE_INTERVAL_MS;
 }
 
@@ -107,9 +107,12 @@ static trilha_status limit_in_flight(trilha_hosted *h, trilha_error *err) {
   const trilha_text *pairs = trilha_job_tuples(&h->job, "maxInFlight", 2, &count);
   for (size_t i = 0; i + 1 < count; i += 2) {
     const unsigned lanes = trilha_job_unsigned_item(&h->job, "maxInFlight", pairs[i + 1]);
-    if (trilha_relay_set_max_in_flight(h->relay, pairs[i], lanes, NULL) != TRILHA_OK)
+    size_t at = 0;
+    while (at < h->transport_count && !trilha_text_equal(h->transports[at].destination, pairs[i])) at++;
+    if (at == h->transport_count)
       return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID",
                               "maxInFlight names '%s', which is not among the destinations", pairs[i].data);
+    h->transports[at].max_in_flight = lanes;
   }
   return trilha_error_copy(err, &h->job.invalid);
 }
@@ -128,21 +131,21 @@ static trilha_status configure(trilha_hosted *h, uint64_t token, trilha_error *e
     status = check_location("url", h->outbox.url, h->outbox.schema, err);
   if (status == TRILHA_OK && h->purges) status = check_location("retention.url", h->purge_url, h->outbox.schema, err);
   if (status == TRILHA_OK) status = make_transports(h, token, options.lease_ms, err);
+  if (status == TRILHA_OK) status = limit_in_flight(h, err);
+  if (status == TRILHA_OK && h->transport_count > 0) status = trilha_hosted_read_ledger(h, &options.ledger, err);
   options.transports = h->transports;
   options.transport_count = h->transport_count;
   if (status == TRILHA_OK && h->transport_count > 0) status = trilha_relay_new(&options, &h->relay, err);
   if (h->relay != NULL) trilha_relay_host(h->relay, restarts);
-  if (h->relay != NULL) status = trilha_hosted_use_ledger(h, err);
-  return status == TRILHA_OK ? limit_in_flight(h, err) : status;
+  return status;
 }
 
-trilha_status trilha_jobs_start_relay(trilha_async *async, trilha_log_opener open_log, const char *options,
-                                      uint64_t token, int64_t *ret_id, trilha_error *error) {
+trilha_status trilha_jobs_start_relay(trilha_async *async, const char *options, uint64_t token, int64_t *ret_id,
+                                      trilha_error *error) {
   trilha_status status = trilha_async_check_process(async, error);
   if (status != TRILHA_OK) return status;
   trilha_hosted *hosted = trilha_hosted_new(async);
   if (hosted == NULL) return trilha_error_no_memory(error);
-  hosted->erasures.open = open_log;
   status = trilha_job_arguments_read(&hosted->job, &OPTIONS, options, error);
   if (status == TRILHA_OK) status = configure(hosted, token, error);
   if (status == TRILHA_OK) return trilha_async_run(async, &trilha_hosted_work, hosted, token, ret_id, error);

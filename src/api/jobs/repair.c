@@ -221,7 +221,7 @@ static trilha_status probe_destination(trilha_job *job, trilha_error *error) {
   bool asked = false;
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK)
-    status = trilha_outbox_probe_as(job->outbox, destination, user, trilha_job_text(job, "reason"), &asked, error);
+    status = trilha_outbox_probe(job->outbox, destination, user, trilha_job_text(job, "reason"), &asked, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_probe, destination, asked);
   return status;
 }

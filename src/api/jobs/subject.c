@@ -53,9 +53,10 @@ static trilha_status subject_request(trilha_job *job, trilha_error *error) {
 
 static trilha_status subject_id(trilha_job *job, trilha_error *error) {
   char id[TRILHA_SUBJECT_ID_SIZE] = "";
-  const trilha_text tenant_id = trilha_job_text(job, "tenantId"), subject = trilha_job_text(job, "subject");
+  const trilha_subject_request request = {.tenant_id = trilha_job_text(job, "tenantId"),
+                                          .subject = trilha_job_text(job, "subject")};
   trilha_status status = trilha_error_copy(error, &job->invalid);
-  if (status == TRILHA_OK) status = trilha_subject_id(job->handle, tenant_id, subject, id, error);
+  if (status == TRILHA_OK) status = trilha_subject_id(job->handle, &request, id, error);
   trilha_buffer_add_format(&job->out, "\"%s\"", id);
   return status;
 }

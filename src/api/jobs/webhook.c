@@ -18,20 +18,20 @@ trilha_status trilha_hosted_add_webhook(trilha_hosted *hosted, trilha_job *item,
   trilha_webhook_options options = {.url = trilha_job_string(item, "webhooks.url"),
                                     .authorization = trilha_job_string(item, "webhooks.authorization"),
                                     .ca_file = trilha_job_string(item, "webhooks.caFile"),
-                                    .diagnostics = trilha_hosted_diagnostics(hosted)};
-  trilha_webhook_settings settings = {.proxy = trilha_job_string(item, "webhooks.proxy"),
-                                      .id_per_revision = trilha_job_flag(item, "webhooks.idPerRevision")};
+                                    .diagnostics = trilha_hosted_diagnostics(hosted),
+                                    .proxy = trilha_job_string(item, "webhooks.proxy"),
+                                    .id_per_revision = trilha_job_flag(item, "webhooks.idPerRevision")};
   (void)trilha_job_required(item, "webhooks.url");
   (void)trilha_job_required(item, "webhooks.secrets");
   options.secrets = read_strings(item, "webhooks.secrets", &options.secret_count);
   options.allow_networks = read_strings(item, "webhooks.allowNetworks", &options.allow_network_count);
-  settings.headers = read_strings(item, "webhooks.headers", &settings.header_count);
+  options.headers = read_strings(item, "webhooks.headers", &options.header_count);
   if (trilha_job_flag(item, "webhooks.structured")) options.mapper.map = trilha_map_cloudevents_structured;
 
   trilha_webhook **webhook = &hosted->webhooks[index];
   trilha_error own = {0};
   trilha_status status = trilha_error_copy(&own, &item->invalid);
-  if (status == TRILHA_OK) status = trilha_webhook_new_with_settings(&options, &settings, webhook, &own);
+  if (status == TRILHA_OK) status = trilha_webhook_new(&options, webhook, &own);
   if (status == TRILHA_OK) status = trilha_webhook_check_address(*webhook, &own);
   if (status != TRILHA_OK)
     return trilha_error_set(err, status, own.code, "webhook '%s': %s", destination.size > 0 ? destination.data : "",

@@ -110,7 +110,13 @@ trilha_status trilha_replay_stream(trilha *handle, const trilha_stream_options *
   if (status != TRILHA_OK) return status;
   if (options == NULL || handler == NULL || (options->types == NULL && options->type_count != 0))
     return missing(error, "options, their types and the handler");
-  return trilha_eventlog_stream(handle->log, options, handler, user, ret_cursor, error);
+  if (options->colonia.data == NULL)
+    return trilha_eventlog_stream(handle->log, options, handler, user, ret_cursor, error);
+  status = trilha_bus_check_name(options->colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sealer_replay(handle->sealer, options->colonia,
+                              trilha_text_of(handle->user == NULL ? "unknown" : handle->user), options, handler, user,
+                              ret_cursor, error);
 }
 
 trilha_status trilha_last_sequence(trilha *handle, int64_t *ret_sequence, trilha_error *error) {

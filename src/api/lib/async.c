@@ -49,13 +49,10 @@ static void close_all(trilha_async *take_async) {
   trilha_async_free(take_async);
 }
 
-static trilha_status start_with_log(trilha_async *async, trilha_options options, const trilha_async_options *own,
-                                    trilha_error *error) {
+static trilha_status start_with_log(trilha_async *async, trilha_options options, trilha_error *error) {
   trilha *handle = NULL;
-  if (own->keys.data != NULL && options.keyring != NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "KEYRING_SOURCE", "give either a keyring source or keys, not both");
   options.diagnostics = trilha_async_diagnostics(async);
-  const trilha_status status = trilha_handle_open(&options, own->keys, own->lookup, own->lookup_user, &handle, error);
+  const trilha_status status = trilha_open(&options, &handle, error);
   if (status != TRILHA_OK) return status;
   if (handle->kafka != NULL && !trilha_os_has.services) { /* a binding starts Kafka's parts in the background */
     trilha_close(handle);
@@ -75,8 +72,8 @@ static trilha_status open_all(const trilha_options *log, const trilha_async_opti
   if (!trilha_exit_enter_call()) return refuse_at_exit(error);
   trilha_status status = trilha_async_new(&own, &sink, &async, error);
   if (status == TRILHA_OK)
-    status = log == NULL ? trilha_async_start_threads(async, NULL, NULL, NULL, error)
-                         : start_with_log(async, *log, &own, error);
+    status =
+        log == NULL ? trilha_async_start_threads(async, NULL, NULL, NULL, error) : start_with_log(async, *log, error);
   if (status == TRILHA_OK) {
     trilha_exit_hook *hook = trilha_async_exit_hook(async);
     *hook =
@@ -123,13 +120,9 @@ trilha_status trilha_async_call(trilha_async *async, const char *job, const char
   return status;
 }
 
-static trilha_status open_log(const trilha_options *options, trilha_text keys, trilha **ret_log, trilha_error *err) {
-  return trilha_handle_open(options, keys, NULL, NULL, ret_log, err);
-}
-
 trilha_status trilha_async_start_relay(trilha_async *async, const char *options, uint64_t token, int64_t *ret_id,
                                        trilha_error *error) {
-  return trilha_jobs_start_relay(async, open_log, options, token, ret_id, error);
+  return trilha_jobs_start_relay(async, options, token, ret_id, error);
 }
 
 trilha_status trilha_events_to_json(const trilha_event *events, size_t count, char **ret_json, size_t *ret_size,

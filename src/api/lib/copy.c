@@ -41,10 +41,9 @@ static trilha_status move_cursors(const trilha_copy_options *o, int64_t end, int
   trilha_status status = trilha_consumer_states_with_retired(o->log->store, &states, err);
   for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
-    const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
     trilha_error own = {0};
-    const bool has_cursor = !details->is_subscription && trilha_kafka_health_at(states, i) == NULL;
-    if (!has_cursor || (c->last_sequence == end && !details->needs_repair)) continue;
+    const bool has_cursor = !c->is_subscription && c->kafka == NULL;
+    if (!has_cursor || (c->last_sequence == end && !c->needs_repair)) continue;
     if (!o->dry_run)
       status = trilha_consumer_set_cursor(o->log, trilha_text_of(c->colonia), trilha_text_of(c->tipo), end, o->user,
                                           o->reason, &own);

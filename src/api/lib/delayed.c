@@ -25,15 +25,6 @@ trilha_status trilha_outbox_enqueue_delayed_postgres(struct pg_conn *connection,
   return status;
 }
 
-trilha_status trilha_outbox_cancel_delayed_postgres(struct pg_conn *connection, const char *schema,
-                                                    trilha_text tenant_id, trilha_text key, bool *ret_cancelled,
-                                                    trilha_error *error) {
-  trilha_status status = trilha_outbox_check_call(connection, schema, true, ret_cancelled != NULL, error);
-  if (status == TRILHA_OK) status = trilha_outbox_check_delay_key(tenant_id, key, error);
-  return status == TRILHA_OK ? trilha_postgres_cancel_delayed(connection, schema, tenant_id, key, ret_cancelled, error)
-                             : status;
-}
-
 trilha_status trilha_outbox_enqueue_delayed_sqlite(struct sqlite3 *connection, const char *schema,
                                                    const trilha_message *message, const trilha_delay *delay,
                                                    trilha_delayed *ret_delayed, trilha_error *error) {
@@ -45,28 +36,20 @@ trilha_status trilha_outbox_enqueue_delayed_sqlite(struct sqlite3 *connection, c
   return status;
 }
 
-trilha_status trilha_outbox_cancel_delayed_sqlite(struct sqlite3 *connection, const char *schema, trilha_text tenant_id,
-                                                  trilha_text key, bool *ret_cancelled, trilha_error *error) {
-  trilha_status status = trilha_outbox_check_call(connection, schema, false, ret_cancelled != NULL, error);
-  if (status == TRILHA_OK) status = trilha_outbox_check_delay_key(tenant_id, key, error);
-  return status == TRILHA_OK ? trilha_sqlite_cancel_delayed(connection, schema, tenant_id, key, ret_cancelled, error)
-                             : status;
-}
-
-trilha_status trilha_outbox_cancel_delayed_outcome_postgres(struct pg_conn *connection, const char *schema,
-                                                            trilha_text tenant_id, trilha_text key,
-                                                            trilha_cancel_outcome *ret_outcome, trilha_error *error) {
+trilha_status trilha_outbox_cancel_delayed_postgres(struct pg_conn *connection, const char *schema,
+                                                    trilha_text tenant_id, trilha_text key,
+                                                    trilha_cancel_outcome *ret_outcome, trilha_error *error) {
   trilha_status status = trilha_outbox_check_call(connection, schema, true, ret_outcome != NULL, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_delay_key(tenant_id, key, error);
-  return status == TRILHA_OK ? trilha_postgres_cancel_outcome(connection, schema, tenant_id, key, ret_outcome, error)
+  return status == TRILHA_OK ? trilha_postgres_cancel_delayed(connection, schema, tenant_id, key, ret_outcome, error)
                              : status;
 }
 
-trilha_status trilha_outbox_cancel_delayed_outcome_sqlite(struct sqlite3 *connection, const char *schema,
-                                                          trilha_text tenant_id, trilha_text key,
-                                                          trilha_cancel_outcome *ret_outcome, trilha_error *error) {
+trilha_status trilha_outbox_cancel_delayed_sqlite(struct sqlite3 *connection, const char *schema, trilha_text tenant_id,
+                                                  trilha_text key, trilha_cancel_outcome *ret_outcome,
+                                                  trilha_error *error) {
   trilha_status status = trilha_outbox_check_call(connection, schema, false, ret_outcome != NULL, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_delay_key(tenant_id, key, error);
-  return status == TRILHA_OK ? trilha_sqlite_cancel_outcome(connection, schema, tenant_id, key, ret_outcome, error)
+  return status == TRILHA_OK ? trilha_sqlite_cancel_delayed(connection, schema, tenant_id, key, ret_outcome, error)
                              : status;
 }

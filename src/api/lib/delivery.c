@@ -8,7 +8,7 @@
 #include "base/exit.h"
 #include "base/position_name.h"
 #include "lib/handle.h"
-#include "trilha/kafka.h"
+#include "trilha/private/bindings.h"
 
 static trilha_status missing(trilha_error *error, const char *what) {
   return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", what);
@@ -28,14 +28,9 @@ static trilha_reprocessor reprocessor(const trilha *handle) {
 
 trilha_status trilha_subscribe(trilha *handle, const trilha_subscription *subscription, int64_t *ret_id,
                                trilha_error *error) {
-  return trilha_subscribe_with(handle, subscription, NULL, ret_id, error);
-}
-
-trilha_status trilha_subscribe_with(trilha *handle, const trilha_subscription *subscription,
-                                    const trilha_handler_options *more, int64_t *ret_id, trilha_error *error) {
   trilha_status status = check(handle, subscription != NULL, "the subscription", error);
   int64_t id = 0;
-  if (status == TRILHA_OK) status = trilha_bus_subscribe_with(handle->bus, subscription, more, &id, error);
+  if (status == TRILHA_OK) status = trilha_bus_subscribe(handle->bus, subscription, &id, error);
   if (status != TRILHA_OK) return status;
   status = trilha_service_watch(handle->service, subscription->colonia, error);
   if (status != TRILHA_OK) {
@@ -212,23 +207,13 @@ trilha_status trilha_handler_timeouts(trilha *handle, trilha_timeout_counts *ret
 
 trilha_status trilha_consumer_new(trilha *handle, const trilha_consumer_options *options,
                                   trilha_consumer **ret_consumer, trilha_error *error) {
-  return trilha_consumer_new_with(handle, options, NULL, ret_consumer, error);
-}
-
-trilha_status trilha_consumer_new_with(trilha *handle, const trilha_consumer_options *options,
-                                       const trilha_handler_options *more, trilha_consumer **ret_consumer,
-                                       trilha_error *error) {
   trilha_status status =
       check(handle, options != NULL && ret_consumer != NULL, "options and the output pointer", error);
   if (status != TRILHA_OK) return status;
   trilha_consumer *consumer = NULL;
   status = trilha_consumer_create(handle->bus, handle->store, handle->deadletter, &handle->diagnostics, options,
                                   &consumer, error);
-  if (status != TRILHA_OK) return status;
-  status = trilha_consumer_configure(consumer, more, error);
-  if (status == TRILHA_OK) return trilha_handle_feed(handle, consumer, ret_consumer, error);
-  trilha_consumer_destroy(consumer);
-  return status;
+  return status == TRILHA_OK ? trilha_handle_feed(handle, consumer, ret_consumer, error) : status;
 }
 
 trilha_status trilha_consumer_prepare(trilha_consumer *consumer, trilha_error *error) {
@@ -264,10 +249,6 @@ void trilha_consumer_states_free(trilha_consumer_states *states) {
   trilha_consumer_states_release(states);
 }
 
-const trilha_consumer_details *trilha_consumer_details_at(const trilha_consumer_states *states, size_t index) {
-  return trilha_consumer_states_details(states, index);
-}
-
 /* The audit row names the position that the cursor had. */
 static trilha_status reposition(trilha *handle, trilha_text colonia, const trilha_consumer_state *state, int64_t after,
                                 trilha_text user, trilha_text reason, bool *ret_found, trilha_error *error) {
@@ -297,7 +278,7 @@ static trilha_status reposition(trilha *handle, trilha_text colonia, const trilh
 }
 
 static bool is_position_on_log(const trilha_consumer_states *states, size_t index, trilha_text tipo) {
-  return trilha_text_is(tipo, states->items[index].tipo) && trilha_kafka_health_at(states, index) == NULL;
+  return trilha_text_is(tipo, states->items[index].tipo) && states->items[index].kafka == NULL;
 }
 
 trilha_status trilha_consumer_set_cursor(trilha *handle, trilha_text colonia, trilha_text tipo, int64_t after,

@@ -7,6 +7,7 @@
 #include "bus/deliver.h"
 #include "consumer/service.h"
 #include "otlp/otlp.h"
+#include "trilha/relay.h"
 #include "trilha/trilha.h"
 
 struct trilha {
@@ -32,9 +33,8 @@ struct trilha {
 trilha_status trilha_handle_measure(trilha *handle, const trilha_otlp_options *options, trilha_variable_lookup lookup,
                                     void *user, trilha_error *err) TRILHA_MUST_USE;
 
-/* trilha_open_with_otel(), with the keyring's content in `keys` unless that is absent. */
-trilha_status trilha_handle_open(const trilha_options *options, trilha_text keys, trilha_variable_lookup lookup,
-                                 void *user, trilha **ret_handle, trilha_error *err) TRILHA_MUST_USE;
+/* Makes a new relay apply the ledger, unless that names no log or its log has no ledger. */
+void trilha_handle_give_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger);
 /* Feeds a new consumer from Kafka if the settings say so; frees it after an error. */
 trilha_status trilha_handle_feed(trilha *handle, trilha_consumer *take_consumer, trilha_consumer **ret_consumer,
                                  trilha_error *err) TRILHA_MUST_USE;
@@ -54,7 +54,6 @@ trilha_status trilha_handle_check(const trilha *handle, trilha_error *err) TRILH
 
 typedef struct trilha_adapter {
   trilha_status (*open)(const trilha_store_options *options, trilha_store **ret_store, trilha_error *err);
-  trilha_status (*migrations_sql)(trilha_buffer *out, trilha_error *err);
 } trilha_adapter;
 
 /* The adapter for a URL ("sqlite:…", "postgresql://…", "postgres://…") or a bare kind; NULL when none takes it. */

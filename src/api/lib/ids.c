@@ -67,8 +67,6 @@ static trilha_status find(const trilha_id_query *query, const trilha_id_pattern 
                                          : trilha_statement_on_outbox(query->outbox->store, call, error);
 }
 
-/* --- one id ------------------------------------------------------------------------------------------------------- */
-
 typedef struct candidates {
   trilha_id_matches *matches;
   trilha_buffer list; /* for the error's text */
@@ -140,43 +138,4 @@ trilha_status trilha_id_resolve(const trilha_id_query *query, trilha_id_matches 
                               KINDS[q.kind].noun, (int)q.text.size, q.text.data, trilha_buffer_text(&found.list).data);
   trilha_buffer_done(&found.list);
   return status;
-}
-
-/* --- the ids of a prefix ------------------------------------------------------------------------------------------ */
-
-typedef struct id_visitor {
-  trilha_id_visit visit;
-  void *user;
-} id_visitor;
-
-static trilha_status visit_id(void *user, const trilha_sql_event_ids_row *row, trilha_error *err) {
-  const id_visitor *visitor = user;
-  return visitor->visit(visitor->user, row->id);
-}
-
-static trilha_status visit_ids(const trilha_id_query *query, trilha_text prefix, size_t limit, id_visitor visitor,
-                               trilha_error *error) {
-  trilha_id_pattern pattern;
-  if (visitor.visit == NULL) return trilha_outbox_missing(error, "the visitor");
-  if (prefix.data == NULL || !trilha_id_pattern_of_prefix(prefix, &pattern))
-    return trilha_error_set(error, TRILHA_USAGE, "FILTER_INVALID", "the prefix must be the beginning of a UUID");
-  return find(query, &pattern, limit, visit_id, &visitor, error);
-}
-
-trilha_status trilha_event_ids(trilha *handle, trilha_text prefix, size_t limit, trilha_id_visit visit, void *user,
-                               trilha_error *error) {
-  const trilha_id_query query = {.kind = TRILHA_ID_EVENT, .log = handle};
-  return visit_ids(&query, prefix, limit, (id_visitor){visit, user}, error);
-}
-
-trilha_status trilha_correlation_ids(trilha *handle, trilha_text prefix, size_t limit, trilha_id_visit visit,
-                                     void *user, trilha_error *error) {
-  const trilha_id_query query = {.kind = TRILHA_ID_CORRELATION, .log = handle};
-  return visit_ids(&query, prefix, limit, (id_visitor){visit, user}, error);
-}
-
-trilha_status trilha_outbox_message_ids(trilha_outbox *outbox, trilha_text prefix, size_t limit, trilha_id_visit visit,
-                                        void *user, trilha_error *error) {
-  const trilha_id_query query = {.kind = TRILHA_ID_MESSAGE, .outbox = outbox};
-  return visit_ids(&query, prefix, limit, (id_visitor){visit, user}, error);
 }

@@ -149,14 +149,10 @@ static trilha_status keep_value(void *user, const char *name, int64_t value, tri
   return TRILHA_OK;
 }
 
-trilha_status trilha_inspect_aggregates(trilha_outbox *outbox, int64_t *ret_behind, trilha_error *error) {
+trilha_status trilha_inspect_aggregates(trilha_outbox *outbox, bool sample, int64_t *ret_behind, trilha_error *error) {
   if (outbox == NULL || ret_behind == NULL) return trilha_outbox_missing(error, "the outbox and ret_behind");
-  return inspect(outbox, TRILHA_INSPECT_AGGREGATES, keep_value, ret_behind, error);
-}
-
-trilha_status trilha_inspect_aggregates_sample(trilha_outbox *outbox, int64_t *ret_behind, trilha_error *error) {
-  if (outbox == NULL || ret_behind == NULL) return trilha_outbox_missing(error, "the outbox and ret_behind");
-  return inspect(outbox, TRILHA_INSPECT_AGGREGATES_SAMPLE, keep_value, ret_behind, error);
+  return inspect(outbox, sample ? TRILHA_INSPECT_AGGREGATES_SAMPLE : TRILHA_INSPECT_AGGREGATES, keep_value, ret_behind,
+                 error);
 }
 
 typedef struct table_list {

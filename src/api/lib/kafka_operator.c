@@ -45,10 +45,6 @@ trilha_status trilha_kafka_compacted_topics(trilha *handle, int64_t max_age_s, t
   return trilha_kafka_list_compacted(handle->store, handle->kafka_settings, max_age_s, visit, user, error);
 }
 
-const trilha_kafka_health *trilha_kafka_health_at(const trilha_consumer_states *states, size_t index) {
-  return trilha_consumer_states_health(states, index);
-}
-
 trilha_status trilha_kafka_move_position(trilha *handle, const trilha_kafka_move_options *options,
                                          trilha_kafka_moved_visit visit, void *user, trilha_error *error) {
   trilha_kafka_move_options o = options != NULL ? *options : (trilha_kafka_move_options){0};
@@ -98,7 +94,7 @@ static trilha_status visit_record(void *user, const trilha_sql_kafka_set_aside_l
   return l->visit(l->user, &record);
 }
 
-trilha_status trilha_kafka_set_aside_find(trilha *handle, const trilha_kafka_set_aside_filter *filter, int64_t limit,
+trilha_status trilha_kafka_set_aside_list(trilha *handle, const trilha_kafka_set_aside_filter *filter, int64_t limit,
                                           trilha_kafka_set_aside_visit visit, void *user, trilha_error *error) {
   trilha_kafka_set_aside_filter f;
   listing l = {visit, user};
@@ -115,12 +111,6 @@ trilha_status trilha_kafka_set_aside_find(trilha *handle, const trilha_kafka_set
                                                          .limit = limit};
   const trilha_statement_call call = trilha_sql_kafka_set_aside_list(&params, visit_record, &l);
   return trilha_statement_on_log(handle->store, call, error);
-}
-
-trilha_status trilha_kafka_set_aside_list(trilha *handle, trilha_text colonia, int64_t limit,
-                                          trilha_kafka_set_aside_visit visit, void *user, trilha_error *error) {
-  const trilha_kafka_set_aside_filter filter = {.colonia = colonia};
-  return trilha_kafka_set_aside_find(handle, &filter, limit, visit, user, error);
 }
 
 static trilha_status take_counts(void *user, const trilha_sql_kafka_settle_set_aside_row *row, trilha_error *err) {

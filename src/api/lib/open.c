@@ -21,9 +21,9 @@ static const struct {
   const char *scheme;
   trilha_adapter adapter;
 } adapters[] = {
-    {"sqlite", {trilha_sqlite_open, trilha_sqlite_migrations_sql}},
-    {"postgresql", {trilha_postgres_open, trilha_postgres_migrations_sql}},
-    {"postgres", {trilha_postgres_open, trilha_postgres_migrations_sql}},
+    {"sqlite", {trilha_sqlite_open}},
+    {"postgresql", {trilha_postgres_open}},
+    {"postgres", {trilha_postgres_open}},
 };
 
 const trilha_adapter *trilha_adapter_find(trilha_text url_or_kind) {
@@ -103,8 +103,7 @@ static trilha_status attach_sealer(const trilha_options *options, trilha *handle
   return TRILHA_OK;
 }
 
-static trilha_status assemble(const trilha_options *options, trilha_variable_lookup lookup, void *user, trilha *handle,
-                              trilha_error *err) {
+static trilha_status assemble(const trilha_options *options, trilha *handle, trilha_error *err) {
   unsigned refresh_ms = options->registry_refresh_ms == 0 ? REGISTRY_REFRESH_MS : options->registry_refresh_ms;
   int64_t lock_timeout_ms = options->lock_timeout_ms == 0 ? LOCK_TIMEOUT_MS : options->lock_timeout_ms;
   const trilha_diagnostics *sink = &options->diagnostics;
@@ -118,8 +117,9 @@ static trilha_status assemble(const trilha_options *options, trilha_variable_loo
   if (status == TRILHA_OK)
     status = trilha_eventlog_new(handle->store, options->batch_max, lock_timeout_ms, sink, &handle->log, err);
   handle->diagnostics = *sink;
-  if (status == TRILHA_OK) status = trilha_handle_default_kafka(handle, lookup, user, err);
-  if (status == TRILHA_OK) status = trilha_handle_measure(handle, &options->otlp, lookup, user, err);
+  if (status == TRILHA_OK) status = trilha_handle_default_kafka(handle, options->lookup, options->lookup_user, err);
+  if (status == TRILHA_OK)
+    status = trilha_handle_measure(handle, &options->otlp, options->lookup, options->lookup_user, err);
   if (status == TRILHA_OK)
     status = trilha_deadletter_new(handle->store, sink, options->dead_letter_attempts_max,
                                    options->dead_letter_alert_at, &handle->deadletter, err);
@@ -135,29 +135,21 @@ static trilha_status assemble(const trilha_options *options, trilha_variable_loo
 }
 
 trilha_status trilha_open(const trilha_options *options, trilha **ret_handle, trilha_error *error) {
-  return trilha_open_with_otel(options, NULL, NULL, ret_handle, error);
-}
-
-trilha_status trilha_open_with_otel(const trilha_options *options, trilha_variable_lookup lookup, void *user,
-                                    trilha **ret_handle, trilha_error *error) {
-  return trilha_handle_open(options, (trilha_text){0}, lookup, user, ret_handle, error);
-}
-
-trilha_status trilha_handle_open(const trilha_options *options, trilha_text keys, trilha_variable_lookup lookup,
-                                 void *user, trilha **ret_handle, trilha_error *error) {
   static const trilha_options defaults = {0};
   if (options == NULL) options = &defaults;
   if (ret_handle == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
                             "trilha_open needs an output pointer for the handle");
+  if (options->keys.data != NULL && options->keyring != NULL)
+    return trilha_error_set(error, TRILHA_USAGE, "KEYRING_SOURCE", "give either a keyring source or keys, not both");
   trilha_status status = trilha_idle_poll_load(error);
   if (status == TRILHA_OK && options->create) status = create_if_empty(options, error);
   if (status != TRILHA_OK) return status;
   trilha *handle = calloc(1, sizeof *handle);
   if (handle == NULL) return trilha_error_no_memory(error);
   handle->opened_by = getpid();
-  if (keys.data != NULL) status = trilha_keyring_from_text(keys, &handle->keyring, error);
-  if (status == TRILHA_OK) status = assemble(options, lookup, user, handle, error);
+  if (options->keys.data != NULL) status = trilha_keyring_from_text(options->keys, &handle->keyring, error);
+  if (status == TRILHA_OK) status = assemble(options, handle, error);
   if (status == TRILHA_OK)
     *ret_handle = handle;
   else
@@ -202,16 +194,4 @@ trilha_status trilha_migrate(const trilha_options *options, bool dry_run, trilha
   status = store->op->migrate(store, dry_run, report, user, error);
   store->op->close(store);
   return status;
-}
-
-trilha_status trilha_migrations_sql(const char *kind, char **ret_sql, trilha_error *error) {
-  const trilha_adapter *adapter = trilha_adapter_find(trilha_text_of(kind));
-  if (adapter == NULL || ret_sql == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "STORE_KIND_INVALID",
-                            "the kind of store must be sqlite or postgresql");
-  TRILHA_BUFFER_SCOPED sql;
-  trilha_buffer_init(&sql, 0);
-  trilha_status status = adapter->migrations_sql(&sql, error);
-  if (status != TRILHA_OK) return status;
-  return trilha_buffer_finish(&sql, ret_sql, NULL, error);
 }

@@ -189,8 +189,8 @@ static trilha_status read_cursor(trilha *handle, trilha_text colonia, trilha_tex
   bool found = false;
   trilha_status status = trilha_consumer_states_list(handle->store, colonia, &states, error);
   for (size_t i = 0; status == TRILHA_OK && !found && i < states->count; i++) {
-    found = trilha_text_is(tipo, states->items[i].tipo) &&
-            !trilha_consumer_states_details(states, i)->is_subscription && trilha_kafka_health_at(states, i) == NULL;
+    found = trilha_text_is(tipo, states->items[i].tipo) && !states->items[i].is_subscription &&
+            states->items[i].kafka == NULL;
     if (found) *ret_sequence = states->items[i].last_sequence;
   }
   trilha_consumer_states_release(states);

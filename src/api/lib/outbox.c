@@ -22,24 +22,19 @@ static const struct {
   const char *scheme;
   trilha_status (*open)(const trilha_store_options *options, const char *schema, trilha_outbox_store **ret_store,
                         trilha_error *err);
-  trilha_status (*sql)(const char *schema, trilha_buffer *out, trilha_error *err);
   trilha_status (*react)(const trilha_store_options *options, const char *schema, trilha_reaction_store **ret_store,
                          trilha_error *err);
   unsigned scan_ms, reactions;
 } adapters[] = {
-    {"sqlite", trilha_sqlite_outbox_open, trilha_sqlite_outbox_sql, trilha_sqlite_reaction_open, SCAN_MS_SQLITE,
-     REACTIONS_SQLITE},
-    {"postgresql", trilha_postgres_outbox_open, trilha_postgres_outbox_sql, trilha_postgres_reaction_open,
-     SCAN_MS_POSTGRES, REACTIONS_POSTGRES},
-    {"postgres", trilha_postgres_outbox_open, trilha_postgres_outbox_sql, trilha_postgres_reaction_open,
-     SCAN_MS_POSTGRES, REACTIONS_POSTGRES},
+    {"sqlite", trilha_sqlite_outbox_open, trilha_sqlite_reaction_open, SCAN_MS_SQLITE, REACTIONS_SQLITE},
+    {"postgresql", trilha_postgres_outbox_open, trilha_postgres_reaction_open, SCAN_MS_POSTGRES, REACTIONS_POSTGRES},
+    {"postgres", trilha_postgres_outbox_open, trilha_postgres_reaction_open, SCAN_MS_POSTGRES, REACTIONS_POSTGRES},
 };
 
 /* By a connection string or, unless `needs_url`, by the bare name of a kind; -1: none. */
-static int find_adapter(const char *url_or_kind, bool needs_url) {
-  if (url_or_kind == NULL) return -1;
-  const char *kind = trilha_store_url_kind_name(trilha_text_of(url_or_kind));
-  trilha_text scheme = trilha_text_of(*kind == '\0' && !needs_url ? url_or_kind : kind);
+static int find_adapter(const char *url) {
+  if (url == NULL) return -1;
+  const trilha_text scheme = trilha_text_of(trilha_store_url_kind_name(trilha_text_of(url)));
   for (size_t i = 0; i < sizeof adapters / sizeof adapters[0]; i++)
     if (trilha_text_is(scheme, adapters[i].scheme)) return (int)i;
   return -1;
@@ -48,7 +43,7 @@ static int find_adapter(const char *url_or_kind, bool needs_url) {
 /* --- opening -------------------------------------------------------------------------------------------------- */
 
 static trilha_status check_place(const trilha_outbox_options *options, int *ret_adapter, trilha_error *err) {
-  *ret_adapter = find_adapter(options->url, true);
+  *ret_adapter = find_adapter(options->url);
   if (*ret_adapter < 0) return trilha_store_url_refuse(trilha_text_of(options->url), "the producer's database", err);
   return options->schema == NULL ? TRILHA_OK : trilha_outbox_schema_check(options->schema, err);
 }
@@ -79,23 +74,6 @@ trilha_status trilha_outbox_open(const trilha_outbox_options *options, trilha_ou
   else
     free(outbox);
   return status;
-}
-
-trilha_status trilha_outbox_install_sql(const char *kind, const char *schema, char **ret_sql, trilha_error *error) {
-  int adapter = find_adapter(kind, false);
-  if (adapter < 0 || ret_sql == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "STORE_KIND_INVALID",
-                            "the kind of store must be sqlite or postgresql");
-  trilha_status status = schema == NULL ? TRILHA_OK : trilha_outbox_schema_check(schema, error);
-  if (status != TRILHA_OK) return status;
-  if (schema == NULL && adapters[adapter].open == trilha_postgres_outbox_open)
-    return trilha_error_set(error, TRILHA_USAGE, "SCHEMA_MISSING",
-                            "on PostgreSQL the outbox's schema is required: give the producer's schema");
-  TRILHA_BUFFER_SCOPED sql;
-  trilha_buffer_init(&sql, 0);
-  status = adapters[adapter].sql(schema, &sql, error);
-  if (status != TRILHA_OK) return status;
-  return trilha_buffer_finish(&sql, ret_sql, NULL, error);
 }
 
 /* --- in the caller's transaction -----------------------------------------------------------------------------------
@@ -165,16 +143,15 @@ static trilha_status send_heads_to_bus(void *user, const trilha_envelope *envelo
 trilha_status trilha_relay_new(const trilha_relay_options *options, trilha_relay **ret_relay, trilha_error *error) {
   if (options == NULL || ret_relay == NULL || (options->transports == NULL && options->transport_count != 0))
     return trilha_outbox_missing(error, "options, their transports and the output pointer");
-  int adapter = find_adapter(options->outbox.url, true);
+  int adapter = find_adapter(options->outbox.url);
   const trilha_status status = trilha_relay_make(
       options, open_store, adapter < 0 ? SCAN_MS_POSTGRES : adapters[adapter].scan_ms, ret_relay, error);
   for (size_t i = 0; status == TRILHA_OK && i < options->transport_count; i++) {
     if (options->transports[i].send != trilha_send_to_bus) continue;
-    const trilha_relay_ledger ledger = {.log = options->transports[i].user};
-    /* It fails only without a handle, which each send reports. */
-    (void)!trilha_relay_use_ledger(*ret_relay, &ledger, NULL);
+    trilha_handle_give_ledger(*ret_relay, &(trilha_relay_ledger){.log = options->transports[i].user});
     if (options->transports[i].send_batch == NULL) trilha_relay_batch_heads(*ret_relay, i, send_heads_to_bus);
   }
+  if (status == TRILHA_OK) trilha_handle_give_ledger(*ret_relay, &options->ledger);
   return status;
 }
 

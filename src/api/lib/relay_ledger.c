@@ -64,11 +64,7 @@ static trilha_status apply(const trilha_relay_ledger *ledger, const trilha_outbo
   return TRILHA_OK;
 }
 
-trilha_status trilha_relay_use_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger, trilha_error *error) {
-  trilha_relay_ledger own = ledger != NULL ? *ledger : (trilha_relay_ledger){0};
-  if (relay == NULL || (own.log == NULL && own.open == NULL))
-    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
-                            "the relay and a log, or a function that opens one, are required");
-  if (own.log == NULL || trilha_sealer_ledger(own.log->sealer) != NULL) trilha_relay_set_ledger(relay, &own, apply);
-  return TRILHA_OK;
+void trilha_handle_give_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger) {
+  if (ledger->log != NULL ? trilha_sealer_ledger(ledger->log->sealer) != NULL : ledger->open != NULL)
+    trilha_relay_set_ledger(relay, ledger, apply);
 }

@@ -225,8 +225,7 @@ static trilha_status choose(const trilha_retire_options *o, const trilha_consume
                             trilha_retire_counts *counts, trilha_error *error) {
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *item = &states->items[i];
-    const trilha_consumer_details *details = trilha_consumer_states_details(states, i);
-    if (details->is_subscription || !is_chosen(o, item)) continue;
+    if (item->is_subscription || !is_chosen(o, item)) continue;
     if (item->holder != NULL) return refuse_running(item->holder, error);
     const trilha_retirement_key key = trilha_retirement_key_of(item->grupo, item->tipo);
     trilha_buffer_add_string(chosen, chosen->size == 0 ? "[[" : ",[");
@@ -234,7 +233,7 @@ static trilha_status choose(const trilha_retire_options *o, const trilha_consume
     trilha_buffer_add_char(chosen, ',');
     trilha_json_write_string(chosen, key.tipo);
     trilha_buffer_add_char(chosen, ']');
-    counts->paused = details->paused_at != NULL;
+    counts->paused = item->paused_at != NULL;
     if (strcmp(item->state, "retired") == 0) continue;
     counts->cursors++;
     if (item->lag_events > 0) counts->waiting += item->lag_events;

@@ -81,6 +81,8 @@ trilha_status trilha_migration_script(const trilha_script_options *options, char
   trilha_buffer_init(&sql, 0);
   trilha_status status = select_parts(options, &s, error);
   bool transaction = s.count > 0 && !s.options.no_transaction;
+  if (s.count > 0 && s.options.set_wal && s.source.set_wal != NULL)
+    trilha_buffer_add_format(&sql, "%s;\n\n", s.source.set_wal);
   if (transaction) trilha_buffer_add_format(&sql, "%s;\n\n", s.source.begin);
   for (size_t i = 0; i < s.count; i++) {
     s.source.add_part(&sql, &s.parts[i]);

@@ -84,17 +84,6 @@ trilha_status trilha_require_full_payload(trilha *handle, trilha_text colonia, t
   return status == TRILHA_OK ? trilha_sealer_require_full(handle->sealer, colonia, tipo, error) : status;
 }
 
-trilha_status trilha_replay_stream_as(trilha *handle, trilha_text colonia, const trilha_stream_options *options,
-                                      trilha_event_handler handler, void *user, int64_t *ret_cursor,
-                                      trilha_error *error) {
-  const bool given = options != NULL && handler != NULL && (options->types != NULL || options->type_count == 0);
-  trilha_status status = check(handle, given, "options, their types and the handler", error);
-  if (status == TRILHA_OK) status = trilha_bus_check_name(colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, error);
-  if (status != TRILHA_OK) return status;
-  return trilha_sealer_replay(handle->sealer, colonia, user_or_default(handle, (trilha_text){0}), options, handler,
-                              user, ret_cursor, error);
-}
-
 trilha_status trilha_dead_letter_reveal(trilha *handle, int64_t id, trilha_text user, trilha_text reason,
                                         trilha_dead_letters **ret_dead_letters, trilha_error *error) {
   trilha_dead_letters *dead_letters = NULL;
@@ -116,12 +105,6 @@ bool trilha_delivery_has_sealed_values(const trilha_delivery *delivery) {
 }
 
 /* --- data subjects ----------------------------------------------------------------------------------------- */
-
-trilha_status trilha_subject_id(trilha *handle, trilha_text tenant_id, trilha_text subject,
-                                char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) {
-  const trilha_subject_request request = {.subject = subject, .tenant_id = tenant_id};
-  return trilha_subject_id_of(handle, &request, out, error);
-}
 
 static trilha_status check_subjects(const trilha_subject_request *request, bool several, trilha_error *error) {
   const bool listed = request->subject_count != 0;
@@ -158,8 +141,8 @@ static trilha_status read_request(const trilha *handle, const trilha_subject_req
   return status;
 }
 
-trilha_status trilha_subject_id_of(trilha *handle, const trilha_subject_request *request,
-                                   char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) {
+trilha_status trilha_subject_id(trilha *handle, const trilha_subject_request *request, char out[TRILHA_SUBJECT_ID_SIZE],
+                                trilha_error *error) {
   trilha_subject_request own;
   trilha_status status = read_request(handle, request, false, &own, error);
   if (status == TRILHA_OK) status = check(handle, out != NULL, "the output pointer", error);
@@ -229,30 +212,13 @@ trilha_status trilha_handle_subject_request(const trilha *handle, const trilha_s
   return status == TRILHA_OK ? trilha_sealer_refuse_damaged(handle->sealer, ret_own, err) : status;
 }
 
-trilha_status trilha_subject_report(trilha *handle, const trilha_subject_request *request,
-                                    trilha_subject_event_visit visit, void *user, trilha_error *error) {
-  trilha_subject_request own;
-  trilha_status status = trilha_handle_subject_request(handle, request, false, &own, error);
-  if (status == TRILHA_OK) status = check(handle, visit != NULL, "visit", error);
-  return status == TRILHA_OK ? trilha_sealer_report(handle->sealer, &own, visit, user, error) : status;
-}
-
 /* --- keys -------------------------------------------------------------------------------------------------- */
 
-trilha_status trilha_subject_keys_rotate(trilha *handle, trilha_rotation_progress progress, void *user,
-                                         int64_t *ret_count, trilha_error *error) {
-  const trilha_rotation_options options = {.progress = progress, .progress_user = user};
-  trilha_rotation rotation = {0};
-  const trilha_status status = trilha_subject_keys_rotate_with(handle, &options, &rotation, error);
-  if (ret_count != NULL) *ret_count = rotation.wrapped;
-  return status;
-}
-
-trilha_status trilha_subject_keys_rotate_with(trilha *handle, const trilha_rotation_options *options,
-                                              trilha_rotation *ret_rotation, trilha_error *error) {
+trilha_status trilha_subject_keys_rotate(trilha *handle, const trilha_rotation_options *options,
+                                         trilha_rotation *ret_rotation, trilha_error *error) {
   trilha_rotation_options own = options != NULL ? *options : (trilha_rotation_options){0};
   trilha_rotation rotation = {0};
-  trilha_status status = check(handle, options != NULL, "the options", error);
+  trilha_status status = trilha_handle_check(handle, error);
   if (status == TRILHA_OK && (own.abandon_lost || own.reason.size != 0)) status = check_reason(own.reason, error);
   if (status == TRILHA_OK && ret_rotation != NULL) *ret_rotation = rotation;
   if (status != TRILHA_OK) return status;

@@ -88,9 +88,9 @@ trilha_status trilha_subject_erase_all(trilha *handle, const trilha_subject_requ
   return status;
 }
 
-static trilha_status sweep(trilha *handle, const trilha_subject_scope *scope, bool dry_run, bool expects_all_outboxes,
-                           int64_t *ret_pending, trilha_error *error) {
-  OPENED_SCOPED o = {.parts.expects_all_outboxes = expects_all_outboxes};
+trilha_status trilha_erasures_sweep(trilha *handle, const trilha_subject_scope *scope, bool dry_run,
+                                    int64_t *ret_pending, trilha_error *error) {
+  OPENED_SCOPED o = {0};
   int64_t pending = 0;
   trilha_status status = trilha_handle_check(handle, error);
   if (status == TRILHA_OK) status = open_sources(handle, scope, &o, error);
@@ -99,14 +99,4 @@ static trilha_status sweep(trilha *handle, const trilha_subject_scope *scope, bo
                                  &pending, error);
   if (ret_pending != NULL) *ret_pending = pending;
   return status;
-}
-
-trilha_status trilha_erasures_sweep(trilha *handle, const trilha_subject_scope *scope, bool dry_run,
-                                    int64_t *ret_pending, trilha_error *error) {
-  return sweep(handle, scope, dry_run, false, ret_pending, error);
-}
-
-trilha_status trilha_erasures_sweep_all(trilha *handle, const trilha_subject_scope *scope, int64_t *ret_pending,
-                                        trilha_error *error) {
-  return sweep(handle, scope, false, true, ret_pending, error);
 }

@@ -412,7 +412,7 @@ trilha_status trilha_person_sweep(const trilha_person_parts *parts, trilha_text 
     activate(parts);
     status = each_source(&p, count_pending, err);
   }
-  if (status == TRILHA_OK && parts->expects_all_outboxes) {
+  if (status == TRILHA_OK && parts->scope.expects_all_outboxes) {
     if (count.pending + count.unreached == 0) status = find_origins(&p, err);
     if (status == TRILHA_OK) status = name_unknown_outboxes(&p, err);
   }

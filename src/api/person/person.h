@@ -22,7 +22,6 @@ typedef struct trilha_person_parts {
   trilha_person_source *sources;
   size_t source_count;
   trilha_subject_scope scope;
-  bool expects_all_outboxes; /* a sweep names those that `sources` lacks */
 } trilha_person_parts;
 
 /* As the functions of trilha/subject_data.h. The requests are checked, and have a user. */

@@ -51,8 +51,8 @@ void trilha_api_outbox_breakers(trilha_call *call) {
 static trilha_status probe(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
   const trilha_member *m = user;
   bool asked = false;
-  trilha_status status = trilha_outbox_probe_as(
-      outbox, m[DESTINATION].text, trilha_text_of(call->caller.identity.subject), m[REASON].text, &asked, error);
+  trilha_status status = trilha_outbox_probe(outbox, m[DESTINATION].text, trilha_text_of(call->caller.identity.subject),
+                                             m[REASON].text, &asked, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_probe, m[DESTINATION].text, asked);
   return status;
 }

@@ -53,8 +53,8 @@ static void view_health(trilha_buffer *out, const trilha_kafka_health *health) {
 }
 
 void trilha_view_consumer_at(trilha_buffer *out, const trilha_consumer_states *states, size_t index) {
-  const trilha_kafka_health *health = trilha_kafka_health_at(states, index);
-  trilha_view_consumer(out, &states->items[index], trilha_consumer_details_at(states, index), health != NULL);
+  const trilha_kafka_health *health = states->items[index].kafka;
+  trilha_view_consumer(out, &states->items[index]);
   if (health != NULL) view_health(out, health);
 }
 

@@ -33,8 +33,7 @@ void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type) {
   trilha_view_json(out, "schema", trilha_text_of(type->schema));
 }
 
-void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state,
-                          const trilha_consumer_details *details, bool is_partition) {
+void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state) {
   trilha_view_string(out, "colonia", state->colonia);
   trilha_view_string(out, "grupo", state->grupo);
   trilha_view_string(out, "tipo", state->tipo);
@@ -44,35 +43,35 @@ void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state
   trilha_view_string(out, "state", state->state);
   trilha_view_string(out, "holder", state->holder);
   trilha_view_string(out, "updated_at", state->updated_at);
-  const trilha_position_name name = trilha_position_name_of(is_partition ? state->tipo : "");
+  const trilha_position_name name = trilha_position_name_of(state->kafka != NULL ? state->tipo : "");
   trilha_view_string(out, "feed", name.feed == TRILHA_FEED_KAFKA ? "kafka" : "log");
   trilha_view_text(out, "topic", name.topic);
   trilha_view_optional(out, "partition", name.partition, 0);
-  if (details->needs_repair) trilha_view_sequence(out, "resume_after", details->resume_after);
-  if (details->paused_at != NULL) {
-    trilha_view_string(out, "paused_at", details->paused_at);
-    trilha_view_string(out, "paused_by", details->paused_by);
-    trilha_view_string(out, "pause_reason", details->pause_reason);
+  if (state->needs_repair) trilha_view_sequence(out, "resume_after", state->resume_after);
+  if (state->paused_at != NULL) {
+    trilha_view_string(out, "paused_at", state->paused_at);
+    trilha_view_string(out, "paused_by", state->paused_by);
+    trilha_view_string(out, "pause_reason", state->pause_reason);
   }
-  if (details->retry_failures != 0) {
-    trilha_view_sequence(out, "retry_sequence", details->retry_sequence);
-    trilha_view_number(out, "retry_failures", details->retry_failures);
-    trilha_view_number(out, "retry_seconds", details->retry_seconds);
+  if (state->retry_failures != 0) {
+    trilha_view_sequence(out, "retry_sequence", state->retry_sequence);
+    trilha_view_number(out, "retry_failures", state->retry_failures);
+    trilha_view_number(out, "retry_seconds", state->retry_seconds);
   }
-  if (details->concurrency != 0) {
-    trilha_view_number(out, "concurrency", details->concurrency);
-    trilha_view_number(out, "in_flight", details->in_flight);
-    trilha_view_number(out, "window", details->window);
-    trilha_view_number(out, "window_used", details->window_used);
+  if (state->concurrency != 0) {
+    trilha_view_number(out, "concurrency", state->concurrency);
+    trilha_view_number(out, "in_flight", state->in_flight);
+    trilha_view_number(out, "window", state->window);
+    trilha_view_number(out, "window_used", state->window_used);
   }
-  if (details->oldest_unfinished != 0) {
-    trilha_view_sequence(out, "oldest_unfinished", details->oldest_unfinished);
-    trilha_view_number(out, "oldest_unfinished_seconds", details->oldest_unfinished_seconds);
+  if (state->oldest_unfinished != 0) {
+    trilha_view_sequence(out, "oldest_unfinished", state->oldest_unfinished);
+    trilha_view_number(out, "oldest_unfinished_seconds", state->oldest_unfinished_seconds);
   }
-  if (details->finished_ahead != 0) trilha_view_number(out, "finished_ahead", details->finished_ahead);
-  if (details->running_sequence == 0) return;
-  trilha_view_sequence(out, "running_sequence", details->running_sequence);
-  trilha_view_number(out, "running_seconds", details->running_seconds);
+  if (state->finished_ahead != 0) trilha_view_number(out, "finished_ahead", state->finished_ahead);
+  if (state->running_sequence == 0) return;
+  trilha_view_sequence(out, "running_sequence", state->running_sequence);
+  trilha_view_number(out, "running_seconds", state->running_seconds);
 }
 
 void trilha_view_dead_letter(trilha_buffer *out, const trilha_dead_letter *dead_letter) {

@@ -15,8 +15,7 @@ trilha_status trilha_view_event(void *out, const trilha_event *event, trilha_err
 /* Closes the list of a page's events. A page by offset has a total; a keyset page has a cursor, and counts nothing. */
 void trilha_view_close_page(trilha_buffer *out, const trilha_events_page *page, bool keyset);
 void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type);
-void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state,
-                          const trilha_consumer_details *details, bool is_partition);
+void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state);
 void trilha_view_dead_letter(trilha_buffer *out, const trilha_dead_letter *dead_letter);
 void trilha_view_dead_letter_stats(trilha_buffer *out, const trilha_dead_letter_statistics *stats);
 /* `falhas` and `motivo` repeat `failed` and `reason`; `motivo` is left out where `reason` is null. */

@@ -64,40 +64,40 @@ static int64_t lag_seconds(const trilha_consumer_states *states, size_t i) {
   return states->items[i].lag_seconds;
 }
 static int64_t cursor(const trilha_consumer_states *states, size_t i) {
-  return trilha_consumer_details_at(states, i)->is_subscription ? -1 : states->items[i].last_sequence;
+  return states->items[i].is_subscription ? -1 : states->items[i].last_sequence;
 }
 static int64_t cursor_valid(const trilha_consumer_states *states, size_t i) {
-  const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
-  return details->is_subscription ? -1 : !details->needs_repair;
+  const trilha_consumer_state *state = &states->items[i];
+  return state->is_subscription ? -1 : !state->needs_repair;
 }
 static int64_t running_seconds(const trilha_consumer_states *states, size_t i) {
-  return trilha_consumer_details_at(states, i)->running_seconds;
+  return states->items[i].running_seconds;
 }
 static int64_t retry_seconds(const trilha_consumer_states *states, size_t i) {
-  return trilha_consumer_details_at(states, i)->retry_seconds;
+  return states->items[i].retry_seconds;
 }
 static int64_t retry_failures(const trilha_consumer_states *states, size_t i) {
-  return trilha_consumer_details_at(states, i)->retry_failures;
+  return states->items[i].retry_failures;
 }
 
 static int64_t kafka_readable(const trilha_consumer_states *states, size_t i) {
-  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  const trilha_kafka_health *h = states->items[i].kafka;
   return h == NULL ? -1 : h->problem == NULL;
 }
 static int64_t kafka_lost(const trilha_consumer_states *states, size_t i) {
-  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  const trilha_kafka_health *h = states->items[i].kafka;
   return h == NULL ? -1 : h->lost_records;
 }
 static int64_t kafka_expiring(const trilha_consumer_states *states, size_t i) {
-  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  const trilha_kafka_health *h = states->items[i].kafka;
   return h == NULL ? -1 : h->expiring_records;
 }
 static int64_t kafka_waiting(const trilha_consumer_states *states, size_t i) {
-  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  const trilha_kafka_health *h = states->items[i].kafka;
   return h == NULL ? -1 : h->waiting_records;
 }
 static int64_t kafka_checked(const trilha_consumer_states *states, size_t i) {
-  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  const trilha_kafka_health *h = states->items[i].kafka;
   if (h == NULL) return -1;
   return h->check_code == NULL && h->checked_seconds >= 0 && h->checked_seconds < TRILHA_KAFKA_CHECK_VALID_S;
 }

@@ -6,8 +6,8 @@
 #include "trilha/purge.h"
 #include "view/object.h"
 
-void trilha_view_purged(trilha_buffer *out, const trilha_retention_result *result, bool dry_run);
+void trilha_view_purged(trilha_buffer *out, const trilha_purged *result, bool dry_run);
 /* The same as the fields of a diagnostic. Returns whether anything was deleted. */
-bool trilha_view_purged_fields(trilha_fields *fields, const trilha_retention_result *result);
+bool trilha_view_purged_fields(trilha_fields *fields, const trilha_purged *result);
 
 #endif

@@ -27,8 +27,8 @@ static inline trilha_position_name trilha_position_name_of(const char *tipo) {
   return trilha_position_name_parse(trilha_text_of(tipo));
 }
 
-/* For the name of a listed position, which never stands for a whole topic. Only trilha_kafka_health_at() can also tell
- * a partition from an event type that has this whole form. */
+/* For the name of a listed position, which never stands for a whole topic. Only trilha_consumer_state.kafka can also
+ * tell a partition from an event type that has this whole form. */
 static inline bool trilha_position_names_partition(const char *tipo) {
   return trilha_position_name_of(tipo).partition >= 0;
 }

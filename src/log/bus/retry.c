@@ -5,28 +5,20 @@
 #include "base/uuid.h"
 #include "bus/live.h"
 
-trilha_status trilha_retry_policy_read(const trilha_handler_options *given, trilha_retry_policy *ret_policy,
-                                       trilha_error *err) {
-  trilha_handler_options o = given != NULL ? *given : (trilha_handler_options){0};
-  *ret_policy = (trilha_retry_policy){0};
-  if (o.concurrency <= 1 && o.window == 0 && o.order_by.size == 0) return trilha_retry_policy_of(&o, ret_policy, err);
-  return trilha_error_set(err, TRILHA_USAGE, "CONSUMER_OPTION_INVALID",
-                          "a subscription handles one event at a time: use a durable consumer for concurrency");
-}
-
-trilha_status trilha_retry_policy_of(const trilha_handler_options *options, trilha_retry_policy *ret_policy,
-                                     trilha_error *err) {
-  trilha_handler_options o = *options;
-  *ret_policy = (trilha_retry_policy){0};
-  if (o.retry_attempts == 0 && (o.retry_delay_ms != 0 || o.retry_max_delay_ms != 0))
+trilha_status trilha_retry_policy_complete(trilha_retry_policy *policy, trilha_error *err) {
+  if (policy->attempts == 0 && (policy->delay_ms != 0 || policy->max_delay_ms != 0))
     return trilha_error_set(err, TRILHA_USAGE, "CONSUMER_OPTION_INVALID",
                             "a retry delay has no effect alone: set the number of retry attempts too");
-  if (o.retry_attempts == 0) return TRILHA_OK;
-  if (o.retry_delay_ms == 0) o.retry_delay_ms = TRILHA_RETRY_DELAY_MS;
-  if (o.retry_max_delay_ms == 0)
-    o.retry_max_delay_ms = o.retry_delay_ms > TRILHA_RETRY_MAX_DELAY_MS ? o.retry_delay_ms : TRILHA_RETRY_MAX_DELAY_MS;
-  *ret_policy = (trilha_retry_policy){o.retry_attempts, o.retry_delay_ms, o.retry_max_delay_ms};
+  if (policy->attempts == 0) return TRILHA_OK;
+  if (policy->delay_ms == 0) policy->delay_ms = TRILHA_RETRY_DELAY_MS;
+  if (policy->max_delay_ms == 0)
+    policy->max_delay_ms = policy->delay_ms > TRILHA_RETRY_MAX_DELAY_MS ? policy->delay_ms : TRILHA_RETRY_MAX_DELAY_MS;
   return TRILHA_OK;
+}
+
+trilha_status trilha_retry_policy_of(const trilha_subscription *s, trilha_retry_policy *ret_policy, trilha_error *err) {
+  *ret_policy = (trilha_retry_policy){s->retry_attempts, s->retry_delay_ms, s->retry_max_delay_ms};
+  return trilha_retry_policy_complete(ret_policy, err);
 }
 
 int64_t trilha_retry_delay_ms(const trilha_retry_policy *policy, int64_t failures, bool permanent) {

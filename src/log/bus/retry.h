@@ -10,20 +10,14 @@ typedef struct trilha_retry_policy {
   unsigned attempts, delay_ms, max_delay_ms;
 } trilha_retry_policy;
 
-/* Validates the options about retries, and applies the defaults. */
-trilha_status trilha_retry_policy_of(const trilha_handler_options *options, trilha_retry_policy *ret_policy,
+/* Validates a policy as the caller gave it, and applies the defaults. */
+trilha_status trilha_retry_policy_complete(trilha_retry_policy *policy, trilha_error *err) TRILHA_MUST_USE;
+/* The same for a subscription's. */
+trilha_status trilha_retry_policy_of(const trilha_subscription *subscription, trilha_retry_policy *ret_policy,
                                      trilha_error *err) TRILHA_MUST_USE;
-/* The same for the options of a subscription as the caller gave them, which may be NULL. */
-trilha_status trilha_retry_policy_read(const trilha_handler_options *given, trilha_retry_policy *ret_policy,
-                                       trilha_error *err) TRILHA_MUST_USE;
 /* The wait after so many failures of one event; 0: the event becomes a dead letter. */
 int64_t trilha_retry_delay_ms(const trilha_retry_policy *policy, int64_t failures, bool permanent);
 /* Logs that the failed call will be repeated. */
 void trilha_retry_log(const trilha_bus *bus, const trilha_attempt *failed, int64_t delay_ms);
-
-/* trilha_bus_subscribe() with retries. */
-trilha_status trilha_bus_subscribe_with(trilha_bus *bus, const trilha_subscription *subscription,
-                                        const trilha_handler_options *more, int64_t *ret_id,
-                                        trilha_error *err) TRILHA_MUST_USE;
 
 #endif

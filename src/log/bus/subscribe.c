@@ -168,13 +168,8 @@ void trilha_bus_warn_of_many(const trilha_bus *bus, trilha_text tipo, size_t cou
 }
 
 trilha_status trilha_bus_subscribe(trilha_bus *bus, const trilha_subscription *s, int64_t *ret_id, trilha_error *err) {
-  return trilha_bus_subscribe_with(bus, s, NULL, ret_id, err);
-}
-
-trilha_status trilha_bus_subscribe_with(trilha_bus *bus, const trilha_subscription *s,
-                                        const trilha_handler_options *more, int64_t *ret_id, trilha_error *err) {
   trilha_retry_policy retry;
-  trilha_status status = trilha_retry_policy_read(more, &retry, err);
+  trilha_status status = trilha_retry_policy_of(s, &retry, err);
   if (status == TRILHA_OK) status = trilha_bus_check_name(s->tipo, "tipo", TRILHA_TIPO_CHARS_MAX, err);
   if (status == TRILHA_OK) status = trilha_bus_check_name(s->colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, err);
   if (status == TRILHA_OK && s->handler_nome.data != NULL)

@@ -40,22 +40,22 @@ static trilha_status read_order(trilha_consumer *c, trilha_text order_by, trilha
   return c->concurrency.pointer.data == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
-trilha_status trilha_consumer_configure(trilha_consumer *c, const trilha_handler_options *more, trilha_error *err) {
-  trilha_handler_options o = more != NULL ? *more : (trilha_handler_options){0};
-  trilha_status status = trilha_retry_policy_of(&o, &c->retry.policy, err);
+trilha_status trilha_consumer_configure(trilha_consumer *c, const trilha_consumer_options *o, trilha_error *err) {
+  c->retry.policy = (trilha_retry_policy){o->retry_attempts, o->retry_delay_ms, o->retry_max_delay_ms};
+  const trilha_status status = trilha_retry_policy_complete(&c->retry.policy, err);
   if (status != TRILHA_OK) return status;
-  if (o.concurrency == 0 && (o.window != 0 || o.order_by.size != 0))
+  if (o->concurrency == 0 && (o->window != 0 || o->order_by.size != 0))
     return bad_option(err, "a window or a key to order by has no effect alone: set the concurrency too");
-  if (o.concurrency > TRILHA_CONCURRENCY_MAX) return bad_option(err, "the concurrency must be at most 1024");
-  if (o.concurrency > 1 && c->options.batch_handler != NULL)
+  if (o->concurrency > TRILHA_CONCURRENCY_MAX) return bad_option(err, "the concurrency must be at most 1024");
+  if (o->concurrency > 1 && o->batch_handler != NULL)
     return bad_option(err, "a consumer cannot have both batches and concurrency: choose one");
-  if (o.window != 0 && (o.window < o.concurrency || o.window > TRILHA_WINDOW_EVENTS_MAX))
+  if (o->window != 0 && (o->window < o->concurrency || o->window > TRILHA_WINDOW_EVENTS_MAX))
     return bad_option(err, "the window must be between the concurrency and 100000 events");
-  c->own_limit_ms = o.own_timeout_ms < UINT32_MAX ? (unsigned)o.own_timeout_ms : UINT32_MAX;
-  if (o.concurrency != 0) c->concurrency.calls = o.concurrency;
-  if (o.window != 0) c->concurrency.window = o.window;
+  c->own_limit_ms = o->own_timeout_ms < UINT32_MAX ? (unsigned)o->own_timeout_ms : UINT32_MAX;
+  if (o->concurrency != 0) c->concurrency.calls = o->concurrency;
+  if (o->window != 0) c->concurrency.window = o->window;
   (void)!trilha_random_bytes(&c->concurrency.seed, sizeof c->concurrency.seed);
-  return read_order(c, o.order_by, err);
+  return read_order(c, o->order_by, err);
 }
 
 /* --- keys ------------------------------------------------------------------------------------------------------- */
@@ -143,8 +143,7 @@ trilha_status trilha_consumer_report_window(trilha_consumer *c, const trilha_win
 }
 
 typedef struct consumer_list {
-  const trilha_consumer_state *items;
-  trilha_consumer_details *details;
+  trilha_consumer_state *items;
   size_t count;
 } consumer_list;
 
@@ -152,24 +151,23 @@ typedef struct consumer_list {
 static trilha_status describe(void *user, const trilha_sql_window_states_row *row, trilha_error *err) {
   const consumer_list *list = user;
   for (size_t i = 0; i < list->count; i++) {
-    const trilha_consumer_state *item = &list->items[i];
-    trilha_consumer_details *details = &list->details[i];
-    if (details->is_subscription || !trilha_text_is(row->colonia, item->colonia)) continue;
-    if (row->tipo.data != NULL && trilha_text_is(row->tipo, item->tipo)) details->finished_ahead = row->finished;
+    trilha_consumer_state *item = &list->items[i];
+    if (item->is_subscription || !trilha_text_is(row->colonia, item->colonia)) continue;
+    if (row->tipo.data != NULL && trilha_text_is(row->tipo, item->tipo)) item->finished_ahead = row->finished;
     if (row->holder.data == NULL || item->holder == NULL || !trilha_text_is(row->holder, item->holder)) continue;
-    details->concurrency = row->concurrency;
-    details->window = row->window;
-    details->in_flight = row->in_flight;
-    details->window_used = row->used;
-    details->oldest_unfinished = row->oldest;
-    details->oldest_unfinished_seconds = row->oldest == 0 ? 0 : row->oldest_s;
+    item->concurrency = row->concurrency;
+    item->window = row->window;
+    item->in_flight = row->in_flight;
+    item->window_used = row->used;
+    item->oldest_unfinished = row->oldest;
+    item->oldest_unfinished_seconds = row->oldest == 0 ? 0 : row->oldest_s;
   }
   return TRILHA_OK;
 }
 
-trilha_status trilha_window_describe(trilha_store *store, trilha_text colonia, const trilha_consumer_state *items,
-                                     trilha_consumer_details *details, size_t count, trilha_error *err) {
-  consumer_list list = {items, details, count};
+trilha_status trilha_window_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
+                                     size_t count, trilha_error *err) {
+  consumer_list list = {items, count};
   const trilha_sql_window_states_params params = {.colonia = colonia};
   const trilha_statement_call call = trilha_sql_window_states(&params, describe, &list);
   return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, call, err);

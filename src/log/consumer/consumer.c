@@ -106,6 +106,7 @@ trilha_status trilha_consumer_create(trilha_bus *bus, trilha_store *store, trilh
   c->concurrency = (trilha_concurrency){.calls = 1, .window = TRILHA_WINDOW_EVENTS};
   trilha_consumer_name_holder(c->holder, sizeof c->holder);
   status = allocate(c, options, err);
+  if (status == TRILHA_OK) status = trilha_consumer_configure(c, options, err);
   if (status == TRILHA_OK)
     *ret_consumer = c;
   else
@@ -153,25 +154,11 @@ static const char live_group[] = "live "; /* and the holder: consumer/service */
 typedef struct gathered {
   trilha_arena arena;
   trilha_consumer_state *items;
-  trilha_consumer_details *details; /* one for each item */
-  trilha_kafka_health *healths;     /* one for each partition; they are the last items */
-  size_t partitions;
   size_t count;
 } gathered;
 
 static bool is_subscription(trilha_text grupo) {
   return grupo.size >= sizeof live_group - 1 && memcmp(grupo.data, live_group, sizeof live_group - 1) == 0;
-}
-
-static trilha_consumer_details details_of(const trilha_consumer_row *row) {
-  trilha_consumer_details details = {.is_subscription = is_subscription(row->grupo),
-                                     .needs_repair = row->problem != TRILHA_CURSOR_FITS};
-  details.resume_after = details.needs_repair ? row->resume_after : row->last_sequence;
-  if (row->live && row->running.sequence_number != 0 && row->running.sequence_number != row->last_sequence) {
-    details.running_sequence = llabs(row->running.sequence_number); /* negative for Kafka */
-    details.running_seconds = row->running.ms / 1000;
-  }
-  return details;
 }
 
 static const char *state_of(const trilha_consumer_row *row, int64_t lag_seconds) {
@@ -198,38 +185,42 @@ static trilha_status gather(void *user, const trilha_consumer_row *row, trilha_e
   trilha_consumer_state *items = realloc(g->items, (g->count + 1) * sizeof *items);
   if (items == NULL) return trilha_error_no_memory(err);
   g->items = items;
-  trilha_consumer_details *details = realloc(g->details, (g->count + 1) * sizeof *details);
-  if (details == NULL) return trilha_error_no_memory(err);
-  g->details = details;
-  details[g->count] = details_of(row);
-  const bool has_lag = !details[g->count].needs_repair && !details[g->count].is_subscription;
+  const bool needs_repair = row->problem != TRILHA_CURSOR_FITS;
+  const bool has_lag = !needs_repair && !is_subscription(row->grupo);
+  const bool runs =
+      row->live && row->running.sequence_number != 0 && row->running.sequence_number != row->last_sequence;
   int64_t lag = row->oldest_lag_us == INT64_MIN ? 0 : (trilha_clock_wall_us() - row->oldest_lag_us) / 1000000;
   char updated[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(row->updated_at_us, updated);
   bool ok = true;
-  items[g->count++] = (trilha_consumer_state){.colonia = copy(g, row->colonia, &ok),
-                                              .grupo = copy(g, row->grupo, &ok),
-                                              .tipo = copy(g, row->tipo, &ok),
-                                              .holder = row->live ? copy(g, row->holder, &ok) : NULL,
-                                              .state = state_of(row, lag),
-                                              .last_sequence = row->last_sequence,
-                                              .lag_events = has_lag ? row->lag_events : -1,
-                                              .lag_seconds = !has_lag  ? -1
-                                                             : lag < 0 ? 0
-                                                                       : lag,
-                                              .updated_at = copy(g, trilha_text_of(updated), &ok)};
+  items[g->count++] = (trilha_consumer_state){
+      .colonia = copy(g, row->colonia, &ok),
+      .grupo = copy(g, row->grupo, &ok),
+      .tipo = copy(g, row->tipo, &ok),
+      .holder = row->live ? copy(g, row->holder, &ok) : NULL,
+      .state = state_of(row, lag),
+      .last_sequence = row->last_sequence,
+      .lag_events = has_lag ? row->lag_events : -1,
+      .lag_seconds = !has_lag  ? -1
+                     : lag < 0 ? 0
+                               : lag,
+      .updated_at = copy(g, trilha_text_of(updated), &ok),
+      .resume_after = needs_repair ? row->resume_after : row->last_sequence,
+      .running_sequence = runs ? llabs(row->running.sequence_number) : 0, /* negative for Kafka */
+      .running_seconds = runs ? row->running.ms / 1000 : 0,
+      .needs_repair = needs_repair,
+      .is_subscription = is_subscription(row->grupo)};
   return ok ? TRILHA_OK : trilha_error_no_memory(err);
 }
 
 static trilha_status gather_partition(void *user, const trilha_kafka_listed *listed, trilha_error *err) {
   gathered *g = user;
-  trilha_kafka_health *healths = realloc(g->healths, (g->partitions + 1) * sizeof *healths);
-  if (healths == NULL) return trilha_error_no_memory(err);
-  g->healths = healths;
+  trilha_kafka_health *health = trilha_arena_alloc(&g->arena, sizeof *health);
+  if (health == NULL) return trilha_error_no_memory(err);
   const trilha_status status = gather(g, &listed->row, err);
   if (status != TRILHA_OK) return status;
   if (listed->state != NULL) g->items[g->count - 1].state = listed->state;
-  trilha_kafka_health *health = &healths[g->partitions++];
+  g->items[g->count - 1].kafka = health;
   *health = listed->health;
   const char **texts[] = {&health->problem, &health->waiting_for, &health->check_code, &health->check_error};
   bool ok = true;
@@ -238,16 +229,10 @@ static trilha_status gather_partition(void *user, const trilha_kafka_listed *lis
 }
 
 static void drop_retired(gathered *g) {
-  const size_t first_partition = g->count - g->partitions;
-  size_t kept = 0, partitions = 0;
-  for (size_t i = 0; i < g->count; i++) {
-    if (strcmp(g->items[i].state, "retired") == 0) continue;
-    if (i >= first_partition) g->healths[partitions++] = g->healths[i - first_partition];
-    g->details[kept] = g->details[i];
-    g->items[kept++] = g->items[i];
-  }
+  size_t kept = 0;
+  for (size_t i = 0; i < g->count; i++)
+    if (strcmp(g->items[i].state, "retired") != 0) g->items[kept++] = g->items[i];
   g->count = kept;
-  g->partitions = partitions;
 }
 
 static trilha_status list_states(trilha_store *store, trilha_text colonia, bool with_cursors, bool with_retired,
@@ -264,11 +249,10 @@ static trilha_status list_states(trilha_store *store, trilha_text colonia, bool 
   trilha_status status =
       with_cursors ? store->delivery->consumers_list(store, colonia, deadline, gather, g, err) : TRILHA_OK;
   if (status == TRILHA_OK) status = trilha_kafka_list_positions(store, colonia, survey, gather_partition, g, err);
-  if (status == TRILHA_OK) status = trilha_retry_describe(store, colonia, g->items, g->details, g->count, err);
-  if (status == TRILHA_OK) status = trilha_limit_describe(store, colonia, g->items, g->details, g->count, err);
-  if (status == TRILHA_OK) status = trilha_window_describe(store, colonia, g->items, g->details, g->count, err);
-  if (status == TRILHA_OK)
-    status = trilha_pause_describe(store, colonia, &g->arena, g->items, g->details, g->count, err);
+  if (status == TRILHA_OK) status = trilha_retry_describe(store, colonia, g->items, g->count, err);
+  if (status == TRILHA_OK) status = trilha_limit_describe(store, colonia, g->items, g->count, err);
+  if (status == TRILHA_OK) status = trilha_window_describe(store, colonia, g->items, g->count, err);
+  if (status == TRILHA_OK) status = trilha_pause_describe(store, colonia, &g->arena, g->items, g->count, err);
   if (status == TRILHA_OK) status = trilha_retirement_describe(store, colonia, g->items, g->count, err);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "listing consumers");
@@ -297,23 +281,11 @@ trilha_status trilha_consumer_states_of_kafka(trilha_store *store, trilha_text c
   return list_states(store, colonia, false, colonia.data != NULL, survey, ret_states, err);
 }
 
-const trilha_kafka_health *trilha_consumer_states_health(const trilha_consumer_states *states, size_t index) {
-  const gathered *g = states == NULL ? NULL : states->memory;
-  if (g == NULL || index >= g->count || index < g->count - g->partitions) return NULL;
-  return &g->healths[index - (g->count - g->partitions)];
-}
-
-const trilha_consumer_details *trilha_consumer_states_details(const trilha_consumer_states *states, size_t index) {
-  return states == NULL || index >= states->count ? NULL : &((const gathered *)states->memory)->details[index];
-}
-
 void trilha_consumer_states_release(trilha_consumer_states *states) {
   if (states == NULL) return;
   gathered *g = states->memory;
   trilha_arena_done(&g->arena);
   free(g->items);
-  free(g->details);
-  free(g->healths);
   free(g);
   free(states);
 }

@@ -19,9 +19,6 @@
 trilha_status trilha_consumer_create(trilha_bus *bus, trilha_store *store, trilha_deadletter *deadletter,
                                      const trilha_diagnostics *diagnostics, const trilha_consumer_options *options,
                                      trilha_consumer **ret_consumer, trilha_error *err) TRILHA_MUST_USE;
-/* Before it runs. */
-trilha_status trilha_consumer_configure(trilha_consumer *consumer, const trilha_handler_options *more,
-                                        trilha_error *err) TRILHA_MUST_USE;
 
 /* A handler that needs no thread while it runs. Both functions are called on the consumer's thread. */
 typedef struct trilha_deferred_handler {
@@ -57,9 +54,6 @@ void trilha_consumer_states_release(trilha_consumer_states *states);
 
 trilha_status trilha_consumer_handlers_list(trilha_store *store, trilha_handler_guarantee_visit visit, void *user,
                                             trilha_error *err) TRILHA_MUST_USE;
-
-/* As trilha_consumer_details_at(). */
-const trilha_consumer_details *trilha_consumer_states_details(const trilha_consumer_states *states, size_t index);
 
 /* The handler call under way, written by the delivering thread and read by the one that renews the lease. */
 typedef struct trilha_current_call {

@@ -3,7 +3,7 @@
 #include "consumer/consumer_internal.h"
 #include "consumer/kafka/handover.h"
 #include "store/operator.h"
-#include "trilha/async.h"
+#include "trilha/private/bindings.h"
 
 static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);

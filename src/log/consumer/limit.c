@@ -29,8 +29,7 @@ void trilha_consumer_publish_end(trilha_consumer *c) {
 }
 
 typedef struct consumer_list {
-  const trilha_consumer_state *items;
-  trilha_consumer_details *details;
+  trilha_consumer_state *items;
   size_t count;
 } consumer_list;
 
@@ -40,7 +39,7 @@ static trilha_status describe(void *user, const trilha_sql_lease_limits_row *row
     const trilha_consumer_state *item = &list->items[i];
     if (item->holder != NULL && trilha_text_is(row->colonia, item->colonia) &&
         trilha_text_is(row->holder, item->holder))
-      list->details[i].time_limit_ms = row->limit_ms;
+      list->items[i].time_limit_ms = row->limit_ms;
   }
   return TRILHA_OK;
 }
@@ -52,19 +51,19 @@ static trilha_status describe_end(void *user, const trilha_sql_leases_ended_once
     const trilha_consumer_state *item = &list->items[i];
     const trilha_text group = trilha_text_of(item->grupo);
     if (item->holder != NULL || !trilha_text_is(row->colonia, item->colonia)) continue;
-    list->details[i].ran_once |= trilha_position_names_partition(item->tipo)
-                                     ? strcmp(lease.group.hex, trilha_lease_mark_of(&group, 1).hex) == 0
-                                     : trilha_text_is(row->grupo, item->grupo);
+    list->items[i].ran_once |= trilha_position_names_partition(item->tipo)
+                                   ? strcmp(lease.group.hex, trilha_lease_mark_of(&group, 1).hex) == 0
+                                   : trilha_text_is(row->grupo, item->grupo);
   }
   return TRILHA_OK;
 }
 
-trilha_status trilha_limit_describe(trilha_store *store, trilha_text colonia, const trilha_consumer_state *items,
-                                    trilha_consumer_details *details, size_t count, trilha_error *err) {
-  consumer_list list = {items, details, count};
+trilha_status trilha_limit_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
+                                    size_t count, trilha_error *err) {
+  consumer_list list = {items, count};
   const trilha_sql_lease_limits_params params = {.colonia = colonia};
   const trilha_statement_call call = trilha_sql_lease_limits(&params, describe, &list);
-  for (size_t i = 0; i < count; i++) details[i].time_limit_ms = -1;
+  for (size_t i = 0; i < count; i++) items[i].time_limit_ms = -1;
   const trilha_sql_leases_ended_once_params ended = {.colonia = colonia};
   bool any_stopped = false;
   for (size_t i = 0; i < count; i++) any_stopped |= items[i].holder == NULL;

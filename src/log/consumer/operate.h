@@ -12,8 +12,7 @@ trilha_status trilha_pause_read(trilha_store *store, trilha_text colonia, bool *
                                 trilha_error *err) TRILHA_MUST_USE;
 /* Adds the pauses to a list of consumers. Their texts go into `arena`. */
 trilha_status trilha_pause_describe(trilha_store *store, trilha_text colonia, trilha_arena *arena,
-                                    trilha_consumer_state *items, trilha_consumer_details *details, size_t count,
-                                    trilha_error *err) TRILHA_MUST_USE;
+                                    trilha_consumer_state *items, size_t count, trilha_error *err) TRILHA_MUST_USE;
 
 /* retirement.c */
 /* What a retirement names: a cursor's type with the group "", or a Kafka group and kafka:TOPIC. Borrows its texts. */
@@ -27,15 +26,15 @@ trilha_status trilha_retirement_describe(trilha_store *store, trilha_text coloni
 
 /* retry.c */
 /* Adds the time limits of their holders to a list of consumers. */
-trilha_status trilha_limit_describe(trilha_store *store, trilha_text colonia, const trilha_consumer_state *items,
-                                    trilha_consumer_details *details, size_t count, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_limit_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
+                                    size_t count, trilha_error *err) TRILHA_MUST_USE;
 
 /* Records on the lease which event its holder retries, and since when. `failures` 0: none any more. */
 trilha_status trilha_retry_publish(trilha_store *store, const trilha_lease *lease, const char *tipo,
                                    trilha_running event, int64_t failures, trilha_error *err) TRILHA_MUST_USE;
 /* Adds those records to a list of consumers. */
 trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
-                                    trilha_consumer_details *details, size_t count, trilha_error *err) TRILHA_MUST_USE;
+                                    size_t count, trilha_error *err) TRILHA_MUST_USE;
 
 /* chosen.c */
 /* Appends the ids, as int64_t, of at most `limit` dead letters that can be retried. `error` absent: any. */
@@ -60,8 +59,11 @@ void trilha_reprocess_note_progress(trilha_store *store, const trilha_lease *lea
 trilha_status trilha_reprocess_await(const trilha_reprocessor *r, int64_t request, bool listening, unsigned wait_ms,
                                      trilha_reprocessed *ret_done, trilha_error *err) TRILHA_MUST_USE;
 
-/* Fills the details about concurrency. */
-trilha_status trilha_window_describe(trilha_store *store, trilha_text colonia, const trilha_consumer_state *items,
-                                     trilha_consumer_details *details, size_t count, trilha_error *err) TRILHA_MUST_USE;
+/* Adds the numbers about concurrency to a list of consumers. */
+trilha_status trilha_window_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
+                                     size_t count, trilha_error *err) TRILHA_MUST_USE;
+/* Validates and applies the options about retries and concurrency. */
+trilha_status trilha_consumer_configure(trilha_consumer *consumer, const trilha_consumer_options *options,
+                                        trilha_error *err) TRILHA_MUST_USE;
 
 #endif

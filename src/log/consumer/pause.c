@@ -37,7 +37,6 @@ trilha_status trilha_pause_read(trilha_store *store, trilha_text colonia, bool *
 typedef struct consumer_list {
   trilha_arena *arena;
   trilha_consumer_state *items;
-  trilha_consumer_details *details;
   size_t count;
 } consumer_list;
 
@@ -48,20 +47,19 @@ static trilha_status describe(void *user, const trilha_sql_consumer_pauses_row *
   const char *reason = trilha_arena_copy(list->arena, row->reason);
   if (at == NULL || by == NULL || reason == NULL) return trilha_error_no_memory(err);
   for (size_t i = 0; i < list->count; i++) {
-    trilha_consumer_details *details = &list->details[i];
-    if (details->is_subscription || !trilha_text_is(row->colonia, list->items[i].colonia)) continue;
-    details->paused_at = at;
-    details->paused_by = by;
-    details->pause_reason = reason;
-    if (details->needs_repair || strcmp(list->items[i].state, "held") == 0) continue;
-    list->items[i].state = list->items[i].holder == NULL ? "paused" : "pausing";
+    trilha_consumer_state *item = &list->items[i];
+    if (item->is_subscription || !trilha_text_is(row->colonia, item->colonia)) continue;
+    item->paused_at = at;
+    item->paused_by = by;
+    item->pause_reason = reason;
+    if (item->needs_repair || strcmp(item->state, "held") == 0) continue;
+    item->state = item->holder == NULL ? "paused" : "pausing";
   }
   return TRILHA_OK;
 }
 
 trilha_status trilha_pause_describe(trilha_store *store, trilha_text colonia, trilha_arena *arena,
-                                    trilha_consumer_state *items, trilha_consumer_details *details, size_t count,
-                                    trilha_error *err) {
-  consumer_list list = {arena, items, details, count};
+                                    trilha_consumer_state *items, size_t count, trilha_error *err) {
+  consumer_list list = {arena, items, count};
   return count == 0 ? TRILHA_OK : visit_pauses(store, colonia, describe, &list, err);
 }

@@ -25,7 +25,6 @@ trilha_status trilha_retry_publish(trilha_store *store, const trilha_lease *leas
 
 typedef struct consumer_list {
   trilha_consumer_state *items;
-  trilha_consumer_details *details;
   size_t count;
 } consumer_list;
 
@@ -45,23 +44,23 @@ static bool is_consuming(const char *state) {
 static trilha_status describe(void *user, const trilha_sql_lease_retries_row *row, trilha_error *err) {
   const consumer_list *list = user;
   for (size_t i = 0; i < list->count; i++) {
-    trilha_consumer_details *details = &list->details[i];
-    if (!details->is_subscription && !is_consuming(list->items[i].state)) continue;
-    if (!is_about(row, &list->items[i], details->is_subscription)) continue;
-    details->retry_sequence = row->sequence_number;
-    details->retry_failures = row->failures;
-    details->retry_seconds = row->seconds;
-    if (details->is_subscription)
-      details->running_sequence = details->running_seconds = 0; /* they include the waits */
+    trilha_consumer_state *item = &list->items[i];
+    if (!item->is_subscription && !is_consuming(item->state)) continue;
+    if (!is_about(row, item, item->is_subscription)) continue;
+    item->retry_sequence = row->sequence_number;
+    item->retry_failures = row->failures;
+    item->retry_seconds = row->seconds;
+    if (item->is_subscription)
+      item->running_sequence = item->running_seconds = 0; /* they include the waits */
     else
-      list->items[i].state = "retrying";
+      item->state = "retrying";
   }
   return TRILHA_OK;
 }
 
 trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
-                                    trilha_consumer_details *details, size_t count, trilha_error *err) {
-  consumer_list list = {items, details, count};
+                                    size_t count, trilha_error *err) {
+  consumer_list list = {items, count};
   const trilha_sql_lease_retries_params params = {.colonia = colonia};
   const trilha_statement_call call = trilha_sql_lease_retries(&params, describe, &list);
   return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, call, err);

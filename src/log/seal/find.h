@@ -74,6 +74,14 @@ typedef struct trilha_mention_search {
 trilha_status trilha_mention_search_try(trilha_sealer *sealer, trilha_mention_search *search, trilha_text text,
                                         trilha_error *err) TRILHA_MUST_USE;
 
+/* One event that is about a subject. Everything is borrowed for the call. */
+typedef struct trilha_subject_event {
+  const trilha_event *event;   /* as the log keeps it; in an export, with this subject's sealed values put back */
+  const char *state;           /* of those values: "sealed", "expired", "erased", "unreadable"; or "tombstone" */
+  const char *const *pointers; /* where they are in the payload */
+  size_t pointer_count;
+} trilha_subject_event;
+
 typedef struct trilha_event_search {
   const trilha_targets *targets;
   bool with_values;

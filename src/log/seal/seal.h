@@ -148,8 +148,6 @@ trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, tri
                                     bool accept_loss, int64_t *count, trilha_error *err) TRILHA_MUST_USE;
 /* Fails if the restore in progress cannot be finished for lack of its ledger. Changes nothing. */
 trilha_status trilha_sealer_check_finish(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_request *request,
-                                   trilha_subject_event_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_rotate(trilha_sealer *sealer, const trilha_rotation_options *options,
                                    trilha_rotation *ret_rotation, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_check(trilha_sealer *sealer, trilha_subject_keys_state *ret_state,

@@ -110,30 +110,3 @@ trilha_status trilha_targets_audit(trilha_sealer *sealer, const trilha_subject_r
       .pair_count = sizeof pairs / sizeof pairs[0]};
   return trilha_sealer_audit(sealer, &entry, err);
 }
-
-typedef struct public_visitor {
-  trilha_subject_event_visit visit;
-  void *user;
-  bool called;
-} public_visitor;
-
-static trilha_status call_visitor(void *user, const trilha_subject_event *found, bool shared, trilha_error *err) {
-  public_visitor *v = user;
-  (void)shared, (void)err;
-  v->called = true;
-  return v->visit(v->user, found);
-}
-
-/* A subject without a key row may still have events: a restore of the key store can lose its key. */
-trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_request *request,
-                                   trilha_subject_event_visit visit, void *user, trilha_error *err) {
-  trilha_targets targets = {0};
-  public_visitor v = {.visit = visit, .user = user};
-  trilha_event_search search = {
-      .targets = &targets, .with_values = request->with_values, .visit = call_visitor, .user = &v};
-  trilha_status status = trilha_targets_of(sealer, request, false, &targets, err);
-  if (status == TRILHA_OK) status = trilha_targets_audit(sealer, request, &targets, err);
-  if (status == TRILHA_OK) status = trilha_sealer_search(sealer, &search, err);
-  trilha_targets_done(&targets);
-  return status != TRILHA_OK || targets.has_keys || v.called ? status : trilha_subject_not_found(request, err);
-}

@@ -154,7 +154,7 @@ static void take_headers(reading *r, const char *signal, trilha_otlp_signal *s) 
     refuse_option(r, v.value != NULL ? v.name : "telemetry.otlp.headers", "OTLP_HEADERS", why.text);
 }
 
-/* trilha_otlp_options cannot grow, so the proxy comes from variables alone. */
+/* The proxy comes from variables alone. */
 static void take_proxy(reading *r, trilha_otlp_signal *s) {
   if (r->lookup == NULL || trilha_proxy_excepts(r->lookup(r->user, "TRILHA_PROXY_EXCEPT"), s->url)) return;
   const char *url = r->lookup(r->user, "TRILHA_PROXY_URL");

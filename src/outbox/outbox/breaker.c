@@ -70,8 +70,8 @@ trilha_status trilha_outbox_breakers(trilha_outbox *outbox, trilha_outbox_breake
   return status;
 }
 
-trilha_status trilha_outbox_probe_as(trilha_outbox *outbox, trilha_text destination, trilha_text user,
-                                     trilha_text reason, bool *ret_asked, trilha_error *error) {
+trilha_status trilha_outbox_probe(trilha_outbox *outbox, trilha_text destination, trilha_text user, trilha_text reason,
+                                  bool *ret_asked, trilha_error *error) {
   if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
   if (reason.size == 0) reason = TRILHA_TEXT("no reason given");
   const trilha_sql_destination_probe_params params = {.destination = destination, .user = user, .reason = reason};
@@ -86,9 +86,4 @@ trilha_status trilha_outbox_probe_as(trilha_outbox *outbox, trilha_text destinat
                             "this outbox has no such destination; `trilha outbox routes` lists them");
   if (ret_asked != NULL) *ret_asked = asked > 0;
   return TRILHA_OK;
-}
-
-trilha_status trilha_outbox_probe(trilha_outbox *outbox, trilha_text destination, bool *ret_asked,
-                                  trilha_error *error) {
-  return trilha_outbox_probe_as(outbox, destination, TRILHA_TEXT("application"), (trilha_text){0}, ret_asked, error);
 }

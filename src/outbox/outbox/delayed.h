@@ -4,7 +4,7 @@
 
 #include "store/delayed.h"
 
-/* INVALID (MESSAGE_REFUSED), and the errors of a sized struct. */
+/* INVALID (MESSAGE_REFUSED). */
 trilha_status trilha_outbox_read_delay(const trilha_delay *delay, trilha_due *ret_due,
                                        trilha_error *err) TRILHA_MUST_USE;
 /* INVALID (MESSAGE_REFUSED) unless both could be those of a message. */

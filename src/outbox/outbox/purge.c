@@ -57,12 +57,6 @@ static trilha_status check_windows(const trilha_purge_options *o, trilha_error *
   return TRILHA_OK;
 }
 
-trilha_status trilha_purge_check(const trilha_purge_options *options, trilha_error *error) {
-  if (options == NULL) return trilha_outbox_missing(error, "the options");
-  trilha_status status = check_ranges(options, error);
-  return status == TRILHA_OK ? check_windows(options, error) : status;
-}
-
 /* An optional period applies to what the purge of `base` leaves behind. */
 static trilha_status check_period(const char *what, int64_t ms, const char *base, int64_t base_ms,
                                   trilha_error *error) {
@@ -77,33 +71,36 @@ static trilha_status check_period(const char *what, int64_t ms, const char *base
                           (long long)ms, base, (long long)base_ms);
 }
 
-trilha_status trilha_retention_check(const trilha_retention *r, trilha_error *error) {
-  if (r == NULL) return trilha_outbox_missing(error, "the retention periods");
-  const trilha_purge_options *o = &r->purge;
-  trilha_status status = trilha_purge_check(o, error);
-  if (status == TRILHA_OK) status = check_period("receipts", r->receipts_ms, "messages", o->messages_ms, error);
-  if (status == TRILHA_OK) status = check_period("aggregates", r->aggregates_ms, "messages", o->messages_ms, error);
-  if (status == TRILHA_OK) status = check_period("inbox marks", r->inbox_marks_ms, "inbox rows", o->inbox_ms, error);
+trilha_status trilha_purge_check(const trilha_purge_options *options, trilha_error *error) {
+  if (options == NULL) return trilha_outbox_missing(error, "the retention periods");
+  trilha_status status = check_ranges(options, error);
+  if (status == TRILHA_OK) status = check_windows(options, error);
+  if (status == TRILHA_OK)
+    status = check_period("receipts", options->receipts_ms, "messages", options->messages_ms, error);
+  if (status == TRILHA_OK)
+    status = check_period("aggregates", options->aggregates_ms, "messages", options->messages_ms, error);
+  if (status == TRILHA_OK)
+    status = check_period("inbox marks", options->inbox_marks_ms, "inbox rows", options->inbox_ms, error);
   if (status != TRILHA_OK) return status;
-  if (r->interval_ms < 0 || r->interval_ms > PURGE_MS_MAX)
-    return refuse_range(error, "interval_ms", r->interval_ms, 0, PURGE_MS_MAX);
-  const int64_t needed = r->aggregates_ms + o->retry_ms + o->restore_ms;
-  if (r->inbox_marks_ms == 0 || r->inbox_marks_ms >= needed) return TRILHA_OK;
+  if (options->interval_ms < 0 || options->interval_ms > PURGE_MS_MAX)
+    return refuse_range(error, "interval_ms", options->interval_ms, 0, PURGE_MS_MAX);
+  const int64_t needed = options->aggregates_ms + options->retry_ms + options->restore_ms;
+  if (options->inbox_marks_ms == 0 || options->inbox_marks_ms >= needed) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_USAGE, "WINDOW_INVALID",
                           "the retention of inbox marks (%lld ms) must be at least that of aggregates plus the retry "
                           "and restore windows, that is %lld ms; otherwise the inbox would hold the next message of "
                           "an aggregate that it has forgotten and its producer has not",
-                          (long long)r->inbox_marks_ms, (long long)needed);
+                          (long long)options->inbox_marks_ms, (long long)needed);
 }
 
 /* --- batches ----------------------------------------------------------------------------------------------------- */
 
 typedef struct purge {
   trilha_outbox *outbox;
-  const trilha_retention *retention;
-  trilha_retention_progress progress;
+  const trilha_purge_options *retention;
+  trilha_purge_progress progress;
   void *user;
-  trilha_retention_result done;
+  trilha_purged done;
   bool stopped; /* by progress */
 } purge;
 
@@ -115,7 +112,7 @@ typedef struct stage {
 } stage;
 
 static int64_t batch_rows(const purge *p) {
-  return p->retention->purge.batch == 0 ? PURGE_BATCH_DEFAULT : p->retention->purge.batch;
+  return p->retention->batch == 0 ? PURGE_BATCH_DEFAULT : p->retention->batch;
 }
 
 static trilha_status ask(const purge *p, trilha_statement_call call, trilha_error *error) {
@@ -123,24 +120,23 @@ static trilha_status ask(const purge *p, trilha_statement_call call, trilha_erro
 }
 
 static bool is_scheduled(const purge *p) {
-  return p->retention->interval_ms > 0 && !p->retention->purge.dry_run;
+  return p->retention->interval_ms > 0 && !p->retention->dry_run;
 }
 
 /* The claim names the periods, so that a change of them takes effect at once. */
 static trilha_status claim(const purge *p, int64_t interval_ms, bool *ret_claimed, trilha_error *error) {
-  const trilha_retention *r = p->retention;
+  const trilha_purge_options *r = p->retention;
   char settings[SETTINGS_SIZE];
-  snprintf(settings, sizeof settings, "%lld %lld %lld %lld %lld", (long long)r->purge.messages_ms,
-           (long long)r->purge.inbox_ms, (long long)r->receipts_ms, (long long)r->aggregates_ms,
-           (long long)r->inbox_marks_ms);
+  snprintf(settings, sizeof settings, "%lld %lld %lld %lld %lld", (long long)r->messages_ms, (long long)r->inbox_ms,
+           (long long)r->receipts_ms, (long long)r->aggregates_ms, (long long)r->inbox_marks_ms);
   const trilha_sql_purge_claim_params params = {.interval_ms = interval_ms, .settings = trilha_text_of(settings)};
   *ret_claimed = false;
   return ask(p, trilha_sql_purge_claim_into(&params, ret_claimed), error);
 }
 
-trilha_status trilha_retention_scheduled(trilha_outbox *outbox, int64_t within_ms, trilha_retention *ret_retention,
-                                         trilha_error *error) {
-  trilha_retention *r = ret_retention;
+trilha_status trilha_purge_scheduled(trilha_outbox *outbox, int64_t within_ms, trilha_purge_options *ret_options,
+                                     trilha_error *error) {
+  trilha_purge_options *r = ret_options;
   if (outbox == NULL || r == NULL) return trilha_outbox_missing(error, "the outbox and the result");
   if (within_ms <= 0 || within_ms > PURGE_MS_MAX) return refuse_range(error, "within_ms", within_ms, 1, PURGE_MS_MAX);
   TRILHA_BUFFER_SCOPED settings = {0};
@@ -148,10 +144,9 @@ trilha_status trilha_retention_scheduled(trilha_outbox *outbox, int64_t within_m
   const trilha_status status =
       trilha_statement_on_outbox(outbox->store, trilha_sql_purge_periods_into(&params, &settings), error);
   if (status != TRILHA_OK) return status;
-  *r = (trilha_retention){.purge = {.messages_ms = -1, .inbox_ms = -1}};
+  *r = (trilha_purge_options){.messages_ms = -1, .inbox_ms = -1};
   /* In the order in which claim() writes them. */
-  int64_t *const periods[] = {&r->purge.messages_ms, &r->purge.inbox_ms, &r->receipts_ms, &r->aggregates_ms,
-                              &r->inbox_marks_ms};
+  int64_t *const periods[] = {&r->messages_ms, &r->inbox_ms, &r->receipts_ms, &r->aggregates_ms, &r->inbox_marks_ms};
   char *at = settings.data;
   for (size_t i = 0; settings.size > 0 && i < sizeof periods / sizeof periods[0]; i++)
     *periods[i] = strtoll(at, &at, 10);
@@ -159,7 +154,7 @@ trilha_status trilha_retention_scheduled(trilha_outbox *outbox, int64_t within_m
 }
 
 static stage stage_of(const purge *p, int64_t older_ms, trilha_purge_part *part) {
-  const trilha_purge_options *o = &p->retention->purge;
+  const trilha_purge_options *o = p->retention;
   return (stage){.batch = {.older_ms = older_ms,
                            .rows_max = batch_rows(p),
                            .dry_run = o->dry_run,
@@ -199,7 +194,7 @@ typedef trilha_statement_call (*batch_call)(const trilha_sql_purge_messages_para
                                             trilha_sql_purge_messages_visit visit, void *user);
 
 static trilha_status run_stage(purge *p, batch_call run, batch_call plan, stage s, trilha_error *error) {
-  const trilha_purge_options *o = &p->retention->purge;
+  const trilha_purge_options *o = p->retention;
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && !s.batch.ended && !p->stopped) {
     const trilha_sql_purge_messages_params params = {.age_ms = s.batch.older_ms,
@@ -220,19 +215,18 @@ static trilha_status run_stage(purge *p, batch_call run, batch_call plan, stage 
 /* A plan reads whole tables, so it first asks whether anything is old enough. */
 static trilha_status has_work(const purge *p, int64_t older_ms, bool aggregates, bool *ret_has, trilha_error *error) {
   *ret_has = true;
-  if (!p->retention->purge.dry_run) return TRILHA_OK;
+  if (!p->retention->dry_run) return TRILHA_OK;
   const trilha_sql_purge_is_due_params params = {.age_ms = older_ms, .with_aggregates = aggregates};
   *ret_has = false;
   return ask(p, trilha_sql_purge_is_due_into(&params, ret_has), error);
 }
 
 static trilha_status purge_messages(purge *p, trilha_error *error) {
-  const int64_t ms = p->retention->purge.messages_ms;
+  const int64_t ms = p->retention->messages_ms;
   bool due = false;
   trilha_status status = ms < 0 ? TRILHA_OK : has_work(p, ms, false, &due, error);
   if (status != TRILHA_OK || !due) return status;
-  return run_stage(p, trilha_sql_purge_messages, trilha_sql_plan_messages, stage_of(p, ms, &p->done.purged.messages),
-                   error);
+  return run_stage(p, trilha_sql_purge_messages, trilha_sql_plan_messages, stage_of(p, ms, &p->done.messages), error);
 }
 
 static trilha_status purge_receipts(purge *p, trilha_error *error) {
@@ -243,7 +237,7 @@ static trilha_status purge_receipts(purge *p, trilha_error *error) {
 
 static trilha_status purge_aggregates(purge *p, trilha_error *error) {
   const int64_t ms = p->retention->aggregates_ms;
-  bool due = false, undated = !p->retention->purge.dry_run;
+  bool due = false, undated = !p->retention->dry_run;
   trilha_status status = ms == 0 ? TRILHA_OK : has_work(p, ms, true, &due, error);
   while (status == TRILHA_OK && due && undated && !p->stopped) {
     const trilha_sql_purge_date_marks_params params = {.limit = batch_rows(p)};
@@ -257,7 +251,7 @@ static trilha_status purge_aggregates(purge *p, trilha_error *error) {
 }
 
 static trilha_status purge_inbox(purge *p, trilha_error *error) {
-  stage s = stage_of(p, p->retention->purge.inbox_ms, &p->done.purged.inbox);
+  stage s = stage_of(p, p->retention->inbox_ms, &p->done.inbox);
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && s.batch.older_ms >= 0 && !s.batch.ended && !p->stopped) {
     status = p->outbox->store->op->purge_inbox(p->outbox->store, &s.batch, error);
@@ -297,41 +291,16 @@ static trilha_status run_scheduled(purge *p, trilha_error *error) {
   return status == TRILHA_OK ? released : status;
 }
 
-trilha_status trilha_retention_apply(trilha_outbox *outbox, const trilha_retention *retention,
-                                     trilha_retention_progress progress, void *user,
-                                     trilha_retention_result *ret_result, trilha_error *error) {
-  if (outbox == NULL || ret_result == NULL) return trilha_outbox_missing(error, "the outbox and the result");
-  purge p = {outbox, retention, progress, user};
-  trilha_status status = trilha_retention_check(retention, error);
-  if (status == TRILHA_OK && !retention->purge.dry_run)
-    status = trilha_outbox_check_repair(outbox, retention->purge.user, retention->purge.reason, error);
-  if (status == TRILHA_OK) status = is_scheduled(&p) ? run_scheduled(&p, error) : run_stages(&p, error);
-  *ret_result = p.done;
-  return status;
-}
-
-/* --- messages and inbox rows only -------------------------------------------------------------------------------- */
-
-typedef struct listener {
-  trilha_purge_progress progress;
-  void *user;
-} listener;
-
-static bool report_purged(void *user, const trilha_retention_result *so_far) {
-  const listener *l = user;
-  return l->progress == NULL || l->progress(l->user, &so_far->purged);
-}
-
 trilha_status trilha_outbox_purge(trilha_outbox *outbox, const trilha_purge_options *options,
                                   trilha_purge_progress progress, void *user, trilha_purged *ret_purged,
                                   trilha_error *error) {
-  if (outbox == NULL || options == NULL || ret_purged == NULL)
-    return trilha_outbox_missing(error, "the outbox, the options and the output pointer");
-  const trilha_retention retention = {.purge = *options};
-  trilha_retention_result result = {0};
-  listener l = {progress, user};
-  trilha_status status = trilha_retention_apply(outbox, &retention, report_purged, &l, &result, error);
-  *ret_purged = result.purged;
+  if (outbox == NULL || ret_purged == NULL) return trilha_outbox_missing(error, "the outbox and the result");
+  purge p = {outbox, options, progress, user};
+  trilha_status status = trilha_purge_check(options, error);
+  if (status == TRILHA_OK && !options->dry_run)
+    status = trilha_outbox_check_repair(outbox, options->user, options->reason, error);
+  if (status == TRILHA_OK) status = is_scheduled(&p) ? run_scheduled(&p, error) : run_stages(&p, error);
+  *ret_purged = p.done;
   return status;
 }
 

@@ -64,7 +64,7 @@ typedef struct trilha_result {
   bool same_code;  /* as its last failure */
   trilha_text code, cause;
   int64_t retry_after_ms;
-  unsigned failures_max, pause_ms; /* of trilha_sending_set_breaker(); 0: the default */
+  unsigned failures_max, pause_ms; /* the transport's breaker_failures and breaker_ms; 0: the default */
   int64_t attempts;                /* that the message had used before */
   int64_t failing_since_us;        /* when it used the first */
   int64_t failed_before_us;        /* when it last failed; 0: never */

@@ -27,12 +27,13 @@ static void replace_invalid_bytes(char *data, size_t size) {
   }
 }
 
-void trilha_sending_set_answer(trilha_sending *sending, int64_t status, int64_t duration_ms, trilha_text body) {
+void trilha_relay_keep_answer(trilha_sending *sending, const trilha_send_answer *given) {
+  const trilha_text body = given->body;
   if (sending->answer == NULL) sending->answer = malloc(sizeof *sending->answer);
   trilha_relay_answer *answer = sending->answer;
   if (answer == NULL) return;
-  answer->status = status;
-  answer->duration_ms = duration_ms < 0 ? 0 : duration_ms;
+  answer->status = given->status;
+  answer->duration_ms = given->duration_ms < 0 ? 0 : given->duration_ms;
   answer->size = body.size < sizeof answer->body ? body.size : sizeof answer->body;
   if (answer->size > 0) memcpy(answer->body, body.data, answer->size);
   replace_invalid_bytes(answer->body, answer->size);

@@ -3,12 +3,6 @@
 
 #include "relay/relay_internal.h"
 #include "relay/sending.h"
-#include "trilha/breaker.h"
-
-void trilha_sending_set_breaker(trilha_sending *sending, unsigned failures, unsigned pause_ms) {
-  sending->breaker_failures = failures;
-  sending->breaker_ms = pause_ms;
-}
 
 void trilha_sending_set_unreachable(trilha_sending *sending) {
   sending->unreachable = true;

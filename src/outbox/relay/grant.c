@@ -65,10 +65,6 @@ static trilha_status blame_the_store(trilha_sending *lane, const trilha_error *w
   return why->status == TRILHA_INVALID || why->status == TRILHA_CONFLICT ? TRILHA_UNAVAILABLE : why->status;
 }
 
-void trilha_relay_fall_back_to_login(trilha_relay *relay) {
-  if (relay != NULL) relay->falls_back_to_login = true;
-}
-
 void trilha_relay_ask_for_grants(trilha_relay_round *round, size_t lanes) {
   trilha_outbox_store *store = round->worker->store;
   trilha_error why = {0};
@@ -81,7 +77,7 @@ void trilha_relay_ask_for_grants(trilha_relay_round *round, size_t lanes) {
   }
   if (count == 0) return;
   trilha_status status = store->op->service_may(store, round->asked, count, round->answers, &why);
-  if (status == TRILHA_OK && !round->answers[0].proven && round->worker->relay->falls_back_to_login) {
+  if (status == TRILHA_OK && !round->answers[0].proven && round->worker->relay->options.fall_back_to_login) {
     for (size_t i = 0; i < count; i++) round->asked[i].credential = (trilha_text){0};
     status = store->op->service_may(store, round->asked, count, round->answers, &why);
   }

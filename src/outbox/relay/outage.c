@@ -156,8 +156,8 @@ static trilha_result result_of(const lane_send *s, int64_t begun_us) {
   /* A reaction has no sending to mark. It is the atomic transport that the relay calls itself. */
   const trilha_transport *transport = lane->round->transport;
   r.of_handler = lane->of_handler || (transport->guarantee == TRILHA_GUARANTEE_ATOMIC && transport->begin == NULL);
-  r.failures_max = lane->breaker_failures;
-  r.pause_ms = lane->breaker_ms;
+  r.failures_max = lane->round->transport->breaker_failures;
+  r.pause_ms = lane->round->transport->breaker_ms;
   (void)!trilha_random_bytes(&r.random, sizeof r.random);
   if (lane->at > 0) return r; /* the lease describes an earlier head */
   r.attempts = lane->lease->attempts;

@@ -199,17 +199,6 @@ trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_rela
   return TRILHA_OK;
 }
 
-trilha_status trilha_relay_set_max_in_flight(trilha_relay *relay, trilha_text destination, unsigned lanes,
-                                             trilha_error *error) {
-  for (size_t i = 0; relay != NULL && i < relay->options.transport_count; i++) {
-    if (!trilha_text_equal(relay->transports[i].destination, destination)) continue;
-    relay->max_in_flight[i] = lanes;
-    return TRILHA_OK;
-  }
-  return trilha_error_set(error, TRILHA_USAGE, "RELAY_OPTIONS",
-                          "a limit of requests in flight needs a relay, and the destination of one of its transports");
-}
-
 static void free_text(const char *take_text) {
   union {
     const char *borrowed;

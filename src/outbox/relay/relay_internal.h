@@ -88,19 +88,18 @@ struct trilha_sending {
   trilha_status granted; /* what the outbox says of the next message, where it asks for a grant */
   trilha_send_result result;
   trilha_cause *cause;         /* owned; NULL: unknown */
-  trilha_relay_answer *answer; /* of trilha_sending_set_answer(), owned; NULL: none */
+  trilha_relay_answer *answer; /* a copy of the result's answer; NULL: none */
   trilha_lane_outcome outcome; /* what is to be settled; its texts are the result's */
   trilha_ticket ticket;
-  int64_t outage_since_us;               /* the outage during which it was claimed; 0: none */
-  int64_t begun_ns, accepted_ns;         /* when its last send began, and its last accepted one */
-  unsigned breaker_failures, breaker_ms; /* of trilha_sending_set_breaker() */
-  trilha_result_kind failure;            /* of its last send; TRILHA_RESULT_ACCEPTED: none has failed */
-  trilha_hold hold;                      /* that the failure asks for */
-  bool slow;                             /* the failure took long */
-  bool probe;                            /* claimed as the one lane that a held breaker lets through */
-  bool running;                          /* counted in its round's `prefetch` */
-  bool crashed;                          /* its call was running when the process began to exit with a failure */
-  bool lease_lost;                       /* a renewal during its call was refused */
+  int64_t outage_since_us;       /* the outage during which it was claimed; 0: none */
+  int64_t begun_ns, accepted_ns; /* when its last send began, and its last accepted one */
+  trilha_result_kind failure;    /* of its last send; TRILHA_RESULT_ACCEPTED: none has failed */
+  trilha_hold hold;              /* that the failure asks for */
+  bool slow;                     /* the failure took long */
+  bool probe;                    /* claimed as the one lane that a held breaker lets through */
+  bool running;                  /* counted in its round's `prefetch` */
+  bool crashed;                  /* its call was running when the process began to exit with a failure */
+  bool lease_lost;               /* a renewal during its call was refused */
   bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
   bool of_handler;                                /* likewise */
   atomic_bool queued;                             /* likewise */
@@ -111,6 +110,7 @@ struct trilha_sending {
 void trilha_relay_store_answers(trilha_relay_round *round);
 /* Frees the answer and the cause of a lane's last failure. */
 void trilha_relay_drop_answer(trilha_sending *lane);
+void trilha_relay_keep_answer(trilha_sending *sending, const trilha_send_answer *given);
 
 typedef struct trilha_relay_queue { /* first in, first out; lanes are borrowed */
   trilha_sending *head, *tail;
@@ -309,15 +309,13 @@ typedef struct trilha_relay_reservation { /* reservations.c */
 struct trilha_relay {
   trilha_relay_options options; /* with defaults filled in; url and schema are this object's own */
   trilha_policy policy;
-  int64_t poll_ms;                                        /* the interval of its destinations' watches */
-  unsigned max_in_flight[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport; 0: no limit */
+  int64_t poll_ms; /* the interval of its destinations' watches */
   trilha_relay_send_heads send_heads[TRILHA_OUTBOX_DESTINATIONS_MAX];
   trilha_relay_opener open;
   trilha_transport *transports;
   char *url, *schema, *credential;
-  bool falls_back_to_login; /* if that is no member of `credential` */
-  char owner[64];           /* host:pid:random, for operators */
-  char *destinations;       /* their names, for operators */
+  char owner[64];     /* host:pid:random, for operators */
+  char *destinations; /* their names, for operators */
 
   pthread_mutex_t lock; /* guards workers, worker_count, first_error and reservations; never held across I/O */
   trilha_relay_worker *workers;

@@ -302,6 +302,8 @@ static void keep_result(trilha_sending *lane, const trilha_send_result *result) 
     lane->result.status = TRILHA_OK;
   else
     lane->result = *result;
+  if (result->answer != NULL) trilha_relay_keep_answer(lane, result->answer);
+  lane->result.answer = NULL;
 }
 
 void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result *result) {

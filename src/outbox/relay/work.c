@@ -378,7 +378,7 @@ static trilha_status make_rounds(trilha_relay_worker *w, trilha_error *err) {
     trilha_relay_round *round = &w->rounds[i];
     *round = (trilha_relay_round){.worker = w,
                                   .transport = &w->relay->transports[i],
-                                  .max_in_flight = w->relay->max_in_flight[i],
+                                  .max_in_flight = w->relay->transports[i].max_in_flight,
                                   .send_heads = w->relay->send_heads[i],
                                   .budget.run_ms = w->relay->options.once ? 2 * (int64_t)w->relay->options.lease_ms : 0,
                                   .batch_size = TRILHA_RELAY_BATCH_FIRST};

@@ -1,6 +1,7 @@
 /* serve/reprocess: the route that runs all dead letters of a colony again, with its own rate limit. */
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
+#include "trilha/private/bindings.h"
 #include "view/log.h"
 
 enum { COLONY_CHARS_MOST = 100 };

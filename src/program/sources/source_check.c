@@ -24,12 +24,11 @@ void trilha_source_relay(const trilha_config_source *source, trilha_relay_option
   options->restore_window_ms = source->restore_days * DAY_MS;
 }
 
-void trilha_source_purge(const trilha_config_source *source, trilha_retention *retention) {
-  trilha_purge_options *options = &retention->purge;
-  options->messages_ms = source->messages_days * DAY_MS;
-  options->inbox_ms = source->inbox_days * DAY_MS;
-  options->retry_ms = source->retry_days * DAY_MS;
-  options->restore_ms = source->restore_days * DAY_MS;
+void trilha_source_purge(const trilha_config_source *source, trilha_purge_options *retention) {
+  retention->messages_ms = source->messages_days * DAY_MS;
+  retention->inbox_ms = source->inbox_days * DAY_MS;
+  retention->retry_ms = source->retry_days * DAY_MS;
+  retention->restore_ms = source->restore_days * DAY_MS;
   retention->receipts_ms = source->receipts_days * DAY_MS;
   retention->aggregates_ms = source->aggregates_days * DAY_MS;
   retention->inbox_marks_ms = source->inbox_marks_days * DAY_MS;
@@ -50,9 +49,9 @@ trilha_status trilha_source_check_delivery(const trilha_config_source *source, t
 }
 
 trilha_status trilha_source_check_retention(const trilha_config_source *source, trilha_error *error) {
-  trilha_retention retention = {0};
+  trilha_purge_options retention = {0};
   trilha_source_purge(source, &retention);
-  return trilha_retention_check(&retention, error);
+  return trilha_purge_check(&retention, error);
 }
 
 /* --- checking ---------------------------------------------------------------------------------------------------- */

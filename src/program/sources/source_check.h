@@ -9,7 +9,7 @@
 
 /* The source's windows as the relay and the purge take them; where it is stays untouched. */
 void trilha_source_relay(const trilha_config_source *source, trilha_relay_options *options);
-void trilha_source_purge(const trilha_config_source *source, trilha_retention *retention);
+void trilha_source_purge(const trilha_config_source *source, trilha_purge_options *retention);
 /* USAGE (WINDOW_INVALID) with the numbers, unless those of the relay fit together. */
 trilha_status trilha_source_check_delivery(const trilha_config_source *source, trilha_error *error) TRILHA_MUST_USE;
 /* USAGE (WINDOW_INVALID) with the numbers, unless those of the purge fit together. */

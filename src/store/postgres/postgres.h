@@ -15,14 +15,9 @@ trilha_status trilha_postgres_open(const trilha_store_options *options, trilha_s
                                    trilha_error *err) TRILHA_MUST_USE;
 /* For exit(): ends the threads that wait for notifications. Handles that stay in use then poll. */
 void trilha_postgres_stop_listeners(void);
-/* The SQL of all migrations, roles and grants, in order; appended to out. */
-trilha_status trilha_postgres_migrations_sql(trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
-
 /* A producer's outbox in `schema` (checked) of that database. */
 trilha_status trilha_postgres_outbox_open(const trilha_store_options *options, const char *schema,
                                           trilha_outbox_store **ret_store, trilha_error *err) TRILHA_MUST_USE;
-/* What install would do, as SQL; appended to out. */
-trilha_status trilha_postgres_outbox_sql(const char *schema, trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
 /* For the memory transport: the database where inbox and effects are. Connects at the first transaction. */
 trilha_status trilha_postgres_reaction_open(const trilha_store_options *options, const char *schema,
                                             trilha_reaction_store **ret_store, trilha_error *err) TRILHA_MUST_USE;

@@ -273,18 +273,6 @@ trilha_script_source trilha_sqlite_script_source(void) {
                                 .count = TRILHA_SQL_SQLITE_MIGRATION_COUNT,
                                 .begin = trilha_sql_sqlite_begin_write,
                                 .commit = trilha_sql_sqlite_commit,
+                                .set_wal = trilha_sql_sqlite_journal_mode_wal,
                                 .add_part = add_part};
-}
-
-trilha_status trilha_sqlite_migrations_sql(trilha_buffer *out, trilha_error *err) {
-  trilha_buffer_add_string(out, trilha_sql_sqlite_journal_mode_wal);
-  trilha_buffer_add_string(out, ";\n\n");
-  trilha_buffer_add_string(out, trilha_sql_sqlite_begin_write);
-  trilha_buffer_add_string(out, ";\n\n");
-  for (int i = 0; i < TRILHA_SQL_SQLITE_MIGRATION_COUNT; i++)
-    add_part(out, &(trilha_script_part){.migration = &trilha_sql_sqlite_migrations[i], .first = i == 0});
-  trilha_buffer_add_string(out, "\n");
-  trilha_buffer_add_string(out, trilha_sql_sqlite_commit);
-  trilha_buffer_add_string(out, ";\n");
-  return trilha_buffer_check(out, err);
 }

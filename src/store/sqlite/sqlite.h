@@ -12,13 +12,9 @@ struct sqlite3;
 /* Opens "sqlite:PATH". ":memory:" is refused (an acknowledged write must be on disk). */
 trilha_status trilha_sqlite_open(const trilha_store_options *options, trilha_store **ret_store,
                                  trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_sqlite_migrations_sql(trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
-
 /* A producer's outbox in that file, its tables' names beginning with "schema_" (checked); NULL: without a prefix. */
 trilha_status trilha_sqlite_outbox_open(const trilha_store_options *options, const char *schema,
                                         trilha_outbox_store **ret_store, trilha_error *err) TRILHA_MUST_USE;
-/* What install would do, as SQL; appended to out. */
-trilha_status trilha_sqlite_outbox_sql(const char *schema, trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
 /* For the memory transport: the database where inbox and effects are. Connects at the first transaction. */
 trilha_status trilha_sqlite_reaction_open(const trilha_store_options *options, const char *schema,
                                           trilha_reaction_store **ret_store, trilha_error *err) TRILHA_MUST_USE;

@@ -40,9 +40,11 @@ int loop_teardown(void **state) {
 
 loop *loop_open(void **state, const trilha_async_options *options) {
   loop *l = *state;
-  const bool has_keys = options != NULL && options->keys.data != NULL;
-  const trilha_options store = {
-      .store_url = l->f->url, .keyring = has_keys ? NULL : l->f->keyring, .unsafe_no_fsync = true, .otlp = l->otlp};
+  const trilha_options store = {.store_url = l->f->url,
+                                .keyring = l->keys.data != NULL ? NULL : l->f->keyring,
+                                .keys = l->keys,
+                                .unsafe_no_fsync = true,
+                                .otlp = l->otlp};
   loop_close(l);
   CHECKED(trilha_async_open(&store, options, &l->async, error));
   return l;

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "conformance/publishing.h"
 #include "support/cases.h"
-#include "trilha/async.h"
+#include "trilha/private/bindings.h"
 
 enum { PATIENCE_MS = 60000, LOOP_ITEMS_MAX = 8192, LOOP_KINDS = 8 };
 
@@ -21,6 +21,7 @@ typedef struct loop {
   const trilha_async_item *items[LOOP_ITEMS_MAX];
   size_t count, seen[LOOP_KINDS];
   trilha_otlp_options otlp; /* for the next loop_open() */
+  trilha_text keys;         /* for loop_open(), in place of the fixture's keyring */
   void *connection;         /* a PGconn * or sqlite3 *, opened by loop_sql() */
 } loop;
 

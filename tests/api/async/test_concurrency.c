@@ -39,21 +39,23 @@ static loop *open_with(void **state, const char *keys) {
   return l;
 }
 
-static trilha_status try_consume(const loop *l, trilha_handler_options more, bool batches, int64_t *ret_id,
+static trilha_status try_consume(const loop *l, trilha_consumer_options options, bool batches, int64_t *ret_id,
                                  trilha_error *error) {
-  const trilha_consumer_options options = {
-      .colonia = colony, .types = types, .type_count = 2, .from = TRILHA_FROM_START};
-  return trilha_async_consume_with(l->async, &options, &more, batches, 7, ret_id, error);
+  options.colonia = colony;
+  options.types = types;
+  options.type_count = 2;
+  options.from = TRILHA_FROM_START;
+  return trilha_async_consume(l->async, &options, batches, 7, ret_id, error);
 }
 
-static int64_t consume_with(const loop *l, trilha_handler_options more) {
+static int64_t consume_with(const loop *l, trilha_consumer_options options) {
   int64_t id = 0;
-  CHECKED(try_consume(l, more, false, &id, error));
+  CHECKED(try_consume(l, options, false, &id, error));
   return id;
 }
 
 static int64_t consume(const loop *l, unsigned concurrency) {
-  return consume_with(l, (trilha_handler_options){.concurrency = concurrency});
+  return consume_with(l, (trilha_consumer_options){.concurrency = concurrency});
 }
 
 static void stop(loop *l, int64_t id) {
@@ -76,11 +78,10 @@ static delivery expect(loop *l, int64_t sequence_number) {
   return d;
 }
 
-static trilha_consumer_details details(const loop *l) {
+static trilha_consumer_state details(const loop *l) {
   trilha_consumer_states *states = NULL;
   CHECKED(trilha_consumers_list(l->f->handle, colony, &states, error));
-  const trilha_consumer_details found =
-      states->count == 0 ? (trilha_consumer_details){0} : *trilha_consumer_details_at(states, 0);
+  const trilha_consumer_state found = states->count == 0 ? (trilha_consumer_state){0} : states->items[0];
   trilha_consumer_states_free(states);
   return found;
 }
@@ -126,7 +127,7 @@ static void a_slow_key_holds_up_only_itself_and_the_cursor(void **state) {
   publish(l, "e");
   loop_ack(l, expect(l, 7));
   WAIT_UNTIL(details(l).finished_ahead == 5 && details(l).in_flight == 1);
-  const trilha_consumer_details d = details(l);
+  const trilha_consumer_state d = details(l);
   assert_true(d.concurrency == 3 && d.window == TRILHA_WINDOW_EVENTS && d.window_used == 7 && d.oldest_unfinished == 1);
   assert_int_equal(cursor_of(l->f, "teste.a"), 0);
   loop_ack(l, slow);
@@ -139,7 +140,7 @@ static void a_slow_key_holds_up_only_itself_and_the_cursor(void **state) {
 
 static void nothing_beyond_the_window_is_begun(void **state) {
   loop *l = open_with(state, "abcde");
-  consume_with(l, (trilha_handler_options){.concurrency = 2, .window = 3});
+  consume_with(l, (trilha_consumer_options){.concurrency = 2, .window = 3});
   delivery slow = expect(l, 1);
   loop_ack(l, expect(l, 2));
   loop_ack(l, expect(l, 3));
@@ -169,35 +170,33 @@ static void the_key_can_be_chosen(void **state) {
   loop *l = open_with(state, "aacb");
   for (size_t i = 0; i < sizeof choices / sizeof *choices; i++, l = restart(state)) {
     int64_t count = 0;
-    consume_with(l, (trilha_handler_options){.concurrency = 8, .order_by = trilha_text_of(choices[i].order_by)});
+    consume_with(l, (trilha_consumer_options){.concurrency = 8, .order_by = trilha_text_of(choices[i].order_by)});
     while (choices[i].at_once[count] != 0) expect(l, choices[i].at_once[count++]);
     WAIT_UNTIL(details(l).in_flight == count);
   }
 }
 
 static void options_that_cannot_work_are_refused(void **state) {
-  const trilha_handler_options wrong[] = {{.concurrency = TRILHA_CONCURRENCY_MAX + 1},
-                                          {.window = 10},
-                                          {.order_by = TRILHA_TEXT("none")},
-                                          {.concurrency = 4, .window = 3},
-                                          {.concurrency = 4, .window = TRILHA_WINDOW_EVENTS_MAX + 1},
-                                          {.concurrency = 4, .order_by = TRILHA_TEXT("order.id")},
-                                          {.concurrency = 4, .order_by = TRILHA_TEXT("/a~")}};
-  const trilha_handler_options two = {.concurrency = 2};
-  const trilha_subscription subscription = {.tipo = types[0], .colonia = colony};
+  const trilha_consumer_options wrong[] = {{.concurrency = TRILHA_CONCURRENCY_MAX + 1},
+                                           {.window = 10},
+                                           {.order_by = TRILHA_TEXT("none")},
+                                           {.concurrency = 4, .window = 3},
+                                           {.concurrency = 4, .window = TRILHA_WINDOW_EVENTS_MAX + 1},
+                                           {.concurrency = 4, .order_by = TRILHA_TEXT("order.id")},
+                                           {.concurrency = 4, .order_by = TRILHA_TEXT("/a~")}};
+  const trilha_consumer_options two = {.concurrency = 2};
   const loop *l = loop_open(state, NULL);
   int64_t id = 0;
   for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
     REFUSED(try_consume(l, wrong[i], false, &id, error), "CONSUMER_OPTION_INVALID");
   REFUSED(try_consume(l, two, true, &id, error), "CONSUMER_OPTION_INVALID");
-  REFUSED(trilha_async_subscribe_with(l->async, &subscription, &two, 1, &id, error), "CONSUMER_OPTION_INVALID");
 }
 
 /* --- failures ---------------------------------------------------------------------------------------------------- */
 
 static void a_key_that_waits_to_retry_uses_no_call_and_a_move_skips_its_event(void **state) {
   loop *l = open_with(state, "aabc");
-  consume_with(l, (trilha_handler_options){.concurrency = 2, .retry_attempts = 2, .retry_delay_ms = AN_HOUR_MS});
+  consume_with(l, (trilha_consumer_options){.concurrency = 2, .retry_attempts = 2, .retry_delay_ms = AN_HOUR_MS});
   loop_fail(l, expect(l, 1), "down");
   delivery b = expect(l, 3), c = expect(l, 4);
   loop_ack(l, b);
@@ -226,7 +225,7 @@ static void a_dead_letter_frees_its_key_and_waits_for_it_when_it_is_reprocessed(
   loop *l = open_with(state, "aa");
   pthread_t thread;
   void *succeeded = NULL;
-  consume_with(l, (trilha_handler_options){.concurrency = 4, .retry_attempts = 2, .retry_delay_ms = 1});
+  consume_with(l, (trilha_consumer_options){.concurrency = 4, .retry_attempts = 2, .retry_delay_ms = 1});
   loop_fail(l, expect(l, 1), "down");
   delivery d = expect(l, 1);
   assert_int_equal(d->attempt, 2);
@@ -259,7 +258,7 @@ static void each_call_has_its_own_time_limit(void **state) {
 static void a_pause_waits_for_the_running_calls_and_keeps_their_results(void **state) {
   loop *l = open_with(state, "aba");
   bool changed = false;
-  consume_with(l, (trilha_handler_options){.concurrency = 2, .retry_attempts = 2, .retry_delay_ms = AN_HOUR_MS});
+  consume_with(l, (trilha_consumer_options){.concurrency = 2, .retry_attempts = 2, .retry_delay_ms = AN_HOUR_MS});
   loop_fail(l, expect(l, 1), "down");
   delivery running = expect(l, 2);
   WAIT_UNTIL(details(l).concurrency == 2);
@@ -403,7 +402,7 @@ static bool confirms(loop *l, char *take_receipt) {
 
 static void the_receipt_of_a_failed_call_is_void_even_with_an_old_snapshot(void **state) {
   loop *l = open_with(state, "a");
-  consume_with(l, (trilha_handler_options){.concurrency = 2, .retry_attempts = 2, .retry_delay_ms = 1});
+  consume_with(l, (trilha_consumer_options){.concurrency = 2, .retry_attempts = 2, .retry_delay_ms = 1});
   delivery d = expect(l, 1);
   char *late = receipt_of(l, d), *later = receipt_of(l, d);
   loop_sql(l, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");
@@ -460,7 +459,7 @@ static void overlapping_transactions_do_not_keep_a_cursor_move_out(void **state)
   loop *l = open_with(state, "a");
   mover m = {trilha_fixture_open(l->f, NULL), -1};
   pthread_t thread;
-  consume_with(l, (trilha_handler_options){.concurrency = 2, .order_by = TRILHA_TEXT("none")});
+  consume_with(l, (trilha_consumer_options){.concurrency = 2, .order_by = TRILHA_TEXT("none")});
   delivery open = expect(l, 1);
   begin_effect(l, open);
   void *with_open = l->connection;

@@ -220,26 +220,18 @@ static trilha_outbox *outbox_with_messages(loop *l) {
   return outbox;
 }
 
-static trilha_relay *start_relay(const loop *l, unsigned timeout_ms) {
-  trilha_transport transport = {.destination = TRILHA_TEXT("mail"), .guarantee = TRILHA_GUARANTEE_DURABLE};
-  const trilha_relay_options options = {.outbox = outbox_options(l),
-                                        .transports = &transport,
-                                        .transport_count = 1,
-                                        .timeout_ms = timeout_ms,
-                                        .lease_ms = 20 * PATIENCE_MS,
-                                        .backoff_ms = 1,
-                                        .backoff_max_ms = 1};
-  trilha_relay *relay = NULL;
-  CHECKED(trilha_async_transport(l->async, 8, &transport, error));
-  CHECKED(trilha_relay_new(&options, &relay, error));
-  CHECKED(trilha_async_relay(l->async, relay, 9, NULL, error));
-  return relay;
+static void start_relay(const loop *l) {
+  char options[1024];
+  (void)snprintf(options, sizeof options,
+                 "{\"url\":\"%s\",\"schema\":\"shop\",\"destinations\":[\"mail\"],\"timeoutMs\":%d,"
+                 "\"initialBackoffMs\":1,\"maxBackoffMs\":1}",
+                 l->f->url, 10 * PATIENCE_MS);
+  CHECKED(trilha_async_start_relay(l->async, options, 8, NULL, error));
 }
 
-static void close_relay(loop *l, trilha_relay *take_relay) {
+static void close_relay(loop *l) {
   trilha_async_shutdown(l->async, 0);
   assert_null(loop_next(l, TRILHA_ASYNC_ENDED)->error);
-  trilha_relay_free(take_relay);
 }
 
 static trilha_status check_lane(void *user, const trilha_outbox_lane *lane) {
@@ -261,7 +253,7 @@ static void the_relay_drives_handlers_in_lane_order(void **state) {
   int lanes = 0;
   loop *l = loop_open(state, NULL);
   trilha_outbox *outbox = outbox_with_messages(l);
-  trilha_relay *relay = start_relay(l, 10 * PATIENCE_MS);
+  start_relay(l);
   const trilha_async_item *both[] = {next_delivery(l), next_delivery(l)};
   const int first = trilha_text_is(both[1]->envelope->aggregate_key, "1");
   assert_true(both[first]->token == 8 && both[first]->envelope->aggregate_sequence == 1);
@@ -271,21 +263,10 @@ static void the_relay_drives_handlers_in_lane_order(void **state) {
   assert_true(d->attempt == 2 && d->envelope->aggregate_sequence == 1);
   loop_ack(l, d);
   assert_int_equal(next_delivery(l)->envelope->aggregate_sequence, 2);
-  close_relay(l, relay);
+  close_relay(l);
   CHECKED(trilha_outbox_lanes(outbox, &all, check_lane, &lanes, error));
   assert_int_equal(lanes, 2);
   trilha_outbox_close(outbox);
-}
-
-static void an_outbox_handler_past_its_limit_uses_an_attempt(void **state) {
-  trilha_relay_counts counts = {0};
-  loop *l = loop_open(state, NULL);
-  trilha_outbox_close(outbox_with_messages(l));
-  trilha_relay *relay = start_relay(l, 20);
-  WAIT_UNTIL((trilha_relay_counted(relay, &counts), counts.failed > 0));
-  close_relay(l, relay);
-  assert_int_equal(counts.sent, 0);
-  assert_int_equal(loop_unseen(l, TRILHA_ASYNC_DELIVERY), loop_unseen(l, TRILHA_ASYNC_ABANDONED));
 }
 
 int main(void) {
@@ -297,7 +278,6 @@ int main(void) {
       LOOP_TEST(a_consumer_goes_on_after_a_time_limit),
       LOOP_TEST(the_effect_and_the_cursor_share_a_native_transaction),
       LOOP_TEST(the_relay_drives_handlers_in_lane_order),
-      LOOP_TEST(an_outbox_handler_past_its_limit_uses_an_attempt),
       ON_POSTGRES(LOOP_TEST(a_receipt_commits_each_effect_once)),
       ON_POSTGRES(LOOP_TEST(a_receipt_of_a_lost_lease_aborts_the_transaction)),
   };

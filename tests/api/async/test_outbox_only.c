@@ -34,44 +34,54 @@ static void enqueue(loop *l, const char *tenant, const char *key) {
 }
 
 /* The outbox has one message, of the tenant "a" and the aggregate "1". */
-static trilha_relay *start(loop *l, unsigned attempts_max) {
-  trilha_transport transport = {.destination = TRILHA_TEXT("mail"), .guarantee = TRILHA_GUARANTEE_DURABLE};
-  const trilha_relay_options options = {.outbox = {.url = l->f->url, .schema = "shop"},
-                                        .transports = &transport,
-                                        .transport_count = 1,
-                                        .timeout_ms = PATIENCE_MS,
-                                        .lease_ms = 2 * PATIENCE_MS,
-                                        .backoff_ms = 1,
-                                        .backoff_max_ms = 1,
-                                        .attempts_max = attempts_max};
-  trilha_relay *relay = NULL;
+static int64_t start(loop *l, unsigned attempts_max) {
+  char options[1024];
+  int64_t id = 0;
+  (void)snprintf(options, sizeof options,
+                 "{\"url\":\"%s\",\"schema\":\"shop\",\"destinations\":[\"mail\"],\"timeoutMs\":%d,"
+                 "\"initialBackoffMs\":1,\"maxBackoffMs\":1,\"maxAttempts\":%u}",
+                 l->f->url, PATIENCE_MS, attempts_max);
   expect_job(l, "installOutbox", ",\"routes\":[[\"*\",\"mail\"]]", "null");
   enqueue(l, "a", "1");
   CHECKED(trilha_async_open_without_log(NULL, &l->async, error));
-  CHECKED(trilha_async_transport(l->async, 8, &transport, error));
-  CHECKED(trilha_relay_new(&options, &relay, error));
-  CHECKED(trilha_async_relay(l->async, relay, 9, NULL, error));
-  return relay;
+  CHECKED(trilha_async_start_relay(l->async, options, 8, &id, error));
+  return id;
 }
 
-static void stop(loop *l, trilha_relay *take_relay) {
+static void stop(loop *l) {
   trilha_async_shutdown(l->async, 0);
   assert_null(loop_next(l, TRILHA_ASYNC_ENDED)->error);
-  trilha_relay_free(take_relay);
 }
 
-static trilha_relay_counts counts_of(const trilha_relay *relay) {
-  trilha_relay_counts counts;
-  trilha_relay_counted(relay, &counts);
-  return counts;
+typedef struct lanes {
+  int64_t dead, leased;
+} lanes;
+
+static trilha_status keep_lanes(void *user, const trilha_outbox_standing *standing) {
+  *(lanes *)user = (lanes){standing->dead, standing->leased};
+  return TRILHA_OK;
 }
 
-/* Returns the delivery's attempt, once its failure is stored. */
-static int64_t fail_next(loop *l, const trilha_relay *relay, trilha_async_failure failure) {
+static trilha_outbox *open_outbox(const loop *l) {
+  const trilha_outbox_options options = {.url = l->f->url, .schema = "shop"};
+  trilha_outbox *outbox = NULL;
+  CHECKED(trilha_outbox_open(&options, &outbox, error));
+  return outbox;
+}
+
+static lanes lanes_of(const loop *l) {
+  lanes found = {0};
+  trilha_outbox *outbox = open_outbox(l);
+  CHECKED(trilha_outbox_status(outbox, keep_lanes, &found, error));
+  trilha_outbox_close(outbox);
+  return found;
+}
+
+/* Returns the delivery's attempt, once its failure is stored: the lane is then free, or its message has come again. */
+static int64_t fail_next(loop *l, trilha_async_failure failure) {
   const trilha_async_item *d = loop_next(l, TRILHA_ASYNC_DELIVERY);
-  const int64_t before = counts_of(relay).failed;
   CHECKED(trilha_async_ack(l->async, d->delivery, &failure, error));
-  WAIT_UNTIL(counts_of(relay).failed > before);
+  WAIT_UNTIL(loop_unseen(l, TRILHA_ASYNC_DELIVERY) > 0 || lanes_of(l).leased == 0);
   return d->attempt;
 }
 
@@ -89,10 +99,8 @@ static trilha_status keep_breaker(void *user, const trilha_outbox_breaker *break
 
 /* Of its texts, only the sizes are valid. */
 static trilha_outbox_breaker breaker_of(const loop *l) {
-  const trilha_outbox_options options = {.url = l->f->url, .schema = "shop"};
   trilha_outbox_breaker breaker = {0};
-  trilha_outbox *outbox = NULL;
-  CHECKED(trilha_outbox_open(&options, &outbox, error));
+  trilha_outbox *outbox = open_outbox(l);
   CHECKED(trilha_outbox_breakers(outbox, keep_breaker, &breaker, error));
   trilha_outbox_close(outbox);
   return breaker;
@@ -114,7 +122,7 @@ static void the_calls_of_the_log_are_refused(void **state) {
 
 static void a_wait_ends_with_an_item_or_with_its_time(void **state) {
   loop *l = *state;
-  trilha_relay *relay = start(l, 0);
+  start(l, 0);
   assert_true(trilha_async_wait(l->async, -1) && trilha_async_wait(l->async, 0));
   accept_next(l, "a", "1");
   const trilha_deadline end = trilha_deadline_in_ms(30);
@@ -122,69 +130,69 @@ static void a_wait_ends_with_an_item_or_with_its_time(void **state) {
   assert_true(trilha_deadline_passed(end));
   trilha_async_shutdown(l->async, 0);
   assert_true(trilha_async_wait(l->async, PATIENCE_MS));
-  stop(l, relay);
+  stop(l);
 }
 
 static void a_message_that_is_given_back_uses_no_attempt_and_delays_only_its_lane(void **state) {
   loop *l = *state;
-  trilha_relay *relay = start(l, 1);
+  start(l, 1);
   trilha_async_failure failure = {.outcome = TRILHA_ASYNC_GIVEN_BACK};
-  for (int i = 0; i < 7; i++) assert_int_equal(fail_next(l, relay, failure), 1);
+  for (int i = 0; i < 7; i++) assert_int_equal(fail_next(l, failure), 1);
   failure.retry_after_ms = HOUR_MS;
-  fail_next(l, relay, failure);
+  fail_next(l, failure);
   assert_int_equal(breaker_of(l).failures, 0);
   enqueue(l, "a", "2");
   accept_next(l, "a", "2");
-  assert_int_equal(counts_of(relay).dead, 0);
-  stop(l, relay);
+  assert_int_equal(lanes_of(l).dead, 0);
+  stop(l);
 }
 
 static void a_destination_that_is_down_kills_no_message(void **state) {
   loop *l = *state;
-  trilha_relay *relay = start(l, 6);
-  for (int i = 0; i < 10; i++) fail_next(l, relay, (trilha_async_failure){.outcome = TRILHA_ASYNC_DESTINATION_DOWN});
+  start(l, 6);
+  for (int i = 0; i < 10; i++) fail_next(l, (trilha_async_failure){.outcome = TRILHA_ASYNC_DESTINATION_DOWN});
   assert_true(breaker_of(l).open);
   accept_next(l, "a", "1");
   WAIT_UNTIL(!breaker_of(l).open);
-  assert_int_equal(counts_of(relay).dead, 0);
-  stop(l, relay);
+  assert_int_equal(lanes_of(l).dead, 0);
+  stop(l);
 }
 
 static void retry_after_holds_only_the_tenant(void **state) {
   loop *l = *state;
-  trilha_relay *relay = start(l, 1);
-  fail_next(l, relay, (trilha_async_failure){.retry_after_ms = HOUR_MS});
+  start(l, 1);
+  fail_next(l, (trilha_async_failure){.retry_after_ms = HOUR_MS});
   enqueue(l, "a", "2");
   for (int i = 0; i < 3; i++) {
     enqueue(l, "b", "3");
     accept_next(l, "b", "3");
   }
-  assert_int_equal(counts_of(relay).dead, 0);
-  stop(l, relay);
+  assert_int_equal(lanes_of(l).dead, 0);
+  stop(l);
 }
 
 static void retry_after_of_a_destination_that_is_down_holds_every_tenant(void **state) {
   loop *l = *state;
-  trilha_relay *relay = start(l, 1);
-  fail_next(l, relay, (trilha_async_failure){.outcome = TRILHA_ASYNC_DESTINATION_DOWN, .retry_after_ms = HOUR_MS});
+  const int64_t id = start(l, 1);
+  fail_next(l, (trilha_async_failure){.outcome = TRILHA_ASYNC_DESTINATION_DOWN, .retry_after_ms = HOUR_MS});
   enqueue(l, "b", "2");
-  trilha_relay_wake(relay);
+  trilha_async_wake_relay(l->async, id);
   assert_false(trilha_async_wait(l->async, 300));
   assert_true(breaker_of(l).open && breaker_of(l).retry_at.size > 0);
-  assert_int_equal(counts_of(relay).dead, 0);
-  stop(l, relay);
+  assert_int_equal(lanes_of(l).dead, 0);
+  stop(l);
 }
 
 static void health_reports_a_permanent_failure_whatever_its_outcome(void **state) {
   loop *l = *state;
-  trilha_relay *relay = start(l, 0);
+  start(l, 0);
   const trilha_async_failure unknown = {.outcome = (trilha_async_outcome)4};
   REFUSED(trilha_async_ack(l->async, 1, &unknown, error), "ARGUMENT_INVALID");
-  fail_next(l, relay, (trilha_async_failure){.permanent = true, .outcome = TRILHA_ASYNC_GIVEN_BACK});
+  fail_next(l, (trilha_async_failure){.permanent = true, .outcome = TRILHA_ASYNC_GIVEN_BACK});
   expect_job(l, "checkHealth", "", "\"kind\":\"lanes_dead\"");
   expect_job(l, "checkHealth", ",\"server\":true", "\"findings\":[");
   expect_job(l, "listDeadMessages", ",\"limit\":1", "HANDLER_FAILED");
-  stop(l, relay);
+  stop(l);
 }
 
 int main(void) {

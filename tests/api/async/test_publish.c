@@ -117,8 +117,9 @@ static void diagnostics_come_as_items_and_are_bounded(void **state) {
 }
 
 static void keys_come_from_memory_and_a_page_is_one_json_text(void **state) {
-  trilha_async_options options = {.keys = TRILHA_TEXT("mem:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8\n")};
-  loop *l = loop_open(state, &options);
+  loop *l = *state;
+  l->keys = TRILHA_TEXT("mem:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8\n");
+  loop_open(state, NULL);
   trilha_events_page *page = NULL;
   char *json = NULL, *one = NULL;
   size_t size = 0, one_size = 0;
@@ -136,10 +137,10 @@ static void keys_come_from_memory_and_a_page_is_one_json_text(void **state) {
   trilha_events_page_free(page);
 
   trilha_async *other = NULL;
-  const trilha_options both = {.store_url = l->f->url, .keyring = l->f->keyring}, neither = {.store_url = l->f->url};
-  REFUSED(trilha_async_open(&both, &options, &other, error), "KEYRING_SOURCE");
-  options.keys = TRILHA_TEXT("no key");
-  assert_int_equal(trilha_async_open(&neither, &options, &other, NULL), TRILHA_INVALID);
+  const trilha_options both = {.store_url = l->f->url, .keyring = l->f->keyring, .keys = l->keys};
+  const trilha_options wrong = {.store_url = l->f->url, .keys = TRILHA_TEXT("no key")};
+  REFUSED(trilha_async_open(&both, NULL, &other, error), "KEYRING_SOURCE");
+  assert_int_equal(trilha_async_open(&wrong, NULL, &other, NULL), TRILHA_INVALID);
 }
 
 int main(void) {

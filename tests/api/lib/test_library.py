@@ -17,9 +17,9 @@ def output(*command):
 
 
 def declared():
-    """Names of the functions that the public headers export."""
+    """Names of the functions that the headers export."""
     names = set()
-    for header in sorted((ROOT / "include/trilha").glob("*.h")):
+    for header in sorted((ROOT / "include/trilha").rglob("*.h")):
         text = re.sub(r"/\*.*?\*/", " ", header.read_text(encoding="utf-8"), flags=re.S)
         for match in re.finditer(r"^\s*TRILHA_API\b([^;{]*?)\b(trilha_\w+)\s*\(", text, re.M):
             names.add(match.group(2))
@@ -37,6 +37,13 @@ def test_exported_symbols_are_exactly_those_of_exports_txt():
 def test_exports_txt_is_sorted_and_names_only_declared_functions():
     assert LISTED == sorted(set(LISTED))
     assert set(LISTED) <= declared(), f"not declared in a public header: {set(LISTED) - declared()}"
+
+
+def test_every_public_header_is_installed_and_none_needs_a_private_one():
+    public = sorted((ROOT / "include/trilha").glob("*.h*"))
+    installed = re.findall(r"'([\w/]+\.h\w*)'", (ROOT / "include/trilha/meson.build").read_text(encoding="utf-8"))
+    assert sorted(installed) == [header.name for header in public]
+    assert not [header.name for header in public if "private/" in header.read_text(encoding="utf-8")]
 
 
 def test_shared_library_is_named_for_its_major_version():

@@ -90,16 +90,15 @@ static trilha_fixture *begin(void **state, int events) {
   return f;
 }
 
-static trilha_status consume(trilha *handle, trilha_consumer_options options, trilha_handler_options more,
-                             trilha_error *error) {
+static trilha_status consume(trilha *handle, trilha_consumer_options options, trilha_error *error) {
   trilha_consumer *consumer = NULL;
   options.colonia = colony;
   options.types = &type_a;
   options.type_count = 1;
   options.from = TRILHA_FROM_START;
   options.once = true;
-  more.order_by = TRILHA_TEXT("/n");
-  trilha_status status = trilha_consumer_new_with(handle, &options, &more, &consumer, error);
+  options.order_by = TRILHA_TEXT("/n");
+  trilha_status status = trilha_consumer_new(handle, &options, &consumer, error);
   if (status == TRILHA_OK) status = trilha_consumer_run(consumer, error);
   trilha_consumer_free(consumer);
   return status;
@@ -130,8 +129,13 @@ static trilha_status count_in_order(void *user, const trilha_event *event, trilh
 
 static void expect_order_on_threads(const trilha_fixture *f) {
   tally t = {0};
-  CHECKED(consume(f->handle, (trilha_consumer_options){.handler = count_in_order, .user = &t},
-                  (trilha_handler_options){.concurrency = 4, .window = 20, .retry_attempts = 2, .retry_delay_ms = 1},
+  CHECKED(consume(f->handle,
+                  (trilha_consumer_options){.handler = count_in_order,
+                                            .user = &t,
+                                            .concurrency = 4,
+                                            .window = 20,
+                                            .retry_attempts = 2,
+                                            .retry_delay_ms = 1},
                   error));
   assert_true(t.wrong == 0 && t.begun == EVENTS + EVENTS / 3);
   assert_true(cursor_of(f, "teste.a") == EVENTS && count_letters_with(f->handle, NULL) == 0);
@@ -183,8 +187,8 @@ static void reading_ahead_takes_each_large_event_once(void **state) {
   trilha_delivery_operations padded = *large.store;
   padded.events_due = padded_events_due;
   f->handle->store->delivery = &padded;
-  const trilha_status status = consume(f->handle, (trilha_consumer_options){.handler = lag_behind},
-                                       (trilha_handler_options){.concurrency = 2}, NULL);
+  const trilha_status status =
+      consume(f->handle, (trilha_consumer_options){.handler = lag_behind, .concurrency = 2}, NULL);
   f->handle->store->delivery = large.store;
   assert_true(status == TRILHA_OK && large.handled == EVENTS);
   assert_int_equal(large.copied, EVENTS);
@@ -250,9 +254,9 @@ static int run_child(char **argv) {
   const trilha_consumer_options how = {.handler = c.poison != 0 ? die_of_poison : apply,
                                        .user = &c,
                                        .max_attempts = 3,
-                                       .guarantee = c.poison != 0 ? TRILHA_GUARANTEE_DURABLE : TRILHA_GUARANTEE_ATOMIC};
-  const trilha_handler_options more = {.concurrency = (unsigned)strtol(argv[2], NULL, 10)};
-  must(consume(handle, how, more, NULL) == TRILHA_OK);
+                                       .guarantee = c.poison != 0 ? TRILHA_GUARANTEE_DURABLE : TRILHA_GUARANTEE_ATOMIC,
+                                       .concurrency = (unsigned)strtol(argv[2], NULL, 10)};
+  must(consume(handle, how, NULL) == TRILHA_OK);
   trilha_close(handle);
   return 0;
 }

@@ -38,26 +38,30 @@ static trilha *begin(void **state) {
 }
 
 static int64_t subscribe(trilha *bus, handler *h, unsigned attempts, unsigned delay_ms) {
-  const trilha_subscription subscription = {.tipo = type_a, .colonia = colony, .handler = handle, .user = h};
-  const trilha_handler_options more = {.retry_attempts = attempts, .retry_delay_ms = delay_ms};
+  const trilha_subscription subscription = {.tipo = type_a,
+                                            .colonia = colony,
+                                            .handler = handle,
+                                            .user = h,
+                                            .retry_attempts = attempts,
+                                            .retry_delay_ms = delay_ms};
   int64_t id = 0;
-  CHECKED(trilha_subscribe_with(bus, &subscription, &more, &id, error));
+  CHECKED(trilha_subscribe(bus, &subscription, &id, error));
   return id;
 }
 
 static void the_default_backoff_outlasts_a_minute_and_is_capped(void **state) {
   trilha_retry_policy policy;
-  trilha_handler_options more = {.retry_attempts = TRILHA_RETRY_ATTEMPTS};
+  trilha_subscription subscription = {.retry_attempts = TRILHA_RETRY_ATTEMPTS};
   int64_t total_ms = 0;
-  CHECKED(trilha_retry_policy_read(&more, &policy, error));
+  CHECKED(trilha_retry_policy_of(&subscription, &policy, error));
   for (int failures = 1; failures < TRILHA_RETRY_ATTEMPTS; failures++)
     total_ms += trilha_retry_delay_ms(&policy, failures, false);
   assert_in_range(total_ms, 90000, 121500);
   assert_int_equal(trilha_retry_delay_ms(&policy, TRILHA_RETRY_ATTEMPTS, false), 0);
   policy.attempts = TRILHA_RETRY_FOREVER;
   assert_in_range(trilha_retry_delay_ms(&policy, INT64_MAX, false), 22500, TRILHA_RETRY_MAX_DELAY_MS);
-  more = (trilha_handler_options){.retry_delay_ms = 1};
-  REFUSED(trilha_retry_policy_read(&more, &policy, error), "CONSUMER_OPTION_INVALID");
+  subscription = (trilha_subscription){.retry_delay_ms = 1};
+  REFUSED(trilha_retry_policy_of(&subscription, &policy, error), "CONSUMER_OPTION_INVALID");
 }
 
 static void only_the_subscription_that_failed_is_called_again(void **state) {
@@ -92,8 +96,7 @@ static void *publish_one(void *bus) {
 static bool is_listed_as_retrying(trilha *bus) {
   trilha_consumer_states *states = NULL;
   CHECKED(trilha_consumers_list(bus, colony, &states, error));
-  const trilha_consumer_details *details = trilha_consumer_details_at(states, 0);
-  const bool found = details != NULL && details->retry_sequence == 1 && details->retry_failures == 1;
+  const bool found = states->count > 0 && states->items[0].retry_sequence == 1 && states->items[0].retry_failures == 1;
   trilha_consumer_states_free(states);
   return found;
 }

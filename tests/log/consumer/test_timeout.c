@@ -302,11 +302,10 @@ static bool is_listed_as_running(trilha *handle, bool as_subscription) {
   bool found = false;
   CHECKED(trilha_consumers_list(handle, colony, &states, error));
   for (size_t i = 0; i < states->count; i++) {
-    const trilha_consumer_details *d = trilha_consumer_details_at(states, i);
+    const trilha_consumer_state *d = &states->items[i];
     found |= d->is_subscription == as_subscription && d->running_sequence == 1 && d->running_seconds >= 1 &&
              strcmp(states->items[i].tipo, "teste.a") == 0;
   }
-  assert_null(trilha_consumer_details_at(states, states->count));
   trilha_consumer_states_free(states);
   return found;
 }

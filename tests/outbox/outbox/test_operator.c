@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "outbox/producer.h"
 #include "support/expect.h"
+#include "trilha/purge.h"
 #include "trilha/relay.h"
 
 #define ANA .user = TRILHA_TEXT("ana"), .reason = TRILHA_TEXT("cliente errado")

@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "outbox/producer.h"
 #include "support/expect.h"
+#include "trilha/setup.h"
 
 static void assert_refused(const trilha_producer *p, const trilha_message *m, trilha_status status, const char *code) {
   trilha_enqueued said = {0};
@@ -73,7 +74,8 @@ static void printed_sql_makes_the_outbox_that_install_finds_present(void **state
   trilha_producer p = trilha_producer_open(f, false);
   char *sql = NULL;
   int counts[3] = {0};
-  CHECKED(trilha_outbox_install_sql(f->is_postgres ? "postgresql" : "sqlite", "billing", &sql, error));
+  const trilha_script_options script = {.store_url = f->url, .schema = "billing", .outbox = true};
+  CHECKED(trilha_migration_script(&script, &sql, error));
   if (p.pg != NULL) {
     PGresult *r = PQexec(p.pg, sql);
     if (PQresultStatus(r) != PGRES_COMMAND_OK) fail_msg("%s", PQresultErrorMessage(r));

@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "outbox/producer.h"
 #include "support/expect.h"
+#include "trilha/purge.h"
 
 enum { PURGERS = 3, SETTLED = 240, AGGREGATES = 24, BATCH = 20, SAID_MEANWHILE = 60 };
 

@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "outbox/producer.h"
 #include "support/expect.h"
+#include "trilha/purge.h"
 #include "trilha/relay.h"
 
 enum { WAIT_MS = 60000 }; /* liveness only */

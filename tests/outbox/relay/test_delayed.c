@@ -49,20 +49,16 @@ static trilha_delayed delay(const trilha_producer *p, const char *aggregate, con
   return delayed;
 }
 
-static bool cancel_in(const trilha_producer *p, const char *tenant, const char *key) {
-  bool cancelled = false;
-  const trilha_text t = trilha_text_of(tenant), k = trilha_text_of(key);
-  CHECKED(p->pg != NULL ? trilha_outbox_cancel_delayed_postgres(p->pg, "billing", t, k, &cancelled, error)
-                        : trilha_outbox_cancel_delayed_sqlite(p->db, "billing", t, k, &cancelled, error));
-  return cancelled;
-}
-
 static trilha_cancel_outcome outcome_in(const trilha_producer *p, const char *tenant, const char *key) {
   trilha_cancel_outcome outcome = TRILHA_CANCEL_NOT_WAITING;
   const trilha_text t = trilha_text_of(tenant), k = trilha_text_of(key);
-  CHECKED(p->pg != NULL ? trilha_outbox_cancel_delayed_outcome_postgres(p->pg, "billing", t, k, &outcome, error)
-                        : trilha_outbox_cancel_delayed_outcome_sqlite(p->db, "billing", t, k, &outcome, error));
+  CHECKED(p->pg != NULL ? trilha_outbox_cancel_delayed_postgres(p->pg, "billing", t, k, &outcome, error)
+                        : trilha_outbox_cancel_delayed_sqlite(p->db, "billing", t, k, &outcome, error));
   return outcome;
+}
+
+static bool cancel_in(const trilha_producer *p, const char *tenant, const char *key) {
+  return outcome_in(p, tenant, key) == TRILHA_CANCEL_CANCELLED;
 }
 
 static trilha_status note(void *user, const trilha_envelope *e, trilha_error *err) {

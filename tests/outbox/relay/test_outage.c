@@ -239,7 +239,8 @@ static void a_probe_that_is_settled_after_the_outage_uses_no_attempt(void **stat
   s->r.retry_after_ms = 3600000;
   fill(s, "", 1, 1);
   drain_with(s->options, 1);
-  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), NULL, error));
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), TRILHA_TEXT("application"), (trilha_text){0}, NULL,
+                              error));
   s->r.retry_after_ms = 0;
   s->transport.begin = fail_after_the_breaker_closed;
   s->transport.user = s;
@@ -272,7 +273,8 @@ static scene *open_with_a_held_tenant(const trilha_fixture *f) {
   assert_int_equal(drain_with(s->options, 1).sent, 1);
   assert_int_equal(tenants_that_are(s, "held"), 1);
   assert_false(is_open(s));
-  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), NULL, error));
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), TRILHA_TEXT("application"), (trilha_text){0}, NULL,
+                              error));
   s->transport.begin = answer;
   s->r.retry_after_ms = 0;
   return s;
@@ -422,7 +424,8 @@ static void a_second_refusal_is_final_also_while_new_refusals_are_held(void **st
   postpone_lanes(s);
   fill(s, "bad-new", LANES, 1);
   drain_with(s->options, 1);
-  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), NULL, error));
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), TRILHA_TEXT("application"), (trilha_text){0}, NULL,
+                              error));
   drain_with(s->options, 1);
   assert_int_equal(dead(s), LANES);
   assert_int_equal(held_for(s, "BREAKER_OPEN"), LANES);
@@ -474,14 +477,9 @@ static void a_destination_whose_database_is_full_or_unusable_is_held(void **stat
   close_scene(s);
 }
 
-static void answer_patiently(void *user, const trilha_envelope *e, trilha_sending *sending) {
-  trilha_sending_set_breaker(sending, 1000, 0);
-  answer(user, e, sending);
-}
-
 static void a_high_threshold_loses_no_last_attempt_to_an_outage(void **state) {
   scene *s = open_scene(*state, "", TRILHA_UNAVAILABLE);
-  s->transport.begin = answer_patiently;
+  s->transport.breaker_failures = 1000;
   fill(s, "", 1, 1);
   while (!is_open(s) && dead(s) == 0) drain_with(s->options, 1);
   assert_int_equal(s->r.requests, ATTEMPTS);
@@ -567,7 +565,8 @@ static void retry_after_binds_every_worker_until_an_operator_asks_for_a_probe(vo
   scene *s = open_scene(*state, "first", TRILHA_UNAVAILABLE);
   bool asked = true;
   s->r.retry_after_ms = 3600000;
-  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), &asked, error));
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), TRILHA_TEXT("application"), (trilha_text){0},
+                              &asked, error));
   assert_false(asked);
   fill(s, "first", 1, 1);
   fill(s, "beside", 1, 1); /* its success, at the same time, does not lift the hold */
@@ -577,8 +576,11 @@ static void retry_after_binds_every_worker_until_an_operator_asks_for_a_probe(vo
   s->r.failing = NULL;
   drain_with(s->options, 2);
   assert_int_equal(s->r.requests, before);
-  REFUSED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("nobody"), NULL, error), "DESTINATION_UNKNOWN");
-  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), &asked, error));
+  REFUSED(
+      trilha_outbox_probe(s->outbox, TRILHA_TEXT("nobody"), TRILHA_TEXT("application"), (trilha_text){0}, NULL, error),
+      "DESTINATION_UNKNOWN");
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), TRILHA_TEXT("application"), (trilha_text){0},
+                              &asked, error));
   assert_true(asked);
   drain_with(s->options, 1);
   assert_int_equal(waiting(s), 0);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "postgres_fixture.h"
+#include "store/postgres/setup.h"
 #include "support/cases.h"
 
 typedef struct reported {
@@ -225,7 +226,12 @@ static void the_printed_sql_run_by_hand_makes_the_same_store(void **state) {
   TRILHA_BUFFER_SCOPED sql;
   trilha_buffer_init(&sql, 0);
   trilha_error err = {0};
-  assert_int_equal(trilha_postgres_migrations_sql(&sql, &err), TRILHA_OK);
+  const trilha_script_source source = trilha_postgres_script_source(false);
+  trilha_buffer_add_format(&sql, "%s;\n", source.begin);
+  for (size_t i = 0; i < source.count; i++)
+    source.add_part(&sql, &(trilha_script_part){
+                              .migration = &source.migrations[i], .first = i == 0, .last = i + 1 == source.count});
+  trilha_buffer_add_format(&sql, "\n%s;\n", source.commit);
   fixture_expect(f->sql, sql.data, "");
   reported r;
   assert_int_equal(migrate(f, false, &r, &err), TRILHA_OK);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "sqlite_migrations.h"
+#include "store/sqlite/setup.h"
 
 enum { COUNT = TRILHA_SQL_SQLITE_MIGRATION_COUNT };
 
@@ -226,7 +227,12 @@ static void tables_of_the_embedder_may_share_the_file(void **state) {
 static void the_printed_sql_makes_the_same_database(void **state) {
   fixture *f = *state;
   TRILHA_BUFFER_SCOPED sql = {0};
-  assert_int_equal(trilha_sqlite_migrations_sql(&sql, NULL), TRILHA_OK);
+  const trilha_script_source source = trilha_sqlite_script_source();
+  trilha_buffer_add_format(&sql, "%s;\n%s;\n", source.set_wal, source.begin);
+  for (size_t i = 0; i < source.count; i++)
+    source.add_part(&sql, &(trilha_script_part){
+                              .migration = &source.migrations[i], .first = i == 0, .last = i + 1 == source.count});
+  trilha_buffer_add_format(&sql, "\n%s;\n", source.commit);
   char script[128], command[400];
   snprintf(script, sizeof script, "%s/script.sql", f->folder);
   FILE *file = fopen(script, "w");

@@ -22,7 +22,7 @@ public class NativeLayoutTests
         TestDatabase.Run(
             "sh",
             "-c",
-            "cc -fsyntax-only -I \"$0\" -include trilha/async.h -x c \"$1\" 2>&1",
+            "cc -fsyntax-only -I \"$0\" -include trilha/private/bindings.h -x c \"$1\" 2>&1",
             TestDatabase.Folder("Root") + "include",
             source
         );

@@ -48,6 +48,5 @@ trilha_status trilha_kafka_reposition(trilha_store *store, const trilha_kafka_se
 /* ../consumer.c: the list of consumers with only the partitions. */
 trilha_status trilha_consumer_states_of_kafka(trilha_store *store, trilha_text colonia, trilha_text survey,
                                               trilha_consumer_states **ret_states, trilha_error *err) TRILHA_MUST_USE;
-const trilha_kafka_health *trilha_consumer_states_health(const trilha_consumer_states *states, size_t index);
 
 #endif

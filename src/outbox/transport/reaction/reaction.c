@@ -22,8 +22,7 @@ struct trilha_reaction {
   char *url, *schema, *consumer, *settings;
   trilha_reaction_opener open;
   unsigned at_once;
-  unsigned timeout_ms;     /* 0: no limit */
-  trilha_timed_pool *pool; /* NULL until a limit is set */
+  trilha_timed_pool *pool; /* NULL without a time limit */
 
   pthread_mutex_t lock; /* guards idle; never held across I/O */
   trilha_reaction_store *idle[IDLE_MAX];
@@ -74,7 +73,7 @@ static trilha_status take_connection(trilha_reaction *r, trilha_reaction_store *
   trilha_status status = r->open(&r->options.inbox, ret_store, err);
   if (status != TRILHA_OK) return status;
   (*ret_store)->settings = r->settings == NULL ? SETTINGS_DEFAULT : r->settings;
-  (*ret_store)->abandonable = r->timeout_ms != 0;
+  (*ret_store)->abandonable = r->options.timeout_ms != 0;
   return TRILHA_OK;
 }
 
@@ -104,8 +103,9 @@ static trilha_status fail(trilha_reaction *r, const trilha_reaction_call *call, 
 static trilha_status handle_new(trilha_reaction *r, trilha_reaction_call *call, trilha_error *err) {
   const trilha_reaction_options *o = &r->options;
   trilha_reaction_store *store = call->store;
-  trilha_status status = r->timeout_ms == 0 ? trilha_reaction_call_handler(call, o, err)
-                                            : trilha_reaction_call_timed(call, o, r->pool, r->timeout_ms, err);
+  trilha_status status = r->options.timeout_ms == 0
+                             ? trilha_reaction_call_handler(call, o, err)
+                             : trilha_reaction_call_timed(call, o, r->pool, r->options.timeout_ms, err);
   if (call->store == NULL) return fail(r, call, status);
   if (status == TRILHA_OK && TRILHA_FAULT("reaction.commit.before"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point reaction.commit.before");
@@ -157,7 +157,8 @@ static trilha_status react_to(trilha_reaction *r, const trilha_envelope *envelop
   if (status != TRILHA_OK) return fail(r, &call, status);
   trilha_inbox_outcome outcome = TRILHA_INBOX_HELD;
   trilha_deadline deadline = trilha_deadline_in_ms(envelopes->timeout_ms);
-  if (r->timeout_ms != 0) deadline = trilha_deadline_earlier(deadline, trilha_deadline_in_ms(r->timeout_ms));
+  if (r->options.timeout_ms != 0)
+    deadline = trilha_deadline_earlier(deadline, trilha_deadline_in_ms(r->options.timeout_ms));
   status = not_for_good(call.store->op->begin(call.store, messages, count, &call.scope, deadline, &outcome, err));
   status = status == TRILHA_OK ? obey(r, outcome, &call, err) : fail(r, &call, status);
   if (call.store != NULL) give_back(r, call.store);
@@ -211,26 +212,7 @@ void trilha_reaction_counted(const trilha_reaction *reaction, trilha_reaction_co
                                          .held = atomic_load(&reaction->held),
                                          .failed = atomic_load(&reaction->failed),
                                          .closed = atomic_load(&reaction->closed)};
-}
-
-trilha_status trilha_reaction_set_timeout(trilha_reaction *reaction, unsigned timeout_ms, trilha_error *error) {
-  if (reaction == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "reaction must not be NULL");
-  if (reaction->idle_count != 0)
-    return trilha_error_set(error, TRILHA_USAGE, "REACTION_OPTIONS", "set the time limit before the first message");
-  if (reaction->pool == NULL) reaction->pool = trilha_timed_pool_new();
-  if (reaction->pool == NULL) return trilha_error_no_memory(error);
-  reaction->timeout_ms = timeout_ms;
-  return TRILHA_OK;
-}
-
-trilha_status trilha_reaction_timeouts(const trilha_reaction *reaction, trilha_timeout_counts *ret_counts,
-                                       trilha_error *error) {
-  trilha_timeout_counts counts = {0};
-  if (reaction == NULL || ret_counts == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "reaction and ret_counts must not be NULL");
-  if (reaction->pool != NULL) trilha_timed_pool_count(reaction->pool, &counts);
-  *ret_counts = counts;
-  return TRILHA_OK;
+  if (reaction->pool != NULL) trilha_timed_pool_count(reaction->pool, &ret_counts->timeouts);
 }
 
 /* set_config takes no other names; the text is a parameter all the same. */
@@ -276,8 +258,10 @@ trilha_status trilha_reaction_make(const trilha_reaction_options *options, trilh
   r->options = *options;
   r->open = open;
   r->at_once = options->at_once > 0 ? options->at_once : at_once;
-  if (!copy(options->inbox.url, &r->url) || !copy(options->inbox.schema, &r->schema) ||
-      !copy(options->consumer, &r->consumer) || !copy(options->settings, &r->settings)) {
+  if (options->timeout_ms != 0) r->pool = trilha_timed_pool_new();
+  if ((options->timeout_ms != 0 && r->pool == NULL) || !copy(options->inbox.url, &r->url) ||
+      !copy(options->inbox.schema, &r->schema) || !copy(options->consumer, &r->consumer) ||
+      !copy(options->settings, &r->settings)) {
     trilha_reaction_free(r);
     return trilha_error_no_memory(err);
   }

@@ -55,6 +55,7 @@ static void end_request(trilha_webhook_request *r, bool asked) {
   if (asked) note_state(r->webhook, r->answer, &r->result);
   trilha_webhook_request_release(r);
   trilha_sending_done(r->sending, &r->result);
+  free(r->body);
   free(r);
 }
 

@@ -64,7 +64,7 @@ trilha_status trilha_webhook_check_address(const trilha_webhook *webhook, trilha
 }
 
 trilha_status trilha_webhook_proxy_init(trilha_webhook_proxy *proxy, const char *receiver_url,
-                                        const trilha_webhook_settings *settings, trilha_error *err) {
+                                        const trilha_webhook_options *settings, trilha_error *err) {
   if (settings->proxy == NULL && (settings->proxy_ca_file != NULL || settings->proxy_resolves))
     return trilha_error_set(err, TRILHA_USAGE, "WEBHOOK_PROXY", "a proxy setting is given without the proxy's URL");
   if (settings->proxy == NULL) return TRILHA_OK;

@@ -230,8 +230,6 @@ trilha_status trilha_webhook_request_prepare(trilha_webhook_request *r, trilha_e
 void trilha_webhook_request_release(trilha_webhook_request *r) {
   if (r->handle != NULL) give_handle(r->webhook, r->handle, r->whole);
   r->handle = NULL;
-  free(r->body);
-  r->body = NULL;
 }
 
 /* --- after ----------------------------------------------------------------------------------------------------------
@@ -291,11 +289,12 @@ static int64_t asked_to_wait_ms(const trilha_webhook_request *r, long code) {
   return (int64_t)seconds * 1000;
 }
 
-static void report_answer(const trilha_webhook_request *r, long code) {
+static void report_answer(trilha_webhook_request *r, long code) {
   curl_off_t duration_us = 0;
   curl_easy_getinfo(r->handle->easy, CURLINFO_TOTAL_TIME_T, &duration_us);
   const size_t kept = r->answer_bytes < TRILHA_ANSWER_BYTES_MAX ? r->answer_bytes : TRILHA_ANSWER_BYTES_MAX;
-  trilha_sending_set_answer(r->sending, code, duration_us / 1000, (trilha_text){r->body, r->body == NULL ? 0 : kept});
+  r->failed_answer = (trilha_send_answer){code, duration_us / 1000, (trilha_text){r->body, r->body == NULL ? 0 : kept}};
+  r->result.answer = &r->failed_answer;
 }
 
 void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended) {

@@ -1,4 +1,5 @@
-/* transport/webhook/settings: checking and copying trilha_webhook_settings. */
+/* transport/webhook/settings: checking and copying the options about headers, statuses, the client certificate and the
+ * proxy. */
 #include <stdlib.h>
 #include <strings.h>
 
@@ -38,7 +39,7 @@ static trilha_status add_header(trilha_webhook *w, const char *line, size_t posi
   return TRILHA_OK;
 }
 
-static trilha_status take_statuses(trilha_webhook *w, const trilha_webhook_settings *s, trilha_error *err) {
+static trilha_status take_statuses(trilha_webhook *w, const trilha_webhook_options *s, trilha_error *err) {
   static const unsigned usual[] = {400, 413, 415, 422};
   const unsigned *list = s->permanent_statuses == NULL ? usual : s->permanent_statuses;
   size_t count = s->permanent_statuses == NULL ? sizeof usual / sizeof usual[0] : s->permanent_status_count;
@@ -51,7 +52,7 @@ static trilha_status take_statuses(trilha_webhook *w, const trilha_webhook_setti
   return TRILHA_OK;
 }
 
-static trilha_status take_certificate(trilha_webhook *w, const trilha_webhook_settings *s, trilha_error *err) {
+static trilha_status take_certificate(trilha_webhook *w, const trilha_webhook_options *s, trilha_error *err) {
   if (s->client_certificate_file == NULL && s->client_key_file == NULL) return TRILHA_OK;
   if (s->client_certificate_file == NULL)
     return trilha_error_set(err, TRILHA_USAGE, "CLIENT_CERTIFICATE", "a client key is given without its certificate");
@@ -63,7 +64,7 @@ static trilha_status take_certificate(trilha_webhook *w, const trilha_webhook_se
   return trilha_client_certificate_check(w->client_certificate, w->client_key, err);
 }
 
-trilha_status trilha_webhook_settings_init(trilha_webhook *w, const trilha_webhook_settings *s, trilha_error *err) {
+trilha_status trilha_webhook_settings_init(trilha_webhook *w, const trilha_webhook_options *s, trilha_error *err) {
   if (s->header_count > TRILHA_WEBHOOK_EXTRA_HEADERS_MAX || (s->header_count > 0 && s->headers == NULL))
     return trilha_error_set(err, TRILHA_USAGE, "WEBHOOK_HEADER", "give a list of at most %d extra headers",
                             TRILHA_WEBHOOK_EXTRA_HEADERS_MAX);

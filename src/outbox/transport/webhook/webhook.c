@@ -7,7 +7,6 @@
 #include "os/os.h"
 #include "relay/sending.h"
 #include "transport/webhook/webhook_internal.h"
-#include "trilha/breaker.h"
 
 /* --- the relay's door
  * ---------------------------------------------------------------------------------------------------- */
@@ -20,7 +19,6 @@ static void refuse(trilha_sending *sending, trilha_status status, const char *co
 
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
   trilha_webhook *w = user;
-  trilha_sending_set_breaker(sending, w->breaker_failures, w->breaker_ms);
   trilha_sending_hold_only_tenant(sending);
   trilha_webhook_request *r = calloc(1, sizeof *r);
   if (r == NULL) {
@@ -57,6 +55,8 @@ trilha_transport trilha_webhook_transport(trilha_webhook *webhook, trilha_text d
                             .begin = begin,
                             .capacity = capacity,
                             .holding = holding,
+                            .breaker_failures = webhook->breaker_failures,
+                            .breaker_ms = webhook->breaker_ms,
                             .guarantee = TRILHA_GUARANTEE_DURABLE}; /* webhook-id is the key */
 }
 
@@ -110,8 +110,7 @@ static unsigned or_default(unsigned value, unsigned otherwise) {
   return value > 0 ? value : otherwise;
 }
 
-static trilha_status fill(trilha_webhook *w, const trilha_webhook_options *o, const trilha_webhook_settings *settings,
-                          trilha_error *err) {
+static trilha_status fill(trilha_webhook *w, const trilha_webhook_options *o, trilha_error *err) {
   w->url = copy(o->url);
   w->authorization = copy(o->authorization);
   w->ca_file = copy(o->ca_file);
@@ -127,19 +126,12 @@ static trilha_status fill(trilha_webhook *w, const trilha_webhook_options *o, co
       (o->ca_file != NULL && w->ca_file == NULL))
     return trilha_error_no_memory(err);
   curl_multi_setopt(w->multi, CURLMOPT_MAXCONNECTS, (long)TRILHA_WEBHOOK_CONNECTIONS_MAX);
-  status = trilha_webhook_settings_init(w, settings, err);
+  status = trilha_webhook_settings_init(w, o, err);
   return status == TRILHA_OK ? trilha_webhook_drive_begin(w, err) : status;
 }
 
 trilha_status trilha_webhook_new(const trilha_webhook_options *options, trilha_webhook **ret_webhook,
                                  trilha_error *error) {
-  return trilha_webhook_new_with_settings(options, NULL, ret_webhook, error);
-}
-
-trilha_status trilha_webhook_new_with_settings(const trilha_webhook_options *options,
-                                               const trilha_webhook_settings *settings, trilha_webhook **ret_webhook,
-                                               trilha_error *error) {
-  trilha_webhook_settings own = settings != NULL ? *settings : (trilha_webhook_settings){0};
   if (options == NULL || ret_webhook == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
                             "the options and the output pointer must not be NULL");
@@ -155,7 +147,7 @@ trilha_status trilha_webhook_new_with_settings(const trilha_webhook_options *opt
   pthread_mutex_init(&w->lock, NULL);
   w->breaker_failures = options->breaker_failures;
   w->breaker_ms = options->breaker_ms;
-  status = fill(w, options, &own, error);
+  status = fill(w, options, error);
   if (status != TRILHA_OK) {
     trilha_webhook_free(w);
     return status;

@@ -84,7 +84,8 @@ typedef struct trilha_webhook_request {
   long answer; /* status of HTTP; 0: none came, or a permanent one */
   char reason[CURL_ERROR_SIZE];
   char *body; /* the first TRILHA_ANSWER_BYTES_MAX bytes of an answer that is no success, owned; may be NULL */
-  trilha_send_result result; /* of a transfer that ended */
+  trilha_send_result result;        /* of a transfer that ended */
+  trilha_send_answer failed_answer; /* of `result`; it borrows `body` */
 } trilha_webhook_request;
 
 enum {
@@ -141,7 +142,7 @@ void trilha_webhook_handles_free(trilha_webhook *w);
  */
 
 /* Needs the webhook's url and authorization. Call _done() afterwards, also on failure. */
-trilha_status trilha_webhook_settings_init(trilha_webhook *w, const trilha_webhook_settings *settings,
+trilha_status trilha_webhook_settings_init(trilha_webhook *w, const trilha_webhook_options *settings,
                                            trilha_error *err) TRILHA_MUST_USE;
 void trilha_webhook_settings_done(trilha_webhook *w);
 
@@ -149,7 +150,7 @@ void trilha_webhook_settings_done(trilha_webhook *w);
  */
 
 trilha_status trilha_webhook_proxy_init(trilha_webhook_proxy *proxy, const char *receiver_url,
-                                        const trilha_webhook_settings *settings, trilha_error *err) TRILHA_MUST_USE;
+                                        const trilha_webhook_options *settings, trilha_error *err) TRILHA_MUST_USE;
 void trilha_webhook_proxy_done(trilha_webhook_proxy *proxy);
 /* Sets a prepared request up for its lookup or for the proxy. Does nothing without a proxy. */
 void trilha_webhook_proxy_route(trilha_webhook_request *r);

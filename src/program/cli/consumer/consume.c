@@ -88,37 +88,36 @@ static trilha_cli_words state_words(const char *state) {
   return (trilha_cli_words){state, state};
 }
 
-static void add_concurrency(trilha_cli_table *table, const trilha_consumer_details *details) {
+static void add_concurrency(trilha_cli_table *table, const trilha_consumer_state *state) {
   char calls[48];
-  (void)snprintf(calls, sizeof calls, "%lld/%lld", (long long)details->in_flight, (long long)details->concurrency);
-  trilha_cli_table_add(table, trilha_text_of(details->concurrency == 0 ? NULL : calls));
-  trilha_cli_table_add_if(table, details->oldest_unfinished != 0, details->oldest_unfinished);
+  (void)snprintf(calls, sizeof calls, "%lld/%lld", (long long)state->in_flight, (long long)state->concurrency);
+  trilha_cli_table_add(table, trilha_text_of(state->concurrency == 0 ? NULL : calls));
+  trilha_cli_table_add_if(table, state->oldest_unfinished != 0, state->oldest_unfinished);
 }
 
 static void states_table(trilha_cli *cli, const trilha_consumer_states *states) {
   static const char *const headings[] = {"COLONIA", "GRUPO",  "TIPO",      "CURSOR",    "LAG",   "LAG_S",
                                          "STATE",   "HOLDER", "RUNNING_S", "IN_FLIGHT", "OLDEST"};
   bool any_held = false, any_concurrent = false;
-  for (size_t i = 0; i < states->count; i++) any_concurrent |= trilha_consumer_details_at(states, i)->concurrency != 0;
+  for (size_t i = 0; i < states->count; i++) any_concurrent |= states->items[i].concurrency != 0;
   const size_t columns = sizeof headings / sizeof headings[0] - (any_concurrent ? 0 : 2);
   trilha_cli_table table;
   trilha_cli_table_init(&table, headings, columns);
   table.right[3] = table.right[4] = table.right[5] = table.right[8] = table.right[9] = table.right[10] = true;
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *state = &states->items[i];
-    const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
     trilha_cli_table_add(&table, trilha_text_of(state->colonia));
     trilha_cli_table_add(
-        &table, state->grupo[0] == '\0' || details->is_subscription ? (trilha_text){0} : trilha_text_of(state->grupo));
+        &table, state->grupo[0] == '\0' || state->is_subscription ? (trilha_text){0} : trilha_text_of(state->grupo));
     trilha_cli_table_add(&table, trilha_text_of(state->tipo));
-    trilha_cli_table_add_if(&table, !details->is_subscription, state->last_sequence);
+    trilha_cli_table_add_if(&table, !state->is_subscription, state->last_sequence);
     trilha_cli_table_add_if(&table, state->lag_events >= 0, state->lag_events);
     trilha_cli_table_add_if(&table, state->lag_seconds >= 0, state->lag_seconds);
     any_held = any_held || strcmp(state->state, "held") == 0;
     trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, state_words(state->state))));
     trilha_cli_table_add(&table, trilha_text_of(state->holder));
-    trilha_cli_table_add_if(&table, details->running_sequence != 0, details->running_seconds);
-    if (any_concurrent) add_concurrency(&table, details);
+    trilha_cli_table_add_if(&table, state->running_sequence != 0, state->running_seconds);
+    if (any_concurrent) add_concurrency(&table, state);
   }
   trilha_cli_table_print(cli, &table);
   trilha_cli_table_done(&table);
@@ -126,8 +125,9 @@ static void states_table(trilha_cli *cli, const trilha_consumer_states *states) 
   if (any_held) trilha_cli_hint(cli, SAY_CONSUMERS_HELD);
   const char *hinted = "";
   for (size_t i = 0; i < states->count; i++) {
-    if (!trilha_consumer_details_at(states, i)->needs_repair || strcmp(hinted, states->items[i].colonia) == 0) continue;
-    hinted = states->items[i].colonia;
+    const trilha_consumer_state *state = &states->items[i];
+    if (!state->needs_repair || strcmp(hinted, state->colonia) == 0) continue;
+    hinted = state->colonia;
     trilha_cli_hint(cli, SAY_CURSORS_NEED_REPAIR, hinted);
   }
 }

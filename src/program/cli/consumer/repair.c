@@ -53,11 +53,10 @@ static trilha_status repair(trilha_cli *cli, trilha *handle, const request *r, c
   size_t matched = 0, moved = 0;
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *state = &states->items[i];
-    const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
-    if (details->is_subscription || (r->tipo.data != NULL && !trilha_text_is(r->tipo, state->tipo))) continue;
+    if (state->is_subscription || (r->tipo.data != NULL && !trilha_text_is(r->tipo, state->tipo))) continue;
     matched++;
-    if (!details->needs_repair && !(r->tipo.data != NULL && r->has_after)) continue;
-    const int64_t after = r->has_after ? r->after : details->resume_after;
+    if (!state->needs_repair && !(r->tipo.data != NULL && r->has_after)) continue;
+    const int64_t after = r->has_after ? r->after : state->resume_after;
     trilha_status status = r->dry_run ? TRILHA_OK
                                       : trilha_consumer_set_cursor(handle, r->colonia, trilha_text_of(state->tipo),
                                                                    after, (trilha_text){0}, r->reason, error);

@@ -45,5 +45,7 @@ trilha_status trilha_cli_open_with_telemetry(const trilha_options *options, cons
                             .timeout_ms = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_TIMEOUT_MS),
                             .queue_max = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_QUEUE_MAX),
                             .flush_ms = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_FLUSH_MS)};
-  return trilha_open_with_otel(&all, lookup, &config, ret_handle, error);
+  all.lookup = lookup;
+  all.lookup_user = &config;
+  return trilha_open(&all, ret_handle, error);
 }

@@ -55,8 +55,7 @@ void trilha_cli_overview_kafka(const trilha_cli_overview *o) {
   if (states == NULL) return;
   partition *partitions = states->count == 0 ? NULL : calloc(states->count, sizeof *partitions);
   if (partitions != NULL) {
-    for (size_t i = 0; i < states->count; i++)
-      partitions[i] = (partition){&states->items[i], trilha_kafka_health_at(states, i)};
+    for (size_t i = 0; i < states->count; i++) partitions[i] = (partition){&states->items[i], states->items[i].kafka};
     qsort(partitions, states->count, sizeof *partitions, worst_first);
     show(o, partitions, states->count);
   }

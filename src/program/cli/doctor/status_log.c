@@ -45,11 +45,11 @@ static size_t gather(const trilha_consumer_states *cursors, const trilha_consume
   for (size_t i = 0; i < cursors->count; i++) {
     const trilha_consumer_state *cursor = newest_state(&cursors->items[i], partitions);
     colony *c = find_or_add(colonies, &count, cursor->colonia);
-    bool broken = trilha_consumer_details_at(cursors, i)->needs_repair;
+    bool broken = cursors->items[i].needs_repair;
     int64_t lag_seconds = cursor->lag_events > 0 ? cursor->lag_seconds : -1;
     if (c->state == NULL || broken || (!c->needs_repair && lag_seconds > c->lag_seconds)) c->state = cursor->state;
     c->needs_repair |= broken;
-    c->is_retrying |= trilha_consumer_details_at(cursors, i)->retry_failures != 0;
+    c->is_retrying |= cursors->items[i].retry_failures != 0;
     if (c->is_retrying && !c->needs_repair) c->state = "retrying";
     if (cursor->lag_events > 0) c->lag_events += cursor->lag_events;
     if (lag_seconds > c->lag_seconds) c->lag_seconds = lag_seconds;

@@ -97,7 +97,7 @@ static int run_lag(trilha_cli *cli, const trilha_cli_args *args) {
   r.table.right[9] = r.table.right[10] = true;
   const trilha_status status = trilha_kafka_partitions(handle, trilha_cli_text(args, "colony"), 0, &states, &error);
   for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) {
-    const trilha_kafka_health *health = trilha_kafka_health_at(states, i);
+    const trilha_kafka_health *health = states->items[i].kafka;
     put_partition(&r, &states->items[i], health);
     if (stale == NULL) stale = health->check_error;
   }

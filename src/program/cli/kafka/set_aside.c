@@ -28,7 +28,7 @@ static int list(trilha_cli *cli, trilha *handle, const trilha_kafka_set_aside_fi
   trilha_cli_rows r;
   trilha_cli_rows_begin(&r, cli, headings, sizeof headings / sizeof *headings);
   r.table.right[2] = r.table.right[3] = r.table.firm[4] = true;
-  const trilha_status status = trilha_kafka_set_aside_find(handle, filter, limit, put_record, &r, &error);
+  const trilha_status status = trilha_kafka_set_aside_list(handle, filter, limit, put_record, &r, &error);
   trilha_cli_rows_end(&r, status, (trilha_cli_words){"no record was set aside", "nenhum registro foi posto de lado"});
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
 }

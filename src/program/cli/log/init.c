@@ -6,6 +6,7 @@
 #include "cli/core/sqlite_warning.h"
 #include "cli/log/scripts.h"
 #include "cli/log/starter.h"
+#include "trilha/setup.h"
 
 static const struct {
   const char *what;
@@ -49,8 +50,9 @@ static bool is_postgres(const char *url) {
 static int print_sql(trilha_cli *cli) {
   char *sql = NULL;
   trilha_error error = {0};
-  const char *kind = is_postgres(cli->store_url) ? "postgresql" : "sqlite";
-  if (trilha_migrations_sql(kind, &sql, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
+  const trilha_script_options options = {.store_url = is_postgres(cli->store_url) ? "postgresql:" : "sqlite:",
+                                         .set_wal = true};
+  if (trilha_migration_script(&options, &sql, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
   trilha_cli_puts(&cli->out, sql);
   trilha_free(sql);
   return TRILHA_EXIT_OK;

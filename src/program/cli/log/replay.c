@@ -58,9 +58,9 @@ static int stream(trilha_cli *cli, trilha_text colony, trilha *handle, const tri
   trilha_cli_interrupt_install();
   trilha_cli_progress_begin(cli);
   if (options->follow) cli->progress.wanted = false;
-  trilha_status status = colony.data != NULL
-                             ? trilha_replay_stream_as(handle, colony, options, on_event, &f, &cursor, &error)
-                             : trilha_replay_stream(handle, options, on_event, &f, &cursor, &error);
+  trilha_stream_options own = *options;
+  own.colonia = colony;
+  const trilha_status status = trilha_replay_stream(handle, &own, on_event, &f, &cursor, &error);
   return settle(cli, &f, status, cursor, &error);
 }
 

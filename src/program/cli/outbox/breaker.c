@@ -151,8 +151,8 @@ static trilha_status probe(trilha_cli *cli, const trilha_cli_args *args, trilha_
   trilha_text destination = trilha_cli_text(args, "destination");
   bool asked = false;
   char name[256];
-  trilha_status status = trilha_outbox_probe_as(outbox, destination, trilha_cli_user(name, sizeof name),
-                                                trilha_cli_text(args, "reason"), &asked, error);
+  trilha_status status = trilha_outbox_probe(outbox, destination, trilha_cli_user(name, sizeof name),
+                                             trilha_cli_text(args, "reason"), &asked, error);
   if (status != TRILHA_OK) return status;
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_probe, destination, asked);

@@ -42,9 +42,9 @@ static int print_sql(trilha_cli *cli, const trilha_cli_args *args) {
   bool postgres =
       cli->store_url != NULL && (strncmp(cli->store_url, "postgres", 8) == 0 ||
                                  trilha_store_url_kind(trilha_text_of(cli->store_url)) == TRILHA_STORE_KIND_POSTGRES);
-  if (trilha_outbox_install_sql(postgres ? "postgresql" : "sqlite", trilha_cli_value(args, "schema"), &sql, &error) !=
-      TRILHA_OK)
-    return trilha_cli_fail(cli, &error);
+  const trilha_script_options options = {
+      .store_url = postgres ? "postgresql:" : "sqlite:", .schema = trilha_cli_value(args, "schema"), .outbox = true};
+  if (trilha_migration_script(&options, &sql, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
   trilha_cli_puts(&cli->out, sql);
   trilha_free(sql);
   return TRILHA_EXIT_OK;

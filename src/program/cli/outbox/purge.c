@@ -22,16 +22,15 @@
 
 /* The windows of the source (NULL: none), under what the command line says. */
 static int take_windows(trilha_cli *cli, const trilha_cli_args *args, const trilha_config_source *source,
-                        trilha_retention *r) {
-  trilha_purge_options *o = &r->purge;
-  *o = (trilha_purge_options){.messages_ms = -1, .inbox_ms = -1, .batch = trilha_cli_number(args, "batch", 0)};
+                        trilha_purge_options *r) {
+  *r = (trilha_purge_options){.messages_ms = -1, .inbox_ms = -1, .batch = trilha_cli_number(args, "batch", 0)};
   const struct {
     const char *name;
     int64_t *ms;
     int64_t least_ms; /* where the library reads 0 as "keep" */
   } ages[] = {
-      {"messages", &o->messages_ms, 0},      {"inbox", &o->inbox_ms, 0},       {"retry", &o->retry_ms, 0},
-      {"restore", &o->restore_ms, 0},        {"receipts", &r->receipts_ms, 1}, {"aggregates", &r->aggregates_ms, 1},
+      {"messages", &r->messages_ms, 0},      {"inbox", &r->inbox_ms, 0},       {"retry", &r->retry_ms, 0},
+      {"restore", &r->restore_ms, 0},        {"receipts", &r->receipts_ms, 1}, {"aggregates", &r->aggregates_ms, 1},
       {"inbox-marks", &r->inbox_marks_ms, 1}};
   if (source != NULL) {
     trilha_source_purge(source, r);
@@ -88,18 +87,18 @@ static void put_part(purging *p, const trilha_config_source *source, const char 
   trilha_cli_put_members(r->cli, &json);
 }
 
-static int64_t rows_of(const trilha_retention_result *r) {
-  return r->purged.messages.rows + r->purged.inbox.rows + r->receipts.rows + r->aggregates.rows + r->inbox_marks.rows;
+static int64_t rows_of(const trilha_purged *r) {
+  return r->messages.rows + r->inbox.rows + r->receipts.rows + r->aggregates.rows + r->inbox_marks.rows;
 }
 
-static void put_result(purging *p, const trilha_config_source *source, const trilha_retention *r,
-                       const trilha_retention_result *result) {
-  if (r->purge.messages_ms >= 0) put_part(p, source, "messages", &result->purged.messages, -1);
-  if (r->purge.inbox_ms >= 0) put_part(p, source, "inbox", &result->purged.inbox, r->purge.inbox_ms);
+static void put_result(purging *p, const trilha_config_source *source, const trilha_purge_options *r,
+                       const trilha_purged *result) {
+  if (r->messages_ms >= 0) put_part(p, source, "messages", &result->messages, -1);
+  if (r->inbox_ms >= 0) put_part(p, source, "inbox", &result->inbox, r->inbox_ms);
   if (r->receipts_ms > 0) put_part(p, source, "receipts", &result->receipts, -1);
   if (r->aggregates_ms > 0) put_part(p, source, "aggregates", &result->aggregates, -1);
   if (r->inbox_marks_ms > 0) put_part(p, source, "inbox-marks", &result->inbox_marks, r->inbox_marks_ms);
-  if (r->purge.inbox_ms >= 0 && r->purge.inbox_ms < p->inbox_ms) p->inbox_ms = r->purge.inbox_ms;
+  if (r->inbox_ms >= 0 && r->inbox_ms < p->inbox_ms) p->inbox_ms = r->inbox_ms;
   if (r->inbox_marks_ms > 0 && r->inbox_marks_ms < p->inbox_marks_ms) p->inbox_marks_ms = r->inbox_marks_ms;
 }
 
@@ -114,7 +113,7 @@ static void report_recognised(const purging *p) {
   trilha_cli_hint(p->cli, SAY_MARKS, since);
 }
 
-static bool show_progress(void *user, const trilha_retention_result *so_far) {
+static bool show_progress(void *user, const trilha_purged *so_far) {
   purging *p = user;
   trilha_cli_progress_show(p->cli, p->gone_before + rows_of(so_far), (trilha_cli_words){SAY_PURGE_ROWS});
   return !*trilha_cli_interrupted();
@@ -123,14 +122,14 @@ static bool show_progress(void *user, const trilha_retention_result *so_far) {
 /* --- one outbox after the other ------------------------------------------------------------------------------------
  */
 
-static bool stop_at_once(void *user, const trilha_retention_result *so_far) {
+static bool stop_at_once(void *user, const trilha_purged *so_far) {
   return false;
 }
 
 /* Plans one batch, which checks the periods, the connection, the schema and the role. */
 static int check_source(purging *p, const trilha_config_source *source) {
-  trilha_retention r = {0};
-  trilha_retention_result result = {0};
+  trilha_purge_options r = {0};
+  trilha_purged result = {0};
   trilha_restore_state state = {0};
   trilha_outbox_options where = trilha_cli_outbox_options(p->cli, p->args);
   trilha_outbox *outbox = NULL;
@@ -138,11 +137,11 @@ static int check_source(purging *p, const trilha_config_source *source) {
   trilha_error error = {0};
   const int taken = take_windows(p->cli, p->args, source, &r);
   if (taken != TRILHA_EXIT_OK) return taken;
-  r.purge.dry_run = true;
+  r.dry_run = true;
   where.url = source->store.data;
   where.schema = source->schema.data;
   trilha_status status = trilha_outbox_open(&where, &outbox, &error);
-  if (status == TRILHA_OK) status = trilha_retention_apply(outbox, &r, stop_at_once, NULL, &result, &error);
+  if (status == TRILHA_OK) status = trilha_outbox_purge(outbox, &r, stop_at_once, NULL, &result, &error);
   if (status == TRILHA_OK) status = trilha_restore_of_outbox(outbox, &restore, &error);
   if (status == TRILHA_OK && rows_of(&result) > 0) status = trilha_restore_status(restore, &state, &error);
   if (status == TRILHA_OK && state.in_progress)
@@ -158,20 +157,20 @@ static int check_source(purging *p, const trilha_config_source *source) {
 /* After a failure too what was purged by then is gone, and is told. */
 static int purge_one(purging *p, const trilha_config_source *source) {
   char name[256];
-  trilha_retention r = {0};
+  trilha_purge_options r = {0};
   trilha_outbox_options where = trilha_cli_outbox_options(p->cli, p->args);
   trilha_outbox *outbox = NULL;
-  trilha_retention_result result = {0};
+  trilha_purged result = {0};
   trilha_error error = {0};
   int taken = take_windows(p->cli, p->args, source, &r);
   if (taken != TRILHA_EXIT_OK) return taken;
-  r.purge.dry_run = p->dry_run;
-  r.purge.user = trilha_cli_user(name, sizeof name);
-  r.purge.reason = trilha_cli_text(p->args, "reason");
+  r.dry_run = p->dry_run;
+  r.user = trilha_cli_user(name, sizeof name);
+  r.reason = trilha_cli_text(p->args, "reason");
   if (source != NULL) where.url = source->store.data;
   if (source != NULL) where.schema = source->schema.data;
   trilha_status status = trilha_outbox_open(&where, &outbox, &error);
-  if (status == TRILHA_OK) status = trilha_retention_apply(outbox, &r, show_progress, p, &result, &error);
+  if (status == TRILHA_OK) status = trilha_outbox_purge(outbox, &r, show_progress, p, &result, &error);
   trilha_cli_progress_hide(p->cli);
   trilha_outbox_close(outbox);
   p->gone_before += rows_of(&result);

@@ -13,7 +13,6 @@
 
 typedef struct consumer {
   trilha_consumer_options options;
-  trilha_handler_options more;
   _Atomic(trilha_consumer *) running;
   trilha_cli_programs programs;
   trilha_cli cli; /* in the service its own, because the handler may print a warning */
@@ -66,15 +65,15 @@ static trilha_status read_entry(consumer *c, const trilha_config_consumer *entry
                                          .from = entry->from_start ? TRILHA_FROM_START : TRILHA_FROM_NOW,
                                          .from_sequence = entry->from_sequence,
                                          .lease_ms = (unsigned)entry->lease_ms,
-                                         .batch_max = (unsigned)entry->batch};
+                                         .batch_max = (unsigned)entry->batch,
+                                         .retry_attempts = (unsigned)entry->retry_attempts,
+                                         .retry_delay_ms = (unsigned)entry->retry_delay_ms,
+                                         .retry_max_delay_ms = (unsigned)entry->retry_max_delay_ms,
+                                         .concurrency = (unsigned)entry->concurrency,
+                                         .window = (unsigned)entry->window,
+                                         .order_by = trilha_text_of(entry->order_by),
+                                         .own_timeout_ms = (uint64_t)entry->timeout_ms};
   if (entry->from_sequence != 0) c->options.from = TRILHA_FROM_SEQUENCE;
-  c->more = (trilha_handler_options){.retry_attempts = (unsigned)entry->retry_attempts,
-                                     .retry_delay_ms = (unsigned)entry->retry_delay_ms,
-                                     .retry_max_delay_ms = (unsigned)entry->retry_max_delay_ms,
-                                     .concurrency = (unsigned)entry->concurrency,
-                                     .window = (unsigned)entry->window,
-                                     .order_by = trilha_text_of(entry->order_by),
-                                     .own_timeout_ms = (uint64_t)entry->timeout_ms};
   return TRILHA_OK;
 }
 
@@ -91,8 +90,8 @@ static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
   c->exec.give_up = give_up;
   c->exec.give_up_user = c;
   if (status == TRILHA_OK)
-    status =
-        trilha_cli_programs_init(&c->programs, &c->exec, c->more.concurrency == 0 ? 1 : c->more.concurrency, error);
+    status = trilha_cli_programs_init(&c->programs, &c->exec, c->options.concurrency == 0 ? 1 : c->options.concurrency,
+                                      error);
   return status == TRILHA_OK ? trilha_cli_exec_find(entry->command[0], error) : status;
 }
 
@@ -121,7 +120,7 @@ static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
   trilha_status status = trilha_part_open_log(part, error);
   if (status == TRILHA_OK && entry->require_full)
     status = trilha_require_full_payload(part->log, c->options.colonia, (trilha_text){0}, error);
-  if (status == TRILHA_OK) status = trilha_consumer_new_with(part->log, &c->options, &c->more, &running, error);
+  if (status == TRILHA_OK) status = trilha_consumer_new(part->log, &c->options, &running, error);
   if (status != TRILHA_OK) return status;
   atomic_store(&c->running, running);
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_consumer() may have found nothing to stop */

@@ -21,19 +21,20 @@ static trilha_status check_retention(trilha_part *part, trilha_error *error) {
   return trilha_source_check_retention(part->spec.source, error);
 }
 
-static bool goes_on(void *user, const trilha_retention_result *so_far) {
+static bool goes_on(void *user, const trilha_purged *so_far) {
   return !trilha_part_step(user);
 }
 
 static trilha_status run_purge(trilha_part *part, trilha_error *error) {
   const trilha_outbox_options where = trilha_part_outbox(part);
-  trilha_retention retention = {.purge = {.user = trilha_text_of(part->user), .reason = TRILHA_TEXT("scheduled purge")},
-                                .interval_ms = part->spec.interval_ms};
+  trilha_purge_options retention = {.user = trilha_text_of(part->user),
+                                    .reason = TRILHA_TEXT("scheduled purge"),
+                                    .interval_ms = part->spec.interval_ms};
   trilha_outbox *outbox = NULL;
-  trilha_retention_result r = {0};
+  trilha_purged r = {0};
   trilha_source_purge(part->spec.source, &retention);
   trilha_status status = trilha_outbox_open(&where, &outbox, error);
-  if (status == TRILHA_OK) status = trilha_retention_apply(outbox, &retention, goes_on, part, &r, error);
+  if (status == TRILHA_OK) status = trilha_outbox_purge(outbox, &retention, goes_on, part, &r, error);
   trilha_outbox_close(outbox);
   trilha_fields fields = {0};
   if (trilha_view_purged_fields(&fields, &r))

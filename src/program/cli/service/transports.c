@@ -36,8 +36,13 @@ static trilha_status read_secrets(bool of_flags, const trilha_config_node *node,
                           of_flags ? "--secret-file" : "the setting");
 }
 
-static trilha_webhook_settings settings_of(const trilha_config_node *node, unsigned statuses[STATUSES_MAX]) {
-  trilha_webhook_settings settings = {
+static trilha_webhook_options options_of(const trilha_config_node *node, const char **secrets,
+                                         unsigned statuses[STATUSES_MAX]) {
+  trilha_webhook_options options = {
+      .url = trilha_node_text(node, "url"),
+      .secrets = secrets,
+      .authorization = trilha_node_text(node, "authorization"),
+      .ca_file = trilha_node_text(node, "ca_file"),
       .proxy = trilha_node_text(node, "proxy"),
       .proxy_ca_file = trilha_node_text(node, "proxy_ca_file"),
       .proxy_resolves = trilha_node_flag(node, "proxy_resolves"),
@@ -45,20 +50,12 @@ static trilha_webhook_settings settings_of(const trilha_config_node *node, unsig
       .client_certificate_file = trilha_node_text(node, "client_certificate"),
       .client_key_file = trilha_node_text(node, "client_key"),
       .permanent_statuses = trilha_node_member(node, "permanent_statuses") == NULL ? NULL : statuses};
-  settings.headers = trilha_node_words(node, "headers", &settings.header_count);
-  const char *const *words = trilha_node_words(node, "permanent_statuses", NULL);
-  for (; *words != NULL && settings.permanent_status_count < STATUSES_MAX; words++)
-    statuses[settings.permanent_status_count++] = (unsigned)strtoul(*words, NULL, 10);
-  return settings;
-}
-
-static trilha_webhook_options options_of(const trilha_config_node *node, const char **secrets) {
-  trilha_webhook_options options = {.url = trilha_node_text(node, "url"),
-                                    .secrets = secrets,
-                                    .authorization = trilha_node_text(node, "authorization"),
-                                    .ca_file = trilha_node_text(node, "ca_file")};
   options.allow_networks = trilha_node_words(node, "allow_networks", &options.allow_network_count);
   if (trilha_node_flag(node, "structured")) options.mapper.map = trilha_map_cloudevents_structured;
+  options.headers = trilha_node_words(node, "headers", &options.header_count);
+  const char *const *words = trilha_node_words(node, "permanent_statuses", NULL);
+  for (; *words != NULL && options.permanent_status_count < STATUSES_MAX; words++)
+    statuses[options.permanent_status_count++] = (unsigned)strtoul(*words, NULL, 10);
   return options;
 }
 
@@ -88,19 +85,18 @@ static trilha_status open_webhook(const trilha_part *part, const trilha_config_n
                                   void **ret_state, trilha_error *error) {
   const char *secrets[TRILHA_WEBHOOK_SECRETS_MAX + 1];
   unsigned statuses[STATUSES_MAX];
-  trilha_webhook_settings settings = settings_of(node, statuses);
-  if (settings.proxy == NULL) {
+  trilha_webhook_options options = options_of(node, secrets, statuses);
+  if (options.proxy == NULL) {
     const trilha_proxy proxy = trilha_config_proxy(part->config, trilha_node_text(node, "url"));
-    settings.proxy = proxy.url;
-    if (settings.proxy_ca_file == NULL) settings.proxy_ca_file = proxy.ca_file;
+    options.proxy = proxy.url;
+    if (options.proxy_ca_file == NULL) options.proxy_ca_file = proxy.ca_file;
   }
-  trilha_webhook_options options = options_of(node, secrets);
   options.diagnostics = part->diagnostics;
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_webhook *webhook = NULL;
   warn_of_ignored_variables(part, node);
   trilha_status status = read_secrets(part->foreground != NULL, node, &text, secrets, &options.secret_count, error);
-  if (status == TRILHA_OK) status = trilha_webhook_new_with_settings(&options, &settings, &webhook, error);
+  if (status == TRILHA_OK) status = trilha_webhook_new(&options, &webhook, error);
   if (text.data != NULL) explicit_bzero(text.data, text.size);
   if (status == TRILHA_OK && part->foreground == NULL) status = trilha_webhook_check_address(webhook, error);
   if (status == TRILHA_OK) *transport = trilha_webhook_transport(webhook, transport->destination);
@@ -111,14 +107,13 @@ static trilha_status open_webhook(const trilha_part *part, const trilha_config_n
 trilha_status trilha_transport_check_webhook(const trilha_config_node *node, trilha_error *error) {
   const char *secrets[TRILHA_WEBHOOK_SECRETS_MAX + 1], *ca_file = trilha_node_text(node, "ca_file");
   unsigned statuses[STATUSES_MAX];
-  const trilha_webhook_settings settings = settings_of(node, statuses);
-  trilha_webhook_options options = options_of(node, secrets);
+  trilha_webhook_options options = options_of(node, secrets, statuses);
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_webhook *webhook = NULL;
   if (ca_file != NULL && access(ca_file, R_OK) != 0)
     return trilha_error_set_errno(error, TRILHA_IO, "FILE_OPEN", errno, "cannot read %s", ca_file);
   trilha_status status = read_secrets(false, node, &text, secrets, &options.secret_count, error);
-  if (status == TRILHA_OK) status = trilha_webhook_new_with_settings(&options, &settings, &webhook, error);
+  if (status == TRILHA_OK) status = trilha_webhook_new(&options, &webhook, error);
   if (text.data != NULL) explicit_bzero(text.data, text.size);
   trilha_webhook_free(webhook);
   return status;

@@ -109,7 +109,7 @@ static trilha_status open_for_ledger(void *part, trilha **ret_log, trilha_error 
 }
 
 /* Erasing a message takes the keyring. The log is opened only when it is needed, so delivery does not depend on it. */
-static trilha_status use_ledger(trilha_part *part, trilha_relay *relay, trilha_error *error) {
+static trilha_status find_ledger(trilha_part *part, trilha_relay_ledger *ret_ledger, trilha_error *error) {
   worker *w = part->state;
   const trilha_config *service = part->foreground == NULL ? part->config : NULL;
   const char *keyring = service == NULL ? part->cli->keyring : trilha_config_text(service, TRILHA_SETTING_KEYRING).data;
@@ -117,11 +117,11 @@ static trilha_status use_ledger(trilha_part *part, trilha_relay *relay, trilha_e
   const trilha_status status = trilha_buffer_check(&w->ledger, error);
   if (status != TRILHA_OK || (keyring == NULL && w->ledger.size == 0)) return status;
   /* Without the keyring it can only warn, so it has no reason to wait. */
-  const trilha_relay_ledger ledger = {.log = part->log,
+  *ret_ledger = (trilha_relay_ledger){.log = part->log,
                                       .open = open_for_ledger,
                                       .user = part,
                                       .erasure_ledger = keyring == NULL ? NULL : w->ledger.data};
-  return trilha_relay_use_ledger(relay, &ledger, error);
+  return TRILHA_OK;
 }
 
 static trilha_status run_worker(trilha_part *part, trilha_error *error) {
@@ -133,16 +133,15 @@ static trilha_status run_worker(trilha_part *part, trilha_error *error) {
                                   .transports = &w->transport,
                                   .transport_count = 1,
                                   .once = foreground != NULL && foreground->once,
-                                  .credential = destination->credential};
+                                  .credential = destination->credential,
+                                  .fall_back_to_login = destination->inherits_credential};
   trilha_source_relay(part->spec.source, &options);
   trilha_status status = check_and_connect(part, &options.outbox, error);
+  w->transport.max_in_flight = (unsigned)destination->max_in_flight;
+  if (status == TRILHA_OK) status = find_ledger(part, &options.ledger, error);
   if (status == TRILHA_OK) status = trilha_relay_new(&options, &relay, error);
   if (status != TRILHA_OK) return in_source(part, "creating the relay of", status, error);
   atomic_store(&w->relay, relay);
-  if (destination->inherits_credential) trilha_relay_fall_back_to_login(relay);
-  status = trilha_relay_set_max_in_flight(relay, w->transport.destination, (unsigned)destination->max_in_flight, error);
-  if (status == TRILHA_OK) status = use_ledger(part, relay, error);
-  if (status != TRILHA_OK) return status;
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_worker() may have found no relay */
   const bool in_restore = trilha_cli_log_restore(&options.outbox, part->spec.source->name.data);
   if (foreground != NULL && in_restore) foreground->held_by_restore = true;

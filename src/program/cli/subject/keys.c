@@ -78,7 +78,7 @@ static trilha_status rotate(trilha_cli *cli, const trilha_cli_args *args, trilha
                                            .progress = show_progress,
                                            .progress_user = &p};
   trilha_rotation rotation = {0};
-  trilha_status status = trilha_subject_keys_rotate_with(handle, &options, &rotation, error);
+  trilha_status status = trilha_subject_keys_rotate(handle, &options, &rotation, error);
   if (status != TRILHA_OK) return status;
   if (options.dry_run) trilha_cli_tell(cli, SAY_WOULD_ABANDON, (long long)rotation.abandoned);
   if (!options.dry_run && abandon) trilha_cli_tell(cli, SAY_ABANDONED, (long long)rotation.abandoned);

@@ -33,7 +33,7 @@ static trilha_status print_id(trilha_cli *cli, const trilha_cli_args *args, tril
   const trilha_subject_request request = {.subject = trilha_text_of(args->operands[0]),
                                           .tenant_id = trilha_cli_text(args, "tenant"),
                                           .kind = trilha_cli_text(args, "kind")};
-  trilha_status status = trilha_subject_id_of(handle, &request, id, error);
+  trilha_status status = trilha_subject_id(handle, &request, id, error);
   if (status == TRILHA_OK) trilha_cli_putf(&cli->out, "%s\n", id);
   return status;
 }

@@ -67,8 +67,9 @@ static trilha_status on_swept(void *user, const trilha_subject_record *r) {
 static trilha_status run_sweep(trilha_cli *cli, trilha *log, const trilha_subject_scope *scope,
                                bool expects_all_outboxes, trilha_error *error) {
   int64_t pending = 0;
-  const trilha_status status = expects_all_outboxes ? trilha_erasures_sweep_all(log, scope, &pending, error)
-                                                    : trilha_erasures_sweep(log, scope, false, &pending, error);
+  trilha_subject_scope own = *scope;
+  own.expects_all_outboxes = expects_all_outboxes;
+  const trilha_status status = trilha_erasures_sweep(log, &own, false, &pending, error);
   if (status == TRILHA_OK && pending != 0) trilha_cli_say(cli, SAY_SWEPT, (long long)pending);
   return status;
 }

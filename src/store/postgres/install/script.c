@@ -47,24 +47,3 @@ trilha_script_source trilha_postgres_script_source(bool outbox) {
       .commit = trilha_sql_postgres_transaction_commit,
       .add_part = add_part};
 }
-
-static trilha_status add_all(const char *outbox, trilha_buffer *out, trilha_error *err) {
-  const trilha_script_source source = trilha_postgres_script_source(outbox != NULL);
-  trilha_buffer_add_format(out, "%s;\n\n", source.begin);
-  for (size_t i = 0; i < source.count; i++) {
-    const trilha_script_part part = {
-        .schema = outbox, .migration = &source.migrations[i], .first = i == 0, .last = i + 1 == source.count};
-    add_part(out, &part);
-    trilha_buffer_add_char(out, '\n');
-  }
-  trilha_buffer_add_format(out, "%s;\n\n", source.commit);
-  return trilha_buffer_check(out, err);
-}
-
-trilha_status trilha_postgres_migrations_sql(trilha_buffer *out, trilha_error *err) {
-  return add_all(NULL, out, err);
-}
-
-trilha_status trilha_postgres_outbox_sql(const char *schema, trilha_buffer *out, trilha_error *err) {
-  return add_all(schema, out, err);
-}

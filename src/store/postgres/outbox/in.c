@@ -146,14 +146,6 @@ static trilha_status cancel(PGconn *pg, const char *schema, const char *sql, tri
 }
 
 trilha_status trilha_postgres_cancel_delayed(PGconn *pg, const char *schema, trilha_text tenant_id, trilha_text key,
-                                             bool *ret_cancelled, trilha_error *err) {
-  TRILHA_PG_RESULT_SCOPED *r = NULL;
-  const trilha_status status = cancel(pg, schema, trilha_sql_postgres_outbox_cancel_delayed, tenant_id, key, &r, err);
-  if (status == TRILHA_OK) *ret_cancelled = trilha_pg_get_bool(r, 0, 0);
-  return status;
-}
-
-trilha_status trilha_postgres_cancel_outcome(PGconn *pg, const char *schema, trilha_text tenant_id, trilha_text key,
                                              trilha_cancel_outcome *ret_outcome, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   const trilha_status status =

@@ -153,8 +153,8 @@ trilha_status trilha_sqlite_enqueue_delayed(sqlite3 *db, const char *schema, con
   return TRILHA_OK;
 }
 
-trilha_status trilha_sqlite_cancel_delayed(sqlite3 *db, const char *schema, trilha_text tenant_id, trilha_text key,
-                                           bool *ret_cancelled, trilha_error *err) {
+static trilha_status delete_delayed(sqlite3 *db, const char *schema, trilha_text tenant_id, trilha_text key,
+                                    bool *ret_cancelled, trilha_error *err) {
   trilha_sqlite_connection c = {.db = db};
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
   TRILHA_SQLITE_SCOPED *cancel = NULL;
@@ -171,13 +171,13 @@ trilha_status trilha_sqlite_cancel_delayed(sqlite3 *db, const char *schema, tril
   return status;
 }
 
-trilha_status trilha_sqlite_cancel_outcome(sqlite3 *db, const char *schema, trilha_text tenant_id, trilha_text key,
+trilha_status trilha_sqlite_cancel_delayed(sqlite3 *db, const char *schema, trilha_text tenant_id, trilha_text key,
                                            trilha_cancel_outcome *ret_outcome, trilha_error *err) {
   trilha_sqlite_connection c = {.db = db};
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
   TRILHA_SQLITE_SCOPED *find = NULL;
   bool cancelled = false, found = false;
-  trilha_status status = trilha_sqlite_cancel_delayed(db, schema, tenant_id, key, &cancelled, err);
+  trilha_status status = delete_delayed(db, schema, tenant_id, key, &cancelled, err);
   if (cancelled) *ret_outcome = TRILHA_CANCEL_CANCELLED;
   if (status != TRILHA_OK || cancelled) return status;
   trilha_sqlite_outbox_prefix(schema, prefix);

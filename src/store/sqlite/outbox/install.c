@@ -110,13 +110,3 @@ trilha_script_source trilha_sqlite_outbox_script_source(void) {
                                 .commit = trilha_sql_sqlite_commit,
                                 .add_part = add_part};
 }
-
-trilha_status trilha_sqlite_outbox_sql(const char *schema, trilha_buffer *out, trilha_error *err) {
-  print(out, trilha_sql_sqlite_begin_write, "");
-  for (int i = 0; i < MIGRATIONS; i++) {
-    const trilha_sql_migration *migration = &trilha_sql_sqlite_outbox_migrations[i];
-    add_part(out, &(trilha_script_part){.schema = schema, .migration = migration, .first = i == 0});
-  }
-  print(out, trilha_sql_sqlite_commit, "");
-  return trilha_buffer_check(out, err);
-}

@@ -10,8 +10,8 @@
 
 #include "base/clock.h"
 #include "outbox/producer.h"
-#include "trilha/async.h"
 #include "trilha/backup.h"
+#include "trilha/private/bindings.h"
 #include "trilha/relay.h"
 #include "trilha/subject.h"
 

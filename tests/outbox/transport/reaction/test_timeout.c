@@ -65,10 +65,12 @@ static void deliver(const trilha_fixture *f, trilha_producer *p, const trilha_tr
 }
 
 static trilha_timeout_counts counts_of(const trilha_reaction *reaction, const trilha_timed_transport *timed) {
-  trilha_timeout_counts counts = {0};
-  CHECKED(reaction != NULL ? trilha_reaction_timeouts(reaction, &counts, error)
-                           : trilha_timed_transport_timeouts(timed, &counts, error));
-  return counts;
+  trilha_reaction_counts counts = {0};
+  if (reaction != NULL)
+    trilha_reaction_counted(reaction, &counts);
+  else
+    CHECKED(trilha_timed_transport_timeouts(timed, &counts.timeouts, error));
+  return counts.timeouts;
 }
 
 static void a_reaction_past_its_limit_is_rolled_back_and_its_message_has_one_effect(void **state) {
@@ -76,14 +78,15 @@ static void a_reaction_past_its_limit_is_rolled_back_and_its_message_has_one_eff
   trilha_producer p = trilha_producer_open(f, true);
   scene s = {0};
   trilha_reaction *reaction = NULL;
-  const trilha_reaction_options options = {
-      .inbox = trilha_producer_options(f), .consumer = "estoque", .react = write_and_hang, .user = &s};
+  const trilha_reaction_options options = {.inbox = trilha_producer_options(f),
+                                           .consumer = "estoque",
+                                           .react = write_and_hang,
+                                           .user = &s,
+                                           .timeout_ms = LIMIT_MS};
   CHECKED(trilha_reaction_new(&options, &reaction, error));
-  CHECKED(trilha_reaction_set_timeout(reaction, LIMIT_MS, error));
   const trilha_transport transport = trilha_reaction_transport(reaction, TRILHA_TEXT("everything"));
   deliver(f, &p, &transport);
   assert_int_not_equal(counts_of(reaction, NULL).abandoned, 0);
-  REFUSED(trilha_reaction_set_timeout(reaction, 1, error), "REACTION_OPTIONS");
   s.released = true;
   WAIT_UNTIL(counts_of(reaction, NULL).abandoned == 0);
   assert_true(s.returned == 1 && s.intact == 1 && s.late_writes == 0);

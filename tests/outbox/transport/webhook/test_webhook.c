@@ -248,15 +248,11 @@ struct trilha_sending {
   trilha_send_result result;
 };
 
-void trilha_sending_set_breaker(trilha_sending *sending, unsigned failures, unsigned pause_ms) {}
-
 void trilha_sending_set_unreachable(trilha_sending *sending) {}
 
 void trilha_sending_hold_only_tenant(trilha_sending *sending) {
   sending->holds_only_tenant = true;
 }
-
-void trilha_sending_set_answer(trilha_sending *sending, int64_t status, int64_t duration_ms, trilha_text body) {}
 
 void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result *result) {
   pthread_mutex_lock(&take_sending->lock);
