@@ -61,9 +61,6 @@ internal static unsafe partial class Native
             delivery_bytes_max;
         public byte diagnostics;
         public int level;
-        public Text keys;
-        public nint lookup,
-            lookup_user;
         public byte explicit_begin;
     }
 
