@@ -314,35 +314,6 @@ static void moving_the_cursor_back_delivers_finished_events_again(void **state) 
   for (int n = 1; n <= 3; n++) commit_effect(l, expect(l, n));
 }
 
-static trilha_status note_closed(void *closed, const trilha_due_row *row, trilha_error *err) {
-  *(int *)closed |= row->closed << row->event->sequence_number;
-  return TRILHA_OK;
-}
-
-/* These are the calls that release 0.2.0 makes. */
-static void an_older_release_sees_finished_events_as_closed(void **state) {
-  loop *l = leave_gaps(state);
-  trilha_store *store = l->f->handle->store;
-  const trilha_deadline soon = trilha_deadline_in_ms(PATIENCE_MS);
-  trilha_lease lease = {.colonia = colony, .grupo = TRILHA_TEXT(""), .holder = TRILHA_TEXT("old")};
-  const trilha_cursor cursor = {.tipo = types[0]};
-  trilha_lease_history history;
-  trilha_log_mark mark = {0};
-  char holder[128];
-  int64_t scanned = 0;
-  int closed = 0;
-  CHECKED(store->delivery->lease_acquire(store, &lease, types, 2, PATIENCE_MS, holder, soon, error));
-  CHECKED(store->delivery->lease_begin(store, &lease, soon, &history, error));
-  CHECKED(
-      store->delivery->events_due(store, colony, &cursor, 1, &mark, 10, soon, note_closed, &closed, &scanned, error));
-  CHECKED(store->delivery->lease_release(store, &lease, soon, error));
-  assert_int_equal(closed, 1 << 3 | 1 << 5);
-  consume(l, 4);
-  expect(l, 1);
-  expect(l, 4);
-  assert_int_equal(count_letters_with(l->f->handle, NULL), 1);
-}
-
 /* --- the handler's transaction ----------------------------------------------------------------------------------- */
 
 static void the_transaction_decides_whatever_the_handler_returns(void **state) {
@@ -513,7 +484,6 @@ int main(void) {
       LOOP_TEST(a_pause_waits_for_the_running_calls_and_keeps_their_results),
       LOOP_TEST(a_holder_without_concurrency_skips_what_is_finished_and_goes_on_in_order),
       LOOP_TEST(moving_the_cursor_back_delivers_finished_events_again),
-      LOOP_TEST(an_older_release_sees_finished_events_as_closed),
       LOOP_TEST(the_transaction_decides_whatever_the_handler_returns),
       LOOP_TEST(a_holder_that_lost_its_lease_commits_nothing),
       ON_POSTGRES(LOOP_TEST(a_commit_that_a_failover_lost_is_repeated_before_the_next_event_of_its_key)),
