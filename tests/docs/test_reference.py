@@ -44,15 +44,29 @@ def test_a_new_entry_fails_the_check_until_the_pages_are_refreshed():
         schema.write_text(schema.read_text(encoding="utf-8").replace('"properties": {', '"properties": {' + setting, 1), encoding="utf-8")
         done = reference(root, "--check")
         assert done.returncode == 1, done
-        assert set(re.findall(r"(\w+) is missing", done.stdout)) == {"SAMPLE_TOO_LONG", "trilha_sample", "outbox_sample", "sample_ms"}, done
+        assert set(re.findall(r"(\w+) is missing", done.stdout)) == {"SAMPLE_TOO_LONG", "trilha_sample", "sample_ms"}, done
+        assert "sql-api.md is out of date" in done.stdout, done
 
         assert reference(root).returncode == 0
         assert reference(root, "--check").returncode == 0
         assert "| `trilha_sample` | Takes a sample. |" in (root / "docs/reference/c-api.md").read_text(encoding="utf-8")
+        assert "`outbox_sample`" in (root / "docs/reference/sql-api.md").read_text(encoding="utf-8").partition("## Internal routines")[2]
 
         append(root / "src/foundation/base/error.c", 'const char *code = "SAMPLE_UNEXPLAINED";\n')
         done = reference(root)
         assert done.returncode == 1 and "SAMPLE_UNEXPLAINED needs a description" in done.stdout, done
+
+
+def test_no_guide_or_example_calls_an_internal_sql_routine():
+    internal = (ROOT / "docs/reference/sql-api.md").read_text(encoding="utf-8").partition("## Internal routines")[2]
+    names = set(re.findall(r"`(?:core\.)?(\w+)`", internal))
+    pages = [*ROOT.glob("*.md"), *(path for path in ROOT.glob("docs/**/*.md") if path.parent.name != "adr")]
+    examples = [path for path in ROOT.glob("examples/**/*.*") if path.suffix in (".md", ".sql", ".c", ".py", ".js", ".ts", ".cs")
+                and "node_modules" not in path.parts]
+    calls = {(name, str(path.relative_to(ROOT))) for path in [*pages, *examples] if path.is_file() and path.name != "CHANGELOG.md"
+             for name in re.findall(r"(?:\bcore\.|\.(?=outbox_|inbox_))(\w+)\(", path.read_text(encoding="utf-8"))}
+    assert len(names) > 100 and "outbox_enqueue" in dict(calls)
+    assert not (found := sorted(call for call in calls if call[0] in names)), found
 
 
 def test_each_settings_variable_is_named_as_the_configuration_page_says():

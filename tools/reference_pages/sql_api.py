@@ -1,4 +1,4 @@
-"""The routines that the PostgreSQL migrations create, with the duties that may call them."""
+"""The PostgreSQL functions for applications, with the duties that may call them, and the names of all other routines."""
 import pathlib
 import re
 import textwrap
@@ -6,11 +6,14 @@ import textwrap
 from .page import Page, first_sentence, table
 
 ROUTINE = re.compile(r"((?:^--.*\n)*)^CREATE (?:OR REPLACE )?(?:FUNCTION|PROCEDURE) (?:\{\{p\}\}|core\.)(\w+)(\((?s:.*?))\s+(?:LANGUAGE|AS \$)", re.M)
-# An outbox function with one of these duties is meant for applications. Any other routine is described by adding a row for it.
-APPLICATION_DUTIES = {"producer", "consumer", "operator"}
-# The duties that programs call functions with. Those of the others are mostly called through commands, so only the schema snapshots have their signatures.
-SIGNATURE_DUTIES = {"producer", "consumer", "colony", "owner"}
-DUTY_ORDER = ["producer", "consumer", "colony", "owner", "reader", "operator", "relay", "writer"]
+# What applications may call, in the page's order. Each keeps its arguments and results from release to release. Every other routine is internal.
+PUBLIC = {
+    "outbox": ["outbox_enqueue", "outbox_enqueue_delayed", "outbox_cancel_delayed", "inbox_accept", "inbox_accept_ordered", "inbox_finish",
+               "outbox_audit_write", "outbox_tenant_audit_write", "outbox_require_standby", "outbox_route_add", "outbox_route_remove",
+               "outbox_grant", "outbox_revoke", "outbox_reset"],
+    "core": ["audit_write", "tenant_audit_write", "require_standby", "delivery_confirm", "cursors_advance", "events_with_ids",
+             "trilha_grant", "trilha_revoke"],
+}
 
 
 def duties(folder: pathlib.Path) -> dict[str, list[str]]:
@@ -34,19 +37,16 @@ def fill(root: pathlib.Path, page: Page) -> None:
     signatures, internal = [], []
     for part, folder, prefix in (("outbox", "outbox", ""), ("core", "migrations", "core.")):
         defined = definitions(root / "sql/postgres" / folder)
-        groups: dict[tuple[str, ...], list[list[str]]] = {}
-        others = []
-        for name, holders in sorted(duties(root / "sql/postgres/rights" / part).items()):
-            if prefix + name not in page.rows and not (part == "outbox" and APPLICATION_DUTIES.intersection(holders)):
-                others.append(f"`{prefix}{name}`")
-                continue
+        holders = duties(root / "sql/postgres/rights" / part)
+        if missing := [name for name in PUBLIC[part] if name not in holders or name not in defined]:
+            raise SystemExit(f"applications call {', '.join(missing)}, which the migrations or the rights manifests lack")
+        rows = []
+        for name in PUBLIC[part]:
             signature, comment = defined[name]
-            allowed = tuple(sorted(holders or ["owner"], key=DUTY_ORDER.index))
-            groups.setdefault(allowed, []).append([f"`{prefix}{name}`", *page.described(prefix + name, [first_sentence(comment)])])
-            if SIGNATURE_DUTIES.intersection(allowed):
-                signatures.append(textwrap.fill(prefix + name + signature, 120, subsequent_indent="    "))
-        page.replace(part, "\n".join(table([f"function for {' or '.join(allowed)}", "purpose"], groups[allowed])
-                                     for allowed in sorted(groups, key=lambda allowed: [DUTY_ORDER.index(duty) for duty in allowed])))
+            rows.append([f"`{prefix}{name}`", ", ".join(holders[name]) or "the owner", *page.described(prefix + name, [first_sentence(comment)])])
+            signatures.append(textwrap.fill(prefix + name + signature, 120, subsequent_indent="    "))
+        page.replace(part, table(["function", "duties", "purpose"], rows))
+        others = [f"`{prefix}{name}`" for name in sorted(holders) if name not in PUBLIC[part]]
         internal.append(textwrap.fill(", ".join(others) + ".", 150) + "\n")
     page.replace("signatures", "```text\n" + "\n".join(signatures) + "\n```\n")
     page.replace("internal", "\n".join(internal))
