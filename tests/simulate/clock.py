@@ -24,14 +24,11 @@ def end_backoffs(world):
     change(world, f"UPDATE {{outbox}}outbox_lane SET due_us = {NOW_US} WHERE state = 'R' AND due_us > {NOW_US}",
            "UPDATE {outbox}outbox_lane SET due_at = now() WHERE "
            + unlocked_lanes("state = 'R' AND (failed_at IS NOT NULL OR attempts > 0) AND due_at BETWEEN now() AND now() + interval '1 hour'"), OUTBOXES)
-    if world.has("0.2.0"):
-        change(world, f"UPDATE {{outbox}}outbox_breaker SET probe_us = {NOW_US}, version = version + 1 WHERE probe_us > {NOW_US}",
-               "UPDATE {outbox}outbox_breaker SET probe_at = now(), version = version + 1 WHERE probe_at > now()", OUTBOXES)
-    if world.has("0.4.0"):
-        change_outboxes(world, failure_times.end_tenant_pauses(world.store.kind == "sqlite"))
-    if world.has("0.6.0"):
-        change(world, "UPDATE {outbox}outbox_destination SET crash_pause_until_us = NULL WHERE crash_pause_until_us IS NOT NULL",
-               "UPDATE {outbox}outbox_breaker SET crash_pause_until = NULL WHERE crash_pause_until IS NOT NULL", OUTBOXES)
+    change(world, f"UPDATE {{outbox}}outbox_breaker SET probe_us = {NOW_US}, version = version + 1 WHERE probe_us > {NOW_US}",
+           "UPDATE {outbox}outbox_breaker SET probe_at = now(), version = version + 1 WHERE probe_at > now()", OUTBOXES)
+    change_outboxes(world, failure_times.end_tenant_pauses(world.store.kind == "sqlite"))
+    change(world, "UPDATE {outbox}outbox_destination SET crash_pause_until_us = NULL WHERE crash_pause_until_us IS NOT NULL",
+           "UPDATE {outbox}outbox_breaker SET crash_pause_until = NULL WHERE crash_pause_until IS NOT NULL", OUTBOXES)
 
 
 def age_failures(world, hours):
@@ -58,9 +55,8 @@ def end_leases(world):
            "UPDATE {outbox}outbox_worker SET seen_at = seen_at - interval '10 min', expected_by = expected_by - interval '10 min'", OUTBOXES)
     for table in ("consumer_lease", "dead_letter_lease"):
         change(world, f"UPDATE {{core}}{table} SET boot_us = 0", f"UPDATE {{core}}{table} SET expires_at = now() WHERE expires_at > now()")
-    if world.has("0.3.0"):
-        change(world, "UPDATE {core}service_instance SET seen_us = seen_us - 60000000",
-               "UPDATE {core}service_instance SET seen_at = seen_at - interval '1 min'")
+    change(world, "UPDATE {core}service_instance SET seen_us = seen_us - 60000000",
+           "UPDATE {core}service_instance SET seen_at = seen_at - interval '1 min'")
 
 
 def pass_days(world, days):

@@ -18,7 +18,7 @@ def check_dead_lane(world, lane):
     if destination == WEBHOOK:
         check_failures(world, item, lane)
     else:
-        is_refused = destination == LOG and (log_may_refuse(world, item) or met_an_old_worker(world, item, lane))
+        is_refused = destination == LOG and log_may_refuse(world, item)
         is_explained = item.failures.count(CRASH) >= world.attempts or is_refused
         require(is_explained, 8, f"a message is dead, and {destination} had no reason to fail it", (item, lane))
 
@@ -26,9 +26,9 @@ def check_dead_lane(world, lane):
 def check_failures(world, item, lane):
     detail = item, item.failures, lane
     require(item.failures, 8, "a message is dead, and its receiver never failed it", detail)
-    if REFUSAL in item.failures or world.began_before("0.3.0"):  # earlier webhooks have no stored circuit breaker
+    if REFUSAL in item.failures:
         return
-    if world.setup.default_attempts and world.has("0.4.0") and not world.began_before("0.4.0"):
+    if world.setup.default_attempts:
         check_time_ran_out(world, item, detail)
     else:
         check_attempts_ran_out(world, item, detail)
@@ -55,15 +55,7 @@ def log_may_refuse(world, item):
             or not {"restore", "fail_over"}.isdisjoint(world.performed))
 
 
-def met_an_old_worker(world, item, lane):
-    """Before 0.3.0, a worker takes the same aggregate from a second outbox for a sign of a restore. The manual says to retry the message."""
-    is_shared = any(other.outbox not in (None, item.outbox) and (other.tenant, other.key) == (item.tenant, item.key) for other in world.model.items)
-    return lane["error_code"] == "AGGREGATE_SEQUENCE_REUSED" and is_shared and item.number <= world.state.get("items before 0.3.0", 0)
-
-
 @hook("step")
 def note_a_failing_log(world):
-    if not world.all_have("0.3.0"):
-        world.state["items before 0.3.0"] = len(world.model.items)
     if world.commands_may_fail() or any(cause.fails_the_log for cause in world.causes.values()):
         world.state["items when the log last failed"] = len(world.model.items)

@@ -34,7 +34,7 @@ class History:
     steps: list = dataclasses.field(default_factory=list)
     violation: Violation | None = None
     final_commands: list = dataclasses.field(default_factory=list)
-    is_void: bool = False  # an earlier release broke a property, before the tested program ever ran
+    is_void: bool = False  # the last release broke a property, before the tested program ever ran
 
     def script(self):
         """The text that `parse` reads. Its comments have the violation and the commands that ran."""
@@ -58,7 +58,7 @@ def parse(script):
     """Raises ValueError or SyntaxError."""
     setup, *steps = [*map(parse_step, ast.parse(script.removeprefix("\ufeff")).body)] or [None]
     if not setup or setup.name != "setup" or setup.arguments.keys() - vars(Setup()) or Setup(**setup.arguments).store not in STORES:
-        raise ValueError(f"a script begins with setup(), which takes store ({' or '.join(STORES)}), release, options and default_attempts")
+        raise ValueError(f"a script begins with setup(), which takes store ({' or '.join(STORES)}), upgrades, options and default_attempts")
     for step in steps:
         if step.name not in OPERATIONS or set(step.arguments) != set(OPERATIONS[step.name].choices):
             raise ValueError(f"{step}: no operation has this name and these arguments; see simulate.py --list")
@@ -149,7 +149,7 @@ def run_script(installation, history):
 
 def generate(installation, seed, stores, count=STEPS, excluded=frozenset(), included=frozenset(), wanted=()):
     """`excluded` has names of operations and options that must not be drawn. With `wanted` pairs, the history aims at some of them."""
-    available = {"node": installation.addon, "upgrade": installation.releases, "bucket": installation.has_minio, "kafka": installation.has_kafka}
+    available = {"node": installation.addon, "upgrade": installation.previous, "bucket": installation.has_minio, "kafka": installation.has_kafka}
     excluded |= {name for name, is_there in available.items() if not is_there}
     usable = {name: each for name, each in OPERATIONS.items() if set(stores) & set(each.stores) and not excluded & {name, *each.options}}
     wanted = [pair for pair in wanted if usable.keys() >= set(pair)]
@@ -158,7 +158,6 @@ def generate(installation, seed, stores, count=STEPS, excluded=frozenset(), incl
     store = pick([each for each in stores if all(each in usable[name].stores for name in pair)], seed, "store")
     upgrades = "upgrade" in usable and ("upgrade" in pair if aim else chance(seed, "upgrade") < 0.25)
     swarm = draw_swarm(seed, {name: each for name, each in usable.items() if store in each.stores and (upgrades or name != "upgrade")}, included, aim)
-    releases = [name for name, each in installation.releases.items() if pair[1:] != ("upgrade",) or each.has(usable[pair[0]].since)]
-    setup = Setup(store, pick(sorted(releases or installation.releases), seed, "release") if upgrades else None,
+    setup = Setup(store, upgrades,
                   tuple(sorted({option for name in swarm for option in usable[name].options})), chance(seed, "attempts") < 0.5)
     return run(installation, setup, lambda world: draw_steps(world, seed, swarm, count, aim))

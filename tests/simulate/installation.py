@@ -26,21 +26,15 @@ def register(run, folder, name, version="1.0.0"):
     run("registry", "apply", "type.json")
 
 
-def register_sealed(run, folder):
-    register(run, folder, SEALED)
-    run("subject", "grant", GRANTED, "--type", SEALED, "--reason", "reads the text")
-
-
 def install(program, folder, store):
     """Creates the keyring in `folder`, and in `store` the log, the outboxes and the application's table."""
     def run(*words):
         program.run(folder, words, {"TRILHA_STORE": store.url, "TRILHA_KEYRING": "file:keys"})
     run("keyring", "add", "keys", "--kid", "k1")
     run("init")
-    for name in (PLACED, BILLED):
+    for name in (PLACED, BILLED, SEALED):
         register(run, folder, name)
-    if program.has("0.2.0"):
-        register_sealed(run, folder)
+    run("subject", "grant", GRANTED, "--type", SEALED, "--reason", "reads the text")
     for outbox in OUTBOXES:
         run("outbox", "install", "--schema", outbox)
         for destination in DESTINATIONS:
@@ -49,14 +43,14 @@ def install(program, folder, store):
 
 
 class Installation(contextlib.ExitStack):
-    """`releases` has the programs of earlier releases, from which a history may upgrade. `addon` and `package` are Node's."""
+    """`previous` is the program of the last release, from which a history may upgrade. `addon` and `package` are Node's."""
 
-    def __init__(self, program, releases=(), addon=None, package=PACKAGE):
+    def __init__(self, program, previous=None, addon=None, package=PACKAGE):
         super().__init__()
         self.program, self.addon, self.package = Program(program), addon and pathlib.Path(addon).resolve(), pathlib.Path(package).resolve()
         if addon:
             subprocess.run([self.package / "scripts/compile"], check=True)
-        self.releases = {each.release: each for each in map(Program, releases) if not each.has(self.program.release)}
+        self.previous = previous and Program(previous)
         self.has_minio = not subprocess.run([INSTALL_MINIO, "--find"], capture_output=True, check=False).returncode
         self.has_kafka = bool(os.environ.get("TRILHA_TEST_KAFKA")) or (INSTALL_MINIO.parents[1] / "build-tools/kafka/installed").exists()
         memory = "/dev/shm" if os.access("/dev/shm", os.W_OK) and os.statvfs("/dev/shm").f_bavail > 1 << 18 else None
@@ -73,10 +67,7 @@ class Installation(contextlib.ExitStack):
         return pathlib.Path(tempfile.mkdtemp(dir=self.folder))
 
     def connect(self, url):
-        server = self.enter_context(contextlib.closing(Server(url)))
-        if "0.1.0" in (self.program.release, *self.releases):
-            server.create_group_roles()
-        return server
+        return self.enter_context(contextlib.closing(Server(url)))
 
     def server(self):
         return self.once("server", lambda: self.connect(os.environ["TRILHA_TEST_POSTGRES_URL"]))

@@ -5,7 +5,6 @@ import itertools
 from chance import chance
 from registry import IMPOSSIBLE, OPERATIONS
 
-EARLIER_RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
 MANY_PAIRS, LEAST_AIMED_SHARE = 1000, 0.2
 
 
@@ -15,8 +14,6 @@ def why_impossible(first, second):
         return "they need different stores"
     if first == second and one.once:
         return "it happens once in a history"
-    if second == "upgrade" and one.since not in EARLIER_RELEASES:
-        return "no earlier release has it"
     return IMPOSSIBLE.get((first, second))
 
 

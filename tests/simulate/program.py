@@ -41,11 +41,6 @@ def environment(**more):
 class Program:
     def __init__(self, path):
         self.path = pathlib.Path(path).resolve()
-        version = subprocess.run([self.path, "--version"], capture_output=True, text=True, check=True).stdout
-        self.release = re.search(r"\d+\.\d+\.\d+", version)[0]
-
-    def has(self, release):
-        return [*map(int, self.release.split("."))] >= [*map(int, release.split("."))]
 
     def start(self, folder, words, variables, **streams):
         return subprocess.Popen([self.path, *words], cwd=folder, env=environment(**variables), text=True, errors="replace", **streams)

@@ -15,7 +15,7 @@ FAIL_WITHOUT_A_CALL = {"handler_hangs", "kill_consumer", "consume_requiring_full
 def replay(world):
     """Compares the log with the model, and returns its items in order."""
     model = world.model
-    rows = [row for row in world.read("events", "replay", *(("--colony", GRANTED) if world.has("0.2.0") else ())) if row["origem"] != "trilha"]
+    rows = [row for row in world.read("events", "replay", "--colony", GRANTED) if row["origem"] != "trilha"]
     logged = []
     for row in rows:
         item, sequence = model.by_id.get(row["event_id"]), int(row["sequence_number"])
@@ -114,13 +114,13 @@ def check_erasure(world):
     reveal = ("--reveal", "--reason", "audit")
     commands = [("events", "list", "--limit", "500"), ("audit", "list")]
     for row in [each for each in listed.rows if world.model.by_id.get(each["event_id"]) in erased][:4]:
-        commands += [("dlq", "show", row["id"]), ("dlq", "show", row["id"], *(reveal if world.has("0.3.0") else ()))]
+        commands += [("dlq", "show", row["id"]), ("dlq", "show", row["id"], *reveal)]
     commands += [("subject", "export", person, "--tenant", tenant, "--reason", "audit") for person, tenant in sorted({(e.person, e.tenant) for e in erased})]
     commands += [("events", "show", item.id) for item in erased if item in world.model.done[LOG]][:1]
     for item in [each for each in erased if each.outbox][:4]:
         show = ("outbox", "show", item.id, "--source", item.outbox)
         commands += [(*show, *reveal), ("outbox", "lanes", "--source", item.outbox)]
-        commands += [(*show, "--answers", "--reason", "audit")] if world.has("0.3.0") else []
+        commands += [(*show, "--errors", "--reason", "audit")]
     for words in dict.fromkeys(commands):
         result = world.run(*words, *["--json"] * (words[0] != "subject"), may_fail=True, quiet=True)
         is_gone = "NOT_FOUND" in result.code or ("--reveal" in words and result.code in unreadable)
@@ -136,7 +136,7 @@ def check_application(world, logged):
     expected = {item.number for item in world.model.having(COMMITTED) if item.outbox and not item.delay_key}
     require(rows == expected, 5, "the application's rows changed", f"items {sorted(rows ^ expected)}")
     logged = [item for item in logged if not item.is_in(item.tenant, {})]
-    if logged and world.has("0.2.0"):
+    if logged:
         item = logged[len(logged) // 2]
         for tenant in TENANTS:
             [page] = world.read("events", "list", "--where", f"n={item.number}", "--tenant", tenant)
@@ -179,7 +179,7 @@ def reads(world):
     commands += [("events", "show", item.id) for item in world.model.having(COMMITTED)[:1] if item in world.model.done[LOG]]
     answers = {}
     for words in commands:
-        result = world.run(*words, "--json", quiet=True, may_fail=world.commands_may_fail() or not world.has("0.2.0"))
+        result = world.run(*words, "--json", quiet=True, may_fail=world.commands_may_fail())
         require(GRANTED in words or not canaries_in(result.text), 4, f"`trilha {' '.join(words[:2])}` shows a sealed value without a grant", result.text)
         answers["trilha " + " ".join(words[:2] if words[1] == "show" else words)] = result.stdout
     for each in HOOKS["reads"]:

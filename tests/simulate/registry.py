@@ -20,7 +20,6 @@ class Operation:
     needs: tuple
     options: tuple
     stores: tuple
-    since: str
     weight: float
     always: bool
     once: bool
@@ -32,16 +31,16 @@ class Operation:
         return self.run.__name__
 
     def applies(self, world):
-        return (world.setup.store in self.stores and world.has(self.since) and set(self.options) <= set(world.setup.options)
+        return (world.setup.store in self.stores and set(self.options) <= set(world.setup.options)
                 and (self.during_upgrade or not world.is_mixed) and not (self.once and self.name in world.performed) and bool(self.when(world)))
 
 
-def operation(*, when=lambda world: True, needs=(), options=(), stores=STORES, since="0.1.0", weight=1.0, always=False, once=False,
+def operation(*, when=lambda world: True, needs=(), options=(), stores=STORES, weight=1.0, always=False, once=False,
               maintenance=False, during_upgrade=False, **choices):
     """Registers a function as an operation. README.md describes the arguments."""
     def register(function):
         assert function.__name__ not in OPERATIONS, f"two operations are named {function.__name__}"
-        OPERATIONS[function.__name__] = Operation(function, choices, when, needs, options, stores, since, weight, always, once, maintenance,
+        OPERATIONS[function.__name__] = Operation(function, choices, when, needs, options, stores, weight, always, once, maintenance,
                                                   during_upgrade)
         return function
     return register

@@ -75,10 +75,9 @@ def remaining_work(world):
                 clock.end_backoffs(world)
                 return f"a lane to {lane['destination']}", lane
     cursors = {(row["colonia"], row["tipo"]): row for row in world.read("consumers", "list")}
-    failed = [] if world.has("0.3.0") else world.read("dlq", "list", "--limit", "500")  # earlier releases count them as lag, even when resolved
     for colony in (each for each in COLONIES if each not in world.model.paused):
         for name in world.model.colonies[colony]:
-            if cursors.get((colony, name), {}).get("lag_events", math.inf) > sum((row["colonia"], row["tipo"]) == (colony, name) for row in failed):
+            if cursors.get((colony, name), {}).get("lag_events", math.inf) > 0:
                 return "a consumer's lag", cursors.get((colony, name))
     return None
 

@@ -8,7 +8,7 @@ from registry import OPERATIONS
 def simpler_setups(history):
     setup = history.setup
     used = tuple(option for option in setup.options if any(option in OPERATIONS[step.name].options for step in history.steps))
-    for change in ({"options": used}, {"release": None}, {"store": "sqlite"}, {"default_attempts": False}):
+    for change in ({"options": used}, {"upgrades": False}, {"store": "sqlite"}, {"default_attempts": False}):
         if dataclasses.replace(setup, **change) != setup:
             yield History(dataclasses.replace(setup, **change), history.steps)
 

@@ -39,7 +39,7 @@ def parse_arguments():
     add("--histories", type=int, help="default: 1 with --seed, otherwise 20")
     add("--steps", type=int, default=history.STEPS)
     add("--store", choices=registry.STORES, help="default: each seed draws one; PostgreSQL needs TRILHA_TEST_POSTGRES_URL")
-    add("--release", action="append", default=[], metavar="PROGRAM", help="an earlier release, from which some histories upgrade; may be repeated")
+    add("--release", metavar="PROGRAM", help="the last release, from which some histories upgrade")
     add("--addon", metavar="FILE", help="trilha.node of the same build; without it, no history uses Node")
     add("--package", metavar="FOLDER", default=PACKAGE, help="the addon's bindings/node; default: this repository's")
     add("--with", dest="included", type=names, default="", metavar="NAMES", help="operations that every history may draw, separated by commas")
@@ -49,7 +49,7 @@ def parse_arguments():
     add = parser.add_mutually_exclusive_group().add_argument
     add("--pairs", type=pathlib.Path, metavar="FILE", help="record the histories that pass there, and aim at the pairs that they lack; "
         "an aimed history is repeated by its script, not by its seed")
-    add("--known", type=pathlib.Path, metavar="FILE", help="for a release with faults: add each violation to this file, and go on past those in it")
+    add("--known", type=pathlib.Path, metavar="FILE", help="for a program with faults: add each violation to this file, and go on past those in it")
     add = parser.add_argument
     add("--list", action="store_true", help="print the operations, and the pairs that are impossible or not covered")
     add("--verbose", action="store_true", help="also print the histories that pass")
@@ -63,8 +63,8 @@ def parse_arguments():
 def histories(installation, arguments, pairs):
     """Yields a label and a finished history."""
     for label, parsed in arguments.scripts:
-        if parsed.setup.release not in (None, *installation.releases):
-            sys.exit(f"{label} needs release {parsed.setup.release}: name its program with --release")
+        if parsed.setup.upgrades and not installation.previous:
+            sys.exit(f"{label} begins on the last release: name its program with --release")
         yield label, history.run_script(installation, parsed)
     first = random.randrange(10**9) if arguments.seed is None else arguments.seed
     stores = (arguments.store,) if arguments.store else registry.STORES
@@ -109,7 +109,7 @@ def main():
             sys.exit("--with kafka needs a broker: run `tools/install-tools kafka`, or set TRILHA_TEST_KAFKA")
         for label, result in histories(installation, arguments, pairs):
             if result.is_void and not arguments.scripts:
-                print(f"{label}: not counted, because release {result.setup.release} broke {result.violation}", flush=True)
+                print(f"{label}: not counted, because the last release broke {result.violation}", flush=True)
                 continue
             violation = result.violation and str(result.violation)
             count, failed = count + 1, failed + bool(violation)

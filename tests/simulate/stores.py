@@ -70,11 +70,6 @@ class Server:
         verifier = "SCRAM-SHA-256$1:{}${}:{}".format(*(base64.b64encode(part).decode() for part in parts))
         self.admin(f"CREATE ROLE {name} LOGIN PASSWORD '{verifier}'")
 
-    def create_group_roles(self):
-        """Release 0.1.0 needs them from an administrator. They stay, because other runs may use them."""
-        for name in ("trilha_reader", "trilha_writer", "trilha_operator"):
-            self.admin(f"DO $$BEGIN CREATE ROLE {name}; EXCEPTION WHEN duplicate_object OR unique_violation THEN END$$")
-
     def admin(self, statement):
         return postgres.query(self.admin_url, statement)
 

@@ -230,7 +230,7 @@ def test_a_failure_shrinks_to_the_steps_that_cause_it():
 
 for path in sorted(pathlib.Path(__file__).with_name("kept").glob("*.history")):
     parsed = history.parse(path.read_text())
-    if parsed.setup.store == STORE and not parsed.setup.release and "kafka" not in parsed.setup.options:  # tests/kafka runs those
+    if parsed.setup.store == STORE and not parsed.setup.upgrades and "kafka" not in parsed.setup.options:  # tests/kafka runs those
         globals()[f"test_{path.stem}"] = functools.partial(kept_history_passes, parsed)
 for number in (*SEEDS, *STORAGE_SEEDS):
     globals()[f"test_the_history_of_seed_{number}_passes"] = functools.partial(seed_passes, number)

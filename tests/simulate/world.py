@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 
 import clock
-from model import ABSENT, COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, SEALED, WEBHOOK, Model, Violation, canaries_in, require
+from model import ABSENT, COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, WEBHOOK, Model, Violation, canaries_in, require
 from outside import Outside
 from program import subcommand
 from registry import HOOKS
@@ -22,7 +22,7 @@ TIMEOUT_S = 600  # of a handler and a send: a slow machine must not fail them
 @dataclasses.dataclass(frozen=True)
 class Setup:
     store: str = "sqlite"
-    release: str | None = None  # the earlier release that is installed at the start
+    upgrades: bool = False  # the last release is installed at the start
     options: tuple = ()
     default_attempts: bool = False  # otherwise a message has FEW_ATTEMPTS
 
@@ -52,7 +52,7 @@ class World(contextlib.ExitStack):
     def __init__(self, installation, setup):
         super().__init__()
         self.installation, self.setup, self.model = installation, setup, Model()
-        self.program = installation.releases[setup.release] if setup.release else installation.program
+        self.program = installation.previous if setup.upgrades else installation.program
         self.attempts = DEFAULT_ATTEMPTS if setup.default_attempts else FEW_ATTEMPTS
         self.performed, self.effective, self.commands, self.causes, self.state = [], [], [], {}, {}
         self.variables, self.settings, self.consumer_flags = {}, {}, {colony: {} for colony in COLONIES}
@@ -71,7 +71,7 @@ class World(contextlib.ExitStack):
         self.callback(self.outside.close)
         self.write_secret(self.outside.secret)
         self.write_configuration()
-        if self.store.kind == "postgresql" and self.has("0.2.0"):
+        if self.store.kind == "postgresql":
             self.run("restore", "acknowledge", "--reason", "copied from a template")
         for each in HOOKS["open"]:
             each(self)
@@ -90,17 +90,6 @@ class World(contextlib.ExitStack):
     def is_mixed(self):
         """Whether services of an earlier release run on upgraded databases."""
         return not self.is_earlier and not self.upgraded
-
-    def has(self, release):
-        return self.program.has(release)
-
-    def all_have(self, release):
-        """Whether no program before that release is installed or running, except the tested one."""
-        return self.upgraded or all(each.program.has(release) for each in (self, *self.services))
-
-    def began_before(self, release):
-        """Whether the history upgrades from a release before that one."""
-        return bool(self.setup.release) and not self.installation.releases[self.setup.release].has(release)
 
     def commands_may_fail(self):
         return any(not cause.commands_work for cause in self.causes.values())
@@ -139,7 +128,7 @@ class World(contextlib.ExitStack):
         attempts = {} if self.setup.default_attempts else {"attempts": self.attempts}
         sources = [{"name": outbox, "store": self.store.url, "schema": outbox, **attempts, "timeout_ms": TIMEOUT_S * 1000,
                     "lease_ms": TIMEOUT_S * 1000 + 10000, "scan_ms": 50} for outbox in OUTBOXES]
-        return {**({"store": self.store.url, "keyring": "file:keys"} if self.has("0.2.0") else {}), "sources": sources, **self.settings}
+        return {"store": self.store.url, "keyring": "file:keys", "sources": sources, **self.settings}
 
     def write_configuration(self):
         """Call it after a change to `store` or `settings`."""
@@ -151,8 +140,6 @@ class World(contextlib.ExitStack):
     def run(self, *words, input="", may_fail=False, variables=None, quiet=False):
         """Runs `trilha WORDS`. A failure is a violation unless `may_fail`. A `quiet` command is left out of the printed script."""
         words = [str(word) for word in words]
-        if words[0] == "outbox" and not self.has("0.2.0"):
-            words = ["--schema" if word == "--source" else word for word in words]
         if not quiet:
             self.commands.append("trilha " + shlex.join("HANDLER" if "/dev/tcp" in word else word for word in words))
         try:
@@ -242,7 +229,7 @@ class World(contextlib.ExitStack):
         """One run of a consumer, to the end of the log. A paused or held one would wait."""
         if colony in self.model.paused or self.model.held:
             return None
-        types = [word for name in self.model.colonies[colony] if name != SEALED or self.has("0.2.0") for word in ("--type", name)]
+        types = [word for name in self.model.colonies[colony] for word in ("--type", name)]
         flags = [*flags, *(word for name, value in self.consumer_flags[colony].items() for word in (f"--{name.replace('_', '-')}", value))]
         more.setdefault("may_fail", self.commands_may_fail())
         return self.run("consume", "--colony", colony, *types, *flags, "--from", "start", "--once", *self.handler(colony, timeout_s), **more)

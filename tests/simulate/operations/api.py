@@ -22,7 +22,7 @@ def get(port, token, path):
         return response.status, response.read().decode()
 
 
-@operation(when=lambda world: not world.commands_may_fail(), since="0.2.0", tenant=("*", *TENANTS))
+@operation(when=lambda world: not world.commands_may_fail(), tenant=("*", *TENANTS))
 def read_api(world, tenant):
     """Reads the API's lists with a token for one tenant or for all. None shows a sealed value, or another tenant."""
     token = world.run("token", "issue", "api.pem", "--role", "admin", "--role", "sources", "--tenant", tenant).stdout.strip()

@@ -76,7 +76,7 @@ def run_or_meet_obstacle(world, *words):
             return False
         result = world.run(*words, may_fail=True)
     reasons = [reason for each in world.causes.values() for reason in (*each.obstacles, *each.refusals)]
-    require(not result.returncode or any(reason in result.text for reason in reasons) or (reasons and not world.has("0.3.0")), 0,
+    require(not result.returncode or any(reason in result.text for reason in reasons), 0,
             f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text[-2000:])
     return not result.returncode
 
@@ -101,12 +101,11 @@ def create(world, storage):
     """The first folder of a test looks like a missing volume, so the operator confirms it."""
     world.state.pop(IN_FILES, None)
     configure(world, storage)
-    if world.has("0.3.0"):
-        world.model.stored["archive is adopted"] = run_or_meet_obstacle(world, "archive", "adopt", "--yes")
+    world.model.stored["archive is adopted"] = run_or_meet_obstacle(world, "archive", "adopt", "--yes")
     use(world, storage)
 
 
-@operation(when=lambda world: location(world) or not world.commands_may_fail(), since="0.2.0", weight=1.5, maintenance=True)
+@operation(when=lambda world: location(world) or not world.commands_may_fail(), weight=1.5, maintenance=True)
 def archive(world):
     """Archives every event but the newest."""
     if not location(world):
@@ -122,7 +121,7 @@ def archive(world):
     return None
 
 
-@operation(when=location, since="0.2.0", needs=("archive",), maintenance=True)
+@operation(when=location, needs=("archive",), maintenance=True)
 def restore_archive(world):
     """Moves all archived events back into the database."""
     if move_back(world, "archive", "restore", "--all", "--yes"):
@@ -136,17 +135,16 @@ def move(world, target, damaged):
         files[names[-1]] = files[names[-1]][:-100]
     target.write(files)
     configure(world, target)
-    words = ("adopt", "--yes") if world.has("0.3.0") else ("verify", "--from", target.settings["to"])
     if damaged:
-        accepted = not world.run("archive", *words, may_fail=True).returncode
+        accepted = not world.run("archive", "adopt", "--yes", may_fail=True).returncode
         require(not (accepted and names), 1, "a damaged copy of the archive is accepted", names[-1:])
     else:
-        accepted = run_or_meet_obstacle(world, "archive", *words)
+        accepted = run_or_meet_obstacle(world, "archive", "adopt", "--yes")
     use(world, target if accepted else source)
     (source if accepted else target).delete()
 
 
-@operation(when=is_reachable, since="0.2.0", needs=("archive",), maintenance=True, damaged=(False, True))
+@operation(when=is_reachable, needs=("archive",), maintenance=True, damaged=(False, True))
 def move_archive(world, damaged):
     """Copies the archive to another volume, perhaps badly. If Trilha accepts the copy, the original is deleted."""
     move(world, Volume(world), damaged)
@@ -157,13 +155,13 @@ def cut_off(world, repair):
     world.causes[UNREACHABLE] = Cause(repair, shows="archive" if has_archived_events(world) else None, may_show=("archive", "service"), refusals=REFUSALS)
 
 
-@operation(when=is_reachable, since="0.2.0", needs=("archive",))
+@operation(when=is_reachable, needs=("archive",))
 def lose_archive(world):
     """The archive's volume is not mounted, or its objects were deleted from the bucket."""
     cut_off(world, location(world).disconnect())
 
 
-@operation(when=lambda world: UNREACHABLE in world.causes, since="0.2.0", needs=("lose_archive",))
+@operation(when=lambda world: UNREACHABLE in world.causes, needs=("lose_archive",))
 def reconnect_archive(world):
     """The archive is back."""
     world.causes.pop(UNREACHABLE).remove()
@@ -184,13 +182,13 @@ def is_partitioned(world):
     return world.model.stored.get("partitioned")
 
 
-@operation(when=lambda world: not is_partitioned(world) and not world.commands_may_fail(), stores=("postgresql",), since="0.2.0", maintenance=True)
+@operation(when=lambda world: not is_partitioned(world) and not world.commands_may_fail(), stores=("postgresql",), maintenance=True)
 def partition(world):
     """Converts the log to monthly partitions."""
     world.model.stored["partitioned"] = run_or_meet_obstacle(world, "log", "partition", "--yes", *wait(world))
 
 
-@operation(when=is_partitioned, stores=("postgresql",), since="0.2.0", needs=("partition",), maintenance=True)
+@operation(when=is_partitioned, stores=("postgresql",), needs=("partition",), maintenance=True)
 def next_month(world):
     """A month begins, and maintenance opens its partition."""
     clock.pass_month(world)

@@ -97,13 +97,13 @@ def start_in_the_bucket(world):
         archive.create(world, Prefix(world))
 
 
-@operation(when=archive.is_reachable, options=("bucket",), since="0.2.0", needs=("archive",), maintenance=True, damaged=(False, True))
+@operation(when=archive.is_reachable, options=("bucket",), needs=("archive",), maintenance=True, damaged=(False, True))
 def move_archive_to_bucket(world, damaged):
     """Like move_archive, to a new prefix of the bucket."""
     archive.move(world, Prefix(world), damaged)
 
 
-@operation(when=lambda world: archive.is_reachable(world) and isinstance(archive.location(world), Prefix), options=("bucket",), since="0.2.0",
+@operation(when=lambda world: archive.is_reachable(world) and isinstance(archive.location(world), Prefix), options=("bucket",),
            needs=("archive", "move_archive_to_bucket"))
 def deploy_wrong_bucket_key(world):
     """A deploy brings a secret that the bucket refuses."""

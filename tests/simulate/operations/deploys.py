@@ -5,7 +5,7 @@ import clock
 import installation
 import properties
 import service
-from model import BILLED, COLONIES, OUTBOXES, PLACED, SEALED, TYPES, WEBHOOK
+from model import BILLED, COLONIES, OUTBOXES, PLACED, TYPES, WEBHOOK
 from operations.handlers import repair
 from registry import HOOKS, IDLE, hook, operation
 from world import Cause, Refused
@@ -39,7 +39,7 @@ def restart_services(world):
     world.causes.pop(REFUSED_RELOAD, None)
 
 
-@operation(when=lambda world: len(world.services) < 2 and not world.is_halted(), since="0.2.0", during_upgrade=True, weight=0.7)
+@operation(when=lambda world: len(world.services) < 2 and not world.is_halted(), during_upgrade=True, weight=0.7)
 def start_service(world):
     """Starts `trilha serve` with all workers and consumers, possibly beside another instance."""
     service.Service(world)
@@ -114,7 +114,7 @@ def drop_type(world, colony, type):
     return IDLE
 
 
-@operation(since="0.3.0", colony=COLONIES, mode=tuple(CONSUMER_FLAGS))
+@operation(colony=COLONIES, mode=tuple(CONSUMER_FLAGS))
 def change_consumer(world, colony, mode):
     """A release turns batches, retries or concurrency on or off."""
     world.consumer_flags[colony] = CONSUMER_FLAGS[mode]
@@ -127,7 +127,6 @@ def change_consumer(world, colony, mode):
 @operation(when=lambda world: not world.is_halted(), type=TYPES)
 def add_version(world, type):
     """Registers a new version of a type, which the application then uses."""
-    type = type if type != SEALED or world.has("0.2.0") else PLACED
     version = f"1.{len(world.performed) + 1}.0"
     installation.register(world.run, world.folder, type, version)
     world.model.versions[type] = version
@@ -156,43 +155,26 @@ def change_route(world, outbox, remove):
 
 @operation(when=lambda world: world.is_earlier, always=True, once=True)
 def upgrade(world):
-    """Upgrades the databases from an earlier release. Its services keep running."""
+    """Upgrades the databases from the last release. Its services keep running."""
     for each in (properties.replay, *HOOKS["upgrade"]):  # damage that is already there is not the upgrade's
         with contextlib.suppress(Refused):
             each(world)
-    had_sealed_fields, world.program = world.has("0.2.0"), world.installation.program
-    world.write_configuration()
+    world.program = world.installation.program
     migrate(world)
     migrate_inbox(world)
     for each in HOOKS["upgraded"]:
         each(world)
-    if not had_sealed_fields and world.has("0.2.0"):
-        installation.register_sealed(world.run, world.folder)
-    for name in world.causes.keys() & {KILLED, REFUSED_RELOAD} if world.began_before("0.3.0") else ():  # those releases do not record their instances
-        del world.causes[name]
 
 
 def migrate(world):
     world.run("init")
     for outbox in OUTBOXES:
         world.run("outbox", "install", "--source", outbox)
-    world.state["old subject keys"] = world.began_before("0.3.0")
 
 
 def migrate_inbox(world):
     with world.outside.lock:
         world.run("outbox", "install", "--store", world.outside.inbox.url, "--schema", "erp")
-
-
-@hook("step")
-def upgrade_the_subject_keys(world):
-    """The manual's last steps, once no process of 0.2.0 is left, the ledger is there and no restore is open."""
-    if not world.upgraded or any(not cause.commands_work or {"restore", "subject keys"} & set(cause.may_show) for cause in world.causes.values()):
-        return
-    if world.state.pop("old subject keys", False) and any(item.type == SEALED for item in properties.replay(world)):
-        world.run("subject", "ledger", "--rebuild", "--reason", "upgrade")
-        world.run("subject", "reapply")
-        world.run("subject", "rotate", "--upgrade")
 
 
 @operation(when=lambda world: is_running(world) and not world.is_halted(), needs=("start_service",), during_upgrade=True)
@@ -207,4 +189,3 @@ def finish_the_upgrade(world):
         upgrade(world)
     if not world.upgraded:
         restart_services(world)
-    upgrade_the_subject_keys(world)

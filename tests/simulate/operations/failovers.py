@@ -14,7 +14,7 @@ from registry import hook, operation
 from support import wait_until
 
 TOOL = pathlib.Path(__file__).resolve().parents[3] / "tools/private-replica"
-STANDBY = {"stores": ("postgresql",), "options": ("standby",), "since": "0.2.0"}
+STANDBY = {"stores": ("postgresql",), "options": ("standby",)}
 
 
 class Pair:

@@ -5,7 +5,7 @@ import clock
 import damage
 import service
 from model import COLONIES, OUTBOXES, PLACED, SEALED, TENANTS, WEBHOOK
-from operations.traffic import new, no_service
+from operations.traffic import no_service
 from registry import IDLE, operation
 from world import Cause
 
@@ -36,8 +36,7 @@ def repair(world, cause):
 @operation(during_upgrade=True, colony=COLONIES, which=tuple(WHICH), status=(1, 65))
 def handler_fails(world, colony, which, status):
     """A handler fails until it is repaired, and quotes the payload."""
-    quote = quotation if world.all_have("0.3.0") else lambda _: "failed"
-    break_handler(world, colony, lambda item, event: (status, quote(event["payload"])) if WHICH[which](item) else None)
+    break_handler(world, colony, lambda item, event: (status, quotation(event["payload"])) if WHICH[which](item) else None)
 
 
 @operation(during_upgrade=True, colony=COLONIES)
@@ -59,9 +58,9 @@ def repair_handlers(world):
 
 def fail_an_event(world, colony):
     """Publishes an event on which the colony's handler fails for now."""
-    bad, earlier = new(world, SEALED, tenant=TENANTS[0]), dict(world.outside.handlers)
-    usual, quote = earlier.get(colony, lambda *_: None), quotation if world.all_have("0.3.0") else lambda _: "failed"
-    world.outside.handlers[colony] = lambda item, event: (1, quote(event["payload"])) if item is bad else usual(item, event)
+    bad, earlier = world.model.new(SEALED, tenant=TENANTS[0]), dict(world.outside.handlers)
+    usual = earlier.get(colony, lambda *_: None)
+    world.outside.handlers[colony] = lambda item, event: (1, quotation(event["payload"])) if item is bad else usual(item, event)
     world.publish(bad)
     if not world.services:
         world.consume(colony)
@@ -71,7 +70,7 @@ def fail_an_event(world, colony):
 
 def new_message(world, outbox):
     """Of a new aggregate, so that nothing waits before it."""
-    return new(world, SEALED, tenant=TENANTS[0], key=f"n{len(world.model.items)}", outbox=outbox)
+    return world.model.new(SEALED, tenant=TENANTS[0], key=f"n{len(world.model.items)}", outbox=outbox)
 
 
 def refuse_a_message(world, outbox):
@@ -89,7 +88,7 @@ def refuse_a_message(world, outbox):
 def consume_with(world, colony, behaviour, events=1, **more):
     """First publishes what the colony lacks of so many events. It is idle unless a call fails."""
     if (lacking := events - len(world.model.owed(colony))) > 0 and not world.commands_may_fail():
-        world.publish(*(new(world, SEALED, tenant=TENANTS[0]) for _ in range(lacking)))
+        world.publish(*(world.model.new(SEALED, tenant=TENANTS[0]) for _ in range(lacking)))
     earlier, first = dict(world.outside.handlers), len(world.model.calls)
     world.outside.handlers[colony] = behaviour
     result = world.consume(colony, may_fail=True, **more)
@@ -151,24 +150,24 @@ def receiver_is_down(world, status):
     break_receiver(world, lambda *_: (status, "down"))
 
 
-@operation(since="0.4.0", needs=("age_failures",), tenant=TENANTS, status=(503, 500, 404, 401, 410, 429))
+@operation(needs=("age_failures",), tenant=TENANTS, status=(503, 500, 404, 401, 410, 429))
 def tenant_is_down(world, tenant, status):
     """The receiver fails every request of one tenant, with `Retry-After` for 429. The other tenant's messages must arrive."""
     break_receiver(world, lambda item, accept: (status, "down") if item.tenant == tenant else (accept(), ""), lambda item: item.tenant == tenant)
 
 
-@operation(when=no_service, since="0.4.0", needs=("age_failures",), weight=0.3, outbox=OUTBOXES)
+@operation(when=no_service, needs=("age_failures",), weight=0.3, outbox=OUTBOXES)
 def one_message_fails(world, outbox):
     """The receiver always fails one new message. Others of its tenant pass between its attempts, which are enough for a dead letter."""
     bad = new_message(world, outbox)
     break_receiver(world, lambda item, accept: (500, "bug") if item is bad else (accept(), ""), lambda item: item is bad)
     world.enqueue(bad)
     for _ in range(damage.RETRY_ATTEMPTS if world.setup.default_attempts else world.attempts):
-        world.enqueue(new(world, PLACED, tenant=bad.tenant, key=f"beside-{bad.key}", outbox=outbox))
+        world.enqueue(world.model.new(PLACED, tenant=bad.tenant, key=f"beside-{bad.key}", outbox=outbox))
         world.deliver(outbox, WEBHOOK, quiet=True)
 
 
-@operation(when=no_service, since="0.4.0", needs=("receiver_is_down",), hours=(1, 25))
+@operation(when=no_service, needs=("receiver_is_down",), hours=(1, 25))
 def age_failures(world, hours):
     """Hours pass for the failed messages and the circuit breakers."""
     clock.age_failures(world, hours)

@@ -2,7 +2,6 @@
 import clock
 from model import OUTBOXES, PLACED, TENANTS, WEBHOOK, require
 from operations.node import KILLED, run
-from operations.traffic import new
 from registry import IDLE, operation
 
 STARTS = 6  # four crashes find a message that is not its lane's head
@@ -31,15 +30,15 @@ def start_until_delivered(world, items, complaint, **application):
     require(False, 8, complaint, (items, world.lanes(application["outbox"])))
 
 
-@operation(when=lambda world: not (world.causes or world.services or world.commands_may_fail() or world.model.held), options=("node",), since="0.6.0",
+@operation(when=lambda world: not (world.causes or world.services or world.commands_may_fail() or world.model.held), options=("node",),
            outbox=OUTBOXES, fault=("throws", "hangs", *EXIT_STATUSES), before=(0, 2))
 def hosted_handler_has_a_bug(world, outbox, fault, before):
     """The handler goes wrong for one message, which has others before it and beside it. Those must arrive, and so must that one after the fix."""
     if (outbox, WEBHOOK) in world.model.paused or WEBHOOK not in world.model.routes[outbox]:
         return IDLE
     key = f"n{len(world.model.items)}"
-    *earlier, bad = (new(world, PLACED, tenant=TENANTS[0], key=key, outbox=outbox) for _ in range(before + 1))
-    beside = [new(world, PLACED, tenant=tenant, key=f"{key}b", outbox=outbox) for tenant in TENANTS]
+    *earlier, bad = (world.model.new(PLACED, tenant=TENANTS[0], key=key, outbox=outbox) for _ in range(before + 1))
+    beside = [world.model.new(PLACED, tenant=tenant, key=f"{key}b", outbox=outbox) for tenant in TENANTS]
     world.enqueue(*earlier, bad, *beside)
     good = [*earlier, *beside]
     start_until_delivered(world, good, "a bad message keeps good ones from a hosted relay", outbox=outbox, bad=bad, fault=fault)

@@ -17,7 +17,7 @@ from world import Cause
 KAFKA, COLONY = "kafka", "stock"
 FORWARDED = (PLACED, SEALED)
 LOSS = "records left the topic"
-OPTIONS = {"options": (KAFKA,), "since": "0.2.0"}
+OPTIONS = {"options": (KAFKA,)}
 
 
 @dataclasses.dataclass(eq=False)
@@ -192,7 +192,7 @@ def start_with_kafka(world):
 
 @hook("upgraded")
 def migrate(world):
-    if KAFKA in world.state and world.setup.release:
+    if KAFKA in world.state and world.setup.upgrades:
         subscriber(world).run("init")
         for outbox in OUTBOXES:
             subscriber(world).run("outbox", "install", "--schema", outbox)
@@ -253,7 +253,7 @@ def deploy_subscriber(world, types, start):
     consume_from_kafka(world)
 
 
-@operation(when=is_usable, needs=FLOW, group=("", "renamed"), options=(KAFKA,), since="0.4.0")
+@operation(when=is_usable, needs=FLOW, group=("", "renamed"), options=(KAFKA,))
 def rename_subscriber_group(world, group):
     """A release or a rollback of the subscriber has another group."""
     other = subscriber(world)
@@ -314,7 +314,7 @@ def restore_subscriber(world):
     other.stored = {name: type(value)(value) for name, value in stored.items()} | {"recreated": other.stored.get("recreated", False)}
     other.stored["lost its positions"] = not stored["started"]
     other.lost_types.clear()
-    other.run("restore", "begin", "--reason", "disk failure", *["--accept-ledger-loss"] * world.has("0.3.0"))
+    other.run("restore", "begin", "--reason", "disk failure", "--accept-ledger-loss")
     other.run("restore", "finish", "--reason", "disk failure")
     other.note_losses()
 

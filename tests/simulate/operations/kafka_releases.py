@@ -73,7 +73,7 @@ class Service:
             require(not repeated, 2, "a release made a colony handle an event twice", repeated)
 
 
-@operation(weight=2, layout=tuple(LAYOUTS), writes=TOPICS, reads=(*TOPICS, "log"), concurrency=(1, 4), options=("kafka",), since="0.4.0")
+@operation(weight=2, layout=tuple(LAYOUTS), writes=TOPICS, reads=(*TOPICS, "log"), concurrency=(1, 4), options=("kafka",))
 def release_readers(world, layout, writes, reads, concurrency):
     """A service with unread events gets other groups, types, topics or concurrency, or moves between Kafka and its log."""
     if SERVICE not in world.state:

@@ -9,7 +9,7 @@ from world import Cause
 LOST_LEDGER, LOST_KEYRING = "the erasure ledger is missing", "the keyring is lost"
 
 
-@operation(when=lambda world: LOST_LEDGER not in world.causes and not world.commands_may_fail(), since="0.2.0", needs=("erase",))
+@operation(when=lambda world: LOST_LEDGER not in world.causes and not world.commands_may_fail(), needs=("erase",))
 def lose_ledger(world):
     """Everything moves to a machine that has only the keyring. The ledger turns up later, and is joined with a new one."""
     ledger = world.folder / "keys.erasures"
@@ -29,8 +29,6 @@ def lose_ledger(world):
 
 def run_with_ledger(world, *words):
     """Runs a step of a restore. The operator looks for a missing ledger only if the step asks for it."""
-    if words[0] == "restore" and world.state.get("old subject keys") and not (world.model.erasures or (world.folder / "keys.erasures").exists()):
-        words += ("--accept-ledger-loss",)  # 0.2.0 has no ledger before its first erasure
     if LOST_LEDGER in world.causes:
         result = world.run(*words, may_fail=True)
         if not result.returncode and "ledger" not in result.stderr:
@@ -51,7 +49,7 @@ def erase_with_ledger(world, erase):
         erase()
 
 
-@operation(when=lambda world: not world.commands_may_fail() and "standby" not in world.state, since="0.3.0", weight=0.4)
+@operation(when=lambda world: not world.commands_may_fail() and "standby" not in world.state, weight=0.4)
 def lose_keyring(world):
     """The keyring is lost for good, and replaced by a new one. Later the operator abandons the keys, and the backups that need them."""
     sealed = [item for item in properties.replay(world) if item.type == SEALED]
@@ -71,7 +69,7 @@ def lose_keyring(world):
                                        refusals=("ROOT_KEY_MISSING",))
 
 
-@operation(when=lambda world: LOST_KEYRING in world.causes, since="0.3.0", needs=("lose_keyring",))
+@operation(when=lambda world: LOST_KEYRING in world.causes, needs=("lose_keyring",))
 def abandon_keys(world):
     """Gives up the subject keys of the lost keyring."""
     world.causes.pop(LOST_KEYRING).remove()

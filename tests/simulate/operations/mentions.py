@@ -4,7 +4,7 @@ from operations.keys import erase_with_ledger
 from registry import operation
 
 
-@operation(since="0.7.0", outbox=OUTBOXES, tenant=TENANTS, person=PEOPLE)
+@operation(outbox=OUTBOXES, tenant=TENANTS, person=PEOPLE)
 def enqueue_mention(world, **fields):
     """Enqueues a message of an unregistered version, with a person's text. The log never stores that text."""
     item = world.model.new(PLACED, mentions=True, **fields)
@@ -12,7 +12,7 @@ def enqueue_mention(world, **fields):
     world.enqueue(item)
 
 
-@operation(when=lambda world: not world.commands_may_fail() and world.all_have("0.7.0"), since="0.7.0", needs=("enqueue_mention",), person=PEOPLE,
+@operation(when=lambda world: not world.commands_may_fail(), needs=("enqueue_mention",), person=PEOPLE,
            tenant=TENANTS)
 def erase_mentions(world, person, tenant):
     """Erases a person, and empties the messages that mention them."""

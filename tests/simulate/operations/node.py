@@ -24,7 +24,7 @@ def alone(world):
     return works(world) and not world.services
 
 
-node_operation = functools.partial(operation, options=("node",), since="0.2.0")
+node_operation = functools.partial(operation, options=("node",))
 
 
 def run(world, name, may_exit=None, **task):
@@ -112,7 +112,7 @@ def node_relay(world, outbox):
     return IDLE
 
 
-@node_operation(when=works, since="0.3.0", person=PEOPLE, tenant=TENANTS)
+@node_operation(when=works, person=PEOPLE, tenant=TENANTS)
 def node_erase(world, person, tenant):
     """Erases a person."""
     with world.model.erasure(tenant, person):

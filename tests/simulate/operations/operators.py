@@ -51,8 +51,7 @@ def discard_message(world, outbox):
     """Discards the oldest head of a lane to the webhook, dead or not."""
     if not any(item.outbox == outbox for item in world.model.owed(WEBHOOK)):
         refuse_a_message(world, outbox)
-    heads = [world.model.by_id[lane["message_id"]] for lane in world.lanes(outbox) if lane["destination"] == WEBHOOK and lane.get("message_id")
-             and (world.has("0.2.0") or lane["status"] == "DeadLettered")]
+    heads = [world.model.by_id[lane["message_id"]] for lane in world.lanes(outbox) if lane["destination"] == WEBHOOK and lane.get("message_id")]
     return discard(world, WEBHOOK, min(heads, key=lambda item: item.number)) if heads else IDLE
 
 
@@ -85,7 +84,7 @@ def deliveries(world, item):
     return {row["destination"]: row["dispatched_at"] if row["status"] == "Dispatched" else None for row in result.rows}
 
 
-@operation(when=works, since="0.3.0", outbox=OUTBOXES, destination=DESTINATIONS)
+@operation(when=works, outbox=OUTBOXES, destination=DESTINATIONS)
 def resend(world, outbox, destination):
     """Sends everything again that a destination has received."""
     sent = {item: time for item in world.model.having(COMMITTED) if item.outbox == outbox and (time := deliveries(world, item).get(destination))}
@@ -118,7 +117,7 @@ def reprocess(world, colony, times):
     return None if world.model.calls[calls:] else IDLE
 
 
-@operation(when=works, needs=("handler_fails",), since="0.3.0", colony=COLONIES)
+@operation(when=works, needs=("handler_fails",), colony=COLONIES)
 def dismiss(world, colony):
     """Gives up the oldest dead letter."""
     for row in (rows := some_dead_letters(world, colony)[:1]):
@@ -139,7 +138,7 @@ def change_cursors(world, colony, *words):
     return world.attempt("consumers", *words, "--colony", colony, *REASON, unless=("CURSOR_NOT_FOUND",))
 
 
-@operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), since="0.2.0", colony=COLONIES, type=(PLACED, SEALED))
+@operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), colony=COLONIES, type=(PLACED, SEALED))
 def rewind_consumer(world, colony, type):
     """Moves a cursor to the start of the log. The type's events are then owed again, except those that had a dead letter."""
     world.state.setdefault("rewound", set()).add(colony)
@@ -152,7 +151,7 @@ def rewind_consumer(world, colony, type):
     return None if moved else IDLE
 
 
-@operation(when=lambda world: works(world) and not world.services, since="0.2.0", weight=0.5, colony=COLONIES, type=(PLACED, SEALED))
+@operation(when=lambda world: works(world) and not world.services, weight=0.5, colony=COLONIES, type=(PLACED, SEALED))
 def skip_events(world, colony, type):
     """Moves a cursor to the end of the log. Dead letters stay open."""
     create_cursors(world, colony)
@@ -163,7 +162,7 @@ def skip_events(world, colony, type):
     return None if moved else IDLE
 
 
-@operation(when=works, since="0.2.0", weight=0.7, colony=COLONIES)
+@operation(when=works, weight=0.7, colony=COLONIES)
 def pause_consumer(world, colony):
     """Pauses a colony."""
     create_cursors(world, colony)
@@ -174,7 +173,7 @@ def pause_consumer(world, colony):
     return world.model.paused.add(colony)
 
 
-@operation(when=works, since="0.2.0", weight=0.7, outbox=OUTBOXES, destination=DESTINATIONS)
+@operation(when=works, weight=0.7, outbox=OUTBOXES, destination=DESTINATIONS)
 def pause_destination(world, outbox, destination):
     """Pauses a destination."""
     world.run("outbox", "pause", "--source", outbox, "--destination", destination, *REASON)
@@ -197,7 +196,7 @@ def purge_messages(world, outbox, *flags):
     busy = {(outbox, lane["tenant_id"], lane["aggregate_key"]) for lane in world.lanes(outbox)}
     settled = [item for item in world.model.having(COMMITTED) if item.outbox == outbox and item.lane not in busy and not item.delay_key]
     world.run("purge", "run", "--source", outbox, *flags, *NO_RETENTION)
-    require(not (settled and world.has("0.3.0") and deliveries(world, settled[-1])), 0, "`trilha purge run` keeps a settled message", settled[-1:])
+    require(not (settled and deliveries(world, settled[-1])), 0, "`trilha purge run` keeps a settled message", settled[-1:])
 
 
 @operation(when=works, maintenance=True, during_upgrade=True, outbox=OUTBOXES)
@@ -206,7 +205,7 @@ def purge(world, outbox):
     purge_messages(world, outbox)
 
 
-@operation(when=works, since="0.3.0", maintenance=True, outbox=OUTBOXES)
+@operation(when=works, maintenance=True, outbox=OUTBOXES)
 def purge_aggregates(world, outbox):
     """Deletes every settled message, with its receipts and its aggregate's counter."""
     purge_messages(world, outbox, "--receipts", "0s", "--aggregates", "0s")
@@ -222,7 +221,7 @@ def purge_inbox(world):
         world.state.setdefault("inbox purged after", set()).update(world.model.done[WEBHOOK])
 
 
-@operation(when=lambda world: works(world) and not set(BACKUPS.split()) & set(world.performed), since="0.3.0")
+@operation(when=lambda world: works(world) and not set(BACKUPS.split()) & set(world.performed))
 def purge_inbox_marks(world):
     """If nothing is waiting, the producers and then the receiver forget all aggregates."""
     world.drain()
@@ -242,28 +241,23 @@ def has_sealed(world):
     return works(world) and any(item.type == SEALED and item in world.model.done[LOG] for item in world.model.having(COMMITTED))
 
 
-@operation(when=lambda world: works(world) and (world.has("0.3.0") or has_sealed(world)), since="0.2.0", person=PEOPLE, tenant=TENANTS)
+@operation(when=works, person=PEOPLE, tenant=TENANTS)
 def erase(world, person, tenant):
     """Erases a person."""
-    if not world.has("0.3.0") and not world.model.done[LOG].intersection(world.model.sealed_for(tenant, person)):
-        return IDLE  # it refuses a person whom the log does not know
-    if not world.all_have("0.3.0") and any(item.outbox for item in world.model.sealed_for(tenant, person)):
-        return IDLE  # the earlier release leaves messages as they are
     with world.model.erasure(tenant, person):
-        erase_with_ledger(world, lambda: world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0")))
+        erase_with_ledger(world, lambda: world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, "--force"))
     # At once, because the next failure of a handler overwrites the error text.
     properties.require_nothing_erased(world, "dlq list", world.run("dlq", "list", "--limit", "500", "--json", quiet=True))
-    return None
 
 
-@operation(when=works, since="0.3.0", weight=0.5, tenant=TENANTS)
+@operation(when=works, weight=0.5, tenant=TENANTS)
 def erase_tenant(world, tenant):
     """Erases all people of a tenant."""
     with world.model.erasure(tenant, *PEOPLE):
         erase_with_ledger(world, lambda: world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON))
 
 
-@operation(when=works, since="0.2.0", maintenance=True)
+@operation(when=works, maintenance=True)
 def add_root_key(world):
     """Adds a root key, which running services do not have until they restart."""
     world.run("keyring", "add", "keys", "--kid", f"k{len(world.performed) + 2}")
@@ -271,11 +265,11 @@ def add_root_key(world):
         world.causes[STALE_KEYRING] = Cause(lambda: restart_services(world), may_show=("service",), commands_work=True, fails_the_log=True)
 
 
-@operation(when=has_sealed, since="0.2.0", needs=("add_root_key",), maintenance=True)
+@operation(when=has_sealed, needs=("add_root_key",), maintenance=True)
 def rotate_keys(world):
     """Restarts the services, and wraps all subject keys with the newest root key."""
     if STALE_KEYRING in world.causes:
         world.causes.pop(STALE_KEYRING).remove()
-    world.run("subject", "rotate", *["--upgrade"] * world.has("0.3.0"))
+    world.run("subject", "rotate")
     [keys] = world.read("subject", "keys")
     require(not keys["old_root"], 0, "`trilha subject rotate` leaves keys under an old root key", keys)

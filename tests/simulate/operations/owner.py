@@ -90,7 +90,7 @@ def add_trigger(world, event, guarded):
                        f"CREATE TRIGGER trail AFTER {event} ON core.event_log FOR EACH ROW {f'WHEN ({ARCHIVING})' * guarded} EXECUTE FUNCTION trail()"]
         undo = ["DROP FUNCTION trail CASCADE"]
     if event == "INSERT":
-        statements += [f"INSERT INTO trail SELECT 'INSERT', event_id FROM {{core}}{'event_position' if world.has('0.2.0') else 'event_log'}"]
+        statements += ["INSERT INTO trail SELECT 'INSERT', event_id FROM {core}event_position"]
     attach(world, "trigger", statements, [*undo, "DROP TABLE trail"])
     stored(world, "rows")["SELECT event_id FROM trail GROUP BY event_id HAVING count(*) > 1 OR min(what) = 'DELETE'"] = []
 
@@ -117,7 +117,7 @@ def role(world, name):
     return login, url
 
 
-@operation(when=lacks("policy"), stores=POSTGRESQL, since="0.2.0", force=(False, True))
+@operation(when=lacks("policy"), stores=POSTGRESQL, force=(False, True))
 def add_row_security(world, force):
     """A tenant's login may read the log, and a policy hides the other tenant's events."""
     login, _ = role(world, TENANTS[0])
@@ -172,7 +172,7 @@ def check_grant(world, what):
         stores.postgres.disconnect(url)
 
 
-@operation(when=lambda world: not world.commands_may_fail(), since="0.2.0", maintenance=True)
+@operation(when=lambda world: not world.commands_may_fail(), maintenance=True)
 def install_again(world):
     """A deploy runs `init` and `outbox install`, which repair rights."""
     world.run("init")

@@ -8,19 +8,19 @@ from world import Cause
 LOST_EFFECTS = "the receiver has lost effects"
 
 
-@operation(since="0.2.0", method=("tool", "snapshot"))
+@operation(method=("tool", "snapshot"))
 def back_up_receiver(world, method):
     """Backs up the receiver's inbox and effects."""
     with world.outside.lock:
         world.state["receiver's backup"] = save(world, world.outside.inbox, method, world.folder / f"receiver-{len(world.performed)}")
 
 
-@operation(when=lambda world: works(world) and "receiver's backup" in world.state, since="0.2.0", needs=("back_up_receiver",), at_once=(True, False))
+@operation(when=lambda world: works(world) and "receiver's backup" in world.state, needs=("back_up_receiver",), at_once=(True, False))
 def restore_receiver(world, at_once):
     """Puts that backup in place while the producers keep running. They are reconciled at once, or later."""
     with world.outside.lock:
         put_in_place(world.state["receiver's backup"], world.outside.inbox)
-        if world.setup.release:
+        if world.setup.upgrades:
             migrate_inbox(world)
         for step in ("begin", "finish"):
             world.run("restore", step, "--store", world.outside.inbox.url, "--schema", "erp", *REASON)

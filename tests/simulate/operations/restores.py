@@ -107,13 +107,13 @@ def works(world):
     return not world.commands_may_fail()
 
 
-@operation(when=works, since="0.2.0", method=("snapshot", "tool"))
+@operation(when=works, method=("snapshot", "tool"))
 def back_up(world, method):
     """Backs up the application's database."""
     world.state["backup"] = save(world, world.store, method, world.folder / f"backup-{len(world.performed)}"), method, Moment(world)
 
 
-@operation(when=lambda world: works(world) and "backup" in world.state, since="0.2.0", needs=("back_up",), procedure=("complete", "begun", "none"))
+@operation(when=lambda world: works(world) and "backup" in world.state, needs=("back_up",), procedure=("complete", "begun", "none"))
 def restore(world, procedure):
     """Stops everything and puts the backup in place. The operator follows the manual to the end, to `restore begin`, or not at all."""
     saved, method, moment = world.state["backup"]
@@ -128,8 +128,7 @@ def restore(world, procedure):
     if procedure == "none":
         if isinstance(saved, stores.Postgresql) and world.state["the log was empty"]:  # the manual calls such a copy a new log
             world.state["numbers given out"].clear()
-        is_marked = method == "tool" and (moment.program.has("0.3.0") or moment.program is world.installation.program)
-        go_on_unattended(world, moment, noticed=is_marked or world.store.kind == "postgresql")
+        go_on_unattended(world, moment, noticed=method == "tool" or world.store.kind == "postgresql")
         return
     keys.run_with_ledger(world, "restore", "begin", *REASON)
     world.model.held = True
@@ -216,7 +215,7 @@ def fill_in_a_step(world, finding):
 
 
 @operation(when=lambda world: WENT_BACK in world.causes and archive.UNREACHABLE not in world.causes and keys.LOST_KEYRING not in world.causes,
-           since="0.2.0", needs=("restore",), weight=0.7)
+           needs=("restore",), weight=0.7)
 def finish_restore(world):
     """The operator does what remains after a restore or a failover."""
     world.causes.pop(WENT_BACK).remove()
@@ -251,44 +250,21 @@ def check_purged_lines(world, outbox, lines):
     world.run("outbox", "resend", "--source", outbox, "--destination", LOG, "--lost", "--abandon-purged", "--yes", *REASON)
 
 
-def may_seem_foreign(world):
-    """Only a marker of 0.6.0 or later recognises a log that was empty at its backup."""
-    return world.state["the log was empty"] and world.began_before("0.6.0")
-
-
-def adopt(world, recovered_late):
-    """A log that was empty at its backup has another first event if `restore begin` has repeated an erasure before the recovery."""
-    may_fail = recovered_late and may_seem_foreign(world) and bool(world.model.erasures)
-    result = world.run("archive", "adopt", "--take-over", "--yes", may_fail=may_fail)
-    if result.returncode:
-        require(result.code == "ARCHIVE_FOREIGN", 0, f"`trilha archive adopt` failed with {result.code}", result.text)
-    return not result.returncode
-
-
 def take_the_archive_back(world):
     """Recovers the events that were archived after the backup, and makes this database the owner of the archive."""
-    if not archive.location(world) or not world.has("0.3.0"):
+    if not archive.location(world):
         return
-    if world.began_before("0.3.0") and not archive.location(world).read():  # 0.2.0 does not mark an empty archive
-        return
-    has_no_owner = world.began_before("0.3.0") and all("-provisional-" in name for name in archive.location(world).read())
     model = world.model
     with services_stopped(world):
         before = {row["event_id"] for row in world.read("events", "replay")}
-        result = world.run("archive", "recover", "--yes", may_fail=has_no_owner or may_seem_foreign(world) or owner.ATTACHED in world.causes)
-        if has_no_owner:
-            require("nothing to recover" in result.text, 7, "`trilha archive recover` does not explain an archive without events", result.text)
-        elif result.returncode and result.code == "ARCHIVE_FOREIGN" and may_seem_foreign(world):
-            archive.create(world, archive.Volume(world))
-        elif result.returncode:
+        result = world.run("archive", "recover", "--yes", may_fail=owner.ATTACHED in world.causes)
+        if result.returncode:
             owner.detach_objects(world)
             world.run("archive", "recover", "--yes")
-        is_owner = adopt(world, recovered_late=bool(before) and not (result.returncode and result.code == "ARCHIVE_FOREIGN"))
+        world.run("archive", "adopt", "--take-over", "--yes")
         logged = [model.by_id[row["event_id"]] for row in world.read("events", "replay") if row["origem"] != "trilha"]
         missing = world.state.get(archive.IN_FILES, set()).difference(logged)
         require(not missing, 1, "`trilha archive recover` does not bring back an archived event", missing)
-        if not is_owner:
-            archive.create(world, archive.Volume(world))
         recovered = [item for item in logged if item.id not in before]
         for name, version in sorted({(item.type, item.version) for item in recovered if item.version != "1.0.0"}):
             installation.register(world.run, world.folder, name, version)
@@ -331,11 +307,11 @@ def on_a_copy(world):
         world.write_configuration()
 
 
-@operation(when=works, since="0.2.0", weight=0.5, maintenance=True, detach=(True, False))
+@operation(when=works, weight=0.5, maintenance=True, detach=(True, False))
 def clone(world, detach):
     """Staging gets a copy and production's configuration. It publishes and archives; if it is detached, it also delivers, consumes and erases."""
     with services_stopped(world), on_a_copy(world):
-        if detach and world.has("0.3.0"):
+        if detach:
             name = world.run("restore", "detach").stdout.splitlines()[0].removeprefix("dry run on ")
             world.run("restore", "detach", "--confirm", name, "--reason", "weekly refresh")
             calls = len(world.model.calls)
@@ -348,6 +324,4 @@ def clone(world, detach):
         strangers = [Item(0, PLACED, "acme", "a", "ana", None, ()) for _ in range(2)]
         world.run("publish", "--ndjson", input="".join(json.dumps(world.request(item)) + "\n" for item in strangers))
         if archive.location(world):
-            files = archive.location(world).read() if not world.all_have("0.3.0") else None  # after the upgrade, only a person can tell whose they are
             world.run("archive", "run", "--before", "2100-01-01", "--yes", may_fail=True)
-            require(files is None or files == archive.location(world).read(), 5, "a copy wrote to the archive of its original")

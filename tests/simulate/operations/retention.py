@@ -27,14 +27,14 @@ def store_old_events(world):
             world.model.done[LOG].add(item)
 
 
-@operation(when=works, options=("old-events",), since="0.3.0", needs=("archive", "publish_again"), weight=1.5, maintenance=True)
+@operation(when=works, options=("old-events",), needs=("archive", "publish_again"), weight=1.5, maintenance=True)
 def expire_ids(world):
     """Archives, and deletes the keys of the archived events that are older than 30 days."""
     archive.archive(world)
     archive.run_or_meet_obstacle(world, "archive", "run", "--before", "2100-01-01", "--ids", "30d", "--yes")
 
 
-@operation(when=works, since="0.3.0", needs=("handler_fails", "reprocess"))
+@operation(when=works, needs=("handler_fails", "reprocess"))
 def purge_dead_letters(world):
     """Deletes the resolved and dismissed dead letters. The open ones must stay."""
     resolved = {row["id"] for row in properties.note_dead_letters(world) if row["status"] == "resolved"}

@@ -11,11 +11,6 @@ from registry import IDLE, hook, operation
 ITEM = {"type": (*TYPES, SEALED), "tenant": TENANTS, "key": KEYS, "person": PEOPLE}
 
 
-def new(world, type, **fields):
-    """Release 0.1.0 has no sealed fields."""
-    return world.model.new(type if type != SEALED or world.has("0.2.0") else PLACED, **fields)
-
-
 def no_service(world):
     return not world.services
 
@@ -23,19 +18,19 @@ def no_service(world):
 @operation(always=True, weight=2, during_upgrade=True, **ITEM)
 def publish(world, **fields):
     """Publishes one event."""
-    world.publish(new(world, **fields))
+    world.publish(world.model.new(**fields))
 
 
 @operation(always=True, weight=2, during_upgrade=True, outbox=OUTBOXES, **ITEM)
 def enqueue(world, **fields):
     """Commits a business transaction with one message."""
-    world.enqueue(new(world, **fields))
+    world.enqueue(world.model.new(**fields))
 
 
 @operation(during_upgrade=True, outbox=OUTBOXES, **ITEM)
 def roll_back(world, **fields):
     """Enqueues a message and rolls the transaction back."""
-    world.enqueue(new(world, **fields), commit=False)
+    world.enqueue(world.model.new(**fields), commit=False)
 
 
 @operation(always=True, weight=1.5, when=no_service, during_upgrade=True, outbox=OUTBOXES, destination=DESTINATIONS)
@@ -53,14 +48,14 @@ def consume(world, colony):
 @operation(during_upgrade=True, weight=0.5, outbox=OUTBOXES, type=(PLACED, SEALED), aggregates=(1, 12))
 def enqueue_many(world, outbox, type, aggregates):
     """Commits one transaction with several messages: of one aggregate, or of enough to open a circuit breaker."""
-    world.enqueue(*(new(world, type, tenant=TENANTS[index >= 8], key=f"k{index % aggregates}", person=PEOPLE[index % 2], outbox=outbox)
+    world.enqueue(*(world.model.new(type, tenant=TENANTS[index >= 8], key=f"k{index % aggregates}", person=PEOPLE[index % 2], outbox=outbox)
                     for index in range(max(aggregates, 4))))
 
 
 @operation(during_upgrade=True, weight=0.5, tenant=TENANTS)
 def publish_many(world, tenant):
     """Publishes a stream with every type and person."""
-    world.publish(*(new(world, type, tenant=tenant, person=person) for type in TYPES for person in PEOPLE))
+    world.publish(*(world.model.new(type, tenant=tenant, person=person) for type in TYPES for person in PEOPLE))
 
 
 @operation(when=lambda world: not world.commands_may_fail(), which=(0, -1))
@@ -77,7 +72,7 @@ def publish_again(world, which):
 @operation(during_upgrade=True, weight=0.5, tenant=TENANTS)
 def publish_invalid(world, tenant):
     """Publishes a payload that does not fit its schema."""
-    request = world.request(new(world, PLACED, tenant=tenant)) | {"payload": {"n": "text"}}
+    request = world.request(world.model.new(PLACED, tenant=tenant)) | {"payload": {"n": "text"}}
     require(world.run("publish", "--ndjson", input=json.dumps(request) + "\n", may_fail=True).returncode, 1, "an invalid payload was accepted")
 
 
@@ -85,10 +80,10 @@ def waiting(world, outbox, tenant, delay_key):
     return [item for item in world.model.having(DELAYED) if (item.outbox, item.tenant, item.delay_key) == (outbox, tenant, delay_key)]
 
 
-@operation(since="0.3.0", needs=("pass_a_day",), outbox=OUTBOXES, days=(1, 2), delay_key=("x", "y"), **ITEM)
+@operation(needs=("pass_a_day",), outbox=OUTBOXES, days=(1, 2), delay_key=("x", "y"), **ITEM)
 def enqueue_delayed(world, days, delay_key, **fields):
     """Enqueues a delayed message, which replaces a waiting one with its key."""
-    item = new(world, **fields)
+    item = world.model.new(**fields)
     hours = days * 24 - 12
     due = {"delay_ms": hours * 3600 * 1000} if world.store.kind == "sqlite" else {"due_at": world.store.sql(f"SELECT now() + interval '{hours} h'")[0][0]}
     world.store.sql(world.enqueue_statement(item, "outbox_enqueue_delayed", delay_key=delay_key, **due))
@@ -97,7 +92,7 @@ def enqueue_delayed(world, days, delay_key, **fields):
     item.state, item.delay_key, item.due_days = DELAYED, delay_key, days
 
 
-@operation(when=lambda world: world.model.having(DELAYED), since="0.3.0", needs=("enqueue_delayed",), by=("application", "operator"))
+@operation(when=lambda world: world.model.having(DELAYED), needs=("enqueue_delayed",), by=("application", "operator"))
 def cancel_delayed(world, by):
     """Cancels the oldest waiting message."""
     item = world.model.having(DELAYED)[0]
@@ -110,7 +105,7 @@ def cancel_delayed(world, by):
     item.state = ABSENT
 
 
-@operation(when=lambda world: world.model.having(DELAYED) and not world.commands_may_fail(), since="0.3.0", needs=("enqueue_delayed",))
+@operation(when=lambda world: world.model.having(DELAYED) and not world.commands_may_fail(), needs=("enqueue_delayed",))
 def pass_a_day(world):
     """Delayed messages come a day closer, and a worker promotes those that are due."""
     for item in world.model.having(DELAYED):
@@ -133,7 +128,7 @@ def pass_a_day(world):
 @operation(during_upgrade=True, weight=0.5, outbox=OUTBOXES, **ITEM)
 def enqueue_unregistered(world, **fields):
     """A producer is deployed before its version of a type is registered."""
-    item = new(world, **fields)
+    item = world.model.new(**fields)
     item.version = UNREGISTERED
     world.enqueue(item)
 
@@ -145,7 +140,7 @@ def register_the_missing_version(world, finding):
             installation.register(world.run, world.folder, name, UNREGISTERED)
 
 
-@operation(when=no_service, since="0.2.0", needs=("erase",))
+@operation(when=no_service, needs=("erase",))
 def consume_requiring_full(world):
     """The colony with a grant refuses incomplete payloads. It can never get an erased event, which is no lasting problem."""
     if GRANTED not in world.model.paused and not world.commands_may_fail():
