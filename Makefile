@@ -140,7 +140,7 @@ simulate: ## random histories of the whole system against a model (SEED=N, HISTO
 	@tools/install-minio >/dev/null || echo "going on: no history uses a bucket"
 	@test -f $(TEST_BUILD)/build.ninja || meson setup $(TEST_BUILD) -Dfault_points=true -Ddebug=false -Doptimization=2 $(MESON_FLAGS) >/dev/null
 	@$(if $(PROGRAM),,ninja -C $(TEST_BUILD) --quiet trilha bindings/node/trilha.node)
-	@echo "building the earlier releases" && \
+	@echo "building the last release" && \
 	  PATH="$$(tools/install-node --find):$$PATH" tools/test-python tests/release/previous.py >$(TEST_BUILD)/releases
 	@$(if $(TRILHA_TEST_POSTGRES_URL),,tools/private-postgres run "$$(mktemp -u)" --no-fsync --) \
 	  env PATH="$$(tools/install-node --find):$$PATH" tools/test-python tests/simulate/simulate.py $(or $(PROGRAM),$(TEST_BUILD)/trilha --addon $(TEST_BUILD)/bindings/node/trilha.node) \

@@ -36,7 +36,7 @@ jobs:
           git config --system --add safe.directory '*'
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the tests build the earlier releases
+          fetch-depth: 0 # the tests build the last release
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:

@@ -1,7 +1,6 @@
 # docs: every command of README and the documents does what its page says, typed as it is printed.
 import functools
 import os
-import pathlib
 import re
 import shutil
 import signal
@@ -13,7 +12,7 @@ from support import free_port, program, tap
 from support.postgres_store import Database
 from support.program import PROGRAM
 
-BEFORE = pathlib.Path(__file__).parent / "before"
+BEFORE = pages.ROOT / "tests/docs/before"
 STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
 PRINTED_URL = "postgresql://app@localhost/app"  # what the pages call the reader's database
 PAGE_SECONDS = 600
@@ -145,7 +144,7 @@ def test_no_command_hides_in_a_block_that_is_not_followed():
 def test_the_first_effect_works_from_node_as_printed():
     """Without a registry: the driver is there or it is not (NODE_PATH, the example's own folder, tools/node, a package of the system)."""
     assert IN_NODE in pages.read(FIRST_EFFECT), "the page names the programs otherwise"
-    path = os.pathsep.join([*filter(None, [os.environ.get("NODE_PATH")]), *(str(pages.ROOT / folder / "node_modules") for folder in ("examples/foreign/node", "tools/node"))])
+    path = os.pathsep.join([*filter(None, [os.environ.get("NODE_PATH")]), *(str(program.ROOT / folder / "node_modules") for folder in ("examples/foreign/node", "tools/node"))])
     node = shutil.which("node")
     if node is None or subprocess.run([node, "-e", "require('pg')"], env={**os.environ, "NODE_PATH": path}, stderr=subprocess.DEVNULL,
                                       check=False).returncode != 0:

@@ -12,11 +12,12 @@ import tempfile
 import urllib.parse
 
 from support import postgres, tap, wait_until
+from support.manual import MANUAL
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-README = (ROOT / "bindings/dotnet/README.md").read_text()
+README = (MANUAL / "bindings/dotnet/README.md").read_text()
 CREATE, MIGRATE, REQUESTS = re.findall(r"(?s)```sh\n(.*?)```", README)
 PROGRAM = re.search(r"(?s)```csharp\n(.*?)```", README)[1]
 SCRATCH = tempfile.TemporaryDirectory(prefix="João Silva ")

@@ -63,9 +63,9 @@ def test_a_script_installs_the_outbox(shop):
 
 
 @on_both_stores
-def test_a_bundle_adopts_an_outbox_of_release_0_4_0_with_its_message(shop):
+def test_a_bundle_adopts_an_outbox_that_the_last_releases_program_installed_with_its_message(shop):
     shop.empty()
-    old, where = previous.build("0.4.0") / "trilha", f"--store '{shop.url}' --schema outbox_shop"
+    old, where = previous.build() / "trilha", f"--store '{shop.url}' --schema outbox_shop"
     shop.run(f"'{old}' outbox install {where}; '{old}' outbox route 'shop.*' shop {where}")
     key = "a8767a61-82e6-4978-b826-563ee88b6727"
     values = f"""('default', 'Orders', '1', 'shop.order.placed', '1.0.0', '{{"orderId": "{key}", "total": 5}}', 'shop', '{key}')"""

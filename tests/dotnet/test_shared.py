@@ -32,7 +32,7 @@ def migrate_and_build(application: Application, name: str, output: pathlib.Path)
 def updated() -> Application:
     """Builds OLD and NEW. With the variable Qualified, NEW calls UseSharedSchema."""
     use_sdk()
-    application = Application(RECORDED[-1], previous.build_nuget(RECORDED[-1]), SCRATCH.name, BUILD / "shared-nuget-cache", ROOT / "tests/dotnet/shared")
+    application = Application(RECORDED[-1], previous.build_nuget(), SCRATCH.name, BUILD / "shared-nuget-cache", ROOT / "tests/dotnet/shared")
     migrate_and_build(application, "First", OLD)
     version = next(pack(BUILD).glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
     application.variables.update(TRILHA_PACKAGES=str(BUILD / "nuget"), TrilhaVersion=version)

@@ -1,4 +1,4 @@
-"""test_update.py BUILD [RELEASE]: an application on a release's packages (default: the last) is updated to this tree's under traffic, and rolled back."""
+"""test_update.py BUILD: an application on the last release's packages is updated to this tree's under traffic, and rolled back."""
 import contextlib
 import functools
 import os
@@ -11,16 +11,14 @@ import tempfile
 from collections.abc import Callable
 
 from release import previous
-from release.deployment import HERE, ROOT, Deployment
-from release.dotnet_application import CONTEXTS, RECORDED, Application, connection_string, pack, use_sdk
+from release.deployment import HERE, LAST, ROOT, Deployment
+from release.dotnet_application import CONTEXTS, Application, connection_string, pack, use_sdk
 from support import tap, wait_until
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SCRATCH = tempfile.TemporaryDirectory()
 OLD, NEW = pathlib.Path(SCRATCH.name, "old"), pathlib.Path(SCRATCH.name, "new")
-RELEASE = sys.argv[2] if sys.argv[2:] else RECORDED[-1]
-LAST_MIGRATION = max(line.rpartition("/")[2] for each in RECORDED[:RECORDED.index(RELEASE) + 1]
-                     for line in (HERE / each / "migrations.sha256").read_text().splitlines())
+LAST_MIGRATION = max(line.rpartition("/")[2] for path in HERE.glob("*/migrations.sha256") for line in path.read_text().splitlines())
 TIMEOUT_S = 180
 # A save's lease ends whole seconds after its message's creation, and a claim's does not.
 LEASED_BY_A_SAVE = """SELECT l.aggregate_id FROM outbox_depot.outbox_lane l JOIN outbox_depot.outbox_message m USING (aggregate_id)
@@ -31,7 +29,7 @@ LEASED_BY_A_SAVE = """SELECT l.aggregate_id FROM outbox_depot.outbox_lane l JOIN
 def updated() -> Application:
     """Builds OLD, follows the steps of an update, and builds NEW."""
     use_sdk()
-    application = Application(RELEASE, previous.build_nuget(RELEASE), SCRATCH.name, BUILD / f"update-{RELEASE}-nuget-cache")
+    application = Application(LAST, previous.build_nuget(), SCRATCH.name, BUILD / "update-nuget-cache")
     output = application.folder / "bin/Debug/net10.0"
     shutil.copy(ROOT / "tests/dotnet/update/Program.cs", application.folder)
     application.command("dotnet", "build", "--no-restore")
@@ -128,11 +126,11 @@ def test_the_build_refuses_packages_of_two_versions() -> None:
       <PropertyGroup><TargetFramework>net10.0</TargetFramework></PropertyGroup>
       <ItemGroup>
         <PackageReference Include="Trilha" Version="$(TrilhaVersion)" />
-        <PackageReference Include="Trilha.Relay" Version="{RELEASE}" />
+        <PackageReference Include="Trilha.Relay" Version="{LAST}" />
       </ItemGroup>
     </Project>""")
     built = subprocess.run(["dotnet", "build", project], env=os.environ | variables, capture_output=True, text=True, check=False)
-    assert built.returncode != 0 and re.search(f"Update all Trilha packages together.* Trilha.Relay {RELEASE}", built.stdout), built.stdout
+    assert built.returncode != 0 and re.search(f"Update all Trilha packages together.* Trilha.Relay {LAST}", built.stdout), built.stdout
 
 
 with SCRATCH:

@@ -17,13 +17,14 @@ from pathlib import Path
 
 from release.deployment import ROOT, TIMEOUT_S, Deployment
 from support import tap, wait_until
+from support.manual import MANUAL
 
 HERE = Path(__file__).resolve().parent
 
 MODULES, NODE = HERE / "node_modules", ROOT / "build-tools/node-24/bin"
 SCRATCH = tempfile.TemporaryDirectory()
-STEPS = (ROOT / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
-BUS_STEPS = (ROOT / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
+STEPS = (MANUAL / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
+BUS_STEPS = (MANUAL / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
 
 
 class Collector(http.server.BaseHTTPRequestHandler):
@@ -154,7 +155,7 @@ def test_proxied_providers_work_on_postgresql() -> None:
 
 
 def test_the_files_of_the_guide_compile_and_pass_its_test() -> None:
-    files = re.findall(r"(?s)```ts\n// (\S+)\n(.*?)```", (ROOT / "docs/guide/nestjs.md").read_text(encoding="utf-8"))
+    files = re.findall(r"(?s)```ts\n// (\S+)\n(.*?)```", (MANUAL / "docs/guide/nestjs.md").read_text(encoding="utf-8"))
     shop = [line for name, text in files if ".spec." not in name for line in text.splitlines() if line]
     assert len(shop) < 100, len(shop)
     files.append(("src/shop.spec.ts", (HERE / "shop.spec.ts.txt").read_text(encoding="utf-8")))

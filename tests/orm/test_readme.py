@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from support import postgres, tap, wait_until
+from support.manual import IS_RELEASED, MANUAL
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -22,8 +23,8 @@ MODULES = ROOT / "tests/orm/node_modules"
 PACKAGE = ROOT / "bindings/node"
 SCRATCH = tempfile.TemporaryDirectory()
 ENV = {name: value for name, value in os.environ.items() if not name.startswith(("TRILHA_", "DATABASE_URL"))}
-STEPS = (ROOT / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
-BUS_STEPS = (ROOT / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
+STEPS = (MANUAL / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
+BUS_STEPS = (MANUAL / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
 DEPLOY = (PACKAGE / "README.md").read_text(encoding="utf-8")
 COMPILER = {"module": "nodenext", "target": "es2023", "strict": True, "isolatedModules": True, "skipLibCheck": True, "outDir": "dist",
             "emitDecoratorMetadata": True, "experimentalDecorators": True, "typeRoots": [str(MODULES / "@types")], "types": ["node"]}
@@ -72,6 +73,8 @@ def application(steps: str) -> Path:
     shell(printed("npx trilha init", steps) + " --dry-run", app)
     assert not (app / "trilha.keyring").exists() and not (app / "src").exists()
     to_paste = re.findall(r"^  (import.*)", shell(printed("npx trilha init", steps), app), re.M)
+    if IS_RELEASED:  # the starter that its users got
+        (app / "src/orders.module.ts").write_text(re.findall(r"(?s)```ts\n(.*?)```", steps)[0])
     (app / "src/main.ts").write_text(MAIN % tuple(to_paste))
     shell(str(PACKAGE / "node_modules/.bin/tsc"), app)
     return app

@@ -13,7 +13,7 @@ from support import tap
 
 ROOT = Path(__file__).resolve().parents[2]
 
-COPIED = (*PREFIXES, ".ignore", ".gitattributes", "tools/release", "tools/*_steps/*.*", "tests/release/releases.txt", "tests/simulate/pairs.py",
+COPIED = (*PREFIXES, ".ignore", ".gitattributes", "tools/release", "tools/*_steps/*.*", "tests/release/releases.txt",
           "bindings/dotnet/src/*/PublicAPI.*", "sql/sqlite/outbox/20261130*")
 API = "bindings/dotnet/src/Trilha/PublicAPI"
 # The real recording needs a build of the scratch repository.
@@ -47,7 +47,7 @@ def test_a_freeze_tags_the_release_and_begins_the_next_version() -> None:
         shell(FREEZE)
         assert shell("git log --format=%s; git status --porcelain") == "Begin 90.10.0\nRelease 90.9.0\nStart"
         assert set(shell("git grep -lF 90.10.0").split()) == set(PREFIXES)
-        assert shell("git grep -lF 90.9.0").split() == ["CHANGELOG.md", "tests/release/releases.txt", "tests/simulate/pairs.py"]
+        assert shell("git grep -lF 90.9.0").split() == ["CHANGELOG.md", "tests/release/releases.txt"]
         assert shell("tail -n 1 tests/release/releases.txt") == "90.9.0 " + shell("git rev-parse v90.9.0^{}")
         assert shell("git grep -l Trilha.Added") == f"{API}.Shipped.txt"
         assert "its tag is v90.10.0" in shell("tools/release check-tag v90.9.0", 1)
@@ -78,8 +78,8 @@ def test_a_tag_without_a_freeze_is_refused() -> None:
 def test_a_freeze_that_fails_leaves_the_tree_as_it_was() -> None:
     with repository():
         assert "MAJOR.MINOR.PATCH" in shell("tools/release freeze 91.0", 1)
-        assert "commit or stash" in shell("echo >tests/simulate/pairs.py && tools/release freeze", 1)
-        assert "nothing in tests/simulate/pairs.py" in shell(f"git commit -am Empty && {FREEZE}", 1)
+        assert "commit or stash" in shell("sed -i 's/ - unreleased//' CHANGELOG.md && tools/release freeze", 1)
+        assert "nothing in CHANGELOG.md" in shell(f"git commit -am Empty && {FREEZE}", 1)
         assert shell("git log --format=%s; git status --porcelain; git tag") == "Empty\nStart"
 
 

@@ -1,7 +1,7 @@
-/* release: an application that is compiled against the 0.1.0 headers.
+/* release: an application that compiles against this release and the last one.
  *
  * For each line NAME of standard input it publishes three events and enqueues one message in $TRILHA_STORE, then prints
- * "NAME ok" or "NAME ERROR_CODE". It passes structs in arrays and nested by value, so a changed layout shows. */
+ * "NAME ok" or "NAME ERROR_CODE". */
 #include <libpq-fe.h>
 #include <sqlite3.h>
 #include <stdio.h>

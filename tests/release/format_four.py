@@ -1,9 +1,9 @@
-# release: the data and the surface that 0.4.0 added: tenants' breakers and pauses, a held destination, a lease's time limit, and the jump rule.
+# release: the data that 0.4.0 added: tenants' breakers and pauses, a held destination, a lease's time limit, and the jump rule.
 """populate() follows format_three.populate(). It made the fixtures with 0.4.0, and also runs on the current program."""
 import socket
 
 from release.format_three import SHIPPING, consumer, deliver, enqueue, kill_when
-from release.format_two import SOURCE, WHY
+from release.format_two import WHY
 from support.receiver import Receiver
 
 DISTANCE = 1_000_000
@@ -81,9 +81,3 @@ def number_after_the_move(site, announced):
     site.execute(f"UPDATE {{shipping}}outbox_jump_rule SET announced_until = now() + interval '{hours} hour' WHERE announced_until IS NOT NULL")
     enqueue(site, "parcel.booked", "after the move", tenant_id="moved")
     return site.query("SELECT aggregate_sequence AS n FROM {shipping}producer_outbox WHERE tenant_id = 'moved'")[0]["n"]
-
-
-def requests():
-    """(method, route, body, name of the message in the path) for the routes that 0.4.0 added."""
-    for action in ("pause", "resume"):
-        yield "POST", f"{SOURCE}/tenants/{action}", {"tenant": "acme", "destination": "erp", "reason": "test"}, ""

@@ -4,7 +4,6 @@ import json
 import shutil
 
 from release import scenario
-from release.deployment import ROOT
 from release.format_three import SHIPPING, deliver, enqueue, event, register
 from release.format_two import WHY
 from release.scenario import identifier
@@ -27,7 +26,7 @@ def populate_causes(site):
     for name in BUGS.values():
         enqueue(site, "parcel.inspected", name)
         scenario.publish(site, event("parcel.inspected", f"{name} in the log") | {"payload": {"name": name}})
-    process = site.start("inspecting", site.write("inspect.js", APPLICATION), str(ROOT / "bindings/node"), program=shutil.which("node"))
+    process = site.start("inspecting", site.write("inspect.js", APPLICATION), str(site.package), program=shutil.which("node"))
     queries = ["SELECT * FROM {shipping}outbox_attempt WHERE cause IS NOT NULL", "SELECT * FROM {core}dead_letter_cause"]
     wait_until(lambda: process.poll() is not None or all(len(rows) == len(BUGS) for rows in site.queries(queries)), "every failure has its cause")
     assert process.poll() is None, site.read("inspecting.err")

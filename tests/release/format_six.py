@@ -6,7 +6,6 @@ import shutil
 import socket
 
 from kafka import mock_broker
-from release.deployment import ROOT
 from release.format_three import SHIPPING, deliver, enqueue, kill_when, register
 from release.scenario import identifier
 from support import wait_until
@@ -28,7 +27,7 @@ def pause_column(site):
 def restart_until(site, destination, query):
     """Restarts the application after each crash, and kills it once the query has a row."""
     for _ in range(CRASHES_MAX):
-        process = site.start("crashing", "-e", APPLICATION, str(ROOT / "bindings/node"), destination, program=shutil.which("node"))
+        process = site.start("crashing", "-e", APPLICATION, str(site.package), destination, program=shutil.which("node"))
         wait_until(lambda process=process: site.query(query) or process.poll() is not None, query)
         process.kill()
         assert process.wait() < 0, site.read("crashing.err")

@@ -1,19 +1,18 @@
-# release: the data and the surface that 0.3.0 added: delayed messages, concurrent progress, subject kinds, identities and retention.
+# release: the data that 0.3.0 added: delayed messages, concurrent progress, subject kinds, identities and retention.
 """populate() follows format_two.populate(). It made the fixtures with 0.3.0, and also runs on the current program.
 
 Its messages are in a second outbox, because a purge of aggregates changes the number with which every new aggregate starts."""
 import json
 
 from release import scenario
-from release.deployment import OUTBOX, records
-from release.format_two import SOURCE, WHY
+from release.deployment import records
+from release.format_two import WHY
 from release.scenario import CORRELATION, identifier
 from support import wait_until
 
 SHIPPING = ("--schema", "shipping")
 FAR_FUTURE = "2120-01-01T00:00:00Z"
 NAMED = {"type": "object", "required": ["name"], "properties": {"name": {"type": "string", "x-redacao": "manter"}}}
-PART = "consumer/served"
 KINDS = ("customer", "employee")
 ROUTES = {"parcel.late": "courier", "parcel.signed": "courier", "parcel.weighed": "log", "parcel.shipped": "kafka"}
 # Handles every event at once, except that it keeps the one named `slow` for as long as its consumer lives.
@@ -153,39 +152,3 @@ def use(site):
     use_outbox(site)
     use_subjects(site)
     use_consumers(site)
-
-
-def commands(site):
-    """Runs the subcommands of 0.3.0 that print JSON, except those that populate() runs, and prepares requests()."""
-    enqueue(site, "invoice.issued", "delayed", outbox="{p}", due_at=FAR_FUTURE, delay_key="a")
-    for command in ("delayed", "delayed --count", "resend --destination erp --since 1d", f"show {identifier('failed')} --answers --reason test"):
-        site.json("outbox", *command.split(), *OUTBOX)
-    for command in ("dlq purge --resolved 90d --yes", "retry --colony triage", "subject report 0123456 --kind customer --tenant acme",
-                    "archive adopt", "archive recover"):
-        site.json(*command.split())
-
-
-def requests():
-    """(method, route, body, name of the message in the path) for the routes that 0.3.0 added."""
-    why = {"reason": "test"}
-    for route in ("/api/v1/overview", "/api/v1/outbox/find?text=failed", SOURCE + "/delayed"):
-        yield "GET", route, None, ""
-    yield "POST", SOURCE + "/messages/{messageId}/cancel", why, "delayed"
-    yield "POST", SOURCE + "/messages/{messageId}/attempts/reveal", why, "failed"
-    yield "POST", SOURCE + "/destinations/{destination}/resend", {"since": "2020-01-01T00:00:00Z", **why}, ""
-    for action in ("report", "export", "erase"):
-        yield "POST", f"/api/v1/subjects/{action}", {"subject": "0123456", "kind": "customer", "tenant": "acme", **why}, ""
-    yield "POST", "/api/v1/dead-letters/dismiss", {"colonia": "triage", **why}, ""
-    yield "POST", "/api/v1/dead-letters/{id}/dismiss", why, ""
-    yield "POST", "/api/v1/consumers/{colonia}/retire", why, ""
-    yield "POST", "/api/v1/instances/{instance}/start", {"part": PART, **why}, ""
-    yield "POST", "/api/v1/instances/{instance}/reload", why, ""
-
-
-def start_second_instance(site, server):
-    """Starts a service that has a part. Returns the values for the paths of requests()."""
-    settings = {"serve": {"status": {"port": 0}}, "consumers": [{"colony": "served", "types": ["parcel.scanned"], "each": True, "command": ["cat"]}]}
-    site.start("second", "serve", "--config", site.write("second.yaml", json.dumps(settings)))
-    instance, = wait_until(lambda: [each for each in json.loads(server.call("GET", "/api/v1/overview")[1])["instances"]
-                               if PART in {part["name"] for part in each["parts"]}], "the second instance is listed")
-    return {"instance": instance["instance"], "colonia": "triage", "id": site.json("dlq", "list", "--colony", "triage")[0]["id"]}

@@ -1,9 +1,9 @@
-# release: the data and the surface that 0.2.0 added: sealed fields, the ledger, partitions, the archive and Kafka positions.
+# release: the data that 0.2.0 added: sealed fields, the ledger, partitions, the archive and Kafka positions.
 """populate() follows scenario.populate(). It made the fixtures with 0.2.0, and also runs on the current program."""
 import json
 
 from release import scenario
-from release.deployment import OUTBOX, records
+from release.deployment import records
 from release.scenario import identifier
 
 WHY = ("--reason", "test")
@@ -11,7 +11,6 @@ COMPLAINTS = (("ana", "archived"), ("bia", "archived and erased"), ("ana", "in t
 SEALED = {"type": "string", "x-redacao": {"selar": {"titular": "/citizen"}}}
 COMPLAINT_TYPE = {"tipo": "complaint.received", "versao": "1.0.0", "descricao": "A citizen's complaint",
                   "schema": {"type": "object", "properties": {"citizen": SEALED, "text": SEALED, "channel": {"type": "string", "x-redacao": "manter"}}}}
-SOURCE = "/api/v1/outbox/{source}"
 
 
 def complaint(citizen, text):
@@ -63,37 +62,3 @@ def use(site):
     site.run("archive", "restore", "--all", "--yes")
     assert site.run("events", "replay", "--json").stdout == whole
     assert site.query("SELECT count(*) AS n FROM {core}event_log") == [{"n": len(whole.splitlines())}]
-
-
-def commands(site):
-    """Runs the subcommands of 0.2.0 that print JSON, except those that need a broker."""
-    cursor = "--colony D-4 --type order.placed --reason test"
-    for command in (f"archive list, archive verify, log status, subject report ana, subject keys, subject grants, consumers move {cursor} --after start "
-                    "--dry-run, consumers pause --colony D-4 --reason test, consumers resume --colony D-4 --reason test, "
-                    "registry explain complaint.json, registry check complaint.json, restore status, restore begin --reason test, "
-                    "restore finish --reason test --grants confirm, restore acknowledge --reason test, archive restore --all --yes, "
-                    + ("log maintain" if site.postgres else "backup copy.db")).split(", "):
-        site.json(*command.split())
-    for command in ("breakers", "pause --destination erp --reason test", "resume --destination erp --reason test"):
-        site.json("outbox", *command.split(), *OUTBOX)
-    for command in ("doctor", "status"):
-        site.json(command, status=None)
-
-
-def requests():
-    """(method, route, body, name of the message in the path) for the routes that 0.2.0 added."""
-    for route in (*(f"/api/v1/{name}" for name in "findings me log gauges events handlers dead-letters/groups dead-letters/search audit-logs/search".split()),
-                  *(f"{SOURCE}/{name}" for name in "breakers gauges routes destinations blocked tenants operations messages".split()),
-                  SOURCE + "/lane?tenant=acme&aggregate_type=invoice&aggregate_key=failed"):
-        yield "GET", route, None, ""
-    yield "GET", SOURCE + "/messages/{messageId}/attempts", None, "failed"
-    yield "GET", SOURCE + "/messages/{messageId}/operations", None, "retried"
-    why = {"reason": "test"}
-    yield "POST", "/api/v1/events/search", {"tipo": "order.placed", "where": ["order=first"]}, ""
-    yield "POST", "/api/v1/dead-letters/retry", {"colonia": "D-4", **why}, ""
-    yield "POST", "/api/v1/dead-letters/{id}/retry", why, ""
-    yield "POST", "/api/v1/consumers/{colonia}/cursor", {"tipo": "order.placed", "after": "start", **why}, ""
-    yield "POST", SOURCE + "/probe", {"destination": "erp"}, ""
-    for action in ("pause", "resume"):
-        yield "POST", "/api/v1/consumers/{colonia}/" + action, why, ""
-        yield "POST", SOURCE + "/destinations/{destination}/" + action, why, ""

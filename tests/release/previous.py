@@ -1,5 +1,5 @@
-# release: builds a release from the repository's history into the user's cache, which all clones share.
-"""previous.py builds every release and prints the paths of their programs. Nothing in the cache refers to a clone."""
+# release: builds the last release from the repository's history into the user's cache, which all clones share.
+"""previous.py builds it and prints the path of its program. Nothing in the cache refers to a clone."""
 import fcntl
 import hashlib
 import os
@@ -8,28 +8,33 @@ import shutil
 import subprocess
 import sys
 
-from release.deployment import HERE, RELEASES, ROOT
+from release.deployment import HERE, LAST, RELEASES, ROOT
 from support import tap
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "trilha/releases").absolute()
+COMMIT = RELEASES[LAST]
 BUILD_VARIABLES = ("CC", "CXX", "CC_LD", "CXX_LD", "CFLAGS", "CXXFLAGS", "CPPFLAGS", "LDFLAGS", "NINJA")
-# Releases up to 0.5.0 expect Meson to pass these on from libtrilha.a, which Debian 13's does not.
-LINK_OPTION = "-Dc_link_args=-lcrypto -lsqlite3 -lutf8proc -lidn2"
 
 
 class BuildFailed(AssertionError):
     pass
 
 
-class LockedTree:
-    """A release's folder in the cache, locked for the length of a `with` block."""
+def extract(folder, *paths):
+    """Writes the release's files, or those below the given paths, into the folder."""
+    if not shutil.which("git") or subprocess.run(["git", "-C", ROOT, "cat-file", "-e", COMMIT], capture_output=True, check=False).returncode:
+        tap.skip(f"this copy has no git history with release {LAST}")
+    subprocess.run(["tar", "-x", "-C", folder], input=subprocess.check_output(["git", "-C", ROOT, "archive", COMMIT, *paths]), check=True)
 
-    def __init__(self, release):
-        self.release, self.path, self.build = release, CACHE / release, CACHE / release / "build"
+
+class LockedTree:
+    """The release's folder in the cache, locked for the length of a `with` block."""
+
+    path, build = CACHE / LAST, CACHE / LAST / "build"
 
     def __enter__(self):
         CACHE.mkdir(parents=True, exist_ok=True)
-        self.lock = os.open(CACHE / f"{self.release}.lock", os.O_CREAT | os.O_RDWR, 0o666)
+        self.lock = os.open(CACHE / f"{LAST}.lock", os.O_CREAT | os.O_RDWR, 0o666)
         fcntl.flock(self.lock, fcntl.LOCK_EX)
         return self
 
@@ -47,41 +52,41 @@ class LockedTree:
     def make(self, *targets):
         self.run("ninja", "-C", self.build, *targets)
 
+    def make_library(self):
+        self.run("meson", "compile", "-C", self.build, "trilha:shared_library")
+
     def is_configured(self):
-        return (self.path / f".configured-{RELEASES[self.release]}").exists()
+        return (self.path / f".configured-{COMMIT}").exists()
 
     def configure(self):
-        commit = RELEASES[self.release]
-        if not shutil.which("git") or subprocess.run(["git", "-C", ROOT, "cat-file", "-e", commit], capture_output=True, check=False).returncode:
-            tap.skip(f"this copy has no git history with release {self.release}")
-        (self.path / f".configured-{commit}").unlink(missing_ok=True)
+        (self.path / f".configured-{COMMIT}").unlink(missing_ok=True)
         shutil.rmtree(self.path, ignore_errors=True)
         self.path.mkdir()
-        self.run("tar", "-x", "-C", self.path, input=self.run("git", "-C", ROOT, "archive", commit))
-        self.run("meson", "setup", self.build, self.path, "-Doptimization=0", "-Ddebug=false", "-Dtests=false", LINK_OPTION)
-        (self.path / f".configured-{commit}").touch()
+        extract(self.path)
+        self.run("meson", "setup", self.build, self.path, "-Doptimization=0", "-Ddebug=false", "-Dtests=false")
+        (self.path / f".configured-{COMMIT}").touch()
 
 
-def build(release):
+def build():
     """Builds the release's program, and returns its build folder."""
-    with LockedTree(release) as tree:
+    with LockedTree() as tree:
         if tree.is_configured():
             try:
                 tree.make("trilha")
                 return tree.build
             except BuildFailed as failure:  # a compiler or a library may have moved
-                print(f"building release {release} from the start, after this failure:\n{failure}", file=sys.stderr)
+                print(f"building release {LAST} from the start, after this failure:\n{failure}", file=sys.stderr)
         tree.configure()
         tree.make("trilha")
         return tree.build
 
 
-def build_package(release):
-    """Like build(), and also builds the release's npm package, if it has one, with a copy of this repository's Node modules."""
-    built, modules = build(release), ROOT / "bindings/node/node_modules"
-    with LockedTree(release) as tree:
+def build_package():
+    """Like build(), and also builds the release's npm package, with a copy of this repository's Node modules."""
+    built, modules = build(), ROOT / "bindings/node/node_modules"
+    with LockedTree() as tree:
         package, has_modules = tree.path / "bindings/node", tree.path / ".has-modules"
-        if package.is_dir() and modules.is_dir():
+        if modules.is_dir():
             if not has_modules.exists():
                 shutil.rmtree(package / "node_modules", ignore_errors=True)
                 shutil.copytree(modules, package / "node_modules", symlinks=True)
@@ -92,38 +97,33 @@ def build_package(release):
     return built
 
 
-def build_nuget(release):
-    """Like build(), and returns a folder with the release's NuGet packages. They exist since 0.5.0, and need the SDK on PATH."""
-    built = build(release)
-    with LockedTree(release) as tree:
+def build_nuget():
+    """Like build(), and returns a folder with the release's NuGet packages. It needs the SDK on PATH."""
+    built = build()
+    with LockedTree() as tree:
         if not (built / "nuget/.complete").exists():
-            tree.make(f"src/api/lib/libtrilha.so.{release}")
+            tree.make_library()
             tree.run("env", "TRILHA_RELEASE=1", tree.path / "bindings/dotnet/scripts/pack", built, built / "nuget")
             (built / "nuget/.complete").touch()
     return built / "nuget"
 
 
-class Previous:
-    """The release's program, shared library and examples, and application.c linked with that library."""
-
-    def __init__(self, cc, release):
-        self.release, self.build = release, build(release)
-        self.tree, self.program = self.build.parent, self.build / "trilha"
-        self.examples = sorted(path.stem for path in (self.tree / "examples/expected").glob("*.txt"))
-        source = HERE / "application.c"  # clones may have different versions of it
-        self.application = self.build / f"application-{hashlib.sha256(source.read_bytes()).hexdigest()[:16]}"
-        with LockedTree(release) as tree:
-            tree.make(*(f"examples/{name}" for name in self.examples))
-            if not self.application.exists():
-                library, unfinished = next(self.build.glob("src/**/libtrilha.so")).parent, self.build / "application.tmp"
-                flags = tree.run("pkg-config", "--cflags", "--libs", "libpq", "sqlite3").decode().split()
-                tree.run(cc, source, "-o", unfinished, f"-I{self.tree}/include", f"-L{library}", f"-Wl,-rpath,{library}", "-ltrilha", *flags)
-                unfinished.rename(self.application)
+def build_application(cc):
+    """Like build(), and returns application.c, linked with the release's library."""
+    built, source = build(), HERE / "application.c"  # clones may have different versions of it
+    application = built / f"application-{hashlib.sha256(source.read_bytes()).hexdigest()[:16]}"
+    with LockedTree() as tree:
+        if not application.exists():
+            library, unfinished = built / "src/api/lib", built / "application.tmp"
+            tree.make_library()
+            flags = tree.run("pkg-config", "--cflags", "--libs", "libpq", "sqlite3").decode().split()
+            tree.run(cc, source, "-o", unfinished, f"-I{tree.path}/include", f"-L{library}", f"-Wl,-rpath,{library}", "-ltrilha", *flags)
+            unfinished.rename(application)
+    return application
 
 
 if __name__ == "__main__":
-    for name in RELEASES:
-        try:
-            print(build_package(name) / "trilha")
-        except tap.Skipped as reason:
-            print(f"left out: {reason}", file=sys.stderr)
+    try:
+        print(build_package() / "trilha")
+    except tap.Skipped as reason:
+        print(f"left out: {reason}", file=sys.stderr)

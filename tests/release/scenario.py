@@ -1,5 +1,5 @@
 # release: the data of a small installation, written through the program and the SQL API only.
-"""populate() made the fixtures with 0.1.0. It also runs on the current program, whose JSON output is then compared."""
+"""populate() made the fixtures with 0.1.0. It also runs on the current program."""
 import json
 import signal
 import uuid

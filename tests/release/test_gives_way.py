@@ -1,5 +1,5 @@
 # release: upgrading a release's database fails no transaction of the running application, and makes none wait for long.
-"""test_gives_way.py PROGRAM RELEASE. It needs a server of its own, because it changes autovacuum's settings."""
+"""test_gives_way.py PROGRAM. It needs a server of its own, because it changes autovacuum's settings."""
 import concurrent.futures
 import contextlib
 import functools
@@ -14,31 +14,47 @@ import threading
 import urllib.parse
 
 from release import previous, scenario
-from release.deployment import OUTBOX, SERVER, TIMEOUT_S, Deployment, psql
+from release.deployment import LAST, OUTBOX, SERVER, TIMEOUT_S, Deployment, psql
 from release.traffic import Session, Traffic, enqueue
 from support import free_port, postgres, tap, wait_until
 
-PROGRAM, RELEASE = sys.argv[1:3]
+PROGRAM = os.path.abspath(sys.argv[1])
 INIT, INSTALL = COMMANDS = ("init",), ("outbox", "install", *OUTBOX)
-released = functools.cache(lambda: previous.build(RELEASE) / "trilha")
-once = tap.only_if(RELEASE == "0.2.0")  # a case about the mechanism, for which any upgrade that locks tables will do
+released = functools.cache(lambda: previous.build() / "trilha")
+LOCKING = "0.2.0"  # its upgrade locks the most tables, so the cases about the mechanism begin there
 UNIQUE_IDS = "outbox_sequence_behind_run_trilha_restore_acknowledge"
 LARGE = 100_000  # rows that make a table large
 FILL = f"""INSERT INTO billing.outbox_purged (aggregate_id, destination, last_sequence) SELECT -n, 0, 1 FROM generate_series(1, {LARGE}) n;
     ANALYZE billing.outbox_purged"""
 
 
+def from_releases(*releases):
+    """Decorator: registers the test once for each release."""
+    def register(test):
+        globals().update({f"{test.__name__}_from_{release}": functools.partial(test, release) for release in releases})
+    return register
+
+
 @contextlib.contextmanager
-def installed(store="postgresql", partitioned=False):
-    with Deployment(store, released()) as site:
-        scenario.install(site)
-        site.json("registry", "apply", site.write("type.json", json.dumps(scenario.order_type("1.1.0"))), role="writer")
+def installed(release=LOCKING, store="postgresql"):
+    """A new database of the last release, or the recorded one of an earlier release. The log is partitioned, except in 0.1.0."""
+    with Deployment(store, PROGRAM) as site:
+        if release == LAST:
+            site.program = released()
+            scenario.install(site)
+            site.json("registry", "apply", site.write("type.json", json.dumps(scenario.order_type("1.1.0"))), role="writer")
+            if site.postgres:
+                site.run("log", "partition", "--yes")
+            site.program = PROGRAM
+        else:
+            site.load_fixture(release)
         if site.postgres:
-            site.run("outbox", "grant", site.role("producer"), "--duty", "consumer", *OUTBOX)
-        if site.postgres and partitioned and RELEASE != "0.1.0":
-            site.run("log", "partition", "--yes")
-        site.program = os.path.abspath(PROGRAM)
+            site.execute(f"SELECT billing.outbox_grant('{site.role('producer')}', 'consumer')")
         yield site
+
+
+def traffic_on(site, release=LOCKING):
+    return Traffic(site, released() if release == LAST else None)
 
 
 def as_superuser(site):
@@ -107,20 +123,22 @@ def start_pooler(site):
     return f"postgresql://{site.role('owner')}@127.0.0.1:{port}/{site.name}"
 
 
-def test_two_replicas_upgrade_under_traffic():
+@from_releases(LOCKING, LAST)
+def test_two_replicas_upgrade_under_traffic(release):
     for store in ("postgresql", "sqlite"):
-        with installed(store, partitioned=True) as site:
-            with Traffic(site, released()):
+        with installed(release, store) as site:
+            with traffic_on(site, release):
                 start_two_replicas(site)
             assert_current(site)
-            if RELEASE not in ("0.1.0", "0.2.0"):  # an instance of the release restarts
+            if release == LAST:  # an instance of the release restarts
                 site.upgrade(program=released())
                 assert scenario.publish(site, scenario.order("restarted"), program=released())[0]["status"] == "ok"
                 site.run(*scenario.worker_for(site, "erp"), "--once", "--stdout", role="relay", program=released())
 
 
-def test_it_waits_for_pg_dump_and_a_long_transaction_alone_and_names_them():
-    with installed() as site, Traffic(site, released()) as traffic:
+@from_releases(LOCKING, LAST)
+def test_it_waits_for_pg_dump_and_a_long_transaction_alone_and_names_them(release):
+    with installed(release) as site, traffic_on(site, release) as traffic:
         for command, obstacle, conflict in ((INIT, dump_in_progress, "briefly blocks reads"), (INSTALL, open_batch, "briefly blocks")):
             may_wait = conflict in site.run(*command, "--dry-run").stderr
             with obstacle(site) as pid:
@@ -132,9 +150,10 @@ def test_it_waits_for_pg_dump_and_a_long_transaction_alone_and_names_them():
         assert_current(site)
 
 
-def test_exported_files_give_way_with_one_transaction_or_many():
+@from_releases(LOCKING, LAST)
+def test_exported_files_give_way_with_one_transaction_or_many(release):
     for options in (["--single-transaction"], []):
-        with installed() as site, Traffic(site, released()):
+        with installed(release) as site, traffic_on(site, release):
             for command in COMMANDS:
                 if files := export(site, command):
                     succeeds(site, "psql", start_psql(site, "psql", *options, *(f"--file={file}" for file in files)))
@@ -150,20 +169,18 @@ def slow_requests(site, sessions_at_once):
                 session.run(f"BEGIN; {enqueue(key)} SELECT pg_sleep(0.6 + 1.4 * random()); COMMIT")
 
     stopping = threading.Event()
-    site.start("worker", *scenario.worker_for(site, "erp"), "--stdout", role="relay", program=released())
     with concurrent.futures.ThreadPoolExecutor(sessions_at_once) as pool:
         results = pool.map(request, range(sessions_at_once))
         try:
-            wait_until(lambda: site.read("worker.out"), "messages flow")
+            wait_until(lambda: len(sessions(site, "wait_event = 'PgSleep'")) == sessions_at_once, "all requests are open")
             yield
         finally:
             stopping.set()
         list(results)
 
 
-@tap.only_if(RELEASE == "0.3.0")
 def test_the_command_finishes_beside_overlapping_slow_transactions_within_its_limit():
-    with installed() as site, slow_requests(site, 12):
+    with installed("0.3.0") as site, slow_requests(site, 12):
         assert "from 1 to 600000" in site.run(*INSTALL, "--max-pause", "600001", status=None).stderr
         refused = site.run(*INSTALL, "--max-pause", "100", "--wait", "15", status=None)
         assert refused.returncode and "`trilha outbox install --schema billing --max-pause 10000`" in refused.stderr, refused
@@ -171,26 +188,25 @@ def test_the_command_finishes_beside_overlapping_slow_transactions_within_its_li
         assert_current(site)
 
 
-@tap.only_if(RELEASE == "0.3.0")
 def test_a_script_finishes_beside_overlapping_slow_transactions_while_its_tool_locks_its_history():
-    with installed() as site, slow_requests(site, 12):
+    with installed("0.3.0") as site, slow_requests(site, 12):
         site.execute('CREATE TABLE "__EFMigrationsHistory" ()')
         script = site.write("upgrade.sql", site.run(*INSTALL, "--print-sql", "--pending", "--no-transaction").stdout)
         succeeds(site, "psql", start_psql(site, "psql", "--single-transaction", '--command=LOCK "__EFMigrationsHistory"', "--file", script))
         assert {row["what"] for row in site.json(*INSTALL, "--dry-run")} == {"present"}
 
 
-@tap.only_if(RELEASE != "0.1.0")
-def test_an_upgrade_extends_a_backup_role_and_closes_only_new_objects():
+@from_releases("0.2.0", "0.4.0", LAST)
+def test_an_upgrade_extends_a_backup_role_and_closes_only_new_objects(release):
     held = """SELECT oid::regclass::text FROM pg_class WHERE relacl::text ~ '{0}' UNION SELECT proname FROM pg_proc WHERE proacl::text ~ '{0}' ORDER BY 1"""
     for scripted in (False, True):
-        with installed() as site:
+        with installed(release) as site:
             backup, report = site.role("reader"), "pg_monitor"  # a role without a duty
             site.execute(f"""GRANT USAGE ON SCHEMA core, billing TO {backup}, {report};
                 GRANT SELECT ON core.event_position, billing.producer_outbox TO {report};
                 GRANT SELECT ON ALL TABLES IN SCHEMA core, billing TO {backup}; GRANT SELECT ON ALL SEQUENCES IN SCHEMA core, billing TO {backup};
                 ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO {report}; ALTER DEFAULT PRIVILEGES GRANT ALL ON FUNCTIONS TO {report}""")
-            if RELEASE not in ("0.2.0", "0.3.0", "0.4.0"):  # in later releases, the view has the rights of its reader
+            if release == LAST:  # since 0.5.0, the view has the rights of its reader
                 site.execute(f"GRANT SELECT ON core.event_log, core.archived_event TO {report}")
             before = psql(site.url(), held.format(report))
             for command in COMMANDS:
@@ -204,7 +220,7 @@ def test_an_upgrade_extends_a_backup_role_and_closes_only_new_objects():
             psql(as_superuser(site), f"SET ROLE {report}; SELECT * FROM core.event_position")
 
 
-# Tables that grow with the traffic. Only these released migrations read them under their locks; UPGRADING.md lists them.
+# Tables that grow with the traffic. Only these released migrations read them under their locks; docs/operating/upgrading.md lists them.
 GROWING = {"event_log", "event_key", "archived_event", "audit_log", "dead_letter_queue", "subject_key", "kafka_inbox", "kafka_handled", "outbox_progress",
            "outbox_aggregate", "outbox_lane_key", "outbox_lane", "outbox_message", "outbox_delivery", "outbox_purged", "outbox_receipt", "outbox_attempt",
            "outbox_delayed", "inbox_message", "inbox_order", "inbox_purged"}
@@ -216,10 +232,11 @@ SCANS = """SELECT relname, pg_stat_get_xact_numscans(oid) FROM pg_class
     WHERE relkind IN ('r', 'p', 'v', 'S') AND relnamespace::regnamespace::text IN ('core', 'billing')"""
 
 
-def test_each_migration_takes_only_the_locks_that_were_derived_and_scans_no_growing_table():
-    with installed(partitioned=True) as site:
+@from_releases("0.1.0", "0.2.0", LAST)
+def test_each_migration_takes_only_the_locks_that_were_derived_and_scans_no_growing_table(release):
+    with installed(release) as site:
         sql = functools.partial(postgres.query, site.url() + "?options=-cclient_min_messages%3Derror%20-cenable_seqscan%3Doff%20-cjit%3Doff")
-        if RELEASE == "0.1.0":  # as the command does for a large table
+        if release == "0.1.0":  # as the command does for a large table
             sql(f"CREATE UNIQUE INDEX {UNIQUE_IDS} ON billing.outbox_aggregate (aggregate_id)")
         for file in export(site, INIT) + export(site, INSTALL):
             text = (site.path / file).read_text(encoding="utf-8")
@@ -238,10 +255,9 @@ def test_each_migration_takes_only_the_locks_that_were_derived_and_scans_no_grow
             sql("COMMIT")
 
 
-@tap.only_if(RELEASE == "0.1.0")
 def test_the_ids_of_many_aggregates_are_indexed_beside_the_writers_unless_two_share_one():
     for shared in (0, 1):
-        with installed() as site, Session(site.url("reader")) as report:
+        with installed("0.1.0") as site, Session(site.url("reader")) as report:
             site.execute(f"""INSERT INTO billing.outbox_aggregate
                 OVERRIDING SYSTEM VALUE SELECT -greatest(n, 1 + {shared}), 'acme', 'old', n, 1, now(), 0, 0 FROM generate_series(1, {LARGE}) n""")
             assert f"{UNIQUE_IDS} will be built beside the writers" in site.run(*INSTALL, "--dry-run").stderr
@@ -255,7 +271,6 @@ def test_the_ids_of_many_aggregates_are_indexed_beside_the_writers_unless_two_sh
             assert site.query(f"SELECT contype FROM pg_constraint WHERE conname = '{UNIQUE_IDS}'") == [{"contype": "u"}]
 
 
-@once
 def test_no_lock_order_makes_the_application_a_deadlock_victim():
     """The transaction holds one table, and asks for the other as soon as the upgrade has it. Its deadlock check comes first."""
     script = """DO $$ BEGIN LOCK billing.{0} IN ROW EXCLUSIVE MODE;
@@ -275,7 +290,6 @@ def test_no_lock_order_makes_the_application_a_deadlock_victim():
         succeeds(site, "upgrade", upgrade)
 
 
-@once
 def test_a_killed_upgrade_leaves_no_backend():
     with installed() as site, open_batch(site) as pid:
         site.write("upgrade.sql", site.run(*INSTALL, "--print-sql").stdout)
@@ -288,22 +302,21 @@ def test_a_killed_upgrade_leaves_no_backend():
             wait_until(lambda: not upgrades(site), "its backend has ended")
 
 
-@once
 def test_an_upgrade_that_fails_halfway_says_what_runs_and_what_to_do():
     with installed() as site:
         site.run(*INIT)
+        applied = site.query("SELECT name FROM {p}outbox_migration ORDER BY name")
         with open_batch(site) as pid:
             busy = site.run(*INSTALL, "--wait", "1", status=None)
         assert busy.returncode and "STORE_BUSY" in busy.stderr and f"session {pid} (" in busy.stderr, busy
         site.execute("CREATE TABLE billing.outbox_answer ()")
         broken = site.run(*INSTALL, status=None)
         assert broken.returncode and "migration 20261227200000_outbox_answers" in broken.stderr, broken
-        for words in ("This outbox was not changed", "Running processes keep working", "cannot restart", "`trilha outbox install --schema billing` again"):
+        for words in ("This outbox was not changed", "Running processes keep working", "`trilha outbox install --schema billing` again"):
             assert words in busy.stderr and words in broken.stderr, (busy, broken)
-        assert {row["what"] for row in site.json(*INSTALL, program=released())} == {"present"}
+        assert site.query("SELECT name FROM {p}outbox_migration ORDER BY name") == applied
 
 
-@once
 def test_a_tool_that_holds_other_locks_fails_instead_of_keeping_them():
     with installed() as site, open_batch(site):
         site.execute("CREATE TABLE customer ()")
@@ -313,7 +326,6 @@ def test_a_tool_that_holds_other_locks_fails_instead_of_keeping_them():
         assert tool.wait(TIMEOUT_S) and "commit before this migration" in site.read("tool.err"), site.read("tool.err")
 
 
-@once
 def test_an_autovacuum_in_the_way_is_cancelled():
     with installed() as site:
         site.execute(FILL + "; DELETE FROM billing.outbox_purged WHERE aggregate_id % 2 = 0;"
@@ -326,7 +338,6 @@ def test_an_autovacuum_in_the_way_is_cancelled():
         site.run(*INSTALL, "--wait", "20")
 
 
-@once
 def test_a_large_index_is_built_beside_writers_and_purges_and_repaired_after_a_kill():
     with installed() as site, Session(site.url("reader")) as report:
         site.execute(FILL)
@@ -351,7 +362,6 @@ def test_a_large_index_is_built_beside_writers_and_purges_and_repaired_after_a_k
         assert site.query("SELECT indisvalid FROM pg_index WHERE indexrelid = 'billing.outbox_purged_due'::regclass") == [{"indisvalid": True}]
 
 
-@once
 def test_a_script_leaves_a_large_index_to_the_command_and_says_so():
     with installed() as site:
         site.execute(FILL)
@@ -361,9 +371,8 @@ def test_a_script_leaves_a_large_index_to_the_command_and_says_so():
         assert_current(site)
 
 
-@once
 def test_two_replicas_upgrade_behind_pgbouncer():
-    with installed() as site, Traffic(site, released()):
+    with installed() as site, traffic_on(site):
         url = start_pooler(site)
         site.execute(FILL)
         start_two_replicas(site, "--store", url)

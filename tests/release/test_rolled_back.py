@@ -60,11 +60,4 @@ def test_an_outbox_that_needs_a_later_release_stops_workers_and_operators():
             assert done.returncode > 0 and "OUTBOX_NEWER" in done.stderr and f"needs Trilha {major}.{minor + 10}.0" in done.stderr, (words, done.stderr)
 
 
-def test_every_list_of_migrations_ends_with_the_oldest_release_that_may_use_it():
-    for folder in ("migrations", "outbox"):
-        last = max((ROOT / "sql" / STORE.removesuffix("ql") / folder).glob("[0-9]*.sql"))
-        needed = re.fullmatch(r"\d+_needs_(\d+)_(\d+)_(\d+)", last.stem)
-        assert needed and tuple(map(int, needed.groups())) <= VERSION, f"add a migration TIME_needs_MAJOR_MINOR_PATCH after {last}"
-
-
 tap.run(globals())

@@ -46,7 +46,8 @@ class Session:
 
 
 class Traffic:
-    """Producers and inbox consumers in overlapping transactions, about 200 a second, and the release's publisher, consumer and workers.
+    """Producers and inbox consumers in overlapping transactions, about 200 a second, and the last release's publisher, consumer and workers.
+    Without a `program` there are only the transactions: whoever skips a release stops its processes first.
 
     A loaded machine stretches the upgrade's own work. So a lock wait is measured by counting the samples in which the upgrade waited
     too, which load can only make fewer. The work is bounded separately, by the rows that it reads."""
@@ -56,14 +57,22 @@ class Traffic:
         self.done, self.samples, self.longest_s = collections.Counter(), collections.Counter(), 0
         self.failures, self.stopping = [], threading.Event()
 
-    def __enter__(self):
+    def start_processes(self):
         site = self.site
         site.run(*scenario.CONSUME, "--once", "--shell", "true", role="writer", program=self.program)  # a new cursor starts at the end
         commands = {"publisher": ("writer", "publish", "--ndjson", "--json"),
                     "consumer": ("writer", *scenario.CONSUME, "--each", "--shell", "cat >>handled"),
                     **{f"worker{n}": ("relay", *scenario.worker_for(site, "erp"), "--stdout") for n in range(2)}}
-        self.processes = {name: site.start(name, *words, role=role, program=self.program) for name, (role, *words) in commands.items()}
-        jobs = [(self.publish,)]
+        return {name: site.start(name, *words, role=role, program=self.program) for name, (role, *words) in commands.items()}
+
+    def has_begun(self):
+        site = self.site
+        return site.read("handled") and all(site.read(f"worker{n}.out") for n in range(2)) if self.program else self.done
+
+    def __enter__(self):
+        site = self.site
+        self.processes = self.start_processes() if self.program else {}
+        jobs = [(self.publish,)] if self.program else []
         if site.postgres:
             kinds = {"enqueue new": lambda: enqueue(uuid.uuid4()), "enqueue known": lambda: enqueue(random.randrange(20)), "accept": accept,
                      "enqueue twice": lambda: enqueue(threading.get_ident()) + "SELECT pg_sleep(0.05);" + enqueue(uuid.uuid4()),
@@ -74,7 +83,7 @@ class Traffic:
         self.threads = [threading.Thread(target=self.guard, args=job, daemon=True) for job in jobs]
         for thread in self.threads:
             thread.start()
-        wait_until(lambda: self.failures or (site.read("handled") and all(site.read(f"worker{n}.out") for n in range(2))), "all processes work")
+        wait_until(lambda: self.failures or self.has_begun(), "all clients work")
         return self
 
     def guard(self, job, *arguments):
@@ -124,14 +133,19 @@ class Traffic:
             self.stopping.set()
         for thread in self.threads:
             thread.join(TIMEOUT_S)
+        assert not self.failures, self.failures
+        if self.program:
+            self.check_processes()
+        if self.site.postgres:
+            print(f"# {self.done.total()} transactions; longest lock wait by the clock: {self.longest_s:.2f} s")
+            assert max(self.samples.values(), default=0) * SAMPLE_S < 0.8, self.samples.most_common(1)
+
+    def check_processes(self):
         site, enqueued = self.site, sum(count * (2 if "twice" in kind else 1) for (kind, _), count in self.done.items() if kind.startswith("enqueue"))
-        assert not self.failures and {answer["status"] for answer in records(site.read("publisher.out"))} == {"ok"}, self.failures
+        assert {answer["status"] for answer in records(site.read("publisher.out"))} == {"ok"}
         wait_until(lambda: len(self.sent()) >= enqueued, "every message is sent")
         wait_until(lambda: len(records(site.read("handled"))) >= self.done["publish", 0], "every event is handled")
         for name, process in self.processes.items():
             errors = [line for line in site.read(f"{name}.err").splitlines() if "STORE_" in line]
             late_heartbeats = [line for line in errors if "relay.unregistered code=STORE_BUSY" in line]  # on a loaded machine; they are repeated
             assert process.poll() is None and errors == late_heartbeats, (name, site.read(f"{name}.err"))
-        if site.postgres:
-            print(f"# {self.done.total()} transactions; longest lock wait by the clock: {self.longest_s:.2f} s")
-            assert max(self.samples.values(), default=0) * SAMPLE_S < 0.8, self.samples.most_common(1)

@@ -7,7 +7,8 @@ from .changes import Program
 from .runner import LOGS, Runner
 
 # Beside the programs of `make test`.
-ALWAYS = ("release-api", "release-surface-*", "release-upgrade-*", "outbox-schema-*", "routines", "docs-readme", "docs-reference", "fuzz_*")
+ALWAYS = ("release-frozen", "release-upgrade-*", "release-manual-c", "release-manual-commands-sqlite", "release-manual-*-readme",
+          "outbox-schema-*", "routines", "docs-readme", "docs-reference", "fuzz_*")
 BUDGET_S = 330  # for the affected programs, with their installations and builds
 SANITIZER_BUDGET_S = 30  # for its programs; building the library with it takes about a minute more
 SERIAL_MAX_S = 200

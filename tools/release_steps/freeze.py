@@ -30,11 +30,11 @@ def checksum_line(path: Path) -> str:
 
 
 def record(release: str) -> None:
-    say("building, and checking the interfaces of the earlier releases")
-    run("make", "test", "T=release-api routines", f"TEST_BUILD={BUILD}")
+    say("building, and checking the migrations")
+    run("make", "test", "T=release-frozen routines", f"TEST_BUILD={BUILD}")
     run("ninja", "-C", BUILD, "bindings/node/trilha.node")
     run("bindings/node/scripts/compile")
-    say(f"recording the data and the interfaces of {release}")
+    say(f"recording the data of {release}")
     with tempfile.TemporaryDirectory() as scratch:
         Path(scratch).chmod(0o755)  # the server may run as another user
         run("tools/private-postgres", "run", f"{scratch}/server", "--no-fsync", "--", "tools/test-python", "-B", RECORDS / "record.py", release, ROOT, BUILD)
@@ -94,7 +94,6 @@ def freeze(following: str | None, given: str | None = None) -> None:
         version.date()
         released = commit(f"Release {release}")
         write_lines(version.RELEASES, [f"{release} {pinned or released}"], "a")
-        version.replace("tests/simulate/pairs.py", r"^(EARLIER_RELEASES = .*)\)$", rf'\1, "{release}")')
         version.begin(following)
         commit(f"Begin {following}")
         run("git", "tag", "--annotate", "--message", f"Trilha {release}", tag, released)

@@ -3,7 +3,7 @@
 import sys
 
 from release import previous
-from release.deployment import OUTBOX, RELEASES, Deployment, Server
+from release.deployment import OUTBOX, Deployment, Server
 from support import tap
 
 STORE, PROGRAM = sys.argv[1:3]
@@ -11,7 +11,7 @@ ARCHIVE = ("archive", "run", "--to", "cold", "--before", "2999-01-01", "--ids", 
 
 
 def released():
-    return previous.build(list(RELEASES)[-1]) / "trilha"
+    return previous.build() / "trilha"
 
 
 def archive_beside(site, archiver, server, first):

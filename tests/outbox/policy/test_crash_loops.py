@@ -112,7 +112,7 @@ class Site(Deployment):
 
 
 def old_program():
-    return previous.build("0.7.0") / "trilha"
+    return previous.build() / "trilha"
 
 
 def test_one_bad_message_costs_less_than_a_minute_of_29_under_kubernetes_and_a_retry_ends_its_rest():

@@ -130,7 +130,7 @@ def test_nine_failing_tenants_do_not_stop_the_tenth():
 def test_a_worker_of_the_previous_release_serves_good_tenants_beside_a_throttled_one_and_recovers_it():
     with Site(bad_gets(503)) as site:
         site.enqueue("bad", 20)
-        site.start_worker(program=previous.build("0.7.0") / "trilha")
+        site.start_worker(program=previous.build() / "trilha")
         wait_until(lambda: site.count("outbox_tenant_breaker WHERE state = 'open'"), "the outage is recognised")
         site.deliver_good(5, TENANTS)
         site.recover()
