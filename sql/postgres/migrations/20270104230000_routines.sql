@@ -40,7 +40,7 @@ BEGIN
 END
 $$;
 
--- source: core/event_append.sql 916e0b7261edad5e6c5778ef1b13344cbda2273f7a1e89ff5446d08178cf7b9f
+-- source: core/event_append.sql 8f9bf2ff40ef785987286c6ef7f2f28e1cdf435280e0bd75d73b2ab33345b8d1
 
 -- Appends a batch of events and commits. The whole transaction runs on the server, so a client that stalls never holds the append lock.
 -- The look-up of known ids is a statement after the lock, so it sees the batch that this one waited for.
@@ -102,6 +102,7 @@ END
 $$;
 
 -- For events without sealed fields.
+-- It runs with its caller's rights, so it cannot call its successor: an upgrade grants that only in its last step.
 -- replaced in: 0.8.0
 CREATE OR REPLACE PROCEDURE core.event_append(
     IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
@@ -111,14 +112,49 @@ CREATE OR REPLACE PROCEDURE core.event_append(
     IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
     OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
 BEGIN
-    CALL core.event_append(event_ids, tipos, versoes_schema, timestamps, origens, correlacao_ids, payloads, tenant_ids, company_ids,
-        aggregate_types, aggregate_keys, aggregate_sequences, causation_ids, traceparents, tracestates, digests, '{}'::text[],
-        lock_timeout_ms, durable, stay, flush_late, stored_ids, stored_sequences, stored_criado_em, registry_revision);
+    IF lock_timeout_ms IS NOT NULL THEN
+        -- In a stricter isolation level the look-up would see the log as it was before the wait for the turn.
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
+
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
+    -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2); -- as the column rounds it
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
 END
 $$;
 
--- source: core/event_append_one.sql b8007494a6f0bae8c8e05d7cbe0fb4a0f7ffdd16085d35001966357b6c9f77d3
+-- source: core/event_append_one.sql b72462117ccc3ec6274d2113d0b701a2a33259d4f2dbf99e21a368d29589434a
 
 -- As core.event_append for one event, without the arrays: they cost a lone publisher more than the row itself (ADR 0018). No number: the id
 -- was in the log before.
@@ -176,6 +212,7 @@ END
 $$;
 
 -- For events without sealed fields.
+-- It runs with its caller's rights, so it cannot call its successor: an upgrade grants that only in its last step.
 -- replaced in: 0.8.0
 CREATE OR REPLACE PROCEDURE core.event_append_one(
     IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
@@ -185,48 +222,48 @@ CREATE OR REPLACE PROCEDURE core.event_append_one(
     IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
     OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
 BEGIN
-    CALL core.event_append_one(new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload, new_tenant_id,
-        new_company_id, new_aggregate_type, new_aggregate_key, new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, NULL::text,
-        lock_timeout_ms, durable, stay, flush_late, stored_sequence, stored_criado_em, registry_revision);
-END
-$$;
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- as above; inside the INSERT it would cost a layer of its plan
 
--- source: core/event_append_one_sealed.sql d2fc811f822664274501a95dacf35db6c3e06b94c5ab18f6b81c1332f2336778
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
 
--- Another name of core.event_append_one.
--- replaced in: 0.8.0
-CREATE OR REPLACE PROCEDURE core.event_append_one_sealed(
-    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
-    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
-    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
-    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
-    LANGUAGE plpgsql AS $$
-BEGIN
-    CALL core.event_append_one(new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload, new_tenant_id,
-        new_company_id, new_aggregate_type, new_aggregate_key, new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed,
-        lock_timeout_ms, durable, stay, flush_late, stored_sequence, stored_criado_em, registry_revision);
-END
-$$;
-
--- source: core/event_append_sealed.sql a727ca51f421eb6e36636ae4d37cc409099b4679a0ab4a1694c50c8b2762161b
-
--- Another name of core.event_append.
--- replaced in: 0.8.0
-CREATE OR REPLACE PROCEDURE core.event_append_sealed(
-    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
-    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
-    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
-    LANGUAGE plpgsql AS $$
-BEGIN
-    CALL core.event_append(event_ids, tipos, versoes_schema, timestamps, origens, correlacao_ids, payloads, tenant_ids, company_ids,
-        aggregate_types, aggregate_keys, aggregate_sequences, causation_ids, traceparents, tracestates, digests, sealed_values,
-        lock_timeout_ms, durable, stay, flush_late, stored_ids, stored_sequences, stored_criado_em, registry_revision);
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN -- core.event_log_flush, without the price of a call
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
 END
 $$;
 
@@ -335,7 +372,7 @@ BEGIN
 END
 $$;
 
--- source: core/partition_variants.sql b94aa3d8a25a35a65855189989c3ac04d165a6946acf6d2f8a53656789d77384
+-- source: core/partition_variants.sql 76d2befb3e7a6c037f748d476439fcd1d4e16b05395f65bb786b99a1ecf29e12
 
 -- The definitions that a layout has instead of the plain ones.
 CREATE OR REPLACE FUNCTION core.partition_variants() RETURNS TABLE (layout text, routine text, definition text) LANGUAGE sql IMMUTABLE AS $variants$
@@ -423,6 +460,104 @@ BEGIN
         SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
             stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
             aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2); -- as the column rounds it
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;$variant$),
+('converting', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(
+    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
+    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
+    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
+    IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        -- In a stricter isolation level the look-up would see the log as it was before the wait for the turn.
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
+
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
+    -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2); -- as the column rounds it
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;$variant$),
+('partitioned', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(
+    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
+    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
+    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
+    IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        -- In a stricter isolation level the look-up would see the log as it was before the wait for the turn.
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
+
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
+    -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
         RETURNING event_log.event_id, event_log.sequence_number)
@@ -538,6 +673,306 @@ BEGIN
             END IF;
             unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
         END IF;
+    END IF;
+END
+$$;$variant$),
+('converting', 'event_append_one', $variant$CREATE OR REPLACE PROCEDURE core.event_append_one(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- as above; inside the INSERT it would cost a layer of its plan
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN -- core.event_log_flush, without the price of a call
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;$variant$),
+('partitioned', 'event_append_one', $variant$CREATE OR REPLACE PROCEDURE core.event_append_one(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- as above; inside the INSERT it would cost a layer of its plan
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+    WHERE NOT EXISTS (SELECT FROM core.event_key e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN -- core.event_log_flush, without the price of a call
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;$variant$),
+('converting', 'event_append_one_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_one_sealed(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest, sealed)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;$variant$),
+('partitioned', 'event_append_one_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_one_sealed(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest, sealed)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
+    WHERE NOT EXISTS (SELECT FROM core.event_key e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;$variant$),
+('converting', 'event_append_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_sealed(
+    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
+    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
+    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
+    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest, sealed)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2);
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;$variant$),
+('partitioned', 'event_append_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_sealed(
+    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
+    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
+    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
+    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest, sealed)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2);
+    IF late THEN
+        PERFORM core.event_log_flush();
     END IF;
 END
 $$;$variant$),

@@ -303,7 +303,7 @@ def test_an_older_snapshot_keeps_its_partition_until_maintenance():
 
 def test_schema_changes_and_a_dump_work_on_a_partitioned_log():
     with Scene((3,)) as s:
-        [(plain,)] = s.log.sql("SELECT pg_get_functiondef(oid) FROM pg_proc WHERE proname = 'event_append_one' AND prosrc LIKE '%INSERT%'")
+        [(plain,)] = s.log.sql("SELECT pg_get_functiondef(oid) FROM pg_proc WHERE proname = 'event_append_one' AND prosrc LIKE '%new_sealed%'")
         convert(s.log)
         s.log.sql("ALTER TABLE core.event_log ADD COLUMN later text", "CREATE INDEX ON core.event_log (later)", "DROP INDEX core.event_log_origem_idx", plain)
         s.log.publish(1)

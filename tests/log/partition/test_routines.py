@@ -73,8 +73,8 @@ def test_a_log_that_an_earlier_release_converted_has_them_after_the_upgrade():
 
 
 def test_the_variants_of_an_append_differ_only_in_their_lock_and_their_look_up():
-    appends = [each for each in sources("core") if each.name.startswith("event_append") and "INSERT" in each.body]
-    bodies = {(each.name, each.body.replace("PERFORM FROM ONLY core.event_log WHERE false; ", "").replace("core.event_key e", "core.event_log e"))
+    appends = [each for each in sources("core") if each.name.startswith("event_append")]
+    bodies = {(each.name, each.head, each.body.replace("PERFORM FROM ONLY core.event_log WHERE false; ", "").replace("core.event_key e", "core.event_log e"))
               for each in appends}
     assert len(appends) == 3 * len(bodies) >= 6, "make the same change in all three layouts"
 

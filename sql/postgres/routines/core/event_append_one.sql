@@ -164,6 +164,7 @@ END
 $$;
 
 -- For events without sealed fields.
+-- It runs with its caller's rights, so it cannot call its successor: an upgrade grants that only in its last step.
 -- replaced in: 0.8.0
 CREATE OR REPLACE PROCEDURE core.event_append_one(
     IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
@@ -173,9 +174,157 @@ CREATE OR REPLACE PROCEDURE core.event_append_one(
     IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
     OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
 BEGIN
-    CALL core.event_append_one(new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload, new_tenant_id,
-        new_company_id, new_aggregate_type, new_aggregate_key, new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, NULL::text,
-        lock_timeout_ms, durable, stay, flush_late, stored_sequence, stored_criado_em, registry_revision);
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- as above; inside the INSERT it would cost a layer of its plan
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN -- core.event_log_flush, without the price of a call
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;
+
+-- layout: converting
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_one(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- as above; inside the INSERT it would cost a layer of its plan
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN -- core.event_log_flush, without the price of a call
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;
+
+-- layout: partitioned
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_one(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- as above; inside the INSERT it would cost a layer of its plan
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+    WHERE NOT EXISTS (SELECT FROM core.event_key e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN -- core.event_log_flush, without the price of a call
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
 END
 $$;
