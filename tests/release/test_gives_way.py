@@ -26,6 +26,11 @@ UNIQUE_IDS = "outbox_sequence_behind_run_trilha_restore_acknowledge"
 LARGE = 100_000  # rows that make a table large
 FILL = f"""INSERT INTO billing.outbox_purged (aggregate_id, destination, last_sequence) SELECT -n, 0, 1 FROM generate_series(1, {LARGE}) n;
     ANALYZE billing.outbox_purged"""
+# A release's rights step creates this function again after a restore. Until then an upgrade takes every object for a new one.
+AS_INSTALLED = """DO $$ DECLARE f regprocedure; definition text; BEGIN
+    FOR f, definition IN SELECT oid, pg_get_functiondef(oid) FROM pg_proc WHERE proname LIKE '%rights_repair' LOOP
+        EXECUTE format('DROP FUNCTION %s; %s; REVOKE ALL ON FUNCTION %1$s FROM PUBLIC', f, definition);
+    END LOOP; END $$"""
 
 
 def from_releases(*releases):
@@ -49,6 +54,7 @@ def installed(release=LOCKING, store="postgresql"):
         else:
             site.load_fixture(release)
         if site.postgres:
+            site.execute(AS_INSTALLED)
             site.execute(f"SELECT billing.outbox_grant('{site.role('producer')}', 'consumer')")
         yield site
 
