@@ -1,12 +1,13 @@
 # docs: what a reader would type, taken from a page as it is printed; README.md of this folder tells the rules.
 """A page is read into units: what is typed at once, and what the page says is then seen."""
 import collections
-import pathlib
 import posixpath
 import re
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-EXCEPTIONS = pathlib.Path(__file__).with_name("exceptions")
+from support.manual import MANUAL
+
+ROOT = MANUAL
+EXCEPTIONS = ROOT / "tests/docs/exceptions"
 COMMAND = re.compile(r"^(?:\$ |(?:trilha|make|psql|sqlite3|curl) [a-z-]|tools/)")  # how a line of a shell begins on these pages
 
 # text: what bash gets; shown: lines of expected output, or None; stores: where the unit has a meaning; loose: the lines may come in any order.
@@ -16,7 +17,7 @@ Exception_ = collections.namedtuple("Exception_", "kind status page start reason
 
 def names():
     """Every page that a reader may follow, by its path from the root."""
-    found = [ROOT / "README.md", ROOT / "LEIA-ME.md", ROOT / "UPGRADING.md", ROOT / "examples/first-effect/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+    found = [ROOT / "README.md", ROOT / "LEIA-ME.md", ROOT / "examples/first-effect/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
     return [path.relative_to(ROOT).as_posix() for path in found]
 
 

@@ -1,11 +1,11 @@
 # docs: the program that README shows compiles, both languages tell the same, and every link of the documents leads somewhere.
 import pathlib
 import re
-import shutil
 import subprocess
 import tempfile
 
 import pages
+from c_samples import compile_samples
 from pages import ROOT
 from support import tap
 from tidy_rules.documents import anchors_of
@@ -44,21 +44,7 @@ def test_both_readmes_open_with_the_two_commands_and_excerpts_of_the_tested_prog
 
 
 def test_every_printed_c_sample_compiles_without_a_warning():
-    """A sample that defines no function is compiled as the body of one. Only the installed headers are available."""
-    compiler = shutil.which("cc")
-    if compiler is None:
-        tap.skip("there is no C compiler")
-    samples = [(page, text) for page in pages.names() for kind, text in pages.blocks_of(page) if kind == "c"]
-    assert len({page for page, _ in samples}) >= 4, samples
-    for page, source in samples:
-        if not re.search(r"^(?:static )?\w+ \*?\w+\(.*\{$", source, re.M):
-            includes = [line for line in source.splitlines() if line.startswith("#include")]
-            rest = [line for line in source.splitlines() if not line.startswith("#include")]
-            source = "\n".join([*includes, "int main(void) {", *rest, "return 0;", "}", ""])
-        done = subprocess.run([compiler, "-std=c99", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Werror", f"-I{ROOT}/include", "-fsyntax-only",
-                               "-x", "c", "-"], input=source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              check=False)
-        assert done.returncode == 0, f"{page}: {done.stdout}"
+    compile_samples()
 
 
 def test_every_test_that_the_page_of_guarantees_names_exists():
