@@ -62,7 +62,7 @@ def date() -> None:
 
 
 def begin(new: str) -> None:
-    replace("CHANGELOG.md", PREFIXES["CHANGELOG.md"], rf"\g<0>{new} - unreleased\n\n### Added\n\n### Changed\n\n### Fixed\n\n## ")
+    replace("CHANGELOG.md", PREFIXES["CHANGELOG.md"], rf"\g<0>{new} - unreleased\n\n### Upgrade steps\n\n### Added\n\n### Changed\n\n### Fixed\n\n## ")
     renumber(new)
 
 
