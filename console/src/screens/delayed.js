@@ -33,8 +33,8 @@ function warnings({ linhas }) {
       e(
         'div.callout.bad',
         t(
-          'Overdue messages have been due for over a minute. Run a worker of version 0.3.0 or later, finish the restore, or end the transaction that holds the aggregate.',
-          'As atrasadas venceram há mais de um minuto. Execute um worker da versão 0.3.0 ou posterior, conclua a restauração ou encerre a transação que retém o agregado.',
+          'Overdue messages have been due for over a minute. Run a worker, finish the restore, or end the transaction that holds the aggregate.',
+          'As atrasadas venceram há mais de um minuto. Execute um worker, conclua a restauração ou encerre a transação que retém o agregado.',
         ),
       ),
     linhas.some((row) => row.state === 'id_taken') &&

@@ -9,20 +9,14 @@
 
 #define HIDDEN "the error text is hidden"
 
+/* The stored notice is HIDDEN and a code. In a lane or breaker that failed before 0.8.0, a command follows instead. */
 trilha_text trilha_outbox_advise_on_hidden(trilha_text stored, char out[TRILHA_OUTBOX_NOTICE_SIZE]) {
-  /* What outbox_public_cause stores, and what lanes and breakers hold that failed before the upgrade to 0.8.0. */
-  static const char *const notices[] = {HIDDEN " [ERROR_TEXT_HIDDEN]",
-                                        HIDDEN ": run `trilha outbox show ID --answers --reason TEXT`"};
-  for (size_t i = 0; i < sizeof notices / sizeof notices[0]; i++) {
-    const size_t size = strlen(notices[i]);
-    if (stored.size < size || memcmp(stored.data + stored.size - size, notices[i], size) != 0) continue;
-    /* A program's exit status may precede the notice. */
-    const int length =
-        snprintf(out, TRILHA_OUTBOX_NOTICE_SIZE, "%.*s" HIDDEN ": run `trilha outbox show ID --errors --reason TEXT`",
-                 (int)(stored.size - size), stored.data);
-    if (length < TRILHA_OUTBOX_NOTICE_SIZE) return trilha_text_of(out);
-  }
-  return stored;
+  const size_t status_max = strlen("ended by signal 255; "); /* a program's exit status may precede the notice */
+  const char *notice = stored.size == 0 ? NULL : memmem(stored.data, stored.size, HIDDEN, strlen(HIDDEN));
+  if (notice == NULL || (size_t)(notice - stored.data) > status_max) return stored;
+  snprintf(out, TRILHA_OUTBOX_NOTICE_SIZE, "%.*s" HIDDEN ": run `trilha outbox show ID --errors --reason TEXT`",
+           (int)(notice - stored.data), stored.data);
+  return trilha_text_of(out);
 }
 
 typedef struct revealer {

@@ -11,6 +11,7 @@ BASE = "/api/v1/outbox/billing"
 SECRET = "529.982.247-25"
 ANSWER = json.dumps({"error": "invalid currency", "field": "currency", "customer": SECRET})
 HIDDEN = "the error text is hidden: run `trilha outbox show ID --errors --reason TEXT`"
+STORED = "the error text is hidden [ERROR_TEXT_HIDDEN]"
 CONSUME = ("consume", "-t", "pedido.criado", "--from", "start", "--each", "-c")
 
 
@@ -47,7 +48,7 @@ def test_a_hidden_error_is_stored_as_a_code_and_every_stored_notice_names_the_co
         outbox = Outbox(server)
         message = outbox.say("acme", "1")
         outbox.work("--exec", "sh", "-c", f"echo no customer {SECRET} >&2; exit 65")
-        assert [row[0] for row in outbox.ask("SELECT error_text FROM {p}outbox_lane")] == ["exit status 65; the error text is hidden [ERROR_TEXT_HIDDEN]"]
+        assert [row[0] for row in outbox.ask("SELECT error_text FROM {p}outbox_lane")] == [f"exit status 65; {STORED}"]
 
         def check(start):
             rows = [row for path in ("lanes", "blocked", "blocked?by=cause") for row in server.get(f"{BASE}/{path}").json()["linhas"]]
@@ -115,14 +116,14 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         assert outbox.messages() == 0 and outbox.ask("SELECT count(*) FROM {p}outbox_answer") == [("0",)]
 
 
-def test_a_text_that_an_older_worker_stores_is_hidden_too():
+def test_the_database_hides_a_text_whoever_stores_it():
     with Server() as server:
         outbox = Outbox(server)
         outbox.say("acme", "1")
-        for code, text, shown in (("ERP_REFUSED", SECRET, HIDDEN), ("COMMAND_FAILED", f"exit status 3 of {SECRET}", HIDDEN),
+        for code, text, shown in (("ERP_REFUSED", SECRET, STORED), ("COMMAND_FAILED", f"exit status 3 of {SECRET}", STORED),
                                   ("COMMAND_FAILED", "exit status 3", None),
-                                  ("COMMAND_FAILED", f"ended by signal 11: {SECRET}", f"ended by signal 11; {HIDDEN}"),
-                                  ("COMMAND_FAILED", f"exit status 3; {HIDDEN}", None), ("COMMAND_FAILED", "cannot run ./send: No such file", None),
+                                  ("COMMAND_FAILED", f"ended by signal 11: {SECRET}", f"ended by signal 11; {STORED}"),
+                                  ("COMMAND_FAILED", f"exit status 3; {STORED}", None), ("COMMAND_FAILED", "cannot run ./send: No such file", None),
                                   ("WEBHOOK_STATUS", "the receiver answered 500", None)):
             outbox.ask(f"UPDATE {{p}}outbox_lane SET error_code = '{code}', error_text = '{text}'")
             assert outbox.ask("SELECT error_text FROM {p}outbox_lane") == [(shown or text,)], (code, text)
