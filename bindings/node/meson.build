@@ -53,6 +53,7 @@ if get_option('tests')
     ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['metrics', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['hosted', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['outdated', ['sqlite', 'postgresql'], ['node']],
     ['crashes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['late-database', ['postgresql'], ['node', 'processes']],
     ['password', ['postgresql'], ['node']],

@@ -101,8 +101,8 @@ def test_a_commit_waits_through_a_pooler_with_the_standby_function_and_without_i
         assert {node.ask_cancelled(primary, f"sql {name}") for name in functions} == {"SyncRepWaitForLSN"}
         primary.sql("CREATE OR REPLACE FUNCTION billing.outbox_require_standby() RETURNS boolean LANGUAGE sql AS 'SELECT 1 / 0 = 1'")
         assert node.ask("unwritten NONE") == "DATABASE_ERROR"  # so it is called
-        primary.sql("DROP FUNCTION billing.outbox_require_standby")  # as before the upgrade
-        all_wait()
+        for line in (f"careless {uuid.uuid4()}", "unwritten pg_monitor"):  # without the privilege, and without pg_logical_emit_message()
+            assert node.ask_cancelled(primary, line) == "COMMIT_UNKNOWN", line
     assert node.ask(f"careless {uuid.uuid4()}") == "ok"
 
 

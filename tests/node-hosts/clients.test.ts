@@ -220,6 +220,5 @@ for (const store of STORES)
     );
     assert.deepEqual([await cancel('absent'), shop.logged], [false, []]);
     assert.deepEqual([await cancel('k'), shop.logged], [false, ['outbox.tenant_implicit']]);
-    await shop.pool?.query('DROP FUNCTION shop.outbox_cancel_delayed_outcome'); // as before the upgrade
     assert.deepEqual([await cancel('k'), await cancel('k', 'acme')], [false, true]);
   });

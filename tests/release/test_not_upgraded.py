@@ -54,7 +54,7 @@ def test_a_single_run_and_the_repairs_name_the_command_and_change_nothing() -> N
                       ("purge", "run", "--messages", "1s", "--restore", "1s")):
             refused(site, *words, *OUTBOX, *REASON, role="operator")
         for command in ("status", "doctor"):
-            done = site.run(command, *OUTBOX, status=None, role="operator")
+            done = site.run(command, status=None)
             assert done.returncode > 0 and FIX in done.stdout, done
         assert contents(site) == before
 

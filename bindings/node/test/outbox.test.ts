@@ -8,7 +8,7 @@ import { Pool } from 'pg';
 import type { InstallOutboxOptions, TrilhaError } from 'trilha';
 import { Inbox, Outbox, type OutboxEvent, afterCommit, transaction } from 'trilha/outbox';
 import { waitForOutbox } from 'trilha/testing';
-import { PATIENCE_MS, freshBus, onPostgres, publish, settled, until } from './fixture.js';
+import { PATIENCE_MS, freshBus, onPostgres, publish, settled, sql, until } from './fixture.js';
 
 const event = { tipo: 'a', origem: 'shop', payload: { n: 1, secret: 's' } };
 const message = (type: string) => ({ message_type: type, aggregate_type: 'o', aggregate_key: 'k', payload: { n: 1 } });
@@ -111,6 +111,23 @@ test("the next release's start names the route that it no longer declares", asyn
   assert.deepEqual([warnings('outbox.route_undeclared'), named.length], ['', 1]);
   assert.match(named[0].message, /trilha outbox route --remove 'order\.\*' mail --schema shop/);
 });
+
+if (onPostgres)
+  test('a login that may cancel, but not ask about other tenants, warns of every miss without a tenant', async (t) => {
+    const { store, outbox, run, warnings } = await openShop(t, { b: 'mail' });
+    await sql(
+      store,
+      'GRANT USAGE ON SCHEMA shop TO pg_monitor; GRANT EXECUTE ON FUNCTION shop.outbox_cancel_delayed TO pg_monitor',
+    );
+    const cancelAs = (role: string) =>
+      run(async (tx) => {
+        await (tx as Pool).query(`SET LOCAL ROLE ${role}`);
+        return outbox.cancelDelayed(tx, 'absent');
+      });
+    assert.deepEqual([await cancelAs('NONE'), warnings('outbox.tenant_implicit')], [false, '']);
+    assert.equal(await cancelAs('pg_monitor'), false);
+    assert.match(warnings('outbox.tenant_implicit'), /tenant_id/);
+  });
 
 test("a reminder that inherited its handler's tenant warns, and is cancelled with that tenant", async (t) => {
   const { bus, outbox, run, warnings } = await openShop(t, { b: 'mail' });

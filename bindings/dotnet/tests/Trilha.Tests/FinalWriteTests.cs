@@ -2,8 +2,6 @@ using System.Data.Common;
 using Dapper;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
-using Microsoft.EntityFrameworkCore.Migrations;
-using Microsoft.EntityFrameworkCore.Migrations.Operations;
 using Npgsql;
 
 namespace Trilha.Tests;
@@ -12,11 +10,13 @@ namespace Trilha.Tests;
 [Trait("Suite", "processes")]
 public sealed class FinalWriteTests : IDisposable
 {
+    private const string ReportRight = "EXECUTE ON PROCEDURE outbox_purchasing.outbox_report_transaction";
     private const string First = "first";
     private const string Sessions = "FROM pg_stat_activity WHERE datname = current_database()";
     private const string LockWaiters = $"SELECT pid {Sessions} AND wait_event_type = 'Lock'";
     private const string StandbyWaiters = $"SELECT pid {Sessions} AND wait_event = 'SyncRep'";
 
+    private readonly string role = $"saver_{Guid.NewGuid():N}";
     private readonly PostgresProxy proxy = new(TestDatabase.Server);
 
     public void Dispose() => proxy.Dispose();
@@ -315,26 +315,28 @@ public sealed class FinalWriteTests : IDisposable
     }
 
     [Fact]
-    public async Task An_older_schema_takes_three_round_trips_until_it_is_upgraded()
+    public async Task A_login_that_may_not_ask_for_a_report_takes_three_round_trips_until_it_may()
     {
-        await using App app = new(Store.Postgres) { Settings = proxy.Settings };
-        InstallOlderOutbox(app);
+        await using App app = new(Store.Postgres) { Settings = proxy.Settings + Login };
+        CreateLogin(app);
+        app.Database.Query($"REVOKE {ReportRight} FROM {role}");
         var (db, _) = await SaveFirstAsync(app);
         Assert.Equal(3, await proxy.CountAsync(() => db.Save(Order.Approved("a"))));
         Assert.False(app.Logged("outbox_report_transaction"));
-        await app.Get<TrilhaOutbox>().InstallAsync();
+        app.Database.Query($"GRANT {ReportRight} TO {role}");
         await db.Save(Order.Approved("b"));
         Assert.Equal(2, await proxy.CountAsync(() => db.Save(Order.Approved("c"))));
         app.AssertSaved(First, "a", "b", "c");
     }
 
     [Theory, EveryCase]
-    public async Task An_older_schema_that_is_restored_under_the_application_fails_no_save(bool async)
+    public async Task A_login_that_loses_the_right_to_a_report_fails_no_save(bool async)
     {
-        await using App app = new(Store.Postgres);
+        await using App app = new(Store.Postgres) { Settings = Login };
+        CreateLogin(app);
         app.Database.Query("ALTER TABLE orders ALTER \"Id\" SET GENERATED ALWAYS");
         var (db, first) = await SaveFirstAsync(app);
-        InstallOlderOutbox(app);
+        app.Database.Query($"REVOKE {ReportRight} FROM {role}");
         first.Version++;
         var order = Order.Approved("a");
         order.Lines.Add(new());
@@ -342,7 +344,7 @@ public sealed class FinalWriteTests : IDisposable
         await db.Save(Order.Approved("b"), async);
         Assert.Equal([First, "a", "b"], app.Orders);
         Assert.Equal([First, "a", "b"], app.Events);
-        Assert.Equal(["3", "4"], app.Stored("aggregate_key"));
+        Assert.Equal(["1", "3", "4"], app.Stored("aggregate_key"));
         Assert.Equal(3, app.Db().Set<Line>().Single().OrderId);
         Assert.Single(app.Log, line => line.Contains("the save is repeated"));
     }
@@ -409,15 +411,16 @@ public sealed class FinalWriteTests : IDisposable
         Assert.Empty(app.Database.Query(LockWaiters));
     }
 
-    private static void InstallOlderOutbox(App app)
-    {
-        MigrationBuilder old = new(app.Db().Database.ProviderName);
-        old.Sql("DROP SCHEMA outbox_purchasing CASCADE;");
-        old.InstallTrilha("outbox_purchasing", "0.5.0");
-        old.AddTrilhaRoute("outbox_purchasing", "order.approved", "budget");
-        using var connection = app.Database.Connect();
-        connection.Execute(string.Concat(old.Operations.Cast<SqlOperation>().Select(each => each.Sql)));
-    }
+    private string Login => $";Username={role};Password=app";
+
+    private void CreateLogin(App app) =>
+        app.Database.Query(
+            $"""
+            CREATE ROLE {role} LOGIN PASSWORD 'app';
+            GRANT ALL ON ALL TABLES IN SCHEMA public TO {role};
+            SELECT outbox_purchasing.outbox_grant('{role}', 'producer')::text
+            """
+        );
 
     private sealed class InsertsLinesByProcedure(ModelCustomizerDependencies dependencies)
         : RelationalModelCustomizer(dependencies)

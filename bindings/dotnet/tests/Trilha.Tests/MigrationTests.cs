@@ -77,7 +77,7 @@ public class MigrationTests
         db.Enqueue(new Approved("a"), new AggregateKey("order", "1"));
         await db.SaveChangesAsync().FailsWith("OUTBOX_NOT_INSTALLED");
         await db.Database.MigrateAsync("Old");
-        await db.SaveChangesAsync().FailsWith("NO_ROUTE");
+        await db.SaveChangesAsync().FailsWith("OUTBOX_NOT_INSTALLED"); // a save needs the schema of the previous release
 
         var migrator = db.GetService<IMigrator>();
         if (!byScript)

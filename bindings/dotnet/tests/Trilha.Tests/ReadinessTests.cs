@@ -87,9 +87,9 @@ public class ReadinessTests
         using var database = TestDatabase.Empty(store);
         await using var app = WithNewRoute(database);
         MigrationBuilder old = new(app.Db().Database.ProviderName);
-        old.InstallTrilha("outbox_purchasing", "0.5.0");
+        old.InstallTrilha("outbox_purchasing", "0.7.0");
         old.AddTrilhaRoute("outbox_purchasing", "order.approved", "budget");
-        old.AddTrilhaRoute("outbox_purchasing", "retired", "erp");
+        old.AddTrilhaRoute("outbox_purchasing", "order.approved", "erp");
         using (var connection = database.Connect())
             Dapper.SqlMapper.Execute(
                 connection,
@@ -97,10 +97,9 @@ public class ReadinessTests
             );
         await AssertHealthAsync(app, HealthStatus.Unhealthy, "outbox_purchasing is older .* TrilhaOutbox.InstallAsync");
         await app.SendAsync(new Approved("a"));
-        Assert.True(app.Logged("sends order.approved to erp"));
+        Assert.Equal(2, app.Statuses.Count);
 
         await app.Get<TrilhaOutbox>().InstallAsync();
-        Assert.Contains("retired", database.Query("SELECT type_pattern FROM outbox_purchasing.outbox_route_history"));
         database.Query(
             $"INSERT INTO outbox_purchasing.outbox_migration VALUES ('29990101235959_needs_0_3_0', '', {(store == Store.Sqlite ? "0" : "now()")})"
         );

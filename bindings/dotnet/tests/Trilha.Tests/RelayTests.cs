@@ -1,3 +1,5 @@
+using Microsoft.EntityFrameworkCore.Migrations;
+using Microsoft.EntityFrameworkCore.Migrations.Operations;
 using Npgsql;
 
 namespace Trilha.Tests;
@@ -20,6 +22,28 @@ public class RelayTests
         await api.SendAsync(new Approved("a"));
         await worker.DeliveredAsync();
         Assert.Equal(["a"], worker.Reservations);
+    }
+
+    [Theory, EveryCase]
+    public async Task On_the_previous_schema_saves_and_the_inbox_work_and_the_relay_waits_for_the_upgrade(Store store)
+    {
+        await using App app = new(store);
+        await using (App installer = new(app.Database))
+            InstallPreviousRelease(installer);
+        await app.StartRelayAsync();
+        await app.Db().Save(Order.Approved("a"));
+        await app.FindingAsync(finding => finding is { Kind: "relay_failing", Code: "OUTBOX_OUTDATED" });
+        await app.UntilAsync(() => app.Logged("dotnet ef migrations add"));
+        Assert.False(app.Logged("outbox install"));
+        Assert.Empty(app.Calls);
+
+        // The handler's inbox is in outbox_budget, which stays as it is.
+        TestDatabase.Run(
+            $"{TestDatabase.Folder("Build")}/trilha",
+            ["outbox", "install", "--store", app.Database.ConnectionString, "--schema", "outbox_purchasing"]
+        );
+        await app.UntilAsync(() => app.Reservations is ["a"]);
+        Assert.Single(app.Database.Query("SELECT 1 FROM outbox_budget.inbox_message"));
     }
 
     [Theory, EveryCase]
@@ -239,5 +263,25 @@ public class RelayTests
         );
         await app.StartRelayAsync(options => options.Purge());
         await app.UntilAsync(() => app.Database.Query("SELECT 1 FROM outbox_budget.inbox_message") is []);
+    }
+
+    private static void InstallPreviousRelease(App app)
+    {
+        const string SqliteObjects =
+            "SELECT 'DROP ' || type || ' ' || name || ';' FROM sqlite_schema WHERE type IN ('table', 'view') AND name GLOB 'outbox_*'";
+        MigrationBuilder old = new(app.Db().Database.ProviderName);
+        old.Sql(
+            app.Database.Store == Store.Postgres
+                ? "DROP SCHEMA outbox_purchasing, outbox_budget CASCADE;"
+                : "PRAGMA foreign_keys = OFF;" + string.Concat(app.Database.Query(SqliteObjects))
+        );
+        old.InstallTrilha("outbox_purchasing", "0.7.0");
+        old.InstallTrilha("outbox_budget", "0.7.0");
+        old.AddTrilhaRoute("outbox_purchasing", "order.approved", "budget");
+        using var connection = app.Database.Connect();
+        Dapper.SqlMapper.Execute(
+            connection,
+            string.Concat(old.Operations.Cast<SqlOperation>().Select(each => each.Sql))
+        );
     }
 }

@@ -1,6 +1,4 @@
 using Dapper;
-using Microsoft.EntityFrameworkCore.Migrations;
-using Microsoft.EntityFrameworkCore.Migrations.Operations;
 using Npgsql;
 
 namespace Trilha.Tests;
@@ -127,29 +125,6 @@ public sealed class SaveLeaseTests : IDisposable
                 "SELECT outbox_purchasing.outbox_try_lease('budget', gen_random_uuid(), 'any', 1000)"
             )
         );
-    }
-
-    [Fact]
-    public async Task An_outbox_of_0_6_0_delivers_by_claims_until_it_is_upgraded()
-    {
-        await using App app = new(Store.Postgres);
-        MigrationBuilder old = new("Npgsql.EntityFrameworkCore.PostgreSQL");
-        old.Sql("DROP SCHEMA outbox_purchasing CASCADE;");
-        old.InstallTrilha("outbox_purchasing", "0.6.0");
-        old.AddTrilhaRoute("outbox_purchasing", "order.approved", "budget");
-        using (var connection = app.Database.Connect())
-            connection.Execute(string.Concat(old.Operations.Cast<SqlOperation>().Select(each => each.Sql)));
-        await app.StartRelayAsync();
-        foreach (var note in new[] { "a", "b", "c" })
-        {
-            await app.Db().Save(Order.Approved(note));
-            await app.DeliveredAsync();
-        }
-        Assert.False(app.Logged("the save is repeated"));
-        await app.Get<TrilhaOutbox>().InstallAsync();
-        app.Database.Query(RecordLeases);
-        await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved(note)));
-        AssertHandledOnce(app);
     }
 
     /// <summary>The relay's own connections bypass the application's settings.</summary>

@@ -47,14 +47,14 @@ export class StandbyWait {
 
   /**
    * A column for the last statement before the commit: NULL without a standby, and otherwise the `way` for start().
-   * The function is missing from an older schema, and may be denied after SET ROLE.
+   * The function may be denied after SET ROLE.
    */
   get column(): string {
     const callable =
       this.function === undefined
         ? 'false'
-        : `CASE WHEN pg_catalog.has_schema_privilege(pg_catalog.to_regnamespace('"${this.function.schema}"'), 'USAGE')
-          THEN pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('${this.#call}'), 'EXECUTE') END`;
+        : `CASE WHEN pg_catalog.has_schema_privilege('${this.function.schema}', 'USAGE')
+          THEN pg_catalog.has_function_privilege('${this.#call}', 'EXECUTE') END`;
     return `CASE WHEN NOT ${HAS_STANDBY} THEN NULL WHEN ${callable} THEN 'function' ELSE 'statements' END AS way`;
   }
 

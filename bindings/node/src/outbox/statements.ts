@@ -105,7 +105,7 @@ export function inboxStatements(schema: string, ordered: boolean): Record<'accep
 
 /**
  * @internal A cancel whose row, after a miss, has `elsewhere: 'true'` if another tenant has the key.
- * An outbox that is not yet upgraded cannot tell, and gives that for every miss.
+ * A login that may not ask gets that for every miss.
  */
 export function withOtherTenants(schema: string, cancel: Statement): Statement {
   const outcome = `"${schema}".outbox_cancel_delayed_outcome`;
@@ -116,11 +116,11 @@ export function withOtherTenants(schema: string, cancel: Statement): Statement {
     SELECT 'true' AS elsewhere FROM tenant CROSS JOIN ${schema}_outbox_delayed d ON d.tenant_id = tenant.id AND d.delay_key = ? LIMIT 1`;
   return {
     ...cancel,
-    postgres: `${cancel.postgres}, pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('${outcome}(text, text)'), 'EXECUTE')::text AS upgraded`,
+    postgres: `${cancel.postgres}, pg_catalog.has_function_privilege('${outcome}(text, text)', 'EXECUTE')::text AS allowed`,
     async complete(row, { query }, [, key]) {
       if (row.cancelled === 'true') return row;
-      const onPostgres = 'upgraded' in row;
-      if (onPostgres && row.upgraded !== 'true') return { ...row, elsewhere: 'true' };
+      const onPostgres = 'allowed' in row;
+      if (onPostgres && row.allowed !== 'true') return { ...row, elsewhere: 'true' };
       return { ...row, ...(await query(onPostgres ? postgres : sqlite, [key]))[0] };
     },
   };

@@ -55,32 +55,10 @@ internal sealed class UnhandledCheck(TrilhaHost host, OutboxJobs jobs, RelayServ
 
     private async Task<List<Held>> FindAsync(RelaySource source, CancellationToken cancellationToken)
     {
-        List<Held> found;
-        try
-        {
-            found = await ReadAsync(allDelayed: false).ConfigureAwait(false);
-            // No index has the types of delayed messages. Only a route without a handler, present or former, is a reason to read them all.
-            if (found.Exists(each => each.Version is null))
-                found = await ReadAsync(allDelayed: true).ConfigureAwait(false);
-        }
-        catch (TrilhaException error) when (!error.IsTransient)
-        {
-            // An outbox of an earlier release shows only its routes.
-            var routes = await jobs.CallAsync<string[]>(
-                    source,
-                    "listOutbox",
-                    new { which = "routes" },
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
-            found =
-            [
-                .. routes
-                    .Chunk(2)
-                    .Select(route => new Held(route[1], route[0], null, Routed: true, 0, 0))
-                    .Where(each => IsUnhandled(source, each)),
-            ];
-        }
+        var found = await ReadAsync(allDelayed: false).ConfigureAwait(false);
+        // No index has the types of delayed messages. Only a route without a handler, present or former, is a reason to read them all.
+        if (found.Exists(each => each.Version is null))
+            found = await ReadAsync(allDelayed: true).ConfigureAwait(false);
         return found.FindAll(each => each.Version is not null || each.Routed);
 
         async Task<List<Held>> ReadAsync(bool allDelayed) =>

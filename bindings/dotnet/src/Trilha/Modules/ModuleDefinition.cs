@@ -20,7 +20,7 @@ internal enum RouteState
 {
     Installed,
 
-    /// <summary>It was installed once, or the outbox is too old to know. Saves go on, because old replicas meet this in a deployment.</summary>
+    /// <summary>It was installed once. Saves go on, because old replicas meet this in a deployment.</summary>
     Removed,
 
     /// <summary>It was never installed, so a save of its message is refused.</summary>

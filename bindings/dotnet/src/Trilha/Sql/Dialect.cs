@@ -104,13 +104,12 @@ internal abstract class Dialect
     /// <summary>An expression for the name of a route's state.</summary>
     /// <param name="route">The route.</param>
     /// <param name="source">Has the columns type_pattern, destination and installed.</param>
-    /// <param name="absent">The state of a route that the source lacks.</param>
-    protected static string RouteStateSql(Route route, string source, RouteState absent) =>
+    protected static string RouteStateSql(Route route, string source) =>
         $"""
             coalesce((SELECT CASE WHEN s.installed THEN '{RouteState.Installed}' ELSE '{RouteState.Removed}' END FROM {source} s
                 WHERE s.destination = '{route.Destination}'
                     AND s.type_pattern IN ('{route.Message}', substr('{route.Message}', 1, length(s.type_pattern) - 1) || '*')
-                ORDER BY s.installed DESC LIMIT 1), '{absent}')
+                ORDER BY s.installed DESC LIMIT 1), '{RouteState.Missing}')
             """;
 
     protected static object[] InboxArguments(string consumer, MessageContext message, bool ordered)

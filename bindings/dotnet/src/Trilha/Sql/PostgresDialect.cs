@@ -136,21 +136,18 @@ internal sealed class PostgresDialect : Dialect
             .ConfigureAwait(false);
     }
 
-    // The server refuses, so that the rest of the batch does not run. An outbox of 0.5.0 has only outbox_routes.
+    // The server refuses, so that the rest of the batch does not run.
     public string CheckRoutesSql(string schema, List<Route> routes, bool refuse)
     {
-        var (withHistory, current) = ($"{Prefix(schema)}outbox_route_states()", $"{Prefix(schema)}outbox_routes()");
+        var function = $"{Prefix(schema)}outbox_route_states()";
         return $"""
             DO $check$ DECLARE
                 states text[] := {ArrayOf(_ => $"'{RouteState.Unreadable}'")};
                 missing text;
             BEGIN
-                IF pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('{withHistory}'), 'EXECUTE') THEN
-                    states := (WITH known AS MATERIALIZED (SELECT * FROM {withHistory})
-                        SELECT {ArrayOf(route => RouteStateSql(route, "known", RouteState.Missing))});
-                ELSIF pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('{current}'), 'EXECUTE') THEN
-                    states := (WITH known AS MATERIALIZED (SELECT *, true AS installed FROM {current})
-                        SELECT {ArrayOf(route => RouteStateSql(route, "known", RouteState.Removed))});
+                IF pg_catalog.has_function_privilege('{function}', 'EXECUTE') THEN
+                    states := (WITH known AS MATERIALIZED (SELECT * FROM {function})
+                        SELECT {ArrayOf(route => RouteStateSql(route, "known"))});
                 END IF;
                 missing := ({ArrayOf(route =>
                 $"'{route}'"

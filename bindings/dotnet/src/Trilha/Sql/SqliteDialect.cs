@@ -29,16 +29,9 @@ internal sealed class SqliteDialect : Dialect
     {
         var prefix = Prefix(schema);
         var source =
-            $"SELECT type_pattern, name AS destination, 1 AS installed FROM {prefix}outbox_route JOIN {prefix}outbox_destination USING (destination)";
-        var hasHistory =
-            await session
-                .QueryAsync($"SELECT 1 FROM sqlite_schema WHERE name = '{prefix}outbox_route_history'")
-                .ConfigureAwait(false)
-            is [_];
-        if (hasHistory)
-            source += $" UNION ALL SELECT type_pattern, destination_name, 0 FROM {prefix}outbox_route_history";
-        var absent = hasHistory ? RouteState.Missing : RouteState.Removed;
-        var queries = routes.Select(route => $"SELECT {RouteStateSql(route, $"({source})", absent)};");
+            $"SELECT type_pattern, name AS destination, 1 AS installed FROM {prefix}outbox_route JOIN {prefix}outbox_destination USING (destination)"
+            + $" UNION ALL SELECT type_pattern, destination_name, 0 FROM {prefix}outbox_route_history";
+        var queries = routes.Select(route => $"SELECT {RouteStateSql(route, $"({source})")};");
         var rows = await session.QueryAsync(string.Concat(queries)).ConfigureAwait(false);
         return [.. rows.Select(row => Enum.Parse<RouteState>((string)row[0]))];
     }

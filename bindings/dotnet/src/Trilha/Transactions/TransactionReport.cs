@@ -28,9 +28,9 @@ internal sealed record TransactionReport(TransactionState State, int BackendId, 
 
     public static string CallSql(string schema) => $"CALL {Signature(schema)}";
 
-    /// <summary>Selects true if the call would work. Outboxes before 0.6.0 lack the procedure.</summary>
+    /// <summary>Selects true if the login may make the call.</summary>
     public static string ProbeSql(string schema) =>
-        $"SELECT pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('{Signature(schema)}'), 'EXECUTE')";
+        $"SELECT pg_catalog.has_function_privilege('{Signature(schema)}', 'EXECUTE')";
 
     public static TransactionReport? Parse(string notice) =>
         notice.Split(' ') is [var id, var serverStart, var backendId, var hasStandby, .. var later]
@@ -38,7 +38,7 @@ internal sealed record TransactionReport(TransactionState State, int BackendId, 
                 new(Mark: 0, id, serverStart) { MayHaveStandby = hasStandby == "t" },
                 int.Parse(backendId, CultureInfo.InvariantCulture),
                 MayLease: later is ["t", ..]
-            ) // an outbox of 0.6.0 reports four words
+            ) // Expression has only four words
             : null;
 
     /// <summary>Whether the procedure or its schema was missing or forbidden.</summary>

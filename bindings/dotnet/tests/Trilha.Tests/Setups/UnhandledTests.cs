@@ -1,6 +1,4 @@
 using System.Text.RegularExpressions;
-using Microsoft.EntityFrameworkCore.Migrations;
-using Microsoft.EntityFrameworkCore.Migrations.Operations;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -135,26 +133,6 @@ public class UnhandledTests
         await worker.StartAsync();
         await app.UntilAsync(() => app.Logged(Route) && app.Logged("0 waiting and 1 delayed order.new"));
         await worker.StopAsync();
-    }
-
-    [Theory, EveryCase]
-    public async Task An_older_schema_shows_its_routes(Store store)
-    {
-        using var database = TestDatabase.Empty(store);
-        await using App app = new(database);
-        await using App installer = new(database);
-        MigrationBuilder old = new(installer.Db().Database.ProviderName);
-        old.InstallTrilha("outbox_purchasing", "0.5.0");
-        old.AddTrilhaRoute("outbox_purchasing", "order.approved", "budget");
-        old.AddTrilhaRoute("outbox_purchasing", "order.new", "budget");
-        using (var connection = database.Connect())
-            Dapper.SqlMapper.Execute(
-                connection,
-                string.Concat(old.Operations.Cast<SqlOperation>().Select(each => each.Sql))
-            );
-        await app.StartRelayAsync();
-        await app.UntilAsync(() => app.Logged("outbox_purchasing has 1 routes"));
-        Assert.True(app.Logged(Route));
     }
 
     private static void RemoveRoute(App app) => ChangeRoute(app, "order.new budget --remove");
