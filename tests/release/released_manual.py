@@ -11,7 +11,8 @@ from release import previous
 from release.deployment import LAST
 from support import tap
 
-FILES = ("README.md", "LEIA-ME.md", "bindings/dotnet/README.md", "bindings/node/README.md", "docs", "examples", "tests/docs")
+FILES = ("README.md", "LEIA-ME.md", "bindings/dotnet/README.md", "bindings/node/README.md", "docs", "examples", "tests/docs",
+         "bindings/dotnet/tests/Shared", "bindings/dotnet/tests/Trilha.Tests/Support")  # the tests of examples/dotnet use the last two
 # The changelog's upgrade steps that the manual's own programs need, by release: (files, pattern, replacement).
 UPGRADE_STEPS = {"0.7.0": [("examples/*.c", r"\.size = sizeof \w+,", "")]}
 
