@@ -183,7 +183,7 @@ const gapText = (kind, where, { scan }) =>
 
 /** @param {StoryGap} gap */
 function placeOf({ source, code }) {
-  const why = ['OUTBOX_NOT_INSTALLED', 'OUTBOX_OUTDATED'].includes(code)
+  const why = ['OUTBOX_NOT_INSTALLED', 'OUTBOX_OUTDATED'].includes(code ?? '')
     ? t('apply its migrations', 'aplique suas migrações')
     : code;
   return (source ?? t('the event log', 'log de eventos')) + (why ? ` (${why})` : '');
