@@ -257,7 +257,6 @@ typedef struct trilha_outbox_operations {
   void (*close)(trilha_outbox_store *store);
   trilha_status (*install)(trilha_outbox_store *store, bool dry_run, trilha_migration_report report, void *user,
                            trilha_error *err);
-  trilha_status (*grant)(trilha_outbox_store *store, trilha_text role, trilha_text duty, trilha_error *err);
   trilha_status (*route_add)(trilha_outbox_store *store, trilha_text pattern, trilha_text destination,
                              trilha_error *err);
   trilha_status (*route_remove)(trilha_outbox_store *store, trilha_text pattern, trilha_text destination,

@@ -9,7 +9,3 @@ SELECT EXISTS (SELECT 1 FROM pg_catalog.pg_class c WHERE c.relname = 'outbox_mig
 -- name: migrations_list
 -- The whole table, which is small.
 SELECT m.name, m.checksum FROM {{p}}outbox_migration m ORDER BY m.name COLLATE "C";
-
--- name: grant
--- $1 role, $2 duty.
-SELECT {{p}}outbox_grant($1::text, $2::text);

@@ -24,14 +24,10 @@ trilha_status trilha_registry_explain(trilha *handle, const trilha_type_version 
   return review(handle, versions, count, TRILHA_REVIEW_EXPLAIN, sample, ret_json, error);
 }
 
-trilha_status trilha_registry_check(trilha *handle, const trilha_type_version *versions, size_t count, char **ret_json,
-                                    trilha_error *error) {
-  return review(handle, versions, count, TRILHA_REVIEW_CHECK, (trilha_text){NULL, 0}, ret_json, error);
-}
-
-trilha_status trilha_registry_check_new(trilha *handle, const trilha_type_version *versions, size_t count,
-                                        char **ret_json, trilha_error *error) {
-  return review(handle, versions, count, TRILHA_REVIEW_CHECK_NEW, (trilha_text){NULL, 0}, ret_json, error);
+trilha_status trilha_registry_check(trilha *handle, const trilha_type_version *versions, size_t count, bool only_new,
+                                    char **ret_json, trilha_error *error) {
+  return review(handle, versions, count, only_new ? TRILHA_REVIEW_CHECK_NEW : TRILHA_REVIEW_CHECK,
+                (trilha_text){NULL, 0}, ret_json, error);
 }
 
 trilha_status trilha_registry_has_type(trilha *handle, trilha_text tipo, bool *ret_registered, trilha_error *error) {

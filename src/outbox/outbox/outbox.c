@@ -45,15 +45,6 @@ trilha_status trilha_outbox_check_repair(trilha_outbox *outbox, trilha_text user
   return status == TRILHA_OK ? trilha_outbox_check_schema(outbox, error) : status;
 }
 
-trilha_status trilha_outbox_grant(trilha_outbox *outbox, trilha_text role, trilha_text duty, trilha_error *error) {
-  static const char *const duties[] = {"producer", "relay", "consumer", "operator", "reader"};
-  if (outbox == NULL || role.size == 0) return trilha_outbox_missing(error, "the outbox and the role");
-  for (size_t i = 0; i < sizeof duties / sizeof duties[0]; i++)
-    if (trilha_text_is(duty, duties[i])) return outbox->store->op->grant(outbox->store, role, duty, error);
-  return trilha_error_set(error, TRILHA_USAGE, "DUTY_UNKNOWN",
-                          "the duty must be producer, relay, consumer, operator or reader");
-}
-
 trilha_status trilha_outbox_check_pattern(trilha_text pattern, trilha_error *error) {
   const char *star = pattern.size == 0 ? NULL : memchr(pattern.data, '*', pattern.size);
   if (pattern.size > 0 && pattern.size <= PATTERN_BYTES_MAX &&

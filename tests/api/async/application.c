@@ -74,9 +74,7 @@ void app_use_login(application *a, const char *duty) {
     app_sql(a, "CREATE ROLE %s LOGIN PASSWORD 'pw'", a->role);
     (void)snprintf(a->url, sizeof a->url, "postgresql://%s:pw@%s", a->role, at == NULL ? host : at + 1);
   }
-  trilha_outbox *outbox = trilha_producer_outbox(a->l->f);
-  CHECKED(trilha_outbox_grant(outbox, trilha_text_of(a->role), trilha_text_of(duty), error));
-  trilha_outbox_close(outbox);
+  CHECKED(trilha_producer_grant(a->l->f, a->role, duty, error));
 }
 
 trilha_status app_try_start(const application *a, uint64_t token, const char *more, int64_t *ret_id,

@@ -18,8 +18,16 @@
 #include "support/expect.h"
 #include "support/sqlite_template.h"
 
+#include "trilha/setup.h"
+
 trilha_outbox_options trilha_producer_options(const trilha_fixture *f) {
   return (trilha_outbox_options){.url = f->url, .schema = "billing"};
+}
+
+trilha_status trilha_producer_grant(const trilha_fixture *f, const char *role, const char *duty, trilha_error *err) {
+  const trilha_outbox_options outbox = trilha_producer_options(f);
+  return trilha_grant(
+      &(trilha_duty_options){.store_url = outbox.url, .schema = outbox.schema, .role = role, .duty = duty}, err);
 }
 
 trilha_outbox *trilha_producer_outbox(const trilha_fixture *f) {

@@ -44,5 +44,7 @@ trilha_outbox_options trilha_producer_options(const trilha_fixture *f);
 void trilha_producer_deliver(const trilha_fixture *f, const char *destination, trilha_send send, void *user);
 /* The outbox's operators' side; fails the test when it cannot be opened. */
 trilha_outbox *trilha_producer_outbox(const trilha_fixture *f);
+/* Gives a role a duty in that outbox. */
+trilha_status trilha_producer_grant(const trilha_fixture *f, const char *role, const char *duty, trilha_error *err);
 
 #endif

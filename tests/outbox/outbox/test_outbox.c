@@ -427,20 +427,17 @@ static void each_role_can_do_its_duty_and_nothing_else(void **state) {
   const trilha_fixture *f = *state;
   static const char *const duties[] = {"producer", "relay", "consumer", "operator"};
   if (!f->is_postgres) {
-    trilha_outbox *outbox = trilha_producer_outbox(f);
-    assert_int_equal(trilha_outbox_grant(outbox, TRILHA_TEXT("x"), TRILHA_TEXT("relay"), NULL), TRILHA_UNSUPPORTED);
-    trilha_outbox_close(outbox);
+    assert_int_equal(trilha_producer_grant(f, "x", "relay", NULL), TRILHA_UNSUPPORTED);
     return;
   }
   trilha_producer p = trilha_producer_open(f, true);
-  trilha_outbox *outbox = trilha_producer_outbox(f);
   char role[64], sql[128];
   for (size_t d = 0; d < 4; d++) {
     snprintf(role, sizeof role, "t_%s_%d", duties[d], PQbackendPID(p.pg));
     snprintf(sql, sizeof sql, "CREATE ROLE %s", role);
     trilha_producer_run(&p, sql);
     assert_false(may(&p, role, duty_sql[d]));
-    CHECKED(trilha_outbox_grant(outbox, trilha_text_of(role), trilha_text_of(duties[d]), error));
+    CHECKED(trilha_producer_grant(f, role, duties[d], error));
     for (size_t i = 0; i < sizeof duty_sql / sizeof duty_sql[0]; i++)
       assert_int_equal(may(&p, role, duty_sql[i]), i == d);
     for (size_t i = 0; i < sizeof never_sql / sizeof never_sql[0]; i++) assert_false(may(&p, role, never_sql[i]));
@@ -450,8 +447,7 @@ static void each_role_can_do_its_duty_and_nothing_else(void **state) {
     trilha_producer_run(&p, sql);
   }
   trilha_error err = {0};
-  assert_int_equal(trilha_outbox_grant(outbox, TRILHA_TEXT("x"), TRILHA_TEXT("everything"), &err), TRILHA_USAGE);
-  trilha_outbox_close(outbox);
+  assert_int_equal(trilha_producer_grant(f, "x", "everything", &err), TRILHA_USAGE);
   trilha_producer_close(&p);
 }
 

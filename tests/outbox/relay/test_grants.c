@@ -206,7 +206,7 @@ static void a_credential_that_the_login_may_not_use_is_not_believed(void **state
   snprintf(role, sizeof role, "relay_%.50s", database);
   snprintf(sql, sizeof sql, "CREATE ROLE %s LOGIN PASSWORD 'pw'", role);
   trilha_producer_run(&s.p, sql);
-  CHECKED(trilha_outbox_grant(s.outbox, trilha_text_of(role), TRILHA_TEXT("relay"), error));
+  CHECKED(trilha_producer_grant(s.f, role, "relay", error));
   const char *rest = strstr(s.f->url, "://") + 3, *at = strchr(rest, '@');
   snprintf(url, sizeof url, "postgresql://%s:pw@%s", role, at == NULL ? rest : at + 1);
   const trilha_transport transport = {.destination = TRILHA_TEXT("everything"),

@@ -586,7 +586,7 @@ static void no_duty_gives_the_right_to_move_over(void **state) {
   scene s = open_scene(state, 0);
   if (s.p.pg == NULL) {
     trilha_error why = {0};
-    assert_int_equal(trilha_outbox_grant(s.outbox, TRILHA_TEXT("x"), TRILHA_TEXT("operator"), &why),
+    assert_int_equal(trilha_producer_grant(*state, "x", "operator", &why),
                      TRILHA_UNSUPPORTED); /* who may write the file may do everything */
   } else {
     const char *sql =
@@ -594,8 +594,8 @@ static void no_duty_gives_the_right_to_move_over(void **state) {
         "'outbox\\_import%' OR p.proname IN ('outbox_path_hold', 'outbox_path_take'))";
     char granted[400];
     assert_true(count(&s, sql) >= 8);
-    CHECKED(trilha_outbox_grant(s.outbox, TRILHA_TEXT("pg_monitor"), TRILHA_TEXT("operator"), error));
-    CHECKED(trilha_outbox_grant(s.outbox, TRILHA_TEXT("pg_monitor"), TRILHA_TEXT("relay"), error));
+    CHECKED(trilha_producer_grant(*state, "pg_monitor", "operator", error));
+    CHECKED(trilha_producer_grant(*state, "pg_monitor", "relay", error));
     snprintf(granted, sizeof granted, "%s AND has_function_privilege('pg_monitor', p.oid, 'EXECUTE')", sql);
     assert_int_equal(count(&s, granted), 0);
   }

@@ -286,7 +286,7 @@ static void who_had_a_duty_before_quotas_has_it_after(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
   trilha_outbox *outbox = trilha_producer_outbox(*state);
   if (p.pg == NULL) { /* who may write the file may do all of it */
-    REFUSED(trilha_outbox_grant(outbox, TRILHA_TEXT("x"), TRILHA_TEXT("operator"), error), "GRANT_UNSUPPORTED");
+    REFUSED(trilha_producer_grant(*state, "x", "operator", error), "GRANT_UNSUPPORTED");
     trilha_outbox_close(outbox);
     trilha_producer_close(&p);
     return;
@@ -296,10 +296,8 @@ static void who_had_a_duty_before_quotas_has_it_after(void **state) {
   snprintf(sql, sizeof sql, "CREATE ROLE %s_o; CREATE ROLE %s_r; CREATE ROLE %s_n", role, role, role);
   trilha_producer_run(&p, sql);
   make_earlier(&p);
-  snprintf(sql, sizeof sql, "%s_o", role);
-  CHECKED(trilha_outbox_grant(outbox, trilha_text_of(sql), TRILHA_TEXT("operator"), error));
-  snprintf(sql, sizeof sql, "%s_r", role);
-  CHECKED(trilha_outbox_grant(outbox, trilha_text_of(sql), TRILHA_TEXT("relay"), error));
+  snprintf(sql, sizeof sql, "SELECT {p}outbox_grant('%s_o', 'operator'), {p}outbox_grant('%s_r', 'relay')", role, role);
+  trilha_producer_run(&p, sql);
   /* Its text lists the functions that the last installation knew, and the earlier version knew neither. */
   trilha_producer_run(&p, "DROP FUNCTION {p}outbox_rights_differences(text)");
   CHECKED(trilha_outbox_install(outbox, false, NULL, NULL, error));

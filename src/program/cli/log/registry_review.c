@@ -280,7 +280,7 @@ static trilha_json_document *parse_review(trilha_status status, char *take_json,
 static trilha_json_document *review(trilha *handle, const trilha_type_files *files, bool compare, trilha_text sample,
                                     trilha_error *error) {
   char *json = NULL;
-  trilha_status status = compare ? trilha_registry_check(handle, files->versions, files->count, &json, error)
+  trilha_status status = compare ? trilha_registry_check(handle, files->versions, files->count, false, &json, error)
                                  : trilha_registry_explain(handle, files->versions, files->count, sample, &json, error);
   return parse_review(status, json, error);
 }
@@ -288,7 +288,7 @@ static trilha_json_document *review(trilha *handle, const trilha_type_files *fil
 int trilha_cli_warn_of_types(trilha_cli *cli, trilha *handle, const trilha_type_files *files, bool strict) {
   trilha_error error = {0};
   char *json = NULL;
-  const trilha_status status = trilha_registry_check_new(handle, files->versions, files->count, &json, &error);
+  const trilha_status status = trilha_registry_check(handle, files->versions, files->count, true, &json, &error);
   trilha_json_document *document = parse_review(status, json, &error);
   if (document == NULL) return trilha_cli_fail(cli, &error);
   size_t warnings = 0;

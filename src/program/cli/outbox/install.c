@@ -59,10 +59,11 @@ static int trilha_cli_run_outbox_install(trilha_cli *cli, const trilha_cli_args 
 static trilha_status grant(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   const char *role = args->operands[0], *duty = trilha_cli_value(args, "duty");
   const trilha_outbox_options place = trilha_cli_outbox_options(cli, args);
-  const trilha_duty_options change = {place.url, place.schema, role, duty, &place.diagnostics};
-  trilha_status status = place.schema != NULL
-                             ? trilha_grant(&change, error)
-                             : trilha_outbox_grant(outbox, trilha_text_of(role), trilha_text_of(duty), error);
+  /* Only an SQLite outbox can lack a schema. It needs a name here, so that it is refused as an outbox and not as a log.
+   */
+  const trilha_duty_options change = {place.url, place.schema != NULL ? place.schema : "main", role, duty,
+                                      &place.diagnostics};
+  const trilha_status status = trilha_grant(&change, error);
   if (status != TRILHA_OK) return status;
   trilha_cli_tell(cli, SAY_OUTBOX_GRANTED, role, duty);
   trilha_cli_puts(&cli->out, "\n");

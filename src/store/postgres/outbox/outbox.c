@@ -123,11 +123,6 @@ static trilha_status call_with_two(trilha_outbox_store *store, const char *query
   return trilha_pg_outbox_call(trilha_pg_outbox_of(store), query, &p, ret_result, err);
 }
 
-static trilha_status grant(trilha_outbox_store *store, trilha_text role, trilha_text duty, trilha_error *err) {
-  TRILHA_PG_RESULT_SCOPED *result = NULL;
-  return call_with_two(store, trilha_sql_postgres_outbox_grant, role, duty, &result, err);
-}
-
 static trilha_status route_add(trilha_outbox_store *store, trilha_text pattern, trilha_text destination,
                                trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *result = NULL;
@@ -160,7 +155,6 @@ static trilha_status routes(trilha_outbox_store *store, trilha_outbox_route_visi
 static const trilha_outbox_operations operations = {.texts_are_utf8 = true, /* as the greeting made sure */
                                                     .close = close_outbox,
                                                     .install = trilha_pg_outbox_install,
-                                                    .grant = grant,
                                                     .restore = &trilha_postgres_restore,
                                                     .statements = &trilha_postgres_statements,
                                                     .route_add = route_add,

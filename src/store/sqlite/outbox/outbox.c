@@ -68,14 +68,8 @@ static void close_outbox(trilha_outbox_store *store) {
   free(o);
 }
 
-static trilha_status grant(trilha_outbox_store *store, trilha_text role, trilha_text duty, trilha_error *err) {
-  return trilha_error_set(err, TRILHA_UNSUPPORTED, "GRANT_UNSUPPORTED",
-                          "SQLite has no roles: the file's permissions decide who may read and write");
-}
-
 static const trilha_outbox_operations operations = {.close = close_outbox,
                                                     .install = trilha_sqlite_outbox_install,
-                                                    .grant = grant,
                                                     .restore = &trilha_sqlite_restore,
                                                     .statements = &trilha_sqlite_statements,
                                                     .route_add = trilha_sqlite_outbox_route_add,
