@@ -1,6 +1,6 @@
 /* bench: nanoseconds of processor time to read one document, for each set of documents given.
  *
- *   json_read [--core portable|sse2|avx2] [--keys NAME,NAME,…] [--rounds N] FILE.jsonl…
+ *   json_read [--keys NAME,NAME,…] [--rounds N] FILE.jsonl…
  *
  * Each file holds one document a line. Printed: the median and the lowest round, and bytes of a document. A round reads
  * the whole set often enough to take about 5 ms, with one reader that keeps its memory, as a publisher does. */
@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "json/json_internal.h"
+#include "json/json.h"
 
 enum { ROUNDS_MAX = 101 };
 
@@ -20,7 +20,6 @@ typedef struct set {
 } set;
 
 typedef struct options {
-  trilha_json_isa isa;
   trilha_json_keys *keys;
   int rounds;
 } options;
@@ -88,8 +87,7 @@ static int by_value(const void *a, const void *b) {
 static void measure(const options *o, const char *path) {
   set s = set_of(path);
   trilha_json_reader *reader = NULL;
-  if (trilha_json_reader_new(&reader, NULL) != TRILHA_OK || !trilha_json_reader_use(reader, o->isa))
-    die("no such core", path);
+  if (trilha_json_reader_new(&reader, NULL) != TRILHA_OK) die("out of memory", path);
   read_set(reader, &s, o->keys);
   int64_t start = processor_ns();
   read_set(reader, &s, o->keys);
@@ -120,19 +118,10 @@ static trilha_json_keys *keys_of(char *list) {
   return keys;
 }
 
-static trilha_json_isa core_of(const char *name) {
-  static const char *const names[] = {"portable", "sse2", "avx2"};
-  for (size_t i = 0; i < 3; i++)
-    if (strcmp(name, names[i]) == 0) return (trilha_json_isa)i;
-  die("no such core", name);
-  return TRILHA_JSON_PORTABLE;
-}
-
 int main(int argc, char **argv) {
-  options o = {.isa = trilha_json_isa_best(), .rounds = 51};
+  options o = {.rounds = 51};
   int at = 1;
   for (; at + 1 < argc && strncmp(argv[at], "--", 2) == 0; at += 2) {
-    if (strcmp(argv[at], "--core") == 0) o.isa = core_of(argv[at + 1]);
     if (strcmp(argv[at], "--keys") == 0) o.keys = keys_of(argv[at + 1]);
     if (strcmp(argv[at], "--rounds") == 0) o.rounds = atoi(argv[at + 1]);
   }

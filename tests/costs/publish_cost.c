@@ -154,10 +154,8 @@ int main(int argc, char **argv) {
   for (long i = 0; i < WARM; i++) publish(bus, i);
   const long before = allocations;
   for (long i = 0; i < count; i++) publish(bus, WARM + i);
-  printf("{\"allocations\": %.3f, \"compiler\": \"%s\", \"build\": \"%s\", \"reader\": \"%s\"}\n",
-         (double)(allocations - before) / (double)count, __VERSION__, TRILHA_BUILD,
-         __builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi") && __builtin_cpu_supports("bmi2") ? "avx2"
-                                                                                                           : "sse2");
+  printf("{\"allocations\": %.3f, \"compiler\": \"%s\", \"build\": \"%s\"}\n",
+         (double)(allocations - before) / (double)count, __VERSION__, TRILHA_BUILD);
   trilha_bus_free(bus);
   trilha_telemetry_free(telemetry);
   trilha_deadletter_free(deadletter);

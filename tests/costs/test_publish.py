@@ -3,7 +3,7 @@
 #   test_publish.py PUBLISH_COST
 #
 # Counted are the instructions of Trilha's own code: those of the C library, of libcrypto and of the loader depend on the processor (they choose
-# their code by it) and are only shown. Our own depend on the compiler, the build's options and the JSON reader in use, so the file keeps a number
+# their code by it) and are only shown. Our own depend on the compiler and the build's options, so the file keeps a number
 # for each kind of build that was recorded; for another kind nothing is compared. TRILHA_UPDATE_COSTS=1 records what is counted.
 import json
 import os
@@ -80,7 +80,7 @@ def kept():
 
 
 def kind_of(about):
-    return f"{about['compiler']}, {about['build']}, {about['reader']}"
+    return f"{about['compiler']}, {about['build']}"
 
 
 def record(about, way, numbers):

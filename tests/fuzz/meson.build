@@ -5,7 +5,7 @@ fuzz_targets = {
   'encoding' : 'base',
   'pattern' : 'schema',
   'json' : 'json',
-  'json_cores' : 'json',
+  'json_layout' : 'json',
   'number' : 'json',
   'schema' : 'schema',
   'verdict' : 'schema',

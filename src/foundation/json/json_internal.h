@@ -1,4 +1,4 @@
-/* json inside: what the reader, its scanning cores and the checks share. Room: json. */
+/* json inside: what the reader, its state machine and the checks share. Room: json. */
 #ifndef TRILHA_JSON_INTERNAL_H
 #define TRILHA_JSON_INTERNAL_H
 
@@ -16,12 +16,9 @@ __extension__ typedef unsigned __int128 trilha_json_wide;
 
 /* --- memory around the private copy --------------------------------------------------------------------- */
 
-/* Readable bytes before and zero bytes after the private copy, so that vectors and 8-byte loads need no bounds check:
- * 64 is the widest stride of a core, plus one vector that starts at the last byte. */
-enum { TRILHA_JSON_PAD_FRONT = 16, TRILHA_JSON_PAD_BACK = 96 };
-
-/* Bytes for a bit of each byte of a text, and what may be loaded after them. */
-#define TRILHA_JSON_MARKS_SIZE(text_size) ((text_size) / 8 + 32)
+/* Readable bytes before and zero bytes after the private copy, so that loads of 8 bytes and moves of 32 need no bounds
+ * check. */
+enum { TRILHA_JSON_PAD_FRONT = 16, TRILHA_JSON_PAD_BACK = 32 };
 
 /* A text's size must fit a value's 32 bits with room for the padding. */
 #define TRILHA_JSON_BYTES_CEILING ((size_t)UINT32_MAX - 4096)
@@ -30,24 +27,15 @@ enum { TRILHA_JSON_PAD_FRONT = 16, TRILHA_JSON_PAD_BACK = 96 };
  * limit to it, so that their stacks can be plain arrays. */
 enum { TRILHA_JSON_STACK_MAX = TRILHA_JSON_DEPTH_MAX };
 
-/* --- one run of a core ---------------------------------------------------------------------------------- */
+/* --- one run of the reader------------------------------------------------------------------------------- */
 
-/* What the cores of x86-64 note of each byte while they copy the text, a bit each. There is room for
- * TRILHA_JSON_MARKS_SIZE bytes of either. */
-typedef struct trilha_json_marks {
-  char *stops; /* where strings may end: quotes, backslashes, controls, and the text's end */
-  char *highs; /* bytes >= 0x80 */
-  bool ascii;  /* there are none */
-} trilha_json_marks;
-
-/* What a core is given, what it found, and the first fault. `values` moves when it grows. */
+/* What the state machine is given, what it found, and the first fault. `values` moves when it grows. */
 typedef struct trilha_json_run {
   const char *input;
   size_t size;
   const trilha_json_keys *keys;
   uint32_t depth_max, number_size_max;
   char *text; /* the private copy, padded as above */
-  trilha_json_marks marks;
   trilha_json_value *values;
   size_t capacity, capacity_bound; /* values allocated; values that this text can need at most */
   size_t count;
@@ -57,18 +45,8 @@ typedef struct trilha_json_run {
   size_t offset; /* of the fault */
 } trilha_json_run;
 
-/* Copies, checks UTF-8 and reads; the fault, if any, is in the run. The cores differ only in how they scan. */
-void trilha_json_core_portable(trilha_json_run *run);
-#if defined(__x86_64__)
-void trilha_json_core_sse2(trilha_json_run *run);
-void trilha_json_core_avx2(trilha_json_run *run);
-#endif
-
-typedef enum trilha_json_isa { TRILHA_JSON_PORTABLE, TRILHA_JSON_SSE2, TRILHA_JSON_AVX2 } trilha_json_isa;
-/* The best this processor can do. */
-trilha_json_isa trilha_json_isa_best(void);
-/* For tests: makes this reader use another core. False when the processor or build has none such. */
-bool trilha_json_reader_use(trilha_json_reader *reader, trilha_json_isa isa);
+/* Copies, checks UTF-8 and reads; the fault, if any, is in the run. */
+void trilha_json_run_read(trilha_json_run *run);
 
 /* More room in run->values; false (with the fault set) when there is no memory. Values move. */
 bool trilha_json_run_grow(trilha_json_run *run);

@@ -1,9 +1,5 @@
-/* json: readers and documents: their memory, limits and the choice of a scanning core. */
-#include <stdatomic.h>
+/* json: readers and documents: their memory and limits. */
 #include <stdlib.h>
-#if defined(__x86_64__)
-#include <cpuid.h>
-#endif
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -13,57 +9,12 @@
 enum { KEEP_TEXT = 1 << 20, SPARE_TEXT = 1 << 15, KEEP_VALUES = 1 << 16, FIRST_VALUES = 1 << 11 };
 
 struct trilha_json_reader {
-  char *memory;           /* pad, private copy, pad, marks of two kinds */
+  char *memory;           /* pad, private copy, pad */
   size_t memory_capacity; /* bytes of text it has room for */
   trilha_json_value *values;
   size_t capacity;
-  trilha_json_isa isa;
   trilha_json_document document;
 };
-
-/* --- cores ---------------------------------------------------------------------------------------------- */
-
-#if defined(__x86_64__)
-static atomic_int known_isa = -1; /* cpuid takes microseconds in a virtual machine */
-
-/* Not every compiler's runtime has __builtin_cpu_supports(). XCR0 says whether the system saves the AVX registers. */
-static bool has_avx2(void) {
-  unsigned a = 0, b = 0, c = 0, d = 0;
-  if (!__get_cpuid(1, &a, &b, &c, &d) || (c & bit_OSXSAVE) == 0) return false;
-  __asm__ volatile("xgetbv" : "=a"(a), "=d"(d) : "c"(0));
-  const unsigned needed = bit_AVX2 | bit_BMI | bit_BMI2;
-  return (a & 6) == 6 && __get_cpuid_count(7, 0, &a, &b, &c, &d) && (b & needed) == needed;
-}
-#endif
-
-trilha_json_isa trilha_json_isa_best(void) {
-#if defined(__x86_64__)
-  if (known_isa < 0) known_isa = has_avx2() ? TRILHA_JSON_AVX2 : TRILHA_JSON_SSE2;
-  return (trilha_json_isa)known_isa;
-#else
-  return TRILHA_JSON_PORTABLE;
-#endif
-}
-
-bool trilha_json_reader_use(trilha_json_reader *reader, trilha_json_isa isa) {
-  if (isa > trilha_json_isa_best()) return false;
-  reader->isa = isa;
-  return true;
-}
-
-static void run_core(trilha_json_isa isa, trilha_json_run *run) {
-#if defined(__x86_64__)
-  if (isa == TRILHA_JSON_AVX2) {
-    trilha_json_core_avx2(run);
-    return;
-  }
-  if (isa == TRILHA_JSON_SSE2) {
-    trilha_json_core_sse2(run);
-    return;
-  }
-#endif
-  trilha_json_core_portable(run);
-}
 
 /* --- memory --------------------------------------------------------------------------------------------- */
 
@@ -75,7 +26,7 @@ static bool reserve_text(trilha_json_reader *r, size_t size) {
   /* Room to spare for the next, slightly longer text; not for large ones. */
   size_t spare = size / 2 + 1024 < SPARE_TEXT ? size / 2 + 1024 : SPARE_TEXT;
   size_t capacity = size < KEEP_TEXT ? size + spare : size;
-  r->memory = malloc(TRILHA_JSON_PAD_FRONT + capacity + TRILHA_JSON_PAD_BACK + 2 * TRILHA_JSON_MARKS_SIZE(capacity));
+  r->memory = malloc(TRILHA_JSON_PAD_FRONT + capacity + TRILHA_JSON_PAD_BACK);
   if (r->memory == NULL) return false;
   memset(r->memory, 0, TRILHA_JSON_PAD_FRONT);
   r->memory_capacity = capacity;
@@ -83,7 +34,7 @@ static bool reserve_text(trilha_json_reader *r, size_t size) {
 }
 
 /* Values that a text can need. A closed container takes two bytes at least and a scalar one, each but the last followed
- * by a comma; an open one takes a byte. Two more are slack for the core. */
+ * by a comma; an open one takes a byte. Two more are slack for the state machine. */
 static size_t values_bound(size_t size, uint32_t depth_max) {
   return size / 2 + depth_max + 4;
 }
@@ -120,7 +71,6 @@ bool trilha_json_run_grow(trilha_json_run *run) {
 trilha_status trilha_json_reader_new(trilha_json_reader **ret_reader, trilha_error *err) {
   trilha_json_reader *reader = calloc(1, sizeof *reader);
   if (reader == NULL) return trilha_error_no_memory(err);
-  reader->isa = trilha_json_isa_best();
   *ret_reader = reader;
   return TRILHA_OK;
 }
@@ -165,11 +115,9 @@ trilha_status trilha_json_read(trilha_json_reader *reader, trilha_text input, co
   if (!reserve_text(reader, input.size) || !reserve_values(reader, input.size, run.capacity_bound))
     return trilha_error_no_memory(err);
   run.text = reader->memory + TRILHA_JSON_PAD_FRONT;
-  run.marks.stops = run.text + reader->memory_capacity + TRILHA_JSON_PAD_BACK;
-  run.marks.highs = run.marks.stops + TRILHA_JSON_MARKS_SIZE(reader->memory_capacity);
   run.values = reader->values;
   run.capacity = reader->capacity;
-  run_core(reader->isa, &run);
+  trilha_json_run_read(&run);
   reader->values = run.values;
   reader->capacity = run.capacity;
   if (TRILHA_JSON_UNLIKELY(run.status != TRILHA_OK)) return report(&run, ret_fault, err);

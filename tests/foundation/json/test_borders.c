@@ -1,4 +1,4 @@
-/* json: every core at every border of its blocks, against a plain reader that looks at one byte at a time. */
+/* json: the reader at every border of its words, against a plain reader that looks at one byte at a time. */
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -186,14 +186,13 @@ static plain read_plainly(const char *text, size_t size, trace *says) {
   return r;
 }
 
-/* --- the cores ---------------------------------------------------------------------------------------------- */
+/* --- the reader --------------------------------------------------------------------------------------------- */
 
-/* A page between two that nobody may touch, a reader for each core, and a key table with names of every size. */
+/* A page between two that nobody may touch, a reader, and a key table with names of every size. */
 typedef struct desk {
   char *page;
   size_t page_size;
-  trilha_json_reader *readers[3];
-  size_t reader_count;
+  trilha_json_reader *reader;
   trilha_json_keys *keys;
   size_t texts, accepted;
 } desk;
@@ -207,14 +206,7 @@ static void desk_open(desk *d) {
   assert_true(pages != MAP_FAILED);
   d->page = pages + d->page_size;
   assert_int_equal(mprotect(d->page, d->page_size, PROT_READ | PROT_WRITE), 0);
-  for (int isa = TRILHA_JSON_PORTABLE; isa <= TRILHA_JSON_AVX2; isa++) {
-    trilha_json_reader *reader = NULL;
-    assert_int_equal(trilha_json_reader_new(&reader, NULL), TRILHA_OK);
-    if (trilha_json_reader_use(reader, (trilha_json_isa)isa))
-      d->readers[d->reader_count++] = reader;
-    else
-      trilha_json_reader_free(reader);
-  }
+  assert_int_equal(trilha_json_reader_new(&d->reader, NULL), TRILHA_OK);
   trilha_text names[NAMES];
   memset(as, 'a', sizeof as);
   for (size_t i = 0; i < NAMES; i++) names[i] = (trilha_text){as, i};
@@ -222,9 +214,9 @@ static void desk_open(desk *d) {
 }
 
 static void desk_close(desk *d) {
-  print_message("# %zu texts, %zu of them JSON, %zu cores\n", d->texts, d->accepted, d->reader_count);
+  print_message("# %zu texts, %zu of them JSON\n", d->texts, d->accepted);
   assert_true(d->accepted > 1000 && d->texts - d->accepted > 1000);
-  for (size_t i = 0; i < d->reader_count; i++) trilha_json_reader_free(d->readers[i]);
+  trilha_json_reader_free(d->reader);
   trilha_json_keys_free(d->keys);
   assert_int_equal(munmap(d->page - d->page_size, 3 * d->page_size), 0);
 }
@@ -255,7 +247,7 @@ static const trilha_json_value *say_value(const desk *d, const trilha_json_value
   return at;
 }
 
-/* Every core reads the text, which lies at either end of the page, as the plain reader does. */
+/* The reader reads the text, which lies at either end of the page, as the plain reader does. */
 static void all_agree(desk *d, const char *text, size_t size) {
   static trace wanted, said;
   assert_true(size < SIZE_MAX_HERE);
@@ -264,22 +256,19 @@ static void all_agree(desk *d, const char *text, size_t size) {
   plain r = read_plainly(place, size, &wanted);
   d->texts++;
   d->accepted += r.code == NULL;
-  for (size_t i = 0; i < d->reader_count; i++) {
-    const trilha_json_document *document = NULL;
-    trilha_json_fault f = {0};
-    trilha_status status =
-        trilha_json_read(d->readers[i], (trilha_text){place, size}, NULL, d->keys, &document, &f, NULL);
-    bool same = status == (r.code == NULL ? TRILHA_OK : TRILHA_INVALID);
-    if (same && r.code != NULL) same = strcmp(f.code, r.code) == 0 && f.offset == r.at;
-    if (same && r.code == NULL) {
-      said.size = 0;
-      assert_ptr_equal(say_value(d, document->values, &said), document->values + document->count);
-      same = said.size == wanted.size && memcmp(said.bytes, wanted.bytes, said.size) == 0;
-    }
-    if (!same)
-      fail_msg("core %zu: %s at %zu, not %s at %zu: %.*s", i, f.code, f.offset, r.code == NULL ? "JSON" : r.code, r.at,
-               (int)size, text);
+  const trilha_json_document *document = NULL;
+  trilha_json_fault f = {0};
+  trilha_status status = trilha_json_read(d->reader, (trilha_text){place, size}, NULL, d->keys, &document, &f, NULL);
+  bool same = status == (r.code == NULL ? TRILHA_OK : TRILHA_INVALID);
+  if (same && r.code != NULL) same = strcmp(f.code, r.code) == 0 && f.offset == r.at;
+  if (same && r.code == NULL) {
+    said.size = 0;
+    assert_ptr_equal(say_value(d, document->values, &said), document->values + document->count);
+    same = said.size == wanted.size && memcmp(said.bytes, wanted.bytes, said.size) == 0;
   }
+  if (!same)
+    fail_msg("%s at %zu, not %s at %zu: %.*s", f.code, f.offset, r.code == NULL ? "JSON" : r.code, r.at, (int)size,
+             text);
 }
 
 /* --- texts -------------------------------------------------------------------------------------------------- */

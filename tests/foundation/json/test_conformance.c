@@ -1,4 +1,4 @@
-/* json: the files of JSONTestSuite, read by every core. Skipped when ../shared is absent. */
+/* json: the files of JSONTestSuite. Skipped when ../shared is absent. */
 #include <dirent.h>
 
 #include "json_test.h"
@@ -112,39 +112,18 @@ static void check_deep_objects(trilha_json_reader *reader) {
   free(data);
 }
 
-static void run_with(trilha_json_isa isa) {
+static void suite_is_passed(void **state) {
+  (void)state;
   trilha_json_reader *reader = NULL;
   assert_int_equal(trilha_json_reader_new(&reader, NULL), TRILHA_OK);
-  if (!trilha_json_reader_use(reader, isa)) {
-    trilha_json_reader_free(reader);
-    print_message("# skipped: this processor has no such instructions\n");
-    skip();
-  }
   check_folder(reader);
   check_deep_objects(reader);
   trilha_json_reader_free(reader);
 }
 
-static void suite_is_passed_by_the_portable_core(void **state) {
-  (void)state;
-  run_with(TRILHA_JSON_PORTABLE);
-}
-
-static void suite_is_passed_by_the_sse2_core(void **state) {
-  (void)state;
-  run_with(TRILHA_JSON_SSE2);
-}
-
-static void suite_is_passed_by_the_avx2_core(void **state) {
-  (void)state;
-  run_with(TRILHA_JSON_AVX2);
-}
-
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(suite_is_passed_by_the_portable_core),
-      cmocka_unit_test(suite_is_passed_by_the_sse2_core),
-      cmocka_unit_test(suite_is_passed_by_the_avx2_core),
+      cmocka_unit_test(suite_is_passed),
   };
   return cmocka_run_group_tests_name("json conformance", tests, NULL, NULL);
 }

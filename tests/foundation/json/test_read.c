@@ -1,4 +1,4 @@
-/* json: reading: layout, flags, limits, reuse, and that every core reads alike. */
+/* json: reading: layout, flags, limits, reuse, and UTF-8. */
 #include "json_test.h"
 
 static void document_is_a_flat_array_in_document_order(void **state) {
@@ -97,7 +97,7 @@ static void strings_carry_flags_and_are_unescaped(void **state) {
   }
 }
 
-/* A string of every length around the strides of the cores, with an escape, a character or nothing at every place. */
+/* A string of every length around the reader's strides, with an escape, a character or nothing at every place. */
 static void strings_of_every_length_are_read_whole(void **state) {
   (void)state;
   static const char *const inserts[] = {"", "\\n", "\\u00e7", "\xC3\xA7", "\xF0\x9F\x98\x80", "\\ud83d\\ude00"};
@@ -145,15 +145,12 @@ static void members_are_numbered_from_the_key_table(void **state) {
   static const char text[] =
       "{\"canal\":1,\"a name longer than sixteen bytes\":2,\"\":3,\"\\u00e9\":4,\"cana\":5,\"x\":\"canal\","
       "\"c\\u0061nal\":7}";
-  for (int isa = TRILHA_JSON_PORTABLE; isa <= TRILHA_JSON_AVX2; isa++) {
-    if (!trilha_json_reader_use(reader, (trilha_json_isa)isa)) continue;
-    const trilha_json_document *d = NULL;
-    assert_int_equal(trilha_json_read(reader, TRILHA_TEXT(text), NULL, keys, &d, NULL, NULL), TRILHA_OK);
-    static const uint16_t wanted[] = {1, 2, 3, 4, 0, 0, 1};
-    for (size_t i = 0; i < 7; i++) {
-      assert_int_equal(d->values[1 + 2 * i].key, wanted[i]);
-      assert_int_equal(d->values[2 + 2 * i].key, 0);
-    }
+  const trilha_json_document *d = NULL;
+  assert_int_equal(trilha_json_read(reader, TRILHA_TEXT(text), NULL, keys, &d, NULL, NULL), TRILHA_OK);
+  static const uint16_t wanted[] = {1, 2, 3, 4, 0, 0, 1};
+  for (size_t i = 0; i < 7; i++) {
+    assert_int_equal(d->values[1 + 2 * i].key, wanted[i]);
+    assert_int_equal(d->values[2 + 2 * i].key, 0);
   }
   trilha_json_reader_free(reader);
   trilha_json_keys_free(keys);
@@ -241,119 +238,9 @@ static void nesting_up_to_the_limit_is_read(void **state) {
                    TRILHA_LIMIT);
 }
 
-/* --- cores compared --------------------------------------------------------------------------------------- */
-
-static uint64_t next_random(uint64_t *state) {
-  *state = *state * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-  return *state >> 33;
-}
-
-static const char *const seeds[] = {
-    "{\"canal\":\"aplicativo\",\"texto\":\"Falta d'\\u00e1gua na rua "
-    "\xC3\xA7\xC3\xA3o\",\"n\":[1,-2.5e+10,0.001,1e5],\"x\":{}}",
-    "[\"\\ud83d\\ude00\",\"\xF0\x9F\x98\x80 um texto mais longo que trinta e dois bytes, com \\\"aspas\\\" e \\\\ "
-    "barras\",[[[]]],{\"\":null}]",
-    " {\n  \"a\" : true ,\r\n\t\"b\" : false , \"c\" : null\n}                                             ",
-    "[\"\xE2\x82\xAC\xE2\x82\xAC\xE2\x82\xAC\xE2\x82\xAC\xE2\x82\xAC\xE2\x82\xAC\xE2\x82\xAC\xE2\x82\xAC\xE2\x82\xAC"
-    "\xE2\x82\xAC\xE2\x82\xAC\xE2\x82\xAC\",0,-0,12345678901234567890]",
-};
-
-static size_t mutate(char *text, size_t size, uint64_t *random) {
-  static const char bytes[] =
-      "\"\\{}[],:0123456789.eE+-tfnu \n\t\0\x1F\x7F\x80\xBF\xC0\xC3\xE0\xED\xEF\xF0\xF4\xF5\xFF"
-      "ad8";
-  size_t changes = next_random(random) % 4;
-  for (size_t i = 0; i < changes && size > 1; i++) {
-    size_t at = next_random(random) % size;
-    char byte = bytes[next_random(random) % (sizeof bytes - 1)];
-    switch (next_random(random) % 4) {
-      case 0:
-        text[at] = byte;
-        break;
-      case 1:
-        memmove(text + at, text + at + 1, size - at - 1);
-        size--;
-        break;
-      case 2:
-        memmove(text + at + 1, text + at, size - at);
-        text[at] = byte;
-        size++;
-        break;
-      default:
-        size = at + 1;
-    }
-  }
-  return size;
-}
-
-typedef struct outcome {
-  trilha_status status;
-  trilha_json_fault fault;
-  const trilha_json_document *document;
-} outcome;
-
-static void assert_same_document(const trilha_json_document *a, const trilha_json_document *b) {
-  assert_int_equal(a->count, b->count);
-  assert_int_equal(a->depth, b->depth);
-  for (size_t i = 0; i < a->count; i++) {
-    const trilha_json_value *v = &a->values[i], *w = &b->values[i];
-    assert_int_equal(v->type, w->type);
-    assert_int_equal(v->flags, w->flags);
-    assert_int_equal(v->size, w->size);
-    if (v->type != TRILHA_JSON_NUMBER && v->type != TRILHA_JSON_STRING) {
-      assert_true(v->u.extent == w->u.extent);
-      continue;
-    }
-    assert_int_equal(v->u.text - a->text, w->u.text - b->text);
-    if (v->size != 0) assert_memory_equal(v->u.text, w->u.text, v->size);
-  }
-}
-
-static void cores_agree_on_mutated_texts(void **state) {
-  (void)state;
-  trilha_json_reader *readers[3] = {NULL};
-  size_t count = 0, accepted = 0, refused = 0;
-  for (int isa = TRILHA_JSON_PORTABLE; isa <= TRILHA_JSON_AVX2; isa++) {
-    assert_int_equal(trilha_json_reader_new(&readers[count], NULL), TRILHA_OK);
-    if (trilha_json_reader_use(readers[count], (trilha_json_isa)isa))
-      count++;
-    else
-      trilha_json_reader_free(readers[count]);
-  }
-  uint64_t random = 20260608;
-  print_message("# seed %llu, %zu cores\n", (unsigned long long)random, count);
-  for (int i = 0; i < 40000; i++) {
-    const char *seed = seeds[next_random(&random) % 4];
-    size_t size = strlen(seed);
-    char *text = malloc(size + 8), *exact;
-    assert_non_null(text);
-    memcpy(text, seed, size);
-    size = mutate(text, size, &random);
-    exact = realloc(text, size); /* so that the sanitizers see a read past the end */
-    assert_non_null(exact);
-    outcome outcomes[3] = {{0}};
-    for (size_t k = 0; k < count; k++) {
-      outcome *o = &outcomes[k];
-      o->status = trilha_json_read(readers[k], (trilha_text){exact, size}, NULL, NULL, &o->document, &o->fault, NULL);
-      assert_int_equal(o->status, outcomes[0].status);
-      assert_string_equal(o->fault.code, outcomes[0].fault.code);
-      assert_string_equal(o->fault.text, outcomes[0].fault.text);
-      assert_int_equal(o->fault.offset, outcomes[0].fault.offset);
-      if (o->status == TRILHA_OK) assert_same_document(outcomes[0].document, o->document);
-    }
-    if (outcomes[0].status == TRILHA_OK)
-      accepted++;
-    else
-      refused++;
-    free(exact);
-  }
-  assert_true(accepted > 1000 && refused > 1000);
-  for (size_t k = 0; k < count; k++) trilha_json_reader_free(readers[k]);
-}
-
-/* Every pair of bytes, and every pair after E0, ED, F0 and F4, at places around a block's end: each core must say of
+/* Every pair of bytes, and every pair after E0, ED, F0 and F4, at places around a block's end: the reader must say of
  * UTF-8 what the plain check says. */
-static void cores_agree_on_utf8(void **state) {
+static void only_valid_utf8_is_read(void **state) {
   (void)state;
   static const char *const leads[] = {"",     "\xE0", "\xE1",     "\xED",     "\xEE",    "\xF0",
                                       "\xF1", "\xF4", "\xF0\x90", "\xF4\x8F", "\xF1\x80"};
@@ -361,27 +248,24 @@ static void cores_agree_on_utf8(void **state) {
   trilha_json_reader *reader = NULL;
   assert_int_equal(trilha_json_reader_new(&reader, NULL), TRILHA_OK);
   char text[96];
-  for (int isa = TRILHA_JSON_PORTABLE; isa <= TRILHA_JSON_AVX2; isa++) {
-    if (!trilha_json_reader_use(reader, (trilha_json_isa)isa)) continue;
-    for (size_t l = 0; l < sizeof leads / sizeof leads[0]; l++) {
-      for (unsigned pair = 0; pair < 65536; pair++) {
-        unsigned char x = (unsigned char)(pair >> 8), y = (unsigned char)pair;
-        if (x < 0x70 || (y < 0x70 && y != 'a') || (y > 0xC3 && y < 0xF0)) continue;
-        size_t n = 0;
-        text[n++] = '"';
-        for (size_t i = 0; i < places[(pair + l) % 7]; i++) text[n++] = 'a';
-        memcpy(text + n, leads[l], strlen(leads[l]));
-        n += strlen(leads[l]);
-        text[n++] = (char)x;
-        text[n++] = (char)y;
-        bool valid = trilha_utf8_valid(text, n);
-        text[n++] = '"';
-        const trilha_json_document *d = NULL;
-        trilha_json_fault fault = {0};
-        trilha_status status = trilha_json_read(reader, (trilha_text){text, n}, NULL, NULL, &d, &fault, NULL);
-        assert_int_equal(status, valid ? TRILHA_OK : TRILHA_INVALID);
-        if (!valid) assert_string_equal(fault.code, "JSON_UTF8");
-      }
+  for (size_t l = 0; l < sizeof leads / sizeof leads[0]; l++) {
+    for (unsigned pair = 0; pair < 65536; pair++) {
+      unsigned char x = (unsigned char)(pair >> 8), y = (unsigned char)pair;
+      if (x < 0x70 || (y < 0x70 && y != 'a') || (y > 0xC3 && y < 0xF0)) continue;
+      size_t n = 0;
+      text[n++] = '"';
+      for (size_t i = 0; i < places[(pair + l) % 7]; i++) text[n++] = 'a';
+      memcpy(text + n, leads[l], strlen(leads[l]));
+      n += strlen(leads[l]);
+      text[n++] = (char)x;
+      text[n++] = (char)y;
+      bool valid = trilha_utf8_valid(text, n);
+      text[n++] = '"';
+      const trilha_json_document *d = NULL;
+      trilha_json_fault fault = {0};
+      trilha_status status = trilha_json_read(reader, (trilha_text){text, n}, NULL, NULL, &d, &fault, NULL);
+      assert_int_equal(status, valid ? TRILHA_OK : TRILHA_INVALID);
+      if (!valid) assert_string_equal(fault.code, "JSON_UTF8");
     }
   }
   trilha_json_reader_free(reader);
@@ -400,8 +284,7 @@ int main(void) {
       cmocka_unit_test(densest_texts_fit_the_array_of_values),
       cmocka_unit_test(opening_brackets_cost_no_memory_beyond_the_depth_limit),
       cmocka_unit_test(nesting_up_to_the_limit_is_read),
-      cmocka_unit_test(cores_agree_on_mutated_texts),
-      cmocka_unit_test(cores_agree_on_utf8),
+      cmocka_unit_test(only_valid_utf8_is_read),
   };
   return cmocka_run_group_tests_name("json read", tests, NULL, NULL);
 }

@@ -1,23 +1,47 @@
-/* json inside: the reader's state machine, compiled once for each way of scanning. Room: json.
+/* json: the reader's state machine.
  *
- * A core's source defines TRILHA_JSON_CORE, its name, and these scans before it includes this file:
- *   bool scan_copy(run)                        copies the text; false when it is not UTF-8
- *   char *scan_stop(text, marks, p, &high)     first '"', '\\' or control; high: whether a byte before it is >= 0x80
- *   char *scan_spaces(p)                       first byte that is no JSON white space
- * The text ends in zero bytes, which stop every scan: nothing here compares with the end of the text.
- */
+ * The text ends in zero bytes, which stop every scan: nothing here compares with the end of the text. */
+#include "json/json_internal.h"
+
+#define EACH(byte) (UINT64_C(0x0101010101010101) * (byte))
+
+/* The high bit of each zero byte; exact for the lowest one, which is the only one used. */
+static inline uint64_t zero_bytes(uint64_t word) {
+  return (word - EACH(1)) & ~word & EACH(0x80);
+}
+
+/* Finds the first '"', '\\' or control character, eight bytes at a time. Sets *high if a byte before it is >= 0x80. */
+static inline char *scan_stop(char *p, unsigned *high) {
+  uint64_t seen = 0;
+  for (;; p += 8) {
+    uint64_t word = trilha_json_load8(p);
+    uint64_t stops =
+        zero_bytes(word ^ EACH('"')) | zero_bytes(word ^ EACH('\\')) | ((word - EACH(0x20)) & ~word & EACH(0x80));
+    uint64_t bytes = word & EACH(0x80);
+    if (stops != 0) {
+      unsigned at = (unsigned)__builtin_ctzll(stops); /* 8 * index + 7 */
+      seen |= bytes & ((UINT64_C(1) << at) - 1);
+      *high |= seen != 0;
+      return p + at / 8;
+    }
+    seen |= bytes;
+  }
+}
+
+static inline char *scan_spaces(char *p) {
+  while (*p == ' ' || *p == '\n' || *p == '\t' || *p == '\r') p++;
+  return p;
+}
 
 /* What the machine looks at for each value. A copy: values that are written could change the original, for all that the
  * compiler knows. */
 typedef struct fixed {
-  const char *text;
-  trilha_json_marks marks;
   trilha_json_keys keys;
   bool with_keys;
 } fixed;
 
 static inline fixed fixed_of(const trilha_json_run *run) {
-  fixed f = {.text = run->text, .marks = run->marks, .with_keys = run->keys != NULL};
+  fixed f = {.with_keys = run->keys != NULL};
   if (f.with_keys) f.keys = *run->keys;
   return f;
 }
@@ -60,7 +84,7 @@ static __attribute__((noinline)) char *read_escaped(trilha_json_run *run, char *
     if (*p != '\\') return trilha_json_run_unexpected(run, p, "a control character inside a string must be escaped");
     p = trilha_json_unescape(run, p, &to, &flags, &high);
     if (p == NULL) return NULL;
-    char *stop = scan_stop(run->text, &run->marks, p, &high);
+    char *stop = scan_stop(p, &high);
     to = move_down(to, p, (size_t)(stop - p));
     p = stop;
   }
@@ -69,9 +93,9 @@ static __attribute__((noinline)) char *read_escaped(trilha_json_run *run, char *
 }
 
 /* start is the place after the opening quote. Returns the place after the closing one. */
-static inline char *read_string(trilha_json_run *run, const fixed *f, char *start, trilha_json_value *v) {
+static inline char *read_string(trilha_json_run *run, char *start, trilha_json_value *v) {
   unsigned high = 0;
-  char *p = scan_stop(f->text, &f->marks, start, &high);
+  char *p = scan_stop(start, &high);
   if (TRILHA_JSON_UNLIKELY(*p != '"')) return read_escaped(run, start, p, high, v);
   set_string(v, start, (size_t)(p - start), 0, high);
   return p + 1;
@@ -125,8 +149,8 @@ static inline char *read_literal(trilha_json_run *run, char *p, trilha_json_valu
 }
 
 /* Containers are the state machine's. */
-static inline char *read_scalar(trilha_json_run *run, const fixed *f, char *p, trilha_json_value *v) {
-  if (TRILHA_JSON_LIKELY(*p == '"')) return read_string(run, f, p + 1, v);
+static inline char *read_scalar(trilha_json_run *run, char *p, trilha_json_value *v) {
+  if (TRILHA_JSON_LIKELY(*p == '"')) return read_string(run, p + 1, v);
   if (*p == '-' || (unsigned)(*p - '0') <= 9) return read_number(run, p, v);
   return read_literal(run, p, v);
 }
@@ -144,7 +168,7 @@ static inline uint16_t key_number(const trilha_json_keys *keys, const char *name
 /* A member's name, its number in the key table, and the colon. Returns the place of the value. */
 static inline char *read_name(trilha_json_run *run, const fixed *f, char *p, trilha_json_value *v) {
   if (TRILHA_JSON_UNLIKELY(*p != '"')) return trilha_json_run_unexpected(run, p, "a name in quotes was expected");
-  p = read_string(run, f, p + 1, v);
+  p = read_string(run, p + 1, v);
   if (TRILHA_JSON_UNLIKELY(p == NULL)) return NULL;
   if (f->with_keys) v->key = key_number(&f->keys, v->u.text, v->size);
   if (TRILHA_JSON_UNLIKELY(*p != ':')) {
@@ -167,7 +191,7 @@ static char *read_values(trilha_json_run *run, char *p) {
 
 value:
   if (*p != '"' && (*p | 0x20) == '{') goto open; /* '[' or '{' */
-  p = read_scalar(run, &f, p, v);
+  p = read_scalar(run, p, v);
   if (TRILHA_JSON_UNLIKELY(p == NULL)) return NULL;
   v++;
   if (TRILHA_JSON_UNLIKELY(open == NULL)) goto end;
@@ -228,8 +252,9 @@ end:
   return p;
 }
 
-void TRILHA_JSON_CORE(trilha_json_run *run) {
-  bool valid = scan_copy(run);
+void trilha_json_run_read(trilha_json_run *run) {
+  memcpy(run->text, run->input, run->size);
+  bool valid = trilha_utf8_valid(run->text, run->size);
   memset(run->text + run->size, 0, TRILHA_JSON_PAD_BACK);
   char *p = read_values(run, skip_spaces(run->text));
   if (p != NULL) {
