@@ -75,54 +75,6 @@ trilha_deadline trilha_deadline_earlier(trilha_deadline a, trilha_deadline b) {
   return a.monotonic_ns <= b.monotonic_ns ? a : b;
 }
 
-/* --- the stopwatch -------------------------------------------------------------------------------------- */
-
-enum {
-  COUNTS_AT_ONCE =
-      1 << 28, /* a tenth of a second at 2.7 GHz; in nanoseconds, with 32 bits of fraction, it fits 64 bits */
-  COUNTS_OF_A_PAIR = 1024, /* a real reading that took longer was interrupted, and says nothing about the counter */
-  RATE_NS_MIN = 10000000,  /* over less the rate of the counter is not known well enough */
-  RATE_PARTS = 1000,       /* that two stretches may differ by */
-  COUNT_NS_MAX = 8         /* a slower counter is not worth its name */
-};
-
-bool trilha_clock_has_counter(void) {
-#ifdef __x86_64__
-  return trilha_os_trusts_tsc();
-#else
-  return false;
-#endif
-}
-
-#ifdef __x86_64__
-/* Takes the rate from the stretch since the last pair; none when it is not what it was: the counter was set, or a
- * machine slept or moved. */
-static uint64_t rate_of(const trilha_stopwatch *w, uint64_t counts, int64_t ns) {
-  double rate = (double)ns / (double)counts * 4294967296.0;
-  if (!(rate >= 1 && rate <= 4294967296.0 * COUNT_NS_MAX)) return 0; /* nor when both stood still: 0 / 0 */
-  uint64_t found = (uint64_t)rate, known = w->ns_of_count;
-  uint64_t apart = found > known ? found - known : known - found;
-  return known == 0 || apart <= known / RATE_PARTS ? found : 0;
-}
-#endif
-
-int64_t trilha_stopwatch_read(trilha_stopwatch *w, uint64_t count) {
-  int64_t ns = trilha_clock_monotonic_ns();
-#ifdef __x86_64__
-  if (!w->counts || __builtin_ia32_rdtsc() - count > COUNTS_OF_A_PAIR) return ns;
-  int64_t since_ns = ns - w->from_ns;
-  uint64_t known = w->ns_of_count;
-  if (w->from_ns != 0 && w->fresh_counts == 0 && since_ns < RATE_NS_MIN && count > w->from_count) return ns;
-  w->ns_of_count = w->from_ns == 0 ? 0 : rate_of(w, count - w->from_count, since_ns);
-  w->fresh_counts = known == 0 || w->ns_of_count == 0 ? 0 : COUNTS_AT_ONCE; /* two stretches agree */
-  w->from_count = count;
-  w->from_ns = ns;
-#else
-  (void)w, (void)count;
-#endif
-  return ns;
-}
-
 /* --- timestamps (ruling R3) --------------------------------------------------------------------------- */
 
 /* Days from 1970-01-01 in the proleptic Gregorian calendar. Years are counted from March, so that the leap day is the

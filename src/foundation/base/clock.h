@@ -18,30 +18,6 @@ int64_t trilha_clock_boot_us(void);
 /* Which start of the machine this is: 36 characters and a terminator; "" when the system does not say. */
 void trilha_clock_boot_id(char out[37]);
 
-/* The monotonic clock for many short durations of one kind: after a real reading it goes on with the processor's own
- * counter for up to a tenth of a second, at less than half the cost. Only where the kernel itself keeps time by that
- * counter, and only while both agree to a thousandth over each such stretch; elsewhere every reading is a real one.
- * Zero-initialised it is a valid one that only makes real readings. One user at a time. */
-typedef struct trilha_stopwatch {
-  bool counts;
-  uint64_t from_count, fresh_counts; /* of the last real reading, and how far the counter may lead from there */
-  uint64_t ns_of_count;              /* 32 bits of it are a fraction; 0: not known yet */
-  int64_t from_ns;
-} trilha_stopwatch;
-/* Whether this machine has such a counter. It asks the system: not for every event. */
-bool trilha_clock_has_counter(void);
-int64_t trilha_stopwatch_read(trilha_stopwatch *watch, uint64_t count);
-/* Nanoseconds of the monotonic clock, to a few of its readings' cost. */
-static inline int64_t trilha_stopwatch_ns(trilha_stopwatch *watch) {
-#ifdef __x86_64__
-  uint64_t count = __builtin_ia32_rdtsc(), since = count - watch->from_count;
-  if (since < watch->fresh_counts) return watch->from_ns + (int64_t)((since * watch->ns_of_count) >> 32);
-  return trilha_stopwatch_read(watch, count);
-#else
-  return trilha_stopwatch_read(watch, 0);
-#endif
-}
-
 /* A point on the monotonic clock; never INT64_MAX unless "no deadline". */
 typedef struct trilha_deadline {
   int64_t monotonic_ns;

@@ -177,8 +177,6 @@ unsigned trilha_os_terminal_columns(void);
 extern const clockid_t trilha_os_boot_clock;
 /* 36 characters that differ after each boot, or "". */
 void trilha_os_boot_id(char out[37]);
-/* Whether the kernel itself keeps time by the x86 time-stamp counter. */
-bool trilha_os_trusts_tsc(void);
 bool trilha_os_random(void *out, size_t size);
 /* The absolute path of the running program, or "". */
 void trilha_os_program_path(char *out, size_t size);

@@ -22,10 +22,6 @@ void trilha_os_boot_id(char out[37]) {
   out[known ? 36 : 0] = '\0';
 }
 
-bool trilha_os_trusts_tsc(void) {
-  return false;
-}
-
 bool trilha_os_random(void *out, size_t size) {
   arc4random_buf(out, size);
   return true;

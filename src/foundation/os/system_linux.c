@@ -26,12 +26,6 @@ void trilha_os_boot_id(char out[37]) {
   out[read_start("/proc/sys/kernel/random/boot_id", out, 36) == 36 ? 36 : 0] = '\0';
 }
 
-bool trilha_os_trusts_tsc(void) {
-  char name[8] = {0};
-  (void)read_start("/sys/devices/system/clocksource/clocksource0/current_clocksource", name, sizeof name - 1);
-  return strcmp(name, "tsc\n") == 0;
-}
-
 bool trilha_os_random(void *out, size_t size) {
   for (size_t done = 0; done < size;) {
     const ssize_t got = getrandom((char *)out + done, size - done, 0);

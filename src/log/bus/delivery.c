@@ -217,10 +217,6 @@ static void end_span(const struct trilha_delivery *delivery, bool success, int64
 
 /* --- one call ------------------------------------------------------------------------------------------------- */
 
-static int64_t look_at_clock(const struct trilha_delivery *delivery) {
-  return delivery->watch == NULL ? trilha_clock_monotonic_ns() : trilha_stopwatch_ns(delivery->watch);
-}
-
 static void explain(trilha_outcome *outcome, trilha_status status) {
   if (outcome->message.size != 0) return;
   trilha_buffer_add_format(&outcome->message, "the handler returned \"%s\" without an error message",
@@ -252,12 +248,12 @@ void trilha_call_in_context(struct trilha_delivery *delivery) {
   /* What was found for the last handler of an event that is not sampled is so for the next. */
   if (bus->telemetry != NULL && (delivery->trace == NULL || delivery->span.recorded)) begin_span(delivery);
   int64_t from_ns = delivery->now_ns;
-  if (timed && from_ns == 0) from_ns = look_at_clock(delivery);
+  if (timed && from_ns == 0) from_ns = trilha_clock_monotonic_ns();
   trilha_status status = atomic_load_explicit(&bus->has_limits, memory_order_relaxed)
                              ? trilha_call_within_limit(delivery)
                              : trilha_call_handler(delivery);
   if (timed) {
-    int64_t now_ns = look_at_clock(delivery);
+    int64_t now_ns = trilha_clock_monotonic_ns();
     delivery->now_ns = now_ns;
     if (now_ns > from_ns) took_ns = now_ns - from_ns;
   }

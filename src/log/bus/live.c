@@ -54,7 +54,6 @@ trilha_mailbox *trilha_mailbox_make(trilha_live *live, trilha_text colonia) {
   m->colonia = name;
   m->colonia_size = colonia.size;
   m->meter = meter;
-  m->watch.counts = live->has_counter;
   m->next = live->mailboxes;
   live->mailboxes = m;
   return m;
@@ -157,7 +156,6 @@ void trilha_delivery_leave(trilha_live *live, struct trilha_delivery *delivery) 
 static void begin_entry(trilha_live *live, const trilha_live_entry *entry, struct trilha_delivery *turn) {
   trilha_mailbox *m = entry->audience->mailbox;
   trilha_delivery_begin(turn, live->bus, (trilha_text){m->colonia, m->colonia_size});
-  turn->watch = &m->watch;
   turn->meter = m->meter;
   trilha_delivery_from(turn, entry->event->origin);
   turn->ticket = entry->ticket;
@@ -483,7 +481,6 @@ static trilha_status begin_turn(trilha_live *live, trilha_text colonia, trilha_t
   *ret_audience = audience;
   turn->colonia = (trilha_text){m->colonia, m->colonia_size};
   turn->last_id = live->last_id;
-  turn->watch = &m->watch;
   turn->meter = m->meter;
   enter(live, turn);
   return TRILHA_OK;
@@ -548,7 +545,6 @@ trilha_status trilha_live_new(trilha_bus *bus, trilha_live **ret_live, trilha_er
   trilha_live *live = calloc(1, sizeof *live);
   if (live == NULL) return trilha_error_no_memory(err);
   live->bus = bus;
-  live->has_counter = (bus->telemetry != NULL || bus->diagnostics.emit != NULL) && trilha_clock_has_counter();
   pthread_mutex_init(&live->mutex, NULL);
   pthread_cond_init(&live->changed, NULL);
   *ret_live = live;

@@ -32,7 +32,6 @@ struct trilha_delivery {
   unsigned depth;              /* 0 for an event that no handler caused */
   int64_t last_id;             /* of a turn: later subscriptions did not exist when the event was published */
   _Atomic int64_t calling;     /* the subscription whose handler runs or is about to; 0: none */
-  trilha_stopwatch *watch;     /* the colony's; NULL: the clock itself */
   trilha_meter *meter;         /* the colony's; NULL: the telemetry's own */
   int64_t now_ns;              /* when the last call ended, if nothing came after it; 0: look at the clock */
   trilha_timed_call *timed;    /* what owns this context of a handler with a time limit; NULL: it has none */
@@ -126,7 +125,6 @@ static inline void trilha_delivery_begin(struct trilha_delivery *delivery, trilh
   delivery->ticket = NULL;
   delivery->depth = 0;
   atomic_store_explicit(&delivery->calling, 0, memory_order_relaxed);
-  delivery->watch = NULL;
   delivery->meter = NULL;
   delivery->now_ns = 0;
   delivery->timed = NULL;

@@ -33,9 +33,8 @@ typedef struct trilha_mailbox {
   struct trilha_live_entry *first, *last;
   bool busy; /* somebody has the colony's turn */
   pthread_t runner;
-  int64_t failures;       /* of the handler that the turn is retrying; 0: none */
-  trilha_stopwatch watch; /* whose turn it is uses these */
-  trilha_meter *meter;    /* NULL: nothing is measured */
+  int64_t failures;    /* of the handler that the turn is retrying; 0: none */
+  trilha_meter *meter; /* used only by the thread that delivers; NULL: nothing is measured */
 } trilha_mailbox;
 
 /* Those of one colony that listen to one type. */
@@ -70,7 +69,6 @@ typedef struct trilha_live_entry {
 
 struct trilha_live {
   trilha_bus *bus;
-  bool has_counter;      /* for stopwatches */
   pthread_mutex_t mutex; /* guards everything below; never held while a handler runs or across the store */
   pthread_cond_t changed;
   size_t sleepers; /* that wait for it */

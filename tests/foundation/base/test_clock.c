@@ -193,52 +193,6 @@ static void sleeping_lasts_at_least_as_long_as_asked(void **state) {
   assert_true(trilha_clock_wall_us() > parsed("2024-01-01T00:00:00Z"));
 }
 
-/* --- the stopwatch ---------------------------------------------------------------------------------------------- */
-
-enum { APART_NS = 50000 }; /* what a busy machine may put between two readings, most of the time */
-
-/* The two clocks read one right after the other; the closest of some tries, since a thread may be interrupted. */
-static int64_t apart_ns(trilha_stopwatch *watch) {
-  int64_t closest = INT64_MAX;
-  for (int i = 0; i < 20; i++) {
-    int64_t told = trilha_stopwatch_ns(watch), apart = trilha_clock_monotonic_ns() - told;
-    if (apart < 0) apart = -apart;
-    if (apart < closest) closest = apart;
-  }
-  return closest;
-}
-
-static void a_stopwatch_keeps_to_the_monotonic_clock(void **state) {
-  (void)state;
-  trilha_stopwatch watches[] = {{.counts = false}, {.counts = trilha_clock_has_counter()}};
-  for (size_t i = 0; i < 2; i++) {
-    int64_t end = trilha_clock_monotonic_ns() + 250000000;
-    while (trilha_clock_monotonic_ns() < end) {
-      assert_true(apart_ns(&watches[i]) < APART_NS);
-      trilha_clock_sleep_us(500);
-    }
-    assert_true(watches[i].fresh_counts == 0 || watches[i].counts);
-  }
-}
-
-/* As when a machine wakes up, or goes on in another place. */
-static void a_stopwatch_finds_back_when_its_counter_jumps(void **state) {
-  (void)state;
-  static const int64_t jumps[] = {INT64_C(1) << 20, -(INT64_C(1) << 20), INT64_C(1) << 40, -(INT64_C(1) << 40)};
-  for (size_t i = 0; i < sizeof jumps / sizeof jumps[0]; i++) {
-    trilha_stopwatch watch = {.counts = trilha_clock_has_counter()};
-    for (int n = 0; n < 60; n++) { /* until it knows the counter */
-      (void)trilha_stopwatch_ns(&watch);
-      trilha_clock_sleep_ms(1);
-    }
-    watch.from_count += (uint64_t)jumps[i];
-    trilha_clock_sleep_ms(150); /* longer than it goes on by the counter alone */
-    assert_true(apart_ns(&watch) < APART_NS);
-    trilha_clock_sleep_ms(15);
-    assert_true(apart_ns(&watch) < APART_NS);
-  }
-}
-
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(timestamp_is_read_with_every_form_of_offset),
@@ -251,8 +205,6 @@ int main(void) {
       cmocka_unit_test(deadline_never_overflows_and_none_never_passes),
       cmocka_unit_test(what_is_left_of_a_deadline_is_rounded_up),
       cmocka_unit_test(sleeping_lasts_at_least_as_long_as_asked),
-      cmocka_unit_test(a_stopwatch_keeps_to_the_monotonic_clock),
-      cmocka_unit_test(a_stopwatch_finds_back_when_its_counter_jumps),
   };
   return cmocka_run_group_tests_name("base", tests, NULL, NULL);
 }

@@ -67,10 +67,6 @@ int trilha_windows_fail(void) {
   return -1;
 }
 
-bool trilha_os_trusts_tsc(void) {
-  return false;
-}
-
 bool trilha_os_random(void *out, size_t size) {
   return size <= ULONG_MAX && BCryptGenRandom(NULL, out, (ULONG)size, BCRYPT_USE_SYSTEM_PREFERRED_RNG) == 0;
 }
