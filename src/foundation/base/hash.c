@@ -2,6 +2,7 @@
 #include "base/hash.h"
 
 #include <limits.h>
+#include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
@@ -37,60 +38,45 @@ bool trilha_hmac_sha256(trilha_text key, trilha_text data, unsigned char out[TRI
          size == TRILHA_SHA256_SIZE;
 }
 
-/* --- HMAC with a key used often (RFC 2104): both pads are absorbed once and their states copied for each text ------
- */
+/* --- HMAC with a key used often ------------------------------------------------------------------------- */
 
-enum { SHA256_BLOCK_SIZE = 64 };
-
+/* Each signature works on a copy of `keyed`. Threads may copy it at once, because EVP_MAC_CTX_dup() does not modify its
+ * source: see openssl-threads(7). */
 struct trilha_hmac_key {
-  EVP_MD_CTX *inner, *outer; /* never changed after they are made: only copied from */
+  EVP_MAC_CTX *keyed;
 };
-
-static bool absorb_pad(EVP_MD_CTX *state, const unsigned char block[SHA256_BLOCK_SIZE], unsigned char pad) {
-  unsigned char padded[SHA256_BLOCK_SIZE];
-  for (size_t i = 0; i < sizeof padded; i++) padded[i] = block[i] ^ pad;
-  bool ok = EVP_DigestInit_ex(state, EVP_sha256(), NULL) == 1 && EVP_DigestUpdate(state, padded, sizeof padded) == 1;
-  OPENSSL_cleanse(padded, sizeof padded);
-  return ok;
-}
 
 trilha_hmac_key *trilha_hmac_key_new(trilha_text key) {
   trilha_exit_park();
-  unsigned char block[SHA256_BLOCK_SIZE] = {0};
-  if (key.size > sizeof block)
-    trilha_sha256(key, block);
-  else if (key.size != 0)
-    memcpy(block, key.data, key.size);
   trilha_hmac_key *ready = calloc(1, sizeof *ready);
-  if (ready != NULL) {
-    ready->inner = EVP_MD_CTX_new();
-    ready->outer = EVP_MD_CTX_new();
-  }
-  if (ready != NULL && (ready->inner == NULL || ready->outer == NULL || !absorb_pad(ready->inner, block, 0x36) ||
-                        !absorb_pad(ready->outer, block, 0x5C))) {
-    trilha_hmac_key_free(ready);
-    ready = NULL;
-  }
-  OPENSSL_cleanse(block, sizeof block);
-  return ready;
+  if (ready == NULL) return NULL;
+  EVP_MAC *hmac = EVP_MAC_fetch(NULL, OSSL_MAC_NAME_HMAC, NULL);
+  if (hmac != NULL) ready->keyed = EVP_MAC_CTX_new(hmac);
+  EVP_MAC_free(hmac);
+  char digest[] = OSSL_DIGEST_NAME_SHA2_256;
+  const OSSL_PARAM parameters[] = {OSSL_PARAM_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, sizeof digest - 1),
+                                   OSSL_PARAM_END};
+  const void *secret = key.size == 0 ? "" : key.data; /* NULL would mean "keep the previous key" */
+  if (ready->keyed != NULL && EVP_MAC_init(ready->keyed, secret, key.size, parameters) == 1) return ready;
+  ERR_clear_error();
+  trilha_hmac_key_free(ready);
+  return NULL;
 }
 
 void trilha_hmac_key_free(trilha_hmac_key *key) {
   trilha_exit_park();
   if (key == NULL) return;
-  EVP_MD_CTX_free(key->inner); /* wipes its state */
-  EVP_MD_CTX_free(key->outer);
+  EVP_MAC_CTX_free(key->keyed); /* wipes the key */
   free(key);
 }
 
 bool trilha_hmac_key_sign(const trilha_hmac_key *key, trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]) {
   trilha_exit_park();
-  EVP_MD_CTX *state = EVP_MD_CTX_new();
-  if (state == NULL) return false;
-  bool ok = EVP_MD_CTX_copy_ex(state, key->inner) == 1 && EVP_DigestUpdate(state, data.data, data.size) == 1 &&
-            EVP_DigestFinal_ex(state, out, NULL) == 1 && EVP_MD_CTX_copy_ex(state, key->outer) == 1 &&
-            EVP_DigestUpdate(state, out, TRILHA_SHA256_SIZE) == 1 && EVP_DigestFinal_ex(state, out, NULL) == 1;
-  EVP_MD_CTX_free(state);
+  EVP_MAC_CTX *state = EVP_MAC_CTX_dup(key->keyed);
+  size_t size = 0;
+  const bool ok = state != NULL && EVP_MAC_update(state, (const unsigned char *)data.data, data.size) == 1 &&
+                  EVP_MAC_final(state, out, &size, TRILHA_SHA256_SIZE) == 1;
+  EVP_MAC_CTX_free(state);
   return ok;
 }
 

@@ -9,7 +9,7 @@ void trilha_sha256(trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]);
 /* Only as a checksum that a protocol asks for. False where OpenSSL has no MD5, as in FIPS mode. */
 bool trilha_md5(trilha_text data, unsigned char out[TRILHA_MD5_SIZE]);
 bool trilha_hmac_sha256(trilha_text key, trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]);
-/* A key made ready for many HMACs: signing with it costs an eighth of the function above, which sets everything up
+/* A key made ready for many HMACs: signing with it is faster than the function above, which sets everything up
  * anew. Immutable, so that any number of threads may sign with one at once. The caller's; NULL when out of memory. */
 typedef struct trilha_hmac_key trilha_hmac_key;
 trilha_hmac_key *trilha_hmac_key_new(trilha_text key);

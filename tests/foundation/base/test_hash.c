@@ -1,4 +1,5 @@
 /* base: SHA-256, HMAC, HKDF, encodings, the hash of tables. */
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -62,6 +63,29 @@ static void key_made_ready_signs_as_the_one_shot_function(void **state) {
   assert_hex(out, sizeof out, "b613679a0814d9ec772f95d778c35fc5ff1697c493715653c6c712144292c5ad");
   trilha_hmac_key_free(none);
   trilha_hmac_key_free(NULL);
+}
+
+static void *sign_often(void *key) {
+  unsigned char expected[TRILHA_SHA256_SIZE], signature[TRILHA_SHA256_SIZE];
+  if (!trilha_hmac_sha256(TRILHA_TEXT("Jefe"), TRILHA_TEXT("text"), expected)) return key;
+  for (int i = 0; i < 20000; i++)
+    if (!trilha_hmac_key_sign(key, TRILHA_TEXT("text"), signature) || memcmp(signature, expected, sizeof expected) != 0)
+      return key;
+  return NULL;
+}
+
+static void threads_sign_with_one_key_at_once(void **state) {
+  (void)state;
+  pthread_t threads[4];
+  trilha_hmac_key *key = trilha_hmac_key_new(TRILHA_TEXT("Jefe"));
+  assert_non_null(key);
+  for (size_t i = 0; i < 4; i++) assert_int_equal(pthread_create(&threads[i], NULL, sign_often, key), 0);
+  for (size_t i = 0; i < 4; i++) {
+    void *failed = NULL;
+    pthread_join(threads[i], &failed);
+    assert_null(failed);
+  }
+  trilha_hmac_key_free(key);
 }
 
 static void hkdf_gives_the_answers_of_rfc_5869(void **state) {
@@ -172,6 +196,7 @@ int main(void) {
       cmocka_unit_test(sha256_gives_the_standard_answers),
       cmocka_unit_test(hmac_gives_the_answers_of_rfc_4231),
       cmocka_unit_test(key_made_ready_signs_as_the_one_shot_function),
+      cmocka_unit_test(threads_sign_with_one_key_at_once),
       cmocka_unit_test(hkdf_gives_the_answers_of_rfc_5869),
       cmocka_unit_test(base64url_is_written_without_padding_and_both_alphabets_are_read),
       cmocka_unit_test(base64_refuses_what_has_another_spelling),
