@@ -2,6 +2,7 @@
 #include "base/table.h"
 
 #include "base/hash.h"
+#include "base/uuid.h"
 
 enum { FIRST_CAPACITY = 16 };
 
@@ -38,7 +39,8 @@ static bool grow(trilha_table *table, trilha_arena *arena) {
       buckets[e->hash & (capacity - 1)] = e;
     }
   }
-  if (table->capacity == 0) table->seed = (uintptr_t)buckets; /* differs from run to run */
+  /* Without a random source, the address still differs from run to run. */
+  if (table->capacity == 0 && !trilha_random_bytes(&table->seed, sizeof table->seed)) table->seed = (uintptr_t)buckets;
   table->buckets = buckets;
   table->capacity = capacity;
   return true;

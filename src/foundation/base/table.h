@@ -6,7 +6,8 @@
 
 #include "base/arena.h"
 
-/* Zero-initialised it is empty. Entries are never removed. */
+/* Zero-initialised it is empty. Entries are never removed. Each table has a random seed, so keys may come from outside.
+ */
 typedef struct trilha_table {
   struct trilha_table_entry **buckets;
   size_t count, capacity;

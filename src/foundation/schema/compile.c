@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "os/os.h"
 
 /* Memory of one compiled schema, everything included. */
 #define TRILHA_SCHEMA_MEMORY_MAX ((size_t)256 << 20)
@@ -81,8 +80,28 @@ uint32_t trilha_schema_count(schema_compiler *c, const trilha_json_value *value)
   return (uint32_t)number;
 }
 
+void trilha_schema_remember(schema_compiler *c, trilha_table *table, const void *owner, trilha_text key, void *value) {
+  void **slot = value == NULL ? NULL : trilha_table_slot(table, &c->passing, owner, key);
+  if (slot == NULL)
+    trilha_schema_no_memory(c);
+  else
+    *slot = value;
+}
+
+void trilha_schema_remember_index(schema_compiler *c, trilha_table *table, const void *owner, trilha_text key,
+                                  size_t index) {
+  uint32_t *kept = trilha_arena_alloc(&c->passing, sizeof *kept);
+  if (kept != NULL) *kept = (uint32_t)index;
+  trilha_schema_remember(c, table, owner, key, kept);
+}
+
+uint32_t trilha_schema_index_of(const trilha_table *table, const void *owner, trilha_text key) {
+  const uint32_t *kept = trilha_table_get(table, owner, key);
+  return kept == NULL ? UINT32_MAX : *kept;
+}
+
 uint16_t trilha_schema_name(schema_compiler *c, trilha_text name) {
-  uint32_t known = trilha_schema_map_get(&c->name_map, name);
+  uint32_t known = trilha_schema_index_of(&c->name_map, NULL, name);
   if (known != UINT32_MAX) return (uint16_t)known;
   if (c->name_count == TRILHA_SCHEMA_NAMES_MAX) {
     trilha_schema_refuse(c, TRILHA_LIMIT, "SCHEMA_TOO_LARGE", NULL, "more than %d names", TRILHA_SCHEMA_NAMES_MAX);
@@ -90,14 +109,14 @@ uint16_t trilha_schema_name(schema_compiler *c, trilha_text name) {
   }
   if (!SCHEMA_GROW(c, c->names, c->name_count, c->name_capacity)) return 0;
   c->names[c->name_count++] = name;
-  if (!trilha_schema_map_put(&c->name_map, name, (uint32_t)c->name_count)) trilha_schema_no_memory(c);
+  trilha_schema_remember_index(c, &c->name_map, NULL, name, c->name_count);
   return (uint16_t)c->name_count;
 }
 
 const trilha_pattern *trilha_schema_pattern(schema_compiler *c, const trilha_json_value *pattern) {
   trilha_text text = trilha_json_text(pattern);
-  uint32_t known = trilha_schema_map_get(&c->pattern_map, text);
-  if (known != UINT32_MAX) return c->patterns[known];
+  const trilha_pattern *known = trilha_table_get(&c->pattern_map, NULL, text);
+  if (known != NULL) return known;
   if (c->status != TRILHA_OK || !SCHEMA_GROW(c, c->patterns, c->pattern_count, c->pattern_capacity)) return NULL;
   trilha_pattern *compiled = NULL;
   trilha_error error = {0};
@@ -105,9 +124,8 @@ const trilha_pattern *trilha_schema_pattern(schema_compiler *c, const trilha_jso
     trilha_schema_refuse(c, error.status, error.code, pattern, "%s", error.text);
     return NULL;
   }
-  c->patterns[c->pattern_count] = compiled;
-  if (!trilha_schema_map_put(&c->pattern_map, text, (uint32_t)c->pattern_count)) trilha_schema_no_memory(c);
-  c->pattern_count++;
+  c->patterns[c->pattern_count++] = compiled;
+  trilha_schema_remember(c, &c->pattern_map, NULL, text, compiled);
   return compiled;
 }
 
@@ -129,30 +147,17 @@ schema_instr *trilha_schema_emit(schema_compiler *c, schema_builder *b, schema_o
   return instr;
 }
 
-/* Blocks are remembered by (value, variant). */
-static trilha_text block_key(schema_compiler *c, const trilha_json_value *value, unsigned variant) {
-  char *key = trilha_arena_alloc(&c->passing, sizeof(value) + sizeof(variant));
-  if (key == NULL) {
-    trilha_schema_no_memory(c);
-    return TRILHA_TEXT("");
-  }
-  memcpy(key, &value, sizeof(value));
-  memcpy(key + sizeof(value), &variant, sizeof(variant));
-  return (trilha_text){key, sizeof(value) + sizeof(variant)};
-}
-
 const schema_block *trilha_schema_block(schema_compiler *c, const trilha_json_value *value, unsigned variant) {
   if (value->type == TRILHA_JSON_TRUE || (value->type == TRILHA_JSON_OBJECT && value->size == 0)) return NULL;
   if (value->type != TRILHA_JSON_FALSE && !trilha_schema_is_type(c, value, TRILHA_JSON_OBJECT)) return NULL;
-  trilha_text key = block_key(c, value, variant);
-  uint32_t known = trilha_schema_map_get(&c->block_map, key);
-  if (known != UINT32_MAX) return c->blocks[known];
+  const schema_block *known = trilha_table_get(&c->block_map, value, TRILHA_TABLE_KEY(variant));
+  if (known != NULL) return known;
   schema_block *block = trilha_schema_alloc(c, 1, sizeof(*block));
   if (block == NULL || !SCHEMA_GROW(c, c->blocks, c->block_count, c->block_capacity) ||
       !SCHEMA_GROW(c, c->work, c->work_count, c->work_capacity)) {
     return NULL;
   }
-  if (!trilha_schema_map_put(&c->block_map, key, (uint32_t)c->block_count)) trilha_schema_no_memory(c);
+  trilha_schema_remember(c, &c->block_map, value, TRILHA_TABLE_KEY(variant), block);
   block->value = value;
   block->resource = trilha_schema_resource_of(c, value);
   c->blocks[c->block_count++] = block;
@@ -407,7 +412,7 @@ static void find_dynamic_targets(schema_compiler *c) {
 
 static void compile_program(schema_compiler *c, const trilha_json_value *root, bool plain, schema_program *program) {
   c->plain = plain;
-  c->block_map = (schema_map){.arena = &c->passing, .seed = c->name_map.seed};
+  c->block_map = (trilha_table){0};
   c->block_count = c->dynamic_count = 0;
   program->root = trilha_schema_block(c, root, 0);
   while (c->work_count > 0 && c->status == TRILHA_OK) {
@@ -434,10 +439,6 @@ static void start(schema_compiler *c, trilha_schema *schema, const trilha_schema
   trilha_arena_init(&schema->arena, TRILHA_SCHEMA_MEMORY_MAX);
   trilha_arena_init(&c->passing, TRILHA_SCHEMA_MEMORY_MAX);
   trilha_buffer_init(&c->uri, TRILHA_SCHEMA_BYTES_MAX);
-  uint64_t seed = (uint64_t)(uintptr_t)schema;
-  if (!trilha_os_random(&seed, sizeof(seed))) seed ^= (uint64_t)(uintptr_t)&seed;
-  schema_map map = {.arena = &c->passing, .seed = seed};
-  c->uri_map = c->anchor_map = c->name_map = c->pattern_map = c->member_map = map;
   c->pattern_budget = TRILHA_PATTERN_BUDGET;
 }
 

@@ -6,20 +6,9 @@
 #ifndef TRILHA_SCHEMA_COMPILE_H
 #define TRILHA_SCHEMA_COMPILE_H
 
+#include "base/table.h"
 #include "json/number.h"
 #include "schema/program.h"
-
-/* Texts to numbers. Memory comes from the arena it is given. */
-typedef struct schema_map {
-  trilha_arena *arena;
-  uint64_t seed;
-  struct schema_map_slot *slots;
-  uint32_t count, capacity;
-} schema_map;
-/* False when out of memory. */
-bool trilha_schema_map_put(schema_map *map, trilha_text key, uint32_t value);
-/* UINT32_MAX when absent. */
-uint32_t trilha_schema_map_get(const schema_map *map, trilha_text key);
 
 /* One document in use: the schema, a metaschema, what the resolver gave. */
 typedef struct schema_source {
@@ -71,8 +60,9 @@ typedef struct schema_compiler {
   trilha_pattern **patterns;
   size_t pattern_count, pattern_capacity;
   trilha_pattern_budget pattern_budget;
-  schema_map uri_map, anchor_map, name_map, pattern_map, block_map, member_map;
-  bool plain; /* which program is being compiled */
+  trilha_table uri_map, anchor_map, name_map, member_map; /* to indexes: see trilha_schema_index_of() */
+  trilha_table pattern_map, block_map;                    /* to the compiled patterns and blocks */
+  bool plain;                                             /* which program is being compiled */
   schema_block **blocks;
   size_t block_count, block_capacity;
   schema_work *work;
@@ -111,7 +101,7 @@ void trilha_schema_source_index(schema_compiler *c, schema_source *source, const
 schema_source *trilha_schema_source_of(schema_compiler *c, const trilha_json_value *value);
 /* The resource a known subschema belongs to. */
 uint32_t trilha_schema_resource_of(schema_compiler *c, const trilha_json_value *value);
-uint32_t trilha_schema_anchor_find(const schema_compiler *c, uint32_t resource, trilha_text name);
+uint32_t trilha_schema_anchor_find(schema_compiler *c, uint32_t resource, trilha_text name);
 
 typedef struct schema_target {
   const trilha_json_value *value;
@@ -155,6 +145,13 @@ typedef struct schema_builder {
 
 /* The block of a subschema, compiled now or later; NULL when anything passes. */
 const schema_block *trilha_schema_block(schema_compiler *c, const trilha_json_value *value, unsigned variant);
+/* Adds an entry to one of the compiler's tables. Running out of memory fails the compilation. */
+void trilha_schema_remember(schema_compiler *c, trilha_table *table, const void *owner, trilha_text key, void *value);
+/* The same for an index into an array that may still move. */
+void trilha_schema_remember_index(schema_compiler *c, trilha_table *table, const void *owner, trilha_text key,
+                                  size_t index);
+/* UINT32_MAX when absent. */
+uint32_t trilha_schema_index_of(const trilha_table *table, const void *owner, trilha_text key);
 uint16_t trilha_schema_name(schema_compiler *c, trilha_text name);
 const trilha_pattern *trilha_schema_pattern(schema_compiler *c, const trilha_json_value *pattern);
 /* Appends an instruction; takes b->types when it is one that looks at them. */

@@ -18,7 +18,7 @@ schema_pattern_sources = files('format.c', 'format_host.c', 'format_idna.c', 'fo
 schema_sources = files('analysis.c', 'annotate.c', 'dialect.c', 'example.c', 'example_pattern.c', 'inclusion.c', 'inclusion_one_of.c',
   'sameness.c', 'union.c',
   'check.c', 'compile.c', 'compile_apply.c', 'compile_assert.c', 'compile_object.c',
-  'keywords.c', 'link.c', 'map.c', 'metaschema.c', 'outline.c', 'report.c', 'report_text.c', 'resolve.c', 'resources.c', 'scratch.c', 'tag.c',
+  'keywords.c', 'link.c', 'metaschema.c', 'outline.c', 'report.c', 'report_text.c', 'resolve.c', 'resources.c', 'scratch.c', 'tag.c',
   'unevaluated.c', 'uri.c', 'validate.c')
 
 schema_dependencies = [dep_base, dep_json, dep_late, dep_late_pcre2, dep_utf8proc, dep_idn2]

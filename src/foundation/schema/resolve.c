@@ -19,7 +19,7 @@ static uint32_t load_metaschema(schema_compiler *c, trilha_text uri, trilha_text
 
 /* The resource of an absolute URI without fragment, or UINT32_MAX. `uri` may be in c->uri. */
 static uint32_t find_resource(schema_compiler *c, trilha_text uri, uint32_t referrer) {
-  uint32_t known = trilha_schema_map_get(&c->uri_map, uri);
+  uint32_t known = trilha_schema_index_of(&c->uri_map, NULL, uri);
   if (known != UINT32_MAX) return known;
   char *copy = trilha_arena_copy(&c->passing, uri);
   if (copy == NULL) {
@@ -35,7 +35,7 @@ static uint32_t find_resource(schema_compiler *c, trilha_text uri, uint32_t refe
   const unsigned dialect = c->resources[referrer].vocabularies;
   (void)trilha_schema_source_add(c, document, kept,
                                  c->options->inherit_dialect && (dialect & DIALECT_DRAFT7) != 0 ? dialect : 0);
-  return c->status != TRILHA_OK ? UINT32_MAX : trilha_schema_map_get(&c->uri_map, kept);
+  return c->status != TRILHA_OK ? UINT32_MAX : trilha_schema_index_of(&c->uri_map, NULL, kept);
 }
 
 static const trilha_json_value *array_item(const trilha_json_value *array, trilha_text token) {
@@ -51,32 +51,18 @@ static const trilha_json_value *array_item(const trilha_json_value *array, trilh
   return item;
 }
 
-/* (object, name), in c->passing. */
-static trilha_text member_key(schema_compiler *c, const trilha_json_value *object, trilha_text name) {
-  char *key = trilha_arena_alloc(&c->passing, sizeof(object) + name.size);
-  if (key == NULL) {
-    trilha_schema_no_memory(c);
-    return TRILHA_TEXT("");
-  }
-  memcpy(key, &object, sizeof(object));
-  if (name.size > 0) memcpy(key + sizeof(object), name.data, name.size);
-  return (trilha_text){key, sizeof(object) + name.size};
-}
-
 static void index_members(schema_compiler *c, const trilha_json_value *object) {
   const trilha_json_value *key = object + 1;
-  for (uint32_t i = 0; i < object->size && c->status == TRILHA_OK; i++, key = trilha_json_next(key + 1)) {
-    trilha_text name = member_key(c, object, trilha_json_text(key));
-    if (!trilha_schema_map_put(&c->member_map, name, (uint32_t)(key + 1 - object))) trilha_schema_no_memory(c);
-  }
+  for (uint32_t i = 0; i < object->size && c->status == TRILHA_OK; i++, key = trilha_json_next(key + 1))
+    trilha_schema_remember_index(c, &c->member_map, object, trilha_json_text(key), (size_t)(key + 1 - object));
 }
 
 /* Many references may lead into one large object, such as $defs: its members are then indexed once. */
 static const trilha_json_value *member_of(schema_compiler *c, const trilha_json_value *object, trilha_text name) {
   if (object->size < INDEXED_FROM) return trilha_json_member_text(object, name);
-  trilha_text first = member_key(c, object, trilha_json_text(object + 1));
-  if (trilha_schema_map_get(&c->member_map, first) == UINT32_MAX) index_members(c, object);
-  uint32_t at = trilha_schema_map_get(&c->member_map, member_key(c, object, name));
+  if (trilha_schema_index_of(&c->member_map, object, trilha_json_text(object + 1)) == UINT32_MAX)
+    index_members(c, object);
+  uint32_t at = trilha_schema_index_of(&c->member_map, object, name);
   return at == UINT32_MAX ? NULL : object + at;
 }
 

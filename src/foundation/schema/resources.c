@@ -25,18 +25,17 @@ uint32_t trilha_schema_resource_of(schema_compiler *c, const trilha_json_value *
 }
 
 /* "<resource>#<name>" */
-static trilha_text anchor_key(const schema_compiler *c, trilha_arena *arena, uint32_t resource, trilha_text name) {
-  char *key = trilha_arena_alloc(arena, sizeof(resource) + name.size);
+static trilha_text anchor_key(schema_compiler *c, uint32_t resource, trilha_text name) {
+  char *key = trilha_arena_alloc(&c->passing, sizeof(resource) + name.size);
   if (key == NULL) return (trilha_text){0};
   memcpy(key, &resource, sizeof(resource));
   if (name.size > 0) memcpy(key + sizeof(resource), name.data, name.size);
-  (void)c;
   return (trilha_text){key, sizeof(resource) + name.size};
 }
 
-uint32_t trilha_schema_anchor_find(const schema_compiler *c, uint32_t resource, trilha_text name) {
-  trilha_text key = anchor_key(c, c->anchor_map.arena, resource, name);
-  return key.data == NULL ? UINT32_MAX : trilha_schema_map_get(&c->anchor_map, key);
+uint32_t trilha_schema_anchor_find(schema_compiler *c, uint32_t resource, trilha_text name) {
+  trilha_text key = anchor_key(c, resource, name);
+  return key.data == NULL ? UINT32_MAX : trilha_schema_index_of(&c->anchor_map, NULL, key);
 }
 
 static void add_anchor(schema_compiler *c, const trilha_json_value *schema, uint32_t resource,
@@ -47,13 +46,13 @@ static void add_anchor(schema_compiler *c, const trilha_json_value *schema, uint
     return;
   }
   if (!SCHEMA_GROW(c, c->anchors, c->anchor_count, c->anchor_capacity)) return;
-  trilha_text key = anchor_key(c, &c->passing, resource, name);
+  trilha_text key = anchor_key(c, resource, name);
   c->anchors[c->anchor_count] = (schema_anchor){resource, name, schema, dynamic};
-  if (key.data == NULL || !trilha_schema_map_put(&c->anchor_map, key, (uint32_t)c->anchor_count)) {
+  if (key.data == NULL) {
     trilha_schema_no_memory(c);
     return;
   }
-  c->anchor_count++;
+  trilha_schema_remember_index(c, &c->anchor_map, NULL, key, c->anchor_count++);
 }
 
 static unsigned vocabularies_of(schema_compiler *c, const trilha_json_value *metaschema, const trilha_json_value *at) {
@@ -79,7 +78,7 @@ static unsigned dialect_of(schema_compiler *c, const trilha_json_value *schema, 
   trilha_text uri = trilha_json_text(dialect);
   if (uri.size > 0 && uri.data[uri.size - 1] == '#') uri.size--;
   if (trilha_schema_dialect_find(uri) != 0) return trilha_schema_dialect_find(uri);
-  uint32_t known = trilha_schema_map_get(&c->uri_map, uri);
+  uint32_t known = trilha_schema_index_of(&c->uri_map, NULL, uri);
   if (known != UINT32_MAX) return vocabularies_of(c, c->resources[known].root, dialect);
   const trilha_json_document *document =
       c->options->resolve == NULL ? NULL : c->options->resolve(c->options->resolve_user, uri);
@@ -99,13 +98,13 @@ static bool is_repeated(const schema_compiler *c, uint32_t first, uint32_t secon
 
 static uint32_t add_resource(schema_compiler *c, const trilha_json_value *root, trilha_text uri, unsigned inherited) {
   if (!SCHEMA_GROW(c, c->resources, c->resource_count, c->resource_capacity)) return 0;
-  uint32_t index = (uint32_t)c->resource_count, known = trilha_schema_map_get(&c->uri_map, uri);
+  uint32_t index = (uint32_t)c->resource_count, known = trilha_schema_index_of(&c->uri_map, NULL, uri);
   c->resources[c->resource_count++] = (schema_resource){uri, root, dialect_of(c, root, inherited)};
   if (known != UINT32_MAX && trilha_schema_source_of(c, c->resources[known].root) == trilha_schema_source_of(c, root) &&
       !is_repeated(c, known, index)) {
     trilha_schema_refuse(c, TRILHA_INVALID, "SCHEMA_INVALID", root, "another subschema has the same $id");
   }
-  if (known == UINT32_MAX && !trilha_schema_map_put(&c->uri_map, uri, index)) trilha_schema_no_memory(c);
+  if (known == UINT32_MAX) trilha_schema_remember_index(c, &c->uri_map, NULL, uri, index);
   return index;
 }
 
@@ -251,10 +250,8 @@ uint32_t trilha_schema_source_add(schema_compiler *c, const trilha_json_document
   uint32_t root = add_resource(c, values, name, dialect);
   if (c->status != TRILHA_OK) return 0;
   trilha_text found_under = resolved(c, uri, TRILHA_TEXT(""));
-  if (trilha_schema_map_get(&c->uri_map, found_under) == UINT32_MAX &&
-      !trilha_schema_map_put(&c->uri_map, found_under, root)) {
-    trilha_schema_no_memory(c);
-  }
+  if (trilha_schema_index_of(&c->uri_map, NULL, found_under) == UINT32_MAX)
+    trilha_schema_remember_index(c, &c->uri_map, NULL, found_under, root);
   resource_of[0] = root + 1;
   trilha_schema_source_index(c, &c->sources[at], values, root);
   return root;

@@ -85,12 +85,10 @@ static void look(walk *w, reach at, bool is_start) {
 }
 
 static bool names_are_among(walk *w, const schema_evaluated *some, const schema_evaluated *all) {
-  schema_map known = {.arena = &w->c->passing, .seed = w->c->name_map.seed};
-  for (size_t i = 0; i < all->name_count; i++) {
-    if (!trilha_schema_map_put(&known, all->names[i], 1)) return false;
-  }
+  trilha_table known = {0};
+  for (size_t i = 0; i < all->name_count; i++) trilha_schema_remember(w->c, &known, NULL, all->names[i], w);
   for (size_t i = 0; i < some->name_count; i++) {
-    if (trilha_schema_map_get(&known, some->names[i]) == UINT32_MAX) return false;
+    if (trilha_table_get(&known, NULL, some->names[i]) == NULL) return false;
   }
   return true;
 }

@@ -7,8 +7,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "base/hash.h"
-#include "base/uuid.h"
+#include "base/table.h"
 #include "json/json.h"
 #include "yaml/late_fyaml.h"
 #include "yaml/yaml_internal.h"
@@ -17,10 +16,10 @@
 
 typedef struct frame {
   bool mapping, after_key;
-  uint32_t items;   /* begun so far */
-  size_t path_size; /* of the pointer to the collection */
-  size_t anchor;    /* 1 + index of its anchor, 0 for none */
-  uint64_t serial;  /* tells its keys from those of others */
+  uint32_t items;       /* begun so far */
+  size_t path_size;     /* of the pointer to the collection */
+  size_t anchor;        /* 1 + index of its anchor, 0 for none */
+  const void *identity; /* of a mapping: an address that tells its keys from those of others */
 } frame;
 
 typedef struct anchor {
@@ -28,25 +27,19 @@ typedef struct anchor {
   size_t start, end;      /* in the output; end 0 while its node is open */
 } anchor;
 
-typedef struct key {
-  uint64_t hash, serial; /* serial 0: an empty place */
-  size_t name, name_size;
-} key;
-
 typedef struct conversion {
   trilha_buffer *out;
   size_t out_start;
   trilha_yaml_map *map;
   trilha_error *err;
   trilha_buffer path;  /* JSON Pointer of the current node */
-  trilha_buffer names; /* texts of keys and anchors */
+  trilha_buffer names; /* of the anchors */
   frame frames[TRILHA_YAML_DEPTH_MAX];
   size_t depth;
   anchor *anchors;
   size_t anchor_count;
-  key *keys; /* open addressing, capacity a power of two */
-  size_t key_count, key_capacity;
-  uint64_t seed, serials;
+  trilha_table keys;           /* of all mappings */
+  trilha_arena arena;          /* holds the keys */
   uint32_t line, column;       /* of the event at hand, from 1 */
   unsigned documents, written; /* begun, and those of them that are not empty */
   uint32_t document_line;
@@ -115,38 +108,12 @@ trilha_yaml_place trilha_yaml_map_find(const trilha_yaml_map *map, size_t offset
 
 /* --- keys ---------------------------------------------------------------------------------------------------- */
 
-static trilha_status grow_keys(conversion *c) {
-  if (2 * (c->key_count + 1) <= c->key_capacity) return TRILHA_OK;
-  size_t capacity = c->key_capacity == 0 ? 128 : 2 * c->key_capacity;
-  key *keys = calloc(capacity, sizeof *keys);
-  if (keys == NULL) return trilha_error_no_memory(c->err);
-  for (size_t i = 0; i < c->key_capacity; i++) {
-    if (c->keys[i].serial == 0) continue;
-    size_t at = c->keys[i].hash & (capacity - 1);
-    while (keys[at].serial != 0) at = (at + 1) & (capacity - 1);
-    keys[at] = c->keys[i];
-  }
-  free(c->keys);
-  c->keys = keys;
-  c->key_capacity = capacity;
-  return TRILHA_OK;
-}
-
 static trilha_status remember_key(conversion *c, trilha_text name) {
-  trilha_status status = grow_keys(c);
-  if (status != TRILHA_OK) return status;
-  uint64_t serial = c->frames[c->depth - 1].serial;
-  uint64_t hash = trilha_hash_bytes(name.data, name.size, c->seed ^ serial);
-  size_t at = hash & (c->key_capacity - 1);
-  for (; c->keys[at].serial != 0; at = (at + 1) & (c->key_capacity - 1)) {
-    const key *k = &c->keys[at];
-    if (k->hash == hash && k->serial == serial &&
-        trilha_text_equal((trilha_text){c->names.data + k->name, k->name_size}, name))
-      return invalid(c, "YAML_DUPLICATE_KEY", "this key appears twice in its mapping");
-  }
-  c->keys[at] = (key){hash, serial, c->names.size, name.size};
-  c->key_count++;
-  trilha_buffer_add_text(&c->names, name);
+  frame *f = &c->frames[c->depth - 1];
+  void **seen = trilha_table_slot(&c->keys, &c->arena, f->identity, name);
+  if (seen == NULL) return trilha_error_no_memory(c->err);
+  if (*seen != NULL) return invalid(c, "YAML_DUPLICATE_KEY", "this key appears twice in its mapping");
+  *seen = f;
   return TRILHA_OK;
 }
 
@@ -308,8 +275,10 @@ static trilha_status open_collection(conversion *c, bool mapping, struct fy_toke
     return invalid(c, "YAML_TAG", "this tag is not in the YAML core schema");
   if (c->depth == TRILHA_YAML_DEPTH_MAX)
     return refuse(c, TRILHA_LIMIT, "YAML_DEPTH", "more than 255 nested collections");
+  const void *identity = mapping ? trilha_arena_alloc(&c->arena, 1) : NULL;
+  if (mapping && identity == NULL) return trilha_error_no_memory(c->err);
   c->frames[c->depth++] =
-      (frame){.mapping = mapping, .path_size = c->path.size, .anchor = number, .serial = ++c->serials};
+      (frame){.mapping = mapping, .path_size = c->path.size, .anchor = number, .identity = identity};
   trilha_buffer_add_char(c->out, mapping ? '{' : '[');
   return check_size(c);
 }
@@ -465,13 +434,12 @@ static trilha_status to_json(trilha_text yaml, bool several, trilha_buffer *out,
   c->map = map;
   c->err = err;
   c->several = several;
-  trilha_status status =
-      trilha_random_bytes(&c->seed, sizeof c->seed) ? check_bytes(c, yaml) : trilha_error_no_memory(err);
+  trilha_status status = check_bytes(c, yaml);
   if (status == TRILHA_OK) status = read_with_library(c, yaml);
   trilha_buffer_done(&c->path);
   trilha_buffer_done(&c->names);
   free(c->anchors);
-  free(c->keys);
+  trilha_arena_done(&c->arena);
   free(c);
   return status;
 }

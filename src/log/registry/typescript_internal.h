@@ -2,10 +2,8 @@
 #ifndef TRILHA_REGISTRY_TYPESCRIPT_INTERNAL_H
 #define TRILHA_REGISTRY_TYPESCRIPT_INTERNAL_H
 
-#include "base/arena.h"
+#include "base/table.h"
 #include "redaction/explain.h"
-
-enum { TRILHA_TS_BUCKETS = 1024 };
 
 #define TRILHA_TS_ANY_OBJECT "{ [key: string]: unknown }"
 #define TRILHA_TS_NO_MEMBERS "{ [key: string]: never }"
@@ -13,8 +11,8 @@ enum { TRILHA_TS_BUCKETS = 1024 };
 /* The file that is being written. Running out of memory sets `no_memory`, and makes texts empty. */
 typedef struct trilha_ts_module {
   trilha_buffer *out;
-  trilha_arena arena; /* holds the names */
-  struct trilha_ts_name *names[TRILHA_TS_BUCKETS];
+  trilha_arena arena;   /* holds the names */
+  trilha_table names;   /* how often each was claimed */
   trilha_table members; /* of the type whose versions are being listed */
   bool no_memory;
 } trilha_ts_module;

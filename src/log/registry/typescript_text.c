@@ -1,5 +1,4 @@
 /* Strings, comments, literals and identifiers of TypeScript. A schema's text never becomes code. */
-#include "base/hash.h"
 #include "registry/typescript_internal.h"
 #include "schema/analysis.h"
 
@@ -117,28 +116,22 @@ void trilha_ts_add_words(trilha_buffer *out, trilha_text text) {
   }
 }
 
-typedef struct trilha_ts_name {
-  struct trilha_ts_name *next;
-  const char *text;
-  size_t claims;
-} name;
-
 const char *trilha_ts_claim_name(trilha_ts_module *module, const trilha_buffer *wanted) {
   const trilha_text text = trilha_buffer_text(wanted);
   module->no_memory |= wanted->failed != TRILHA_OK;
   if (module->no_memory) return "";
-  name **at = &module->names[trilha_hash_bytes(text.data, text.size, 0) % TRILHA_TS_BUCKETS];
-  while (*at != NULL && !trilha_text_is(text, (*at)->text)) at = &(*at)->next;
-  if (*at != NULL) {
+  size_t *claims = trilha_table_get(&module->names, NULL, text);
+  if (claims != NULL) {
     TRILHA_BUFFER_SCOPED numbered = {0};
-    trilha_buffer_add_format(&numbered, "%s_%zu", (*at)->text, ++(*at)->claims);
+    trilha_buffer_add_format(&numbered, "%.*s_%zu", (int)text.size, text.data, ++*claims);
     return trilha_ts_claim_name(module, &numbered);
   }
-  name *claimed = trilha_arena_alloc(&module->arena, sizeof *claimed);
+  void **slot = trilha_table_slot(&module->names, &module->arena, NULL, text);
+  claims = trilha_arena_alloc(&module->arena, sizeof *claims);
   const char *copy = trilha_arena_copy(&module->arena, text);
-  module->no_memory |= claimed == NULL || copy == NULL;
-  if (claimed == NULL || copy == NULL) return "";
-  *claimed = (name){.text = copy, .claims = 1};
-  *at = claimed;
+  module->no_memory = slot == NULL || claims == NULL || copy == NULL;
+  if (module->no_memory) return "";
+  *claims = 1;
+  *slot = claims;
   return copy;
 }
