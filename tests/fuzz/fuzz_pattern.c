@@ -1,4 +1,4 @@
-/* fuzz: a pattern and a subject, split at the first byte 0xFF: the shapes and automata answer what PCRE2 answers, and
+/* fuzz: a pattern and a subject, split at the first byte 0xFF: the automata answer what PCRE2 answers, and
  * every format stays within its text. */
 #include <string.h>
 

@@ -14,7 +14,7 @@ schema_metaschemas = custom_target('metaschemas', output : ['metaschemas.c', 'me
 
 schema_pattern_sources = files('format.c', 'format_host.c', 'format_idna.c', 'format_time.c', 'format_uri.c',
   'late_pcre2.c', 'pattern.c', 'pattern_dfa.c', 'pattern_engine.c', 'pattern_nfa.c', 'pattern_parse.c', 'pattern_property.c',
-  'pattern_set.c', 'pattern_shape.c')
+  'pattern_set.c')
 schema_sources = files('analysis.c', 'annotate.c', 'dialect.c', 'example.c', 'example_pattern.c', 'inclusion.c', 'inclusion_one_of.c',
   'sameness.c', 'union.c',
   'check.c', 'compile.c', 'compile_apply.c', 'compile_assert.c', 'compile_object.c',

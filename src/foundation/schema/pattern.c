@@ -8,7 +8,7 @@
 /* A pattern is the conjunction of its parts: "^(?=A)(?!B)C" is three automata, none of them behind the other. */
 typedef struct pattern_part {
   bool negated;
-  trilha_shape shape; /* or, when its kind is NONE, … */
+  uint32_t min, max; /* bounds on the subject's length in code points */
   trilha_dfa dfa;
 } pattern_part;
 
@@ -18,15 +18,10 @@ struct trilha_pattern {
   pattern_part parts[];
 };
 
-static void part_done(pattern_part *part) {
-  trilha_shape_done(&part->shape);
-  trilha_dfa_done(&part->dfa);
-}
-
 void trilha_pattern_free(trilha_pattern *pattern) {
   if (pattern == NULL) return;
   trilha_engine_free(pattern->engine);
-  for (size_t i = 0; i < pattern->part_count; i++) part_done(&pattern->parts[i]);
+  for (size_t i = 0; i < pattern->part_count; i++) trilha_dfa_done(&pattern->parts[i].dfa);
   free(pattern);
 }
 
@@ -90,16 +85,39 @@ static trilha_status cut(const trilha_items *items, trilha_arena *arena, slice *
   return cut_slice(items, at, items->count - 1, arena, &slices[count], err);
 }
 
+/* "^X{m,n}$" for one class X is "^X*$" with bounds on the length. An automaton would need states for each repetition.
+ * Returns `items`, or the rewritten ones, which live in `list`. */
+enum { RUN_ITEMS = 5 };
+static trilha_items take_length_bounds(trilha_items items, trilha_item list[RUN_ITEMS], pattern_part *part) {
+  part->min = 0;
+  part->max = TRILHA_PATTERN_UNBOUNDED;
+  if (items.count != RUN_ITEMS || items.list[1].kind != TRILHA_ITEM_START || items.list[2].kind != TRILHA_ITEM_SET ||
+      items.list[3].kind != TRILHA_ITEM_END)
+    return items;
+  items.list = memcpy(list, items.list, RUN_ITEMS * sizeof *list);
+  part->min = list[2].min;
+  part->max = list[2].max;
+  list[2].min = 0;
+  list[2].max = TRILHA_PATTERN_UNBOUNDED;
+  return items;
+}
+
+static bool has_allowed_length(const pattern_part *part, trilha_text subject) {
+  if (part->min == 0 && subject.size <= part->max) return true;
+  const size_t length = trilha_utf8_length(subject.data, subject.size);
+  return length >= part->min && length <= part->max;
+}
+
 /* *ret_done is false when only the engine can do it. */
 static trilha_status compile_part(const slice *from, size_t *work, trilha_arena *arena, pattern_part *part,
                                   bool *ret_done, trilha_error *err) {
   trilha_nfa nfa = {0};
   part->negated = from->negated;
-  trilha_status status = trilha_shape_compile(&from->items, arena, &part->shape, err);
-  *ret_done = status == TRILHA_OK && part->shape.kind != TRILHA_SHAPE_NONE;
-  if (status != TRILHA_OK || *ret_done) return status;
+  *ret_done = false;
   if (*work == 0) return TRILHA_OK;
-  status = trilha_nfa_build(&from->items, arena, &nfa, err);
+  trilha_item list[RUN_ITEMS];
+  const trilha_items items = take_length_bounds(from->items, list, part);
+  trilha_status status = trilha_nfa_build(&items, arena, &nfa, err);
   if (status != TRILHA_OK || nfa.code == NULL) return status;
   status = trilha_dfa_build(&nfa, work, arena, &part->dfa, err);
   *ret_done = status == TRILHA_OK && part->dfa.table != NULL;
@@ -119,7 +137,7 @@ static trilha_status compile_parts(const trilha_items *items, size_t *work, tril
   for (size_t i = 0; status == TRILHA_OK && done && i < count; i++)
     status = compile_part(&slices[i], work, arena, &pattern->parts[pattern->part_count++], &done, err);
   if (status != TRILHA_OK || !done) {
-    for (size_t i = 0; i < pattern->part_count; i++) part_done(&pattern->parts[i]);
+    for (size_t i = 0; i < pattern->part_count; i++) trilha_dfa_done(&pattern->parts[i].dfa);
     pattern->part_count = 0;
   }
   if (status == TRILHA_OK && !done) status = trilha_engine_compile(items, work, &pattern->engine, err);
@@ -198,8 +216,7 @@ trilha_match trilha_pattern_match(const trilha_pattern *pattern, trilha_text sub
   }
   for (size_t i = 0; i < pattern->part_count; i++) {
     const pattern_part *part = &pattern->parts[i];
-    bool matches = part->shape.kind != TRILHA_SHAPE_NONE ? trilha_shape_match(&part->shape, subject)
-                                                         : trilha_dfa_match(&part->dfa, subject);
+    bool matches = trilha_dfa_match(&part->dfa, subject) && has_allowed_length(part, subject);
     if (matches == part->negated) return TRILHA_MATCH_NO;
   }
   return TRILHA_MATCH_YES;
@@ -208,18 +225,11 @@ trilha_match trilha_pattern_match(const trilha_pattern *pattern, trilha_text sub
 size_t trilha_pattern_size(const trilha_pattern *pattern) {
   size_t size = sizeof *pattern + pattern->part_count * sizeof pattern->parts[0];
   if (pattern->engine != NULL) size += trilha_engine_size(pattern->engine);
-  for (size_t i = 0; i < pattern->part_count; i++) {
-    const pattern_part *part = &pattern->parts[i];
-    size += part->dfa.cells * sizeof part->dfa.table[0] + part->shape.literal_size;
-    size += part->shape.range_count * sizeof part->shape.ranges[0] +
-            part->shape.element_count * sizeof part->shape.elements[0];
-  }
+  for (size_t i = 0; i < pattern->part_count; i++)
+    size += pattern->parts[i].dfa.cells * sizeof pattern->parts[i].dfa.table[0];
   return size;
 }
 
 trilha_pattern_way trilha_pattern_way_of(const trilha_pattern *pattern) {
-  if (pattern->engine != NULL) return TRILHA_WAY_ENGINE;
-  for (size_t i = 0; i < pattern->part_count; i++)
-    if (pattern->parts[i].shape.kind == TRILHA_SHAPE_NONE) return TRILHA_WAY_DFA;
-  return TRILHA_WAY_SHAPE;
+  return pattern->engine != NULL ? TRILHA_WAY_ENGINE : TRILHA_WAY_DFA;
 }

@@ -1,8 +1,8 @@
 /* schema/pattern: ECMA-262 regular expressions ("u" semantics, unanchored) on PCRE2, under limits. Room: schema,
  * inside.
  *
- * The pattern is parsed by our own parser of the ECMA-262 grammar and rewritten for PCRE2 (or answered without the
- * engine where it is a simple shape: a literal prefix, a class with bounds, a small DFA). A compiled pattern is
+ * The pattern is parsed by our own parser of the ECMA-262 grammar and rewritten for PCRE2 (or answered by
+ * a small automaton where one exists). A compiled pattern is
  * immutable and thread-safe; the scratch is not.
  */
 #ifndef TRILHA_SCHEMA_PATTERN_H
@@ -17,7 +17,7 @@ typedef struct trilha_pattern_scratch trilha_pattern_scratch; /* match data, con
 typedef struct trilha_pattern_budget {
   size_t bytes;      /* held by the compiled patterns: beyond it LIMIT */
   size_t properties; /* \p{…} written in them: beyond it LIMIT */
-  size_t work;       /* steps of making automata and machine code: beyond it PCRE2 interprets what is no simple shape */
+  size_t work;       /* steps of making automata and machine code: beyond it PCRE2 interprets the pattern */
 } trilha_pattern_budget;
 
 #define TRILHA_PATTERN_BUDGET ((trilha_pattern_budget){.bytes = (size_t)64 << 20, .properties = 5000, .work = 20000000})

@@ -98,16 +98,42 @@ static void write_class(const trilha_class *class, trilha_buffer *out) {
   trilha_buffer_add_char(out, ']');
 }
 
+static bool repeats_too_often(const trilha_item *item) {
+  return item->min > TRILHA_PATTERN_ENGINE_REPEAT_MAX ||
+         (item->max != TRILHA_PATTERN_UNBOUNDED && item->max > TRILHA_PATTERN_ENGINE_REPEAT_MAX);
+}
+
 static trilha_status write_quantifier(const trilha_item *item, trilha_buffer *out, trilha_error *err) {
   bool bounded = item->max != TRILHA_PATTERN_UNBOUNDED;
   if (item->min == 1 && item->max == 1) return TRILHA_OK;
-  if (item->min > TRILHA_PATTERN_ENGINE_REPEAT_MAX || (bounded && item->max > TRILHA_PATTERN_ENGINE_REPEAT_MAX))
+  if (repeats_too_often(item))
     return trilha_error_set(err, TRILHA_LIMIT, "SCHEMA_PATTERN_LIMIT",
                             "the pattern repeats something more than %d times", TRILHA_PATTERN_ENGINE_REPEAT_MAX);
   trilha_buffer_add_format(out, "{%u,", (unsigned)item->min);
   if (bounded) trilha_buffer_add_u64(out, item->max);
   trilha_buffer_add_string(out, item->lazy ? "}?" : "}");
   return TRILHA_OK;
+}
+
+/* A class that repeats more often than PCRE2 can count, in two steps: whole blocks, and then the rest. Each length has
+ * one way to match, so a mismatch backtracks no more than a plain repetition does. A bound that no subject of the
+ * engine can reach is lowered first. */
+static void write_long_repeat(const trilha_item *item, trilha_buffer *out) {
+  const uint32_t block = TRILHA_PATTERN_ENGINE_REPEAT_MAX, unreachable = TRILHA_PATTERN_ENGINE_SUBJECT_MAX + 1;
+  const uint32_t min = item->min < unreachable ? item->min : unreachable;
+  TRILHA_BUFFER_SCOPED class = {0};
+  write_class(item->members, &class);
+  if (out->failed == TRILHA_OK) out->failed = class.failed;
+  const char *x = trilha_buffer_text(&class).data;
+  trilha_buffer_add_format(out, "(?:%s{%u}){%u}%s{%u}", x, block, min / block, x, min % block);
+  if (item->max >= unreachable) {
+    trilha_buffer_add_format(out, "%s*", x);
+    return;
+  }
+  const uint32_t more = item->max - min, blocks = more / block;
+  trilha_buffer_add_format(out, "(?:(?:%s{%u}){%u}%s{0,%u}", x, block, blocks, x, more % block);
+  if (blocks > 0) trilha_buffer_add_format(out, "|(?:%s{%u}){0,%u}%s{0,%u}", x, block, blocks - 1, x, block - 1);
+  trilha_buffer_add_char(out, ')');
 }
 
 static trilha_status write_reference(const trilha_items *items, size_t index, trilha_buffer *out, trilha_error *err) {
@@ -132,6 +158,10 @@ static trilha_status write_item(const trilha_items *items, size_t index, trilha_
   trilha_status status = TRILHA_OK;
   switch (item->kind) {
     case TRILHA_ITEM_SET:
+      if (repeats_too_often(item) && !items->has_reference) { /* a capture could depend on a lazy repetition's order */
+        write_long_repeat(item, out);
+        return TRILHA_OK;
+      }
       write_class(item->members, out);
       break;
     case TRILHA_ITEM_OPEN:

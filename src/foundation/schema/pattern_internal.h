@@ -1,10 +1,9 @@
 /* schema/pattern_internal: what the parts of the regular-expression engine share. Room: schema, inside (only
  * pattern*.c).
  *
- * parse:    text -> items, a flat list in reading order where groups are OPEN … CLOSE pairs (no tree, so no pass
- * recurses) simple:   items -> a shape that needs no automaton (literal, class with bounds, sequence of classes) nfa,
- * dfa: items -> a table over bytes, linear in the subject engine:   items -> PCRE2 text, for what no automaton can say
- * (back-references, most look-around, too many states)
+ * parse:    text -> items, a flat list in reading order where groups are OPEN … CLOSE pairs, so no pass recurses
+ * nfa, dfa: items -> a table over bytes, linear in the subject
+ * engine:   items -> PCRE2 text, for what no automaton can say (back-references, most look-around, too many states)
  */
 #ifndef TRILHA_SCHEMA_PATTERN_INTERNAL_H
 #define TRILHA_SCHEMA_PATTERN_INTERNAL_H
@@ -23,7 +22,6 @@
 #define TRILHA_PATTERN_DFA_STATES_MAX       2000
 #define TRILHA_PATTERN_DFA_CELLS_MAX        65535   /* states × byte classes: offsets fit in 16 bits, 128 kB */
 #define TRILHA_PATTERN_DFA_WORK_MAX         1000000 /* steps of the construction before it gives up */
-#define TRILHA_PATTERN_SEQUENCE_MAX         48      /* elements of a sequence shape */
 #define TRILHA_PATTERN_PARTS_MAX            16      /* leading look-aheads taken apart */
 #define TRILHA_PATTERN_ENGINE_REPEAT_MAX    65535   /* PCRE2's own bound on {m,n} */
 #define TRILHA_PATTERN_ENGINE_SUBJECT_MAX \
@@ -55,9 +53,6 @@ typedef struct trilha_set {
 void trilha_set_add(trilha_set *set, uint32_t low, uint32_t high, trilha_arena *arena);
 void trilha_set_finish(trilha_set *set);
 void trilha_set_invert(trilha_set *set, trilha_arena *arena); /* of a finished set; finished again */
-bool trilha_set_has(const trilha_set *set, uint32_t code_point);
-bool trilha_set_has_all(const trilha_set *set, uint32_t low, uint32_t high);
-bool trilha_set_has_any(const trilha_set *set, uint32_t low, uint32_t high);
 
 /* The class escapes d, D, w, W, s, S and '.' of ECMA-262. */
 void trilha_set_add_escape(trilha_set *set, char escape, trilha_arena *arena);
@@ -138,42 +133,6 @@ trilha_status trilha_pattern_parse(trilha_text pattern, size_t *properties, tril
 /* Whether the items from..to-1 (whole groups only) may match nothing; look-around and assertions count as nothing. */
 bool trilha_items_nullable(const trilha_items *items, size_t from, size_t to);
 
-/* --- shapes -------------------------------------------------------------------------------------- */
-
-typedef enum trilha_shape_kind {
-  TRILHA_SHAPE_NONE,
-  TRILHA_SHAPE_ALWAYS,
-  TRILHA_SHAPE_NEVER,
-  TRILHA_SHAPE_LITERAL, /* prefix, suffix, whole or anywhere */
-  TRILHA_SHAPE_RUN,     /* every code point in a set, so many of them */
-  TRILHA_SHAPE_ANY_OF,  /* at least one code point of a set somewhere (or first) */
-  TRILHA_SHAPE_SEQUENCE /* elements of ASCII classes with bounds, decided greedily */
-} trilha_shape_kind;
-
-typedef struct trilha_shape_element {
-  uint32_t min, max;
-  uint8_t bit; /* in the table */
-} trilha_shape_element;
-
-typedef struct trilha_shape {
-  trilha_shape_kind kind;
-  bool at_start, at_end;
-  char *literal; /* malloc'd */
-  size_t literal_size;
-  uint8_t table[256];   /* SEQUENCE: bit of the class; RUN and ANY_OF: what the first byte tells (TRILHA_LEAD_*) */
-  trilha_range *ranges; /* RUN and ANY_OF: malloc'd, above ASCII */
-  size_t range_count;
-  uint32_t min, max;              /* RUN, in code points */
-  trilha_shape_element *elements; /* malloc'd */
-  size_t element_count;
-} trilha_shape;
-
-/* kind NONE when the items are no such shape. */
-trilha_status trilha_shape_compile(const trilha_items *items, trilha_arena *arena, trilha_shape *ret_shape,
-                                   trilha_error *err);
-void trilha_shape_done(trilha_shape *shape);
-bool trilha_shape_match(const trilha_shape *shape, trilha_text subject);
-
 /* --- automaton ----------------------------------------------------------------------------------- */
 
 typedef enum trilha_nfa_op {
@@ -226,7 +185,7 @@ size_t trilha_engine_size(const trilha_engine *engine);
 trilha_match trilha_engine_match(const trilha_engine *engine, trilha_text subject, trilha_pattern_scratch *scratch);
 
 /* Which way a compiled pattern takes; for tests. */
-typedef enum trilha_pattern_way { TRILHA_WAY_SHAPE, TRILHA_WAY_DFA, TRILHA_WAY_ENGINE } trilha_pattern_way;
+typedef enum trilha_pattern_way { TRILHA_WAY_DFA, TRILHA_WAY_ENGINE } trilha_pattern_way;
 trilha_pattern_way trilha_pattern_way_of(const trilha_pattern *pattern);
 /* As trilha_pattern_compile(), but always (or never) through PCRE2; for differential tests. */
 trilha_status trilha_pattern_compile_engine(trilha_text pattern, trilha_pattern **ret_pattern, trilha_error *err);

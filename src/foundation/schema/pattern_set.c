@@ -63,33 +63,6 @@ void trilha_set_invert(trilha_set *set, trilha_arena *arena) {
   *set = inverted;
 }
 
-/* The range that holds code_point or is the first above it; set->count when there is none. */
-static size_t set_position(const trilha_set *set, uint32_t code_point) {
-  size_t low = 0, high = set->count;
-  while (low < high) {
-    size_t middle = low + (high - low) / 2;
-    if (set->ranges[middle].high < code_point)
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  return low;
-}
-
-bool trilha_set_has(const trilha_set *set, uint32_t code_point) {
-  return trilha_set_has_any(set, code_point, code_point);
-}
-
-bool trilha_set_has_any(const trilha_set *set, uint32_t low, uint32_t high) {
-  size_t i = set_position(set, low);
-  return i < set->count && set->ranges[i].low <= high;
-}
-
-bool trilha_set_has_all(const trilha_set *set, uint32_t low, uint32_t high) {
-  size_t i = set_position(set, low);
-  return i < set->count && set->ranges[i].low <= low && set->ranges[i].high >= high;
-}
-
 /* --- class escapes -------------------------------------------------------------------------------- */
 
 static const trilha_range digits[] = {{'0', '9'}};

@@ -1,5 +1,5 @@
 /* Answers for peer_pattern.mjs. A line is a pattern and its subjects in hexadecimal, separated by tabs; the answer has
- * a letter for the way (S shape, D automaton, P engine, or ! when refused, with V or X for whether the grammar allows
+ * a letter for the way (D automaton, P engine, or ! when refused, with V or X for whether the grammar allows
  * it) and one for each subject. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +25,7 @@ static void answer(char *line, trilha_pattern_scratch *scratch) {
     printf("!%c\n", trilha_pattern_is_valid(text) ? 'V' : 'X');
     return;
   }
-  putchar("SDP"[trilha_pattern_way_of(pattern)]);
+  putchar("DP"[trilha_pattern_way_of(pattern)]);
   for (char *hex = strtok_r(NULL, "\t\n", &rest); hex != NULL; hex = strtok_r(NULL, "\t\n", &rest))
     putchar("NYU"[trilha_pattern_match(pattern, decode(hex), scratch)]);
   putchar('\n');

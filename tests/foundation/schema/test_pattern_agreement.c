@@ -1,4 +1,4 @@
-/* schema/pattern: what the shapes and automata answer is what PCRE2 answers, over random patterns and subjects. The
+/* schema/pattern: what the automata answer is what PCRE2 answers, over random patterns and subjects. The
  * seed is printed; TRILHA_SEED sets it. */
 #include <time.h>
 
@@ -103,7 +103,7 @@ static void make_subject(generator *g) {
   }
 }
 
-static void compare(generator *g, trilha_pattern_scratch *scratch, size_t ways[3], size_t *ret_yes) {
+static void compare(generator *g, trilha_pattern_scratch *scratch, size_t ways[2], size_t *ret_yes) {
   char text[1024];
   make_pattern(g);
   assert_true(g->out.size < sizeof text);
@@ -131,14 +131,13 @@ static void shapes_and_automata_answer_as_the_engine_does(void **state) {
   uint64_t seed = chosen != NULL ? strtoull(chosen, NULL, 10) : (uint64_t)time(NULL);
   print_message("# TRILHA_SEED=%llu\n", (unsigned long long)seed);
   generator g = {.state = seed};
-  size_t ways[3] = {0}, yes = 0;
+  size_t ways[2] = {0}, yes = 0;
   trilha_buffer_init(&g.out, 0);
   trilha_pattern_scratch *scratch = must_have_scratch();
   for (int i = 0; i < PATTERNS; i++) compare(&g, scratch, ways, &yes);
   /* the comparison is worth something only when both answers and all ways occur */
   assert_true(yes > PATTERNS && yes < (size_t)PATTERNS * (SUBJECTS - 1));
-  assert_true(ways[TRILHA_WAY_SHAPE] > PATTERNS / 20 && ways[TRILHA_WAY_DFA] > PATTERNS / 4 &&
-              ways[TRILHA_WAY_ENGINE] > PATTERNS / 100);
+  assert_true(ways[TRILHA_WAY_DFA] > PATTERNS / 4 && ways[TRILHA_WAY_ENGINE] > PATTERNS / 100);
   trilha_pattern_scratch_free(scratch);
   trilha_buffer_done(&g.out);
 }

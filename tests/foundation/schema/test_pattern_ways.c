@@ -83,16 +83,16 @@ static void each_pattern_takes_the_cheapest_way(void **state) {
     const char *pattern;
     trilha_pattern_way way;
   } rows[] = {
-      {".*", TRILHA_WAY_SHAPE},
-      {".+", TRILHA_WAY_SHAPE},
-      {"^.*", TRILHA_WAY_SHAPE},
-      {"^.+$", TRILHA_WAY_SHAPE},
-      {"^.{1,100000}$", TRILHA_WAY_SHAPE},
-      {"^x-", TRILHA_WAY_SHAPE},
-      {"\\.json$", TRILHA_WAY_SHAPE},
-      {"a{3}", TRILHA_WAY_SHAPE},
-      {"^[0-9a-f]{64}$", TRILHA_WAY_SHAPE},
-      {"^[\\p{L}' -]{2,80}$", TRILHA_WAY_SHAPE},
+      {".*", TRILHA_WAY_DFA},
+      {".+", TRILHA_WAY_DFA},
+      {"^.*", TRILHA_WAY_DFA},
+      {"^.+$", TRILHA_WAY_DFA},
+      {"^.{1,100000}$", TRILHA_WAY_DFA},
+      {"^x-", TRILHA_WAY_DFA},
+      {"\\.json$", TRILHA_WAY_DFA},
+      {"a{3}", TRILHA_WAY_DFA},
+      {"^[0-9a-f]{64}$", TRILHA_WAY_DFA},
+      {"^[\\p{L}' -]{2,80}$", TRILHA_WAY_DFA},
       {"^[a-z]+-[0-9]{3,8}(?:)$", TRILHA_WAY_DFA},
       {"^(a|b)$", TRILHA_WAY_DFA},
       {"^[0-9]{1,3}[0-9a-f]$", TRILHA_WAY_DFA},
@@ -176,6 +176,42 @@ static void what_citizens_write_at_length_is_decided_at_once(void **state) {
   trilha_pattern_scratch_free(l.scratch);
 }
 
+static void long_repeats_are_decided_at_their_bounds(void **state) {
+  (void)state;
+  static const struct {
+    const char *pattern, *piece, *end;
+    size_t min, max; /* of the pieces that match */
+  } rows[] = {
+      {"^[a-z]{1,5000}$", "a", "", 1, 5000},
+      {"^.{3,100000}$", "\xF0\x9F\x98\x80", "", 3, 100000},
+      {"^[\\p{L} ]{70000,900000}$", "\xC3\xA7", "", 70000, 900000},
+      {"^(?!.*<).{1,200000}$", "a", "", 1, 200000},
+      {"^[a-z]{2,5000}-[0-9]+$", "a", "-1", 2, 5000},
+      {"^[a-z]{2,65536}-[0-9]{1,2000000000}$", "a", "-1", 2, 65536},
+      {"^[a-z]{1,131000}-$", "a", "-", 1, 131000},
+      {"^[a-z]{70000,70001}-$", "a", "-", 70000, 70001},
+  };
+  trilha_pattern_scratch *scratch = must_have_scratch();
+  for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    trilha_pattern *pattern = must_compile(trilha_text_of(rows[i].pattern));
+    const size_t min = rows[i].min, max = rows[i].max;
+    const size_t counts[] = {min - 1, min, 65534, 65535, 65536, 65537, max, max + 1};
+    for (size_t k = 0; k < sizeof counts / sizeof counts[0]; k++) {
+      TRILHA_BUFFER_SCOPED text = {0};
+      for (size_t n = 0; n < counts[k]; n++) trilha_buffer_add_string(&text, rows[i].piece);
+      trilha_buffer_add_string(&text, rows[i].end);
+      const trilha_match expected = counts[k] >= min && counts[k] <= max ? TRILHA_MATCH_YES : TRILHA_MATCH_NO;
+      if (trilha_pattern_match(pattern, trilha_buffer_text(&text), scratch) != expected)
+        fail_msg("%s on %zu pieces", rows[i].pattern, counts[k]);
+      trilha_buffer_add_char(&text, '\n');
+      if (trilha_pattern_match(pattern, trilha_buffer_text(&text), scratch) != TRILHA_MATCH_NO)
+        fail_msg("%s on %zu pieces and a line feed", rows[i].pattern, counts[k]);
+    }
+    trilha_pattern_free(pattern);
+  }
+  trilha_pattern_scratch_free(scratch);
+}
+
 static void thousands_of_hard_patterns_are_compiled_or_refused_in_bounded_time(void **state) {
   (void)state;
   static const char *const shapes[] = {"^\\p{L}+( \\p{L}+)*-%d$", "^(?:[^a]{0,20}b){3}%d$", "(a|b)*a(a|b){11}%d",
@@ -207,6 +243,7 @@ int main(void) {
       cmocka_unit_test(each_pattern_takes_the_cheapest_way),
       cmocka_unit_test(no_public_pattern_needs_the_engine),
       cmocka_unit_test(what_citizens_write_at_length_is_decided_at_once),
+      cmocka_unit_test(long_repeats_are_decided_at_their_bounds),
       cmocka_unit_test(thousands_of_hard_patterns_are_compiled_or_refused_in_bounded_time),
   };
   return cmocka_run_group_tests_name("schema pattern ways", tests, NULL, NULL);
