@@ -2,6 +2,9 @@
 #
 # Every replica reports the whole log or outbox. So each rule about those drops the labels that tell replicas apart, and
 # fires once if any replica sees the fault. If your replicas differ in further labels, add them to each `without`.
+#
+# One slow scrape reports a store or an outbox as down, and `for` alone would count it until the next scrape. So their rules
+# need two failures in a row of one replica: idelta() compares its last two samples.
 groups:
   - name: trilha
     rules:
@@ -12,7 +15,7 @@ groups:
         annotations:
           summary: trilha serve cannot be scraped
       - alert: TrilhaStoreUnreachable
-        expr: max without (instance, pod, node, pod_template_hash, otel_scope_version) (trilha_store_up == 0)
+        expr: max without (instance, pod, node, pod_template_hash, otel_scope_version) (trilha_store_up == 0 and idelta(trilha_store_up[5m]) == 0)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -115,7 +118,7 @@ groups:
         annotations:
           summary: A handler of {{ $labels.colonia }} has been retrying one event for {{ $value }} s
       - alert: TrilhaOutboxUnreachable
-        expr: max without (instance, pod, node, pod_template_hash, otel_scope_version) (trilha_outbox_up == 0)
+        expr: max without (instance, pod, node, pod_template_hash, otel_scope_version) (trilha_outbox_up == 0 and idelta(trilha_outbox_up[5m]) == 0)
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -74,13 +74,12 @@ def test_replicas_raise_one_alert_for_each_fault_and_fill_the_dashboard() -> Non
             system.check_effects(traffic)
         for query in (query for queries in rows.values() for query in queries):
             assert not any({"instance", "pod"} & set(labels) for labels, _ in prometheus.series(query)), query
-        until(lambda: alerts() == [] and all(rule["health"] == "ok" for rule in prometheus.rules()))  # one slow scrape raises an alert
+        assert alerts() == [] and all(rule["health"] == "ok" for rule in prometheus.rules()), prometheus.rules()
 
         request(system.serving[0].port, "POST", "/entries/100/1?workMs=-1")
         until(lambda: prometheus.value("sum(trilha_outbox_lanes_dead)") == REPLICAS)
         until(lambda: alerts() == [("TrilhaOutboxLaneDead", SOURCES[0], "m01")])
-        dead_lanes = next(query for query in rows["Outboxes"] if query.startswith("sum(max") and "lanes_dead" in query)
-        until(lambda: prometheus.value(f"({dead_lanes}) and on() (sum(trilha_outbox_lanes_dead) == {REPLICAS})") == 1)
+        assert prometheus.value(next(query for query in rows["Outboxes"] if query.startswith("sum(max") and "lanes_dead" in query)) == 1
 
         database.query("ALTER SCHEMA outbox_m00 RENAME TO away")
         until(lambda: alerts() == [("TrilhaOutboxUnreachable", SOURCES[0], None)])

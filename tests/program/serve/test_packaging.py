@@ -73,15 +73,47 @@ tests:
 """
 
 
-def test_a_tenant_that_stays_at_its_quota_is_told_and_one_that_was_there_for_moments_is_not():
+# With a scrape every two minutes, one slow scrape lasts longer than the store's `for`. Replicas that take turns would outlast the outbox's.
+SCRAPES_TEST = """
+rule_files: ["{rules}"]
+evaluation_interval: 15s
+tests:
+  - interval: 2m
+    input_series:
+      - {{series: 'trilha_store_up{{instance="a"}}', values: 0 1 1 0 1 1 1 1 0x9 1x5}}
+      - {{series: 'trilha_outbox_up{{source="billing",instance="a"}}', values: 0 1 0 1 0 1 1 1 0x9 1x5}}
+      - {{series: 'trilha_outbox_up{{source="billing",instance="b"}}', values: 1 0 1 0 1 0 1 1 1x9 1x5}}
+    promql_expr_test:
+      - {{expr: 'count_over_time(ALERTS[17m])', eval_time: 17m, exp_samples: []}}
+      - expr: 'count by (alertname) (ALERTS{{alertstate="firing"}})'
+        eval_time: 19m
+        exp_samples: [{{labels: '{{alertname="TrilhaStoreUnreachable"}}', value: 1}}]
+      - expr: 'count by (alertname, source) (ALERTS{{alertstate="firing"}})'
+        eval_time: 23m
+        exp_samples:
+          - {{labels: '{{alertname="TrilhaStoreUnreachable"}}', value: 1}}
+          - {{labels: '{{alertname="TrilhaOutboxUnreachable",source="billing"}}', value: 1}}
+      - {{expr: ALERTS, eval_time: 37m, exp_samples: []}}
+"""
+
+
+def check_rules(cases):
     if shutil.which("promtool") is None:
         tap.skip("promtool is not installed")
     with tempfile.TemporaryDirectory() as folder:
         path = folder + "/test.yaml"
         with open(path, "w", encoding="utf-8") as test:
-            test.write(RULES_TEST.format(rules=PACKAGING / "prometheus-rules.yaml"))
+            test.write(cases.format(rules=PACKAGING / "prometheus-rules.yaml"))
         done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_tenant_that_stays_at_its_quota_is_told_and_one_that_was_there_for_moments_is_not():
+    check_rules(RULES_TEST)
+
+
+def test_one_slow_scrape_raises_no_alert_and_an_outage_does():
+    check_rules(SCRAPES_TEST)
 
 
 def test_alerts_and_dashboard_name_metrics_that_the_server_has():
