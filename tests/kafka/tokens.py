@@ -81,7 +81,8 @@ def test_a_token_file_serves_the_forwarder_the_consumer_and_admin_calls_and_each
         s.ok(*consume("--from", "start", "--once"))
         assert s.orders() == ["A"] and s.rows("kafka", "topics")[0]["exists"]
         for content, words in ((jwt(600), "KAFKA_DENIED"), (jwt(-5, sub="s"), "has expired"), ("", "gave no token"),
-                               (f"Bearer {jwt(600, sub='s')}", "gave no token"), ('{"error": "invalid_client"}', "gave no token")):
+                               (f"Bearer {jwt(600, sub='s')}", "gave no token"), ('{"error": "invalid_client"}', "gave no token"),
+                               (jwt(600, sub="s").encode("utf-16"), "save the file as UTF-8")):
             s.write("token", content)
             refused = s.run("kafka", "topics")
             assert refused.status != 0 and words in refused.err and HEADER not in refused.err, (content, refused)

@@ -9,7 +9,7 @@ from support.receiver import Receiver
 from support.stores import Store
 from tokens import Api, jwk, token
 
-UNREADABLE = ((lambda text: text.encode("utf-16"), "UTF-16"), (lambda text: text.replace("\n", "\r").encode(), "CR alone"))
+UNREADABLE = ((lambda text: text.encode("utf-16"), "save the file as UTF-8"), (lambda text: text.replace("\n", "\r").encode(), "CR alone"))
 
 
 def test_a_webhook_names_the_cause_before_it_sends_and_accepts_a_byte_order_mark():
@@ -39,9 +39,9 @@ def test_the_configuration_names_the_cause_and_stops_no_command():
             assert published.status == 0 and "otlp.pem" in published.err and cause in published.err, published
 
 
-def test_a_key_set_is_read_in_every_encoding():
+def test_a_key_set_is_read_with_or_without_a_byte_order_mark():
     with Api() as api:
-        for kind, algorithm, encoding in (("EdDSA", "EdDSA", "utf-8-sig"), ("ES256", "ES256", "utf-16"), ("RSA", "RS256", "utf-16-be")):
+        for kind, algorithm, encoding in (("EdDSA", "EdDSA", "utf-8-sig"), ("ES256", "ES256", "utf-8"), ("RSA", "RS256", "utf-8-sig")):
             assert api.answers(token(algorithm, kind)) == [401]
             api.write("keys: [keys.json]")
             api.store.write("keys.json", json.dumps({"keys": [jwk(kind)]}, indent=2).replace("\n", "\r\n").encode(encoding))

@@ -181,12 +181,12 @@ def test_files_from_a_windows_editor_load():
     assert "first" in project.run("keyring", "list", "chaves") and (project.folder / "é.db").exists()
 
 
-def test_files_in_the_utf_16_of_powershell_give_the_same_event():
+def test_files_with_the_byte_order_mark_of_powershell_give_the_same_event():
     payloads, source = [], Project()
     source.run("keyring", "add", "chaves", "--kid", "first")
     files = {"chaves": (source.folder / "chaves").read_text(), "trilha.yaml": "store: sqlite:é.db\nkeyring: file:chaves\n",
              "tipos/A.YAML": TYPE.replace("manter", "hash"), "events": REQUEST.strip()}
-    for encoding in ("utf-8", "utf-16"):
+    for encoding in ("utf-8", "utf-8-sig"):
         project = Project()
         for name, text in files.items():
             project.write(name, text, encoding)

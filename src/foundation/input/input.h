@@ -9,26 +9,25 @@
 
 #include "base/text.h"
 
-/* Converts a stream to UTF-8 without a byte order mark. Zero-initialise.
- *
- * UTF-16 and UTF-32 are recognised by their mark, or by the zero bytes of a first character that is ASCII. Anything
- * else is passed on unchanged, for the parser to validate. */
+/* Checks that a stream is UTF-8, and removes its byte order mark. Zero-initialise. */
 typedef struct trilha_input_decoder {
-  unsigned unit_size; /* bytes of a code unit; 0 until the encoding is known */
-  bool big_endian;
-  unsigned char pending[4]; /* the first bytes of the stream, later an incomplete code unit */
+  bool started;
+  char pending[3]; /* an incomplete character */
   size_t pending_size;
-  uint32_t high_surrogate; /* 0: none is waiting for its pair */
+  uint64_t lines; /* complete ones so far */
 } trilha_input_decoder;
 
-/* Appends the UTF-8 form of the next bytes to `out`. Empty `bytes` mark the end of the stream.
- * Errors: INVALID (FILE_ENCODING) for malformed UTF-16 or UTF-32; NO_MEMORY. */
+/* Appends the next bytes to `out`, or none of them if they are refused. Empty `bytes` mark the end of the stream.
+ * Errors: INVALID (FILE_ENCODING) for any other encoding, or a zero byte; NO_MEMORY. */
 trilha_status trilha_input_decoder_feed(trilha_input_decoder *decoder, trilha_text bytes, trilha_buffer *out,
                                         trilha_error *err) TRILHA_MUST_USE;
 
-/* Replaces a whole file's bytes by their UTF-8 form. Leaves no copy in freed memory, so `text` may hold a secret.
- * `name` is the file's name in errors. */
+/* The same for a whole file's bytes, in place, so `text` may hold a secret. `name` is the file's name in errors. */
 trilha_status trilha_input_decode(trilha_buffer *text, const char *name, trilha_error *err) TRILHA_MUST_USE;
+
+/* Checks the encoding of the rest of a regular file, and leaves its offset as it was. Call it before acting on the
+ * first records of a file. Anything else, such as a pipe, can be read only once, and passes. */
+trilha_status trilha_input_check_ahead(int fd, const char *name, trilha_error *err) TRILHA_MUST_USE;
 
 /* Initialises `ret_text` and reads a file into it; "-" is standard input. Without a decoder the bytes stay as they are.
  * A signal ends the read with CANCELLED if it has set `*interrupted`, which may be NULL. LIMIT (FILE_TOO_LARGE). */

@@ -41,3 +41,24 @@ trilha_status trilha_input_read(const char *path, size_t max, trilha_input_decod
   if (!standard) close(fd);
   return status;
 }
+
+trilha_status trilha_input_check_ahead(int fd, const char *name, trilha_error *error) {
+  struct stat about;
+  const off_t start = fstat(fd, &about) == 0 && S_ISREG(about.st_mode) ? lseek(fd, 0, SEEK_CUR) : -1;
+  if (start < 0) return TRILHA_OK;
+  char chunk[1 << 14];
+  trilha_input_decoder decoder = {0};
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_status status = TRILHA_OK;
+  for (ssize_t n = 1; n != 0 && status == TRILHA_OK; trilha_buffer_clear(&text)) {
+    n = read(fd, chunk, sizeof chunk);
+    if (n >= 0)
+      status = trilha_input_decoder_feed(&decoder, (trilha_text){chunk, (size_t)n}, &text, error);
+    else if (errno != EINTR)
+      status = trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", errno, "cannot read %s", name);
+  }
+  if (status == TRILHA_INVALID) trilha_error_while(error, "reading %s", name);
+  if (status == TRILHA_OK && lseek(fd, start, SEEK_SET) != start)
+    status = trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", errno, "cannot read %s", name);
+  return status;
+}

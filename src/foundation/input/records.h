@@ -51,7 +51,7 @@ typedef struct trilha_records {
  * is one record. */
 void trilha_records_init(trilha_records *records, size_t record_max, bool only_objects);
 void trilha_records_done(trilha_records *records);
-/* Adds the next bytes, in any encoding that the decoder knows; empty `bytes` mark the end. Fails as the decoder does.
+/* Adds the next bytes; empty `bytes` mark the end. Fails as the decoder does.
  */
 trilha_status trilha_records_feed(trilha_records *records, trilha_text bytes, trilha_error *err) TRILHA_MUST_USE;
 /* Returns the next record, valid until the next feed. It is absent when more bytes are needed or the stream has ended.

@@ -377,9 +377,13 @@ trilha_status trilha_key_file_read(const char *path, trilha_buffer *ret_text, bo
   trilha_status status = trilha_buffer_check(ret_text, err);
   /* An oversized file was read only in part; it stays oversized, so that the caller refuses it. */
   if (status != TRILHA_OK || ret_text->size > TRILHA_KEY_FILE_MAX) return status;
-  status = trilha_input_decode(ret_text, path, err);
-  if (status == TRILHA_OK) trilha_input_convert_cr_lines(ret_text);
-  return status;
+  if (trilha_input_decode(ret_text, path, NULL) != TRILHA_OK)
+    return trilha_error_set(err, TRILHA_INVALID, "FILE_ENCODING",
+                            "%s is not UTF-8 text; save the file as UTF-8, or convert a binary key or certificate to "
+                            "PEM (a .p12 or .pfx file with openssl pkcs12 -nodes)",
+                            path);
+  trilha_input_convert_cr_lines(ret_text);
+  return TRILHA_OK;
 }
 
 trilha_status trilha_keys_add_file(trilha_keys *keys, const char *path, trilha_error *err) {

@@ -87,7 +87,11 @@ static trilha_status read_file(const trilha_kafka_settings *s, trilha_buffer *ou
   trilha_error cause = {0};
   if (size < 0) trilha_error_set_errno(&cause, TRILHA_IO, CODE, errno, "cannot be read");
   if (fd >= 0) close(fd);
-  return size < 0 ? refuse(s, cause.text, err) : trilha_buffer_check(out, err);
+  if (size < 0) return refuse(s, cause.text, err);
+  const trilha_text text = trilha_buffer_text(out);
+  if (size == 0 && (!trilha_utf8_valid(text.data, text.size) || trilha_text_find(text, '\0') != NULL))
+    return refuse(s, "is not UTF-8 text; save the file as UTF-8", err);
+  return trilha_buffer_check(out, err);
 }
 
 static trilha_status run_program(trilha_kafka_renewer *r, trilha_buffer *out, trilha_error *err) {

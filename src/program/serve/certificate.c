@@ -6,8 +6,6 @@ static trilha_status read_pem(const trilha_config *config, trilha_setting settin
                               bool *ret_private, trilha_error *err) {
   const char *path = trilha_config_text(config, setting).data;
   trilha_status status = trilha_key_file_read(path, out, ret_private, err);
-  if (status == TRILHA_OK && memchr(out->data, '\0', out->size) != NULL)
-    status = trilha_error_set(err, TRILHA_INVALID, "CERTIFICATE_INVALID", "%s is not a PEM file", path);
   if (status == TRILHA_OK && out->size > TRILHA_KEY_FILE_MAX)
     status = trilha_error_set(err, TRILHA_LIMIT, "KEY_FILE_TOO_LARGE", "%s has more than %d bytes", path,
                               TRILHA_KEY_FILE_MAX);

@@ -12,7 +12,7 @@ def type_yaml(name, rule="manter"):
     return f"tipo: {name}\nversao: 1.0.0\ndescricao: Ação\nschema:\n  properties:\n    id: {{type: string, x-redacao: {rule}}}\n"
 
 
-def windows(text, encoding="utf-16-le"):
+def windows(text, encoding="utf-8"):
     """As Notepad or PowerShell saves it: a byte order mark and CRLF."""
     return ("\ufeff" + text.replace("\n", "\r\n")).encode(encoding)
 

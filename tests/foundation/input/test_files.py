@@ -12,7 +12,7 @@ from support.postgres_store import Database
 from support.program import PROGRAM, TIMEOUT_S, Folder, environment
 from support.stores import FOREIGN_MAPPING, Producer, Store, parsed
 
-ENCODINGS = ("utf-8", "utf-16-le", "utf-16-be")
+OTHER_ENCODINGS = ("utf-16", "utf-16-le", "utf-16-be", "utf-32", "cp1252")
 TWO = [request("Maceió 😀"), request("}]")]
 NDJSON = "".join(json.dumps(r, ensure_ascii=False) + "\n" for r in TWO)
 PRETTY = "".join(json.dumps(r, indent=2) + "\n" for r in TWO)
@@ -23,9 +23,9 @@ def stored(store):
     return [event["payload"] for event in parsed(store.run("events", "replay").out)]
 
 
-def test_requests_are_stored_alike_in_every_encoding_and_layout():
-    forms = [windows(NDJSON, e) for e in ENCODINGS] + [json.dumps(TWO), json.dumps(TWO, indent=2), PRETTY, windows(PRETTY),
-                                                       NDJSON.replace("\n", "\r").encode(), PRETTY.replace("\n", "\r").encode()]
+def test_requests_are_stored_alike_in_every_layout():
+    forms = [windows(NDJSON), json.dumps(TWO), json.dumps(TWO, indent=2), PRETTY, windows(PRETTY),
+             NDJSON.replace("\n", "\r").encode(), PRETTY.replace("\n", "\r").encode()]
     with Store() as store:
         for form in forms:
             ok(store.run("publish", "--ndjson", store.write("requests", form)))
@@ -38,20 +38,60 @@ def test_fault_in_an_indented_request_is_reported_once_at_its_line_of_the_file()
         assert outcome.status == 1 and "line 15: line 18, column 3" in outcome.out and "3 published, 0 repeated, 1 failed" in outcome.err, outcome
 
 
-def test_truncated_array_and_truncated_utf16_fail_and_keep_the_complete_requests():
+def test_truncated_array_fails_and_keeps_the_complete_requests():
     with Store() as store:
         outcome = store.run("publish", "--ndjson", stdin=json.dumps(TWO)[:-1])
         assert outcome.status == 1 and "no closing bracket" in outcome.out, outcome
-        outcome = store.run("publish", "--ndjson", stdin=windows(NDJSON) + b"{")
-        assert outcome.status == 1 and "UTF-16" in outcome.err, outcome
-        assert len(stored(store)) == 4
+        assert len(stored(store)) == 2
 
 
 def test_payload_with_a_byte_order_mark_is_stored():
     with Store() as store:
-        for encoding in ENCODINGS:
-            ok(store.run(*PUBLISH, store.write("payload.json", windows('{"pedido": "ç"}\n', encoding))))
-        assert stored(store) == [{"pedido": "ç"}] * 3
+        ok(store.run(*PUBLISH, store.write("payload.json", windows('{"pedido": "ç"}\n'))))
+        assert stored(store) == [{"pedido": "ç"}]
+
+
+def assert_encoding_is_refused(outcome):
+    said = outcome.out + outcome.err
+    assert outcome.status != 0 and "save the file as UTF-8" in said and "FILE_ENCODING" in said, outcome
+
+
+def test_every_reader_refuses_other_encodings_and_changes_nothing():
+    line = json.dumps(request("Maceió"), ensure_ascii=False) + "\n"
+    with Store() as store:
+        ok(store.run("registry", "apply", store.write("t.yaml", type_yaml("a.hashed", "hash"))))
+        ok(store.run("outbox", "install"))
+        ok(store.run("outbox", "route", "a.*", "erp"))
+        readers = ((line, "publish", "--ndjson", "file"), ('{"pedido": "ç"}', *PUBLISH, "file"), (type_yaml("a.refused"), "registry", "apply", "file"),
+                   ('{"title": "ç"}', "schema", "validate", "--schema", "file", store.write("empty.json", "{}")),
+                   (line, "schema", "validate", "--schema", "empty.json", "--jsonl", "file"),
+                   ("# ação\nstore: sqlite:other.db\n", "init", "--config", "file"), ("# ação\n" + FOREIGN_MAPPING, "outbox", "import", "file"),
+                   ("# ação\n" + KEYRING, "keyring", "add", "file", "--kid", "k2"), ("# ação\n", "token", "issue", "file"),
+                   ("# ação\n" + KEYRING, "publish", "--type", "a.hashed", "--origin", "x", "--keyring", "file:file", store.write("id.json", '{"id":"7"}')),
+                   ("whsec_ç", "worker", "run", "--destination", "erp", "--once", "--webhook", "http://127.0.0.1:9/", "--secret-file", "file"))
+        for encoding in OTHER_ENCODINGS:
+            for text, *words in readers:
+                os.chmod(store.write("file", text.encode(encoding)), 0o600)
+                assert_encoding_is_refused(store.run(*words))
+                assert (store.path / "file").read_bytes() == text.encode(encoding)
+            assert_encoding_is_refused(store.run("publish", "--ndjson", stdin=(json.dumps(request("a")) + "\n" + line).encode(encoding)))
+        assert stored(store) == [] and "a.refused" not in store.run("registry", "list").out and not (store.path / "other.db").exists()
+
+
+def test_a_configuration_in_another_encoding_is_refused_also_if_it_is_not_named():
+    with Store() as store:
+        store.write("trilha.yaml", "keyring: file:keys\n".encode("utf-16"))
+        assert_encoding_is_refused(store.run(*PUBLISH, "--store", "sqlite:trilha.db", stdin='{"pedido": "1"}'))
+        (store.path / "trilha.yaml").unlink()
+        assert stored(store) == []
+
+
+def test_a_long_file_whose_last_line_is_not_utf8_publishes_nothing():
+    with Store() as store:
+        text = (json.dumps(request("a")) + "\n") * 3000 + json.dumps(request("Maceió"), ensure_ascii=False)
+        outcome = store.run("publish", "--ndjson", store.write("requests", text.encode("cp1252")))
+        assert_encoding_is_refused(outcome)
+        assert "line 3001" in outcome.err and stored(store) == [], outcome
 
 
 def test_several_values_given_as_one_point_to_the_flag():
@@ -136,11 +176,11 @@ def test_schema_validate_reads_every_form():
 def test_keyring_saved_on_windows_gives_the_same_tokens_and_can_be_extended():
     with Store() as store:
         ok(store.run("registry", "apply", store.write("t.yaml", type_yaml("a.b", "hash"))))
-        for content in (KEYRING, *(windows(KEYRING, e) for e in ENCODINGS)):
+        for content in (KEYRING, windows(KEYRING)):
             os.chmod(store.write("keyring", content), 0o600)
             ok(store.run("publish", "--type", "a.b", "--origin", "x", "--keyring", "file:keyring", stdin='{"id":"7"}'))
         first, *others = stored(store)
-        assert first != {"id": "7"} and others == [first] * 3
+        assert first != {"id": "7"} and others == [first]
         assert [k["kid"] for k in parsed(store.run("keyring", "list", "keyring", "--json").out)] == ["k1"]
         ok(store.run("keyring", "add", "keyring", "--kid", "k2"))
         assert (store.path / "keyring").read_text().splitlines()[0] == KEYRING.strip()

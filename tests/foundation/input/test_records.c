@@ -40,24 +40,21 @@ static void expect(trilha_text input, bool only_objects, const char *expected) {
   }
 }
 
-static void every_encoding_gives_the_same_utf8(void **state) {
-  const char *text = "1:\"ã😀\"|";
-  expect(TRILHA_TEXT("\xEF\xBB\xBF\"ã😀\"\n"), false, text);
-  expect(TRILHA_TEXT("\xFF\xFE\"\0\xE3\0\x3D\xD8\0\xDE\"\0"), false, text);
-  expect(TRILHA_TEXT("\xFE\xFF\0\"\0\xE3\xD8\x3D\xDE\0\0\""), false, text);
-  expect(TRILHA_TEXT("\xFF\xFE\0\0\"\0\0\0\xE3\0\0\0\0\xF6\x01\0\"\0\0\0"), false, text);
-  expect(TRILHA_TEXT("{\0}\0"), false, "1:{}|");
-  expect(TRILHA_TEXT("\0{\0}"), false, "1:{}|");
-  expect(TRILHA_TEXT("\0\0\0{\0\0\0}"), false, "1:{}|");
+static void utf8_is_read_with_or_without_a_byte_order_mark(void **state) {
+  expect(TRILHA_TEXT("\xEF\xBB\xBF\"ã€😀\"\n"), false, "1:\"ã€😀\"|");
+  expect(TRILHA_TEXT("\"ã€😀\""), false, "1:\"ã€😀\"|");
   expect(TRILHA_TEXT("1"), false, "1:1|");
-  expect(TRILHA_TEXT("\xFF\xFE"), false, "");
+  expect(TRILHA_TEXT("\xEF\xBB\xBF"), false, "");
   expect(TRILHA_TEXT(""), false, "");
 }
 
-static void damaged_utf16_is_refused_after_the_records_before_it(void **state) {
-  expect(TRILHA_TEXT("\xFF\xFE{\0}\0\n\0\0\xDE"), false, "1:{}|FILE_ENCODING");
-  expect(TRILHA_TEXT("\xFF\xFE{\0}\0\n\0\x3D\xD8"), false, "1:{}|FILE_ENCODING");
-  expect(TRILHA_TEXT("\xFF\xFE{\0}\0\n\0{"), false, "1:{}|FILE_ENCODING");
+static void any_other_encoding_is_refused(void **state) {
+  expect(TRILHA_TEXT("\xFF\xFE{\0}\0\n\0"), false, "FILE_ENCODING");
+  expect(TRILHA_TEXT("\xFE\xFF\0{\0}\0\n"), false, "FILE_ENCODING");
+  expect(TRILHA_TEXT("{\0}\0\n\0"), false, "FILE_ENCODING");
+  expect(TRILHA_TEXT("\0\0\0{\0\0\0}"), false, "FILE_ENCODING");
+  expect(TRILHA_TEXT("\"S\xE3o\"\n{}\n"), false, "FILE_ENCODING");
+  expect(TRILHA_TEXT("\"\xF0\x9F\x98"), false, "FILE_ENCODING");
 }
 
 static void malformed_line_of_ndjson_costs_no_other_line(void **state) {
@@ -126,8 +123,8 @@ static void secret_is_private_at_0600_or_at_0640_of_root(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(every_encoding_gives_the_same_utf8),
-      cmocka_unit_test(damaged_utf16_is_refused_after_the_records_before_it),
+      cmocka_unit_test(utf8_is_read_with_or_without_a_byte_order_mark),
+      cmocka_unit_test(any_other_encoding_is_refused),
       cmocka_unit_test(malformed_line_of_ndjson_costs_no_other_line),
       cmocka_unit_test(stray_bracket_before_ndjson_is_reported_on_its_own_line),
       cmocka_unit_test(nested_object_on_a_line_of_its_own_stays_in_its_record),

@@ -31,7 +31,7 @@ def test_ten_times_the_input_takes_ten_times_the_instructions():
     if shutil.which("valgrind") is None:
         tap.skip("valgrind is not installed")
     shapes = {"line.jsonl": lambda n: '"' + "x" * (1_000_000 * n) + '"\n',
-              "indented.jsonl": lambda n: ('{\n"a": "' + "x" * (30_000 * n) + '"\n}\n').encode("utf-16"),
+              "indented.jsonl": lambda n: '{\n"a": "' + "x" * (30_000 * n) + '"\n}\n',
               "keys.yaml": lambda n: "".join(f"key{i:06}: '[['\n" for i in range(500 * n))}
     with Folder() as folder:
         folder.write("any.json", "{}")

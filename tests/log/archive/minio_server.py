@@ -39,7 +39,7 @@ def minio():
 
 
 def configure(scene, port, to, secret=SECRET):
-    (scene.folder.path / "secret").write_text(secret + "\r\n", encoding="utf-16")  # as Windows PowerShell saves it
+    (scene.folder.path / "secret").write_text(secret + "\r\n", encoding="utf-8-sig")  # as Windows saves it
     (scene.folder.path / "secret").chmod(0o600)
     s3 = {"endpoint": f"http://127.0.0.1:{port}", "access_key_id": KEY, "secret_access_key_file": "secret"}
     scene.folder.write("trilha.yaml", json.dumps({"archive": {"to": to, "s3": s3}}))

@@ -116,7 +116,7 @@ def test_payload_beyond_the_limit_is_refused_and_one_within_it_is_not():
 
 def test_binary_garbage_and_huge_numbers_are_refused_with_their_own_codes():
     with Store() as store:
-        cases = {b"\x00\xff\xfe{}": "JSON_", b'{"pedido":"\xff"}': "JSON_UTF8", b'{"pedido":"\\u0000"}': "JSON_NUL",
+        cases = {b"\x00\xff\xfe{}": "FILE_ENCODING", b'{"pedido":"\xff"}': "FILE_ENCODING", b'{"pedido":"\\u0000"}': "JSON_NUL",
                  b'{"pedido":"a","total":1e400}': "JSON_NUMBER_RANGE", b'{"pedido":"a","pedido":"b"}': "JSON_DUPLICATE_KEY",
                  b'{"pedido":"\\ud800"}': "JSON_SURROGATE"}
         for payload, code in cases.items():

@@ -93,11 +93,11 @@ def test_jsonl_is_a_document_a_line_blank_lines_apart():
 
 def test_unreadable_document_is_a_line_with_its_json_error_and_the_rest_goes_on():
     with folder_with(schema=PERSON) as folder:
-        folder.write("l.jsonl", b'{"nome":\n{"nome":"\xff"}\n{"nome":"Ana"}\n')
-        syntax, utf8, good = lines_of(validate(folder, "--json", "l.jsonl"))
+        folder.write("l.jsonl", b'{"nome":\n{"nome":"\\ud800"}\n{"nome":"Ana"}\n')
+        syntax, surrogate, good = lines_of(validate(folder, "--json", "l.jsonl"))
         people = validate(folder, "l.jsonl")
     assert (syntax["valid"], syntax["code"], syntax["errorLine"], syntax["errorColumn"]) == (False, "JSON_SYNTAX", 1, 9)
-    assert utf8["valid"] is False and utf8["code"] == "JSON_UTF8" and utf8["line"] == 2
+    assert surrogate["valid"] is False and surrogate["code"] == "JSON_SURROGATE" and surrogate["line"] == 2
     assert good == {"valid": True, "instance": "l.jsonl", "line": 3}
     assert people.status == 3 and "[JSON_SYNTAX]" in people.out
 

@@ -239,6 +239,15 @@ static void warn_of_misnamed_file(trilha_cli *cli) {
     if (access(names[i], F_OK) == 0) trilha_cli_say(cli, SAY_CONFIG_MISNAMED, names[i]);
 }
 
+/* A command goes on without a faulty file that it found by itself, but not without one that was only saved wrongly. */
+static int check_encoding(trilha_cli *cli) {
+  TRILHA_BUFFER_SCOPED yaml = {0};
+  trilha_error error = {0};
+  if (cli->config_named || (cli->verb->shared & (TRILHA_CLI_STORE | TRILHA_CLI_KEYRING)) == 0) return TRILHA_EXIT_OK;
+  const trilha_status status = trilha_cli_read_file(cli->config_path, CONFIG_BYTES_MAX, &yaml, &error);
+  return status == TRILHA_INVALID ? trilha_cli_fail(cli, &error) : TRILHA_EXIT_OK;
+}
+
 int trilha_cli_apply_config(trilha_cli *cli, const trilha_cli_args *args) {
   const char *path = trilha_cli_value(args, "config"), *variable = getenv("TRILHA_CONFIG");
   if (path == NULL && variable != NULL && variable[0] != '\0') path = variable;
@@ -246,7 +255,8 @@ int trilha_cli_apply_config(trilha_cli *cli, const trilha_cli_args *args) {
   cli->config_path = path == NULL && access(CONFIG_DEFAULT, F_OK) == 0 ? CONFIG_DEFAULT : path;
   if (cli->config_path == NULL) warn_of_misnamed_file(cli);
   if (cli->config_path == NULL || (cli->verb->shared & TRILHA_CLI_WHOLE_CONFIG) != 0) return TRILHA_EXIT_OK;
-  int status = needs_store(cli, args) ? trilha_cli_apply_store(cli) : TRILHA_EXIT_OK;
+  int status = check_encoding(cli);
+  if (status == TRILHA_EXIT_OK && needs_store(cli, args)) status = trilha_cli_apply_store(cli);
   bool needs_keyring = (cli->verb->shared & TRILHA_CLI_KEYRING) != 0 && cli->keyring == NULL;
   return status == TRILHA_EXIT_OK && needs_keyring ? apply_keyring(cli) : status;
 }

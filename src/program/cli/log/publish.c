@@ -169,7 +169,10 @@ static int publish_many(trilha_cli *cli, const char *path) {
     return TRILHA_EXIT_FAILED;
   }
   cli->results_told = true;
-  int status = trilha_cli_open(cli, &handle);
+  trilha_error error = {0};
+  int status = trilha_input_check_ahead(fd, standard ? "standard input" : path, &error) == TRILHA_OK
+                   ? trilha_cli_open(cli, &handle)
+                   : trilha_cli_fail(cli, &error);
   if (status == TRILHA_EXIT_OK) {
     status = trilha_cli_publish_stream(cli, handle, fd);
     trilha_close(handle);

@@ -39,9 +39,6 @@ static bool never_had_a_key(const line *l) {
 static trilha_status add_row(void *user, const trilha_id_row *row, trilha_error *error) {
   trilha_cli_subject_list *list = user;
   trilha_text subject = row->count == 1 ? row->cells[0] : row->text;
-  if (!trilha_utf8_valid(subject.data, subject.size) || trilha_text_find(subject, '\0') != NULL)
-    return trilha_error_set(error, TRILHA_INVALID, "FILE_ENCODING",
-                            "line %zu of %s is not UTF-8 text: save the list as CSV in UTF-8", row->line, list->path);
   subject.data = trilha_arena_copy(&list->arena, subject);
   trilha_buffer_append(&list->subjects, &subject, sizeof subject);
   trilha_buffer_append(&list->lines, &(line){.number = row->line}, sizeof(line));
