@@ -8,8 +8,8 @@
  * schema. Such a group therefore gets another connection only while more are free than it already holds. All colonies'
  * cursors are one group, so a colony has a limit within it.
  *
- * The pool's size follows its work. It opens BASE_SIZE connections on demand, not counting those that a slow statement
- * holds. It opens a further one when callers keep waiting, and closes it when it is hardly used. */
+ * The pool's size follows its work. It opens three connections on demand, not counting those that a slow statement
+ * holds. It opens a further one when callers keep waiting (growth.h), and closes it when it is hardly used. */
 #include "pool.h"
 
 #include <string.h>
@@ -29,14 +29,9 @@ enum {
 };
 
 enum {
-  BASE_SIZE = 3,       /* connections that stay open */
-  GROW_MS = 200,       /* the pressure that opens one more */
-  RELIEF_DIVISOR = 10, /* pressure falls so much more slowly than it rises */
-  FIRST_USES = 32,     /* a store's first uses are a start or a health check, whose burst ends by itself, */
-  FIRST_DIVISOR = 16,  /* so their waits count for so much less */
-  USE_MS_MIN = 10,     /* what a use, or a change of a session's settings, counts for at least */
-  REVIEW_MS = 6000,    /* longer than the heartbeat interval */
-  KEEP_MS = 60         /* of use between two reviews keep a further connection open */
+  USE_MS_MIN = 10,  /* what a use, or a change of a session's settings, counts for at least */
+  REVIEW_MS = 6000, /* longer than the heartbeat interval */
+  KEEP_MS = 60      /* of use between two reviews keep a further connection open */
 };
 
 #define NS_PER_MS INT64_C(1000000)
@@ -119,29 +114,22 @@ static unsigned count_open(const trilha_pg_pool *pool) {
 
 /* After an outage all stores start again together, on sessions that have no plans yet. */
 static bool is_starting(const trilha_pg_store *s) {
-  return s->uses <= FIRST_USES || s->starts != s->pool->starts;
-}
-
-static void add_pressure(trilha_pg_pool *pool, int64_t ns) {
-  const int64_t sum = pool->pressure_ns + ns, most = 2 * NS_PER_MS * GROW_MS;
-  pool->pressure_ns = sum < 0 ? 0 : sum < most ? sum : most;
+  return s->uses <= TRILHA_PG_FIRST_USES || s->starts != s->pool->starts;
 }
 
 /* Call it before the queue changes. */
 static void update_pressure(trilha_pg_pool *pool, int64_t now_ns) {
-  const int64_t elapsed_ns = now_ns - pool->pressure_at_ns;
-  int64_t change_ns = -elapsed_ns / RELIEF_DIVISOR;
-  for (const waiter *w = pool->queue; w != NULL && change_ns < elapsed_ns; w = w->next)
-    if (w->lacks_connection) change_ns = is_starting(w->store) ? elapsed_ns / FIRST_DIVISOR : elapsed_ns;
-  add_pressure(pool, change_ns);
-  pool->pressure_at_ns = now_ns;
+  trilha_pg_waiting waiting = TRILHA_PG_NOBODY_WAITS;
+  for (const waiter *w = pool->queue; w != NULL && waiting != TRILHA_PG_STEADY_WORK_WAITS; w = w->next)
+    if (w->lacks_connection) waiting = is_starting(w->store) ? TRILHA_PG_FIRST_USES_WAIT : TRILHA_PG_STEADY_WORK_WAITS;
+  trilha_pg_growth_update(&pool->growth, waiting, now_ns);
 }
 
-static bool may_grow(const trilha_pg_pool *pool, const waiter *w, int64_t now_ns) {
+static unsigned count_serving(const trilha_pg_pool *pool, int64_t now_ns) {
   unsigned serving = 0;
   for (const trilha_pg_slot *slot = pool->slots; slot < pool->slots + TRILHA_PG_POOL_SIZE; slot++)
     serving += slot->holder == NULL ? slot->connected : now_ns < slot->slow_at.monotonic_ns;
-  return serving < BASE_SIZE || pool->pressure_ns >= GROW_MS * NS_PER_MS || now_ns >= w->urgent_at.monotonic_ns;
+  return serving;
 }
 
 /* Prefers a session with the right settings, then one with the defaults, then a new one, which saves the round trips
@@ -158,11 +146,9 @@ static trilha_pg_slot *choose_slot(trilha_pg_pool *pool, waiter *w, int64_t prof
   const unsigned open = count_open(pool);
   if (open > 0 && now_ns < pool->full_until.monotonic_ns) return other;
   if (closed == NULL || (other != NULL && open >= pool->demand)) return other;
-  if (may_grow(pool, w, now_ns)) {
-    pool->pressure_ns = 0;
+  if (trilha_pg_growth_decide(&pool->growth, count_serving(pool, now_ns), now_ns >= w->urgent_at.monotonic_ns))
     return closed;
-  }
-  if (other != NULL && !is_starting(w->store)) add_pressure(pool, USE_MS_MIN * NS_PER_MS);
+  if (other != NULL && !is_starting(w->store)) trilha_pg_growth_add_delay(&pool->growth, USE_MS_MIN * NS_PER_MS);
   w->lacks_connection = other == NULL;
   return other;
 }
@@ -262,7 +248,7 @@ static trilha_pg_slot *acquire(trilha_pg_store *s, trilha_pg_use use, uint64_t c
     *ret_outdated = w.slot->epoch != pool->epoch;
     w.slot->epoch = pool->epoch;
   }
-  const bool grows = w.slot != NULL && !w.slot->connected && count_open(pool) > BASE_SIZE;
+  const bool grows = w.slot != NULL && !w.slot->connected && count_open(pool) > TRILHA_PG_BASE_SIZE;
   if (grows && use != TRILHA_PG_INSPECT) pool->review_at = trilha_deadline_in_ms(REVIEW_MS);
   pthread_mutex_unlock(&pool->lock);
   if (grows) wake_listener(pool);
@@ -324,7 +310,7 @@ static trilha_status connect_slot(trilha_pg_pool *pool, trilha_pg_slot *slot, tr
   pthread_mutex_lock(&pool->lock);
   if (status == TRILHA_OK && slot->use != TRILHA_PG_INSPECT && (slot->connected || !any_connected(pool))) {
     pool->starts++;
-    pool->pressure_ns = 0;
+    pool->growth.pressure_ns = 0;
   }
   slot->connected = status == TRILHA_OK;
   if (slot->connected) set_starved(pool, false);
@@ -425,7 +411,7 @@ static trilha_pg_slot *find_spare(trilha_pg_pool *pool) {
     connected += slot->connected && (slot->holder == NULL || slot->use != TRILHA_PG_INSPECT);
     if (slot->holder == NULL && slot->connected && (least == NULL || slot->used_ns <= least->used_ns)) least = slot;
   }
-  return connected > BASE_SIZE && least != NULL && least->used_ns < KEEP_MS * NS_PER_MS ? least : NULL;
+  return connected > TRILHA_PG_BASE_SIZE && least != NULL && least->used_ns < KEEP_MS * NS_PER_MS ? least : NULL;
 }
 
 trilha_deadline trilha_pg_pool_shrink(trilha_pg_pool *pool) {
@@ -435,7 +421,7 @@ trilha_deadline trilha_pg_pool_shrink(trilha_pg_pool *pool) {
     for (trilha_pg_slot *slot; (slot = find_spare(pool)) != NULL;) close_idle(pool, slot);
     for (size_t i = 0; i < TRILHA_PG_POOL_SIZE; i++) pool->slots[i].used_ns = 0;
   }
-  const trilha_deadline next = count_open(pool) > BASE_SIZE ? pool->review_at : TRILHA_NO_DEADLINE;
+  const trilha_deadline next = count_open(pool) > TRILHA_PG_BASE_SIZE ? pool->review_at : TRILHA_NO_DEADLINE;
   pthread_mutex_unlock(&pool->lock);
   return next;
 }

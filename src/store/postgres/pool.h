@@ -8,6 +8,7 @@
 #ifndef TRILHA_STORE_POSTGRES_POOL_H
 #define TRILHA_STORE_POSTGRES_POOL_H
 
+#include "growth.h"
 #include "os/os.h"
 #include "postgres_internal.h"
 #include "store/watcher.h"
@@ -57,10 +58,9 @@ struct trilha_pg_pool {
   uint64_t epoch;                 /* a connection of an earlier one is replaced before its next use */
   trilha_deadline full_until;     /* the server refused one more connection: none is tried until then */
   uint64_t starts;                /* how often it has opened its only connection, or replaced one that had ended */
-  int64_t pressure_ns;            /* how long callers have recently waited for the pool to grow */
-  int64_t pressure_at_ns;         /* when that was last updated */
-  trilha_deadline review_at;      /* when the connections that were hardly used are closed */
-  atomic_bool starved;            /* a full server left it no connection, so the listener must not hold one */
+  trilha_pg_growth growth;
+  trilha_deadline review_at; /* when the connections that were hardly used are closed */
+  atomic_bool starved;       /* a full server left it no connection, so the listener must not hold one */
 
   pthread_mutex_t members_lock;
   trilha_pg_store *members;

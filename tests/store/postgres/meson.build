@@ -9,3 +9,5 @@ foreach name : ['url', 'migrate', 'append', 'order', 'passwords', 'plans', 'pool
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()]
       + (name in ['migrate', 'append', 'plans'] ? own_server : []))
 endforeach
+test('store-postgres-growth', executable('test_store_postgres_growth', 'test_growth.c', dependencies : [dep_store_postgres, dep_cmocka]),
+  protocol : 'tap', suite : 'store', env : ['CMOCKA_MESSAGE_OUTPUT=TAP'])

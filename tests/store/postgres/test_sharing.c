@@ -259,21 +259,10 @@ static void after_an_outage_the_pool_grows_as_slowly_as_at_a_start(void **state)
 static void the_pool_grows_for_steady_work_keeps_its_connections_meanwhile_and_shrinks_by_itself(void **state) {
   enum { BASE = 3, BUSY = 6 };
   fixture *f = *state;
-  trilha_pg_store *stores[CROWD];
-  trilha_pg_connection *held[BASE];
-  caller callers[CROWD];
-  atomic_bool ends = true;
-  open_outboxes(f, stores, CROWD);
-  for (int i = 0; i < BASE; i++) held[i] = take(&stores[i]->port, TRILHA_PG_WRITE);
-  for (int i = 0; i < BASE; i++) trilha_pg_give_back(stores[i], held[i]);
-  int bursts = 0;
-  do { /* a caller that the machine stalls counts as a slow statement, and rightly opens another connection */
-    assert_true(bursts++ < 5);
-    fixture_await(f->sql, SESSIONS, BASE);
-    start_callers(callers, stores, CROWD, &ends);
-    join_callers(callers, CROWD);
-  } while (fixture_number(f->sql, SESSIONS) != BASE);
-  atomic_store(&ends, false);
+  trilha_pg_store *stores[BUSY];
+  caller callers[BUSY];
+  atomic_bool ends = false;
+  open_outboxes(f, stores, BUSY);
   start_callers(callers, stores, BUSY, &ends);
   fixture_await(f->sql, SESSIONS, BUSY);
   const int64_t ids = fixture_number(f->sql, SESSION_IDS);
@@ -282,7 +271,7 @@ static void the_pool_grows_for_steady_work_keeps_its_connections_meanwhile_and_s
   atomic_store(&ends, true);
   join_callers(callers, BUSY);
   fixture_await(f->sql, SESSIONS, BASE);
-  for (int i = 0; i < CROWD; i++) trilha_pg_close(stores[i]);
+  for (int i = 0; i < BUSY; i++) trilha_pg_close(stores[i]);
 }
 
 static void a_full_server_makes_callers_wait_for_the_connections_that_there_are(void **state) {
