@@ -18,11 +18,11 @@ def instructions(folder, name, content):
     return int(re.search(r"I\s+refs:\s+([\d,]+)", done.stderr)[1].replace(",", ""))
 
 
-def limited(folder, *words, mebibytes=150):
+def limited(folder, *words, mebibytes=150, stdin=None):
     def limit():
         resource.setrlimit(resource.RLIMIT_AS, (mebibytes * MIB, mebibytes * MIB))
 
-    done = subprocess.run([PROGRAM, *words], cwd=folder.path, env=environment(), preexec_fn=limit, capture_output=True, text=True,
+    done = subprocess.run([PROGRAM, *words], cwd=folder.path, env=environment(), stdin=stdin, preexec_fn=limit, capture_output=True, text=True,
                           timeout=TIMEOUT_S, check=False)
     return done.returncode, done.stdout + done.stderr
 
@@ -65,13 +65,13 @@ def test_yaml_that_needs_more_memory_than_there_is_says_so():
 
 def test_endless_and_oversized_input_is_refused_in_little_memory():
     with Folder() as folder:
-        for words in (("registry", "apply", "/dev/zero"), ("config", "check", "--config", "/dev/zero"),
-                      ("publish", "--type", "a.b", "--origin", "x", "/dev/zero")):
-            status, said = limited(folder, *words)
+        for words in (("registry", "apply"), ("config", "check", "--config"), ("publish", "--type", "a.b", "--origin", "x")):
+            with subprocess.Popen(["yes"], stdout=subprocess.PIPE) as endless:
+                status, said = limited(folder, *words, "/dev/stdin", stdin=endless.stdout)
             assert status == 3 and "FILE_TOO_LARGE" in said, said
         assert folder.run("init").status == 0
         with open(folder.path / "huge.ndjson", "wb") as huge:
-            huge.truncate(300 * MIB)
+            huge.writelines(b"x" * MIB for _ in range(300))
         status, said = limited(folder, "publish", "--ndjson", "huge.ndjson", mebibytes=250)
         assert status == 1 and said.count("LINE_TOO_LONG") == 1, said
 
