@@ -89,22 +89,16 @@ def await_idle_pools(system: System) -> None:
 
 def test_idle_relays_leave_a_small_connection_limit_to_light_traffic() -> None:
     system = running()
-    saved = []
-
-    def every_save_succeeds() -> bool:
-        await_idle_pools(system)
-        own = system.database.connections().of_application  # Npgsql keeps those of a slow start for five minutes
-        assert own <= 6 * len(system.serving), own
-        with system.database.limited_to(22 + max(0, own - 3 * len(system.serving))), contextlib.suppress(OSError):
-            for account in new_accounts(system)[:MODULES]:  # one at a time, so that the traffic is light on a slow machine too
-                request(system.serving[account % len(system.serving)].port, "POST", f"/entries/{account}/1?workMs=20")
-                saved.append((account, 1))
-                wait_until(lambda: system.database.undelivered() == 0, "its messages are delivered", pause_s=0.2)
-            return True
-        return False
-
-    assert any(every_save_succeeds() for _ in range(3)), system.problems()[-10:]  # a stall of the server rightly grows the pools
-    assert not system.database.faults(saved)
+    await_idle_pools(system)
+    # Readiness and the start's checks use up to five of the application's connections, and Npgsql keeps them for five minutes.
+    wait_until(lambda: system.database.connections().of_application <= 2 * len(system.serving) + 3,
+               lambda: f"the application's pools are small: {system.database.connections()}", 400, pause_s=1)
+    accounts = new_accounts(system)[:MODULES]
+    with system.database.limited_to(22):
+        for account in accounts:  # one at a time, so that the traffic is light on a slow machine too
+            request(system.serving[account % len(system.serving)].port, "POST", f"/entries/{account}/1?workMs=20")
+            wait_until(lambda: system.database.undelivered() == 0, "its messages are delivered", pause_s=0.2)
+    assert not system.database.faults([(account, 1) for account in accounts])
     await_idle_pools(system)
     held = system.database.connections()
     print(f"# after light traffic the relays held {held.of_relays} connections with {held.relays_memory_mb:.0f} MB", flush=True)
@@ -127,19 +121,25 @@ def test_a_health_check_of_a_distant_database_is_healthy_and_asks_only_a_few_out
     system = running()
     port, answers = system.serving[0].port, []
 
-    def is_healthy_and_cheap(path: str) -> bool:
-        with contextlib.suppress(OSError):  # a busy machine can make any one probe miss its time limit
-            cost = system.cost_of(lambda: answers.append(request(port, "GET", path)))
-            return answers[-1] in ("Healthy", "") and cost.round_trips - idle_rate * cost.seconds < 80
-        return False
+    def probe(path: str) -> None:
+        try:
+            answers.append(request(port, "GET", path))
+        except OSError as failure:
+            answers.append(str(failure))
+
+    def round_trips_of(path: str) -> float:
+        cost = system.cost_of(lambda: probe(path))
+        return cost.round_trips - idle_rate * cost.seconds
 
     idle = system.cost_of(lambda: time.sleep(5))
     idle_rate = idle.round_trips / idle.seconds
     with system.database.delayed_by(20_000):
         for path in ("/delivery", "/ready"):
             # The first probes also start the checks of the other outboxes, 18 round trips each.
-            wait_until(lambda path=path: all(is_healthy_and_cheap(path) for _ in range(3)),
-                       lambda path=path: f"{path} is healthy and reuses recent results: {answers[-3:]}")
+            wait_until(lambda path=path: max(round_trips_of(path) for _ in range(3)) < 80, f"{path} reuses recent results")
+    unhealthy = [answer for answer in answers if answer not in ("Healthy", "")]
+    print(f"# {len(unhealthy)} of {len(answers)} probes were unhealthy", flush=True)
+    assert len(unhealthy) <= 1, unhealthy  # a stall of the machine can make one probe miss its time limit
 
 
 def test_a_locked_outbox_is_reported_and_stops_no_other_module() -> None:
@@ -276,10 +276,8 @@ def test_a_message_that_runs_out_of_memory_rests_after_three_kills_until_it_is_r
                 leaking = pod.containers[-1]
                 wait_until(lambda leaking=leaking: leaking.memory_mb() > limit_mb, "the container reaches its memory limit")
                 pod.kill()
-                for module in application().modules:  # as if 50 s had passed; a slow good message must not share all three kills, and rest too
-                    system.database.query(f"UPDATE outbox_{module}.outbox_lane SET due_at = now(), "
-                                          f"expired_leases = CASE aggregate_key WHEN '{bad}' THEN expired_leases ELSE 0 END "
-                                          f"WHERE state = 'L' AND lease_owner LIKE '{leaking.host}:%'")
+                for module in application().modules:  # as if 50 s had passed
+                    system.database.query(f"UPDATE outbox_{module}.outbox_lane SET due_at = now() WHERE state = 'L' AND lease_owner LIKE '{leaking.host}:%'")
             wait_until(lambda: any("relay.crashing" in line and message in line for line in system.problems()), "the log names the message")
             for pod in system.serving:
                 pod.await_ready()
