@@ -163,7 +163,7 @@ static const explained explanations[] = {
     {"FILE_OPEN", "não foi possível abrir o arquivo", {REMEDY_PATH}},
     {"FILE_READ", "não foi possível ler o arquivo", {NULL, NULL}},
     {"FILE_WRITE", "não foi possível escrever o arquivo", {REMEDY_PATH}},
-    {"FILE_ENCODING", "a codificação do arquivo está danificada; salve-o como UTF-8", {NULL, NULL}},
+    {"FILE_ENCODING", "o arquivo não é texto UTF-8; salve-o como UTF-8", {NULL, NULL}},
     {"FILE_TOO_LARGE", "o arquivo é grande demais", {NULL, NULL}},
     {"TYPE_FILES", "nenhum ou demasiados arquivos de tipos", {NULL, NULL}},
     {"TYPE_FILE", "o arquivo não contém uma versão de tipo", {NULL, NULL}},
