@@ -10,73 +10,73 @@
 /* --- writing -------------------------------------------------------------------------------------------------- */
 
 static void view_cause(trilha_buffer *out, const char *code, const char *cause, trilha_causes causes) {
-  trilha_view_text(out, "cause", trilha_doctor_shown_cause(trilha_text_of(code), trilha_text_of(cause), causes));
+  trilha_json_put_text(out, "cause", trilha_doctor_shown_cause(trilha_text_of(code), trilha_text_of(cause), causes));
 }
 
 static void view_error(trilha_buffer *out, const char *name, trilha_instance_error error, trilha_causes causes) {
   if (error.code == NULL) return;
-  trilha_view_name(out, name);
-  trilha_view_open(out);
-  trilha_view_string(out, "code", error.code);
+  trilha_json_put_name(out, name);
+  trilha_json_open(out);
+  trilha_json_put_string(out, "code", error.code);
   view_cause(out, error.code, error.cause, causes);
-  trilha_view_string(out, "at", error.at);
-  trilha_view_close(out);
+  trilha_json_put_string(out, "at", error.at);
+  trilha_json_close(out);
 }
 
 void trilha_instance_part_view(trilha_buffer *out, const trilha_instance_part *part, trilha_causes causes) {
-  trilha_view_string(out, "name", part->name);
-  trilha_view_string(out, "state", part->state);
-  trilha_view_string(out, "since", part->since);
-  trilha_view_number(out, "failures", part->failures);
-  trilha_view_string(out, "last_error", part->code);
+  trilha_json_put_string(out, "name", part->name);
+  trilha_json_put_string(out, "state", part->state);
+  trilha_json_put_string(out, "since", part->since);
+  trilha_json_put_number(out, "failures", part->failures);
+  trilha_json_put_string(out, "last_error", part->code);
   view_cause(out, part->code, part->cause, causes);
-  trilha_view_bool(out, "failing", part->failing);
-  trilha_view_bool(out, "settling", part->settling);
+  trilha_json_put_bool(out, "failing", part->failing);
+  trilha_json_put_bool(out, "settling", part->settling);
   view_error(out, "retried", part->retried, causes);
-  if (part->stalled_s > 0) trilha_view_number(out, "stalled_seconds", part->stalled_s);
+  if (part->stalled_s > 0) trilha_json_put_number(out, "stalled_seconds", part->stalled_s);
 }
 
 static void view_reload(trilha_buffer *out, const trilha_instance_state *instance, trilha_causes causes) {
-  trilha_view_string(out, "at", instance->reload_at);
-  trilha_view_bool(out, "refused", instance->reload_code != NULL);
-  trilha_view_string(out, "code", instance->reload_code);
+  trilha_json_put_string(out, "at", instance->reload_at);
+  trilha_json_put_bool(out, "refused", instance->reload_code != NULL);
+  trilha_json_put_string(out, "code", instance->reload_code);
   view_cause(out, instance->reload_code, instance->reload_cause, causes);
 }
 
 void trilha_instance_view(trilha_buffer *out, const trilha_instance_state *instance, trilha_causes causes) {
-  trilha_view_string(out, "instance", instance->name);
-  trilha_view_string(out, "host", instance->host);
-  trilha_view_number(out, "pid", instance->pid);
-  trilha_view_string(out, "version", instance->version);
-  trilha_view_string(out, "status", instance->silent ? "silent" : "running");
-  trilha_view_string(out, "started_at", instance->started_at);
-  trilha_view_string(out, "seen_at", instance->seen_at);
-  trilha_view_bool(out, "partial", instance->partial);
-  trilha_view_bool(out, "file_changed", instance->file_changed);
-  trilha_view_string(out, "file_missing", instance->file_missing);
-  trilha_view_bool(out, "reloading", instance->reloading);
-  trilha_view_number(out, "reloads", instance->reloads);
+  trilha_json_put_string(out, "instance", instance->name);
+  trilha_json_put_string(out, "host", instance->host);
+  trilha_json_put_number(out, "pid", instance->pid);
+  trilha_json_put_string(out, "version", instance->version);
+  trilha_json_put_string(out, "status", instance->silent ? "silent" : "running");
+  trilha_json_put_string(out, "started_at", instance->started_at);
+  trilha_json_put_string(out, "seen_at", instance->seen_at);
+  trilha_json_put_bool(out, "partial", instance->partial);
+  trilha_json_put_bool(out, "file_changed", instance->file_changed);
+  trilha_json_put_string(out, "file_missing", instance->file_missing);
+  trilha_json_put_bool(out, "reloading", instance->reloading);
+  trilha_json_put_number(out, "reloads", instance->reloads);
   view_error(out, "unstored", instance->unstored, causes);
-  trilha_view_name(out, "reload");
+  trilha_json_put_name(out, "reload");
   if (instance->reload_at == NULL)
     trilha_buffer_add_string(out, "null");
   else
-    TRILHA_VIEW_OBJECT(out, view_reload, instance, causes);
+    TRILHA_JSON_PUT_OBJECT(out, view_reload, instance, causes);
 }
 
 static void view_with_parts(trilha_buffer *out, const trilha_instance_state *instance, trilha_causes causes) {
   trilha_instance_view(out, instance, causes);
-  trilha_view_open_array(out, "parts");
+  trilha_json_open_array(out, "parts");
   for (size_t i = 0; i < instance->part_count; i++)
-    TRILHA_VIEW_OBJECT(out, trilha_instance_part_view, &instance->parts[i], causes);
-  trilha_view_close_array(out);
+    TRILHA_JSON_PUT_OBJECT(out, trilha_instance_part_view, &instance->parts[i], causes);
+  trilha_json_close_array(out);
 }
 
 void trilha_instances_view(trilha_buffer *out, const trilha_instances *instances, trilha_causes causes) {
   trilha_buffer_add_char(out, '[');
   for (size_t i = 0; instances != NULL && i < instances->count; i++)
-    TRILHA_VIEW_OBJECT(out, view_with_parts, instances->items[i], causes);
-  trilha_view_close_array(out);
+    TRILHA_JSON_PUT_OBJECT(out, view_with_parts, instances->items[i], causes);
+  trilha_json_close_array(out);
 }
 
 /* --- reading -------------------------------------------------------------------------------------------------- */

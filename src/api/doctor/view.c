@@ -54,8 +54,8 @@ static const struct {
 static void view_action(trilha_buffer *out, const trilha_finding_about *about, size_t action) {
   static const char marks[] = "SDCI";
   const trilha_text operands[] = {about->source, about->destination, about->colonia, about->instance};
-  trilha_view_string(out, "name", ACTIONS[action].name);
-  trilha_view_string(out, "method", "POST");
+  trilha_json_put_string(out, "name", ACTIONS[action].name);
+  trilha_json_put_string(out, "method", "POST");
   trilha_buffer_add_string(out, ",\"path\":\"/api/v1/");
   for (const char *at = ACTIONS[action].path; *at != '\0'; at++) {
     const char *mark = strchr(marks, *at);
@@ -91,60 +91,60 @@ void trilha_finding_add_text(trilha_buffer *out, const trilha_finding *finding, 
 }
 
 static void view_failure(trilha_buffer *out, const trilha_finding_about *about) {
-  if (about->message_id.data != NULL) trilha_view_text(out, "message_id", about->message_id);
-  if (about->cause_id.data != NULL) trilha_view_text(out, "cause_id", about->cause_id);
-  if (about->error_class.data != NULL) trilha_view_text(out, "error_class", about->error_class);
-  if (about->error_location.data != NULL) trilha_view_text(out, "error_location", about->error_location);
+  if (about->message_id.data != NULL) trilha_json_put_text(out, "message_id", about->message_id);
+  if (about->cause_id.data != NULL) trilha_json_put_text(out, "cause_id", about->cause_id);
+  if (about->error_class.data != NULL) trilha_json_put_text(out, "error_class", about->error_class);
+  if (about->error_location.data != NULL) trilha_json_put_text(out, "error_location", about->error_location);
 }
 
 void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style) {
   const trilha_finding_about *about = &finding->about;
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_finding_add_text(&text, finding, style);
-  trilha_view_string(out, "level", trilha_finding_level_name(finding->level));
-  trilha_view_string(out, "subject", finding->subject);
-  trilha_view_string(out, "check", finding->check);
-  trilha_view_string(out, "headline", headline_of(finding, style));
-  trilha_view_text(out, "text", trilha_buffer_text(&text));
-  trilha_view_string(out, "fix", finding->fix);
-  trilha_view_string(out, "state",
-                     about->is_unknown                          ? "unknown"
-                     : finding->level == TRILHA_FINDING_PROBLEM ? "broken"
-                                                                : "fine");
-  trilha_view_string(out, "kind", about->kind);
-  trilha_view_text(out, "code", about->code);
-  trilha_view_text(out, "cause", trilha_doctor_shown_cause(about->code, about->cause, style.causes));
-  trilha_view_text(out, "source", about->source);
-  trilha_view_text(out, "destination", about->destination);
-  trilha_view_text(out, "tenant", about->tenant);
-  trilha_view_text(out, "colonia", about->colonia);
-  trilha_view_text(out, "instance", about->instance);
-  trilha_view_text(out, "part", about->part);
-  trilha_view_text(out, "since", about->since);
-  trilha_view_text(out, "next_at", about->next_at);
-  trilha_view_optional(out, "count", about->count, 1);
+  trilha_json_put_string(out, "level", trilha_finding_level_name(finding->level));
+  trilha_json_put_string(out, "subject", finding->subject);
+  trilha_json_put_string(out, "check", finding->check);
+  trilha_json_put_string(out, "headline", headline_of(finding, style));
+  trilha_json_put_text(out, "text", trilha_buffer_text(&text));
+  trilha_json_put_string(out, "fix", finding->fix);
+  trilha_json_put_string(out, "state",
+                         about->is_unknown                          ? "unknown"
+                         : finding->level == TRILHA_FINDING_PROBLEM ? "broken"
+                                                                    : "fine");
+  trilha_json_put_string(out, "kind", about->kind);
+  trilha_json_put_text(out, "code", about->code);
+  trilha_json_put_text(out, "cause", trilha_doctor_shown_cause(about->code, about->cause, style.causes));
+  trilha_json_put_text(out, "source", about->source);
+  trilha_json_put_text(out, "destination", about->destination);
+  trilha_json_put_text(out, "tenant", about->tenant);
+  trilha_json_put_text(out, "colonia", about->colonia);
+  trilha_json_put_text(out, "instance", about->instance);
+  trilha_json_put_text(out, "part", about->part);
+  trilha_json_put_text(out, "since", about->since);
+  trilha_json_put_text(out, "next_at", about->next_at);
+  trilha_json_put_optional(out, "count", about->count, 1);
   if (style.causes != TRILHA_CAUSES_NONE) view_failure(out, about);
-  trilha_view_open_array(out, "actions");
+  trilha_json_open_array(out, "actions");
   for (size_t i = 0; !style.without_actions && i < sizeof ACTIONS / sizeof ACTIONS[0]; i++)
-    if ((about->actions & (1U << i)) != 0) TRILHA_VIEW_OBJECT(out, view_action, about, i);
-  trilha_view_close_array(out);
+    if ((about->actions & (1U << i)) != 0) TRILHA_JSON_PUT_OBJECT(out, view_action, about, i);
+  trilha_json_close_array(out);
 }
 
 void trilha_tally_view(trilha_buffer *out, const trilha_tally *tally) {
-  trilha_view_string(out, "state", trilha_tally_state(tally));
-  trilha_view_number(out, "problems", tally->problems);
-  trilha_view_number(out, "warnings", tally->warnings);
-  trilha_view_number(out, "unknown", tally->unknown);
-  trilha_view_number(out, "passed", tally->passed);
+  trilha_json_put_string(out, "state", trilha_tally_state(tally));
+  trilha_json_put_number(out, "problems", tally->problems);
+  trilha_json_put_number(out, "warnings", tally->warnings);
+  trilha_json_put_number(out, "unknown", tally->unknown);
+  trilha_json_put_number(out, "passed", tally->passed);
 }
 
 void trilha_picture_view(trilha_buffer *out, const trilha_picture *picture, trilha_finding_style style) {
   static const trilha_finding_level order[] = {TRILHA_FINDING_PROBLEM, TRILHA_FINDING_SKIPPED, TRILHA_FINDING_WARNING};
   const trilha_finding *finding;
   trilha_tally_view(out, &picture->tally);
-  trilha_view_open_array(out, "findings");
+  trilha_json_open_array(out, "findings");
   for (size_t k = 0; k < sizeof order / sizeof order[0]; k++)
     for (size_t i = 0; (finding = trilha_picture_at(picture, i)) != NULL; i++)
-      if (finding->level == order[k]) TRILHA_VIEW_OBJECT(out, trilha_doctor_view_finding, finding, style);
-  trilha_view_close_array(out);
+      if (finding->level == order[k]) TRILHA_JSON_PUT_OBJECT(out, trilha_doctor_view_finding, finding, style);
+  trilha_json_close_array(out);
 }

@@ -163,14 +163,14 @@ static trilha_status answer_api(trilha_call *call, bool has_caller, trilha_error
 
 static void write_result(trilha_buffer *out, const trilha_call *call) {
   const trilha_http_answer *answer = call->answer;
-  trilha_view_number(out, "status", answer->status);
-  trilha_view_name(out, "headers");
-  trilha_view_open(out);
-  if (answer->content_type != NULL) trilha_view_string(out, "Content-Type", answer->content_type);
+  trilha_json_put_number(out, "status", answer->status);
+  trilha_json_put_name(out, "headers");
+  trilha_json_open(out);
+  if (answer->content_type != NULL) trilha_json_put_string(out, "Content-Type", answer->content_type);
   for (size_t i = 0; i < answer->header_count; i++)
-    trilha_view_string(out, answer->headers[i].name, answer->headers[i].value);
-  trilha_view_close(out);
-  trilha_view_text(out, "body", trilha_buffer_text(&answer->body));
+    trilha_json_put_string(out, answer->headers[i].name, answer->headers[i].value);
+  trilha_json_close(out);
+  trilha_json_put_text(out, "body", trilha_buffer_text(&answer->body));
   trilha_mounted_record_views(call, out);
 }
 
@@ -193,7 +193,7 @@ static trilha_status answer_console(trilha_job *job, trilha_error *error) {
   else
     answer_page(job, &request, &answer);
   if (status == TRILHA_OK) status = trilha_buffer_check(&answer.body, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, write_result, &call);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, write_result, &call);
   trilha_buffer_done(&answer.body);
   return status;
 }

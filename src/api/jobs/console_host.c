@@ -62,14 +62,14 @@ static bool write_to_audit_trail(const trilha_call *call, const trilha_mounted_s
 
 void trilha_mounted_record_views(const trilha_call *call, trilha_buffer *out) {
   const trilha_mounted *mounted = call->host_state;
-  trilha_view_open_array(out, "views");
+  trilha_json_open_array(out, "views");
   for (size_t i = 0; call->answer->status == 200 && i < mounted->source_count; i++) {
     const trilha_mounted_source *source = &mounted->sources[i];
     if (source->viewed == NULL || (source->has_audit_trail && write_to_audit_trail(call, source))) continue;
-    trilha_view_open(out);
-    trilha_view_text(out, "source", source->shown.name);
-    trilha_view_string(out, "action", source->viewed);
-    trilha_view_close(out);
+    trilha_json_open(out);
+    trilha_json_put_text(out, "source", source->shown.name);
+    trilha_json_put_string(out, "action", source->viewed);
+    trilha_json_close(out);
   }
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }

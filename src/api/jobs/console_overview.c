@@ -37,11 +37,11 @@ static trilha_status read_destinations(trilha_outbox *outbox, trilha_buffer *out
   const trilha_status status = trilha_outbox_gauges(outbox, note_gauge, &all, err);
   if (status != TRILHA_OK) return status;
   for (size_t row = 0; row < all.count; row++) {
-    trilha_view_open(out);
-    trilha_view_string(out, "destination", all.names[row]);
+    trilha_json_open(out);
+    trilha_json_put_string(out, "destination", all.names[row]);
     for (size_t column = 0; column < GAUGE_COUNT; column++)
-      trilha_view_number(out, GAUGES[column], all.values[row][column]);
-    trilha_view_close(out);
+      trilha_json_put_number(out, GAUGES[column], all.values[row][column]);
+    trilha_json_close(out);
   }
   return trilha_buffer_check(out, err);
 }
@@ -117,25 +117,25 @@ static void add_source_findings(trilha_call *call, trilha_text name, trilha_pict
 
 static void write_destinations(trilha_call *call, trilha_text name, trilha_buffer *out) {
   const trilha_mounted_source *source = trilha_mounted_source_named(call, name);
-  trilha_view_bool(out, "up", source->up);
-  trilha_view_string(out, "error", source->error.code[0] == '\0' ? NULL : source->error.code);
-  trilha_view_open_array(out, "destinations");
+  trilha_json_put_bool(out, "up", source->up);
+  trilha_json_put_string(out, "error", source->error.code[0] == '\0' ? NULL : source->error.code);
+  trilha_json_open_array(out, "destinations");
   if (source->up) trilha_buffer_add_text(out, trilha_buffer_text(&source->destinations));
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }
 
 static void write_overview(trilha_buffer *out, trilha_call *call) {
   const trilha_api_health health = {add_log_findings, add_source_findings, write_destinations};
   trilha_api_write_health(out, call, &health);
-  trilha_view_json(out, "instances", TRILHA_TEXT("[]"));
-  trilha_view_string(out, "log", NULL);
+  trilha_json_put_raw(out, "instances", TRILHA_TEXT("[]"));
+  trilha_json_put_string(out, "log", NULL);
 }
 
 void trilha_mounted_overview(trilha_call *call) {
   trilha_mounted *mounted = call->host_state;
   if (trilha_api_points(call) == 0) return;
   check_all(call);
-  TRILHA_VIEW_OBJECT(&call->answer->body, write_overview, call);
+  TRILHA_JSON_PUT_OBJECT(&call->answer->body, write_overview, call);
   trilha_answer_json(call);
   trilha_picture_done(&mounted->log_findings);
   for (size_t i = 0; i < mounted->source_count; i++) {

@@ -9,7 +9,7 @@ static trilha_status list_consumers(trilha_job *job, trilha_error *error) {
   trilha_status status = trilha_consumers_list(job->handle, trilha_job_text(job, "colonia"), &states, error);
   if (status != TRILHA_OK) return status;
   trilha_buffer_add_char(&job->out, '[');
-  for (size_t i = 0; i < states->count; i++) TRILHA_VIEW_OBJECT(&job->out, trilha_view_consumer_at, states, i);
+  for (size_t i = 0; i < states->count; i++) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_consumer_at, states, i);
   trilha_buffer_add_char(&job->out, ']');
   trilha_consumer_states_free(states);
   return TRILHA_OK;

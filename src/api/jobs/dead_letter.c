@@ -6,7 +6,7 @@ static trilha_status dead_letter_stats(trilha_job *job, trilha_error *error) {
   trilha_dead_letter_statistics *statistics = NULL;
   trilha_status status = trilha_dead_letter_stats(job->handle, &statistics, error);
   if (status != TRILHA_OK) return status;
-  TRILHA_VIEW_OBJECT(&job->out, trilha_view_dead_letter_stats, statistics);
+  TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_dead_letter_stats, statistics);
   trilha_dead_letter_statistics_free(statistics);
   return TRILHA_OK;
 }
@@ -14,7 +14,7 @@ static trilha_status dead_letter_stats(trilha_job *job, trilha_error *error) {
 static void write_dead_letters(trilha_buffer *out, trilha_dead_letters *take_letters) {
   trilha_buffer_add_char(out, '[');
   for (size_t i = 0; i < take_letters->count; i++)
-    TRILHA_VIEW_OBJECT(out, trilha_view_dead_letter, &take_letters->items[i]);
+    TRILHA_JSON_PUT_OBJECT(out, trilha_view_dead_letter, &take_letters->items[i]);
   trilha_buffer_add_char(out, ']');
   trilha_dead_letters_free(take_letters);
 }
@@ -54,7 +54,7 @@ static trilha_status reprocess(trilha_job *job, trilha_error *error) {
   trilha_status status =
       trilha_reprocess_for(job->handle, trilha_job_text(job, "colonia"), trilha_job_text(job, "user"), &address,
                            address.value.data == NULL ? 0 : 1, 0, &result, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_reprocessed, &result);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_reprocessed, &result);
   return status;
 }
 

@@ -33,16 +33,16 @@ static trilha_status query_events(trilha_job *job, trilha_error *error) {
   trilha_status status = trilha_error_copy(error, &job->invalid);
   if (status == TRILHA_OK) status = trilha_events_query(job->handle, &filter, &page, error);
   if (status != TRILHA_OK) return status;
-  trilha_view_open(&job->out);
-  trilha_view_name(&job->out, "linhas");
+  trilha_json_open(&job->out);
+  trilha_json_put_name(&job->out, "linhas");
   trilha_buffer_add_char(&job->out, '[');
   for (size_t i = 0; status == TRILHA_OK && i < page->count; i++)
     status = write_event(&job->out, &page->linhas[i], error);
   trilha_buffer_add_char(&job->out, ']');
-  trilha_view_number(&job->out, "total", page->total);
-  trilha_view_number(&job->out, "limite", page->limite);
-  trilha_view_number(&job->out, "deslocamento", page->deslocamento);
-  trilha_view_close(&job->out);
+  trilha_json_put_number(&job->out, "total", page->total);
+  trilha_json_put_number(&job->out, "limite", page->limite);
+  trilha_json_put_number(&job->out, "deslocamento", page->deslocamento);
+  trilha_json_close(&job->out);
   trilha_events_page_free(page);
   return status;
 }
@@ -98,7 +98,7 @@ static trilha_status last_sequence(trilha_job *job, trilha_error *error) {
 static trilha_status last_event_id(trilha_job *job, trilha_error *error) {
   char id[37];
   trilha_status status = trilha_last_event_id(job->handle, id, error);
-  if (status == TRILHA_OK) trilha_view_item(&job->out, trilha_text_of(id));
+  if (status == TRILHA_OK) trilha_json_put_item(&job->out, trilha_text_of(id));
   return status == TRILHA_NOT_FOUND ? TRILHA_OK : status;
 }
 

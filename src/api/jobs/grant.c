@@ -15,7 +15,7 @@ static trilha_status set_granted(trilha_job *job, bool granted, trilha_error *er
   if (status != TRILHA_OK) return status;
   status = granted ? trilha_outbox_service_grant(job->outbox, &grant, user, reason, &changed, error)
                    : trilha_outbox_service_revoke(job->outbox, &grant, user, reason, &changed, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_bool, "changed", changed);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_json_put_bool, "changed", changed);
   return status;
 }
 
@@ -28,17 +28,17 @@ static trilha_status revoke_service(trilha_job *job, trilha_error *error) {
 }
 
 static trilha_status add_grant(void *out, const trilha_service_standing *standing) {
-  trilha_view_open(out);
-  trilha_view_text(out, "credential", standing->grant.credential);
-  trilha_view_text(out, "destination", standing->grant.destination);
-  trilha_view_text(out, "tenant_id", standing->grant.tenant_id);
-  trilha_view_text(out, "company_id", standing->grant.company_id);
-  trilha_view_text(out, "operation", standing->grant.operation);
-  trilha_view_string(out, "status", standing->granted ? "granted" : "revoked");
-  trilha_view_text(out, "at", standing->at);
-  trilha_view_text(out, "user", standing->user);
-  trilha_view_text(out, "reason", standing->reason);
-  trilha_view_close(out);
+  trilha_json_open(out);
+  trilha_json_put_text(out, "credential", standing->grant.credential);
+  trilha_json_put_text(out, "destination", standing->grant.destination);
+  trilha_json_put_text(out, "tenant_id", standing->grant.tenant_id);
+  trilha_json_put_text(out, "company_id", standing->grant.company_id);
+  trilha_json_put_text(out, "operation", standing->grant.operation);
+  trilha_json_put_string(out, "status", standing->granted ? "granted" : "revoked");
+  trilha_json_put_text(out, "at", standing->at);
+  trilha_json_put_text(out, "user", standing->user);
+  trilha_json_put_text(out, "reason", standing->reason);
+  trilha_json_close(out);
   return TRILHA_OK;
 }
 

@@ -92,7 +92,7 @@ static trilha_status check_health(trilha_job *job, trilha_error *error) {
     check_outbox(job, &options, &where);
   else
     trilha_doctor_run(&options);
-  TRILHA_VIEW_OBJECT(&job->out, trilha_picture_view, &picture, style);
+  TRILHA_JSON_PUT_OBJECT(&job->out, trilha_picture_view, &picture, style);
   trilha_picture_done(&picture);
   return TRILHA_OK;
 }

@@ -9,25 +9,25 @@ static trilha_status add_sample(void *user, const trilha_outbox_gauge *gauge) {
   while (m->name != NULL && !trilha_text_is(gauge->name, m->gauge)) m++;
   if (m->name == NULL) return TRILHA_OK;
   trilha_buffer *out = (trilha_buffer *)user + (m - trilha_outbox_metrics);
-  trilha_view_open(out);
-  trilha_view_name(out, "labels");
-  trilha_view_open(out);
-  if (m->label != NULL) trilha_view_text(out, m->label, gauge->label);
-  if (gauge->tenant.data != NULL) trilha_view_text(out, "tenant", gauge->tenant);
-  trilha_view_close(out);
-  trilha_view_name(out, "value");
+  trilha_json_open(out);
+  trilha_json_put_name(out, "labels");
+  trilha_json_open(out);
+  if (m->label != NULL) trilha_json_put_text(out, m->label, gauge->label);
+  if (gauge->tenant.data != NULL) trilha_json_put_text(out, "tenant", gauge->tenant);
+  trilha_json_close(out);
+  trilha_json_put_name(out, "value");
   trilha_metric_write_value(out, m, gauge->value);
-  trilha_view_close(out);
+  trilha_json_close(out);
   return TRILHA_OK;
 }
 
 static void view_metric(trilha_buffer *out, const trilha_metric *m, const trilha_buffer *samples) {
-  trilha_view_string(out, "name", m->name);
-  trilha_view_string(out, "type", m->type);
-  trilha_view_string(out, "help", m->help);
-  trilha_view_open_array(out, "samples");
+  trilha_json_put_string(out, "name", m->name);
+  trilha_json_put_string(out, "type", m->type);
+  trilha_json_put_string(out, "help", m->help);
+  trilha_json_open_array(out, "samples");
   trilha_buffer_add_text(out, trilha_buffer_text(samples));
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }
 
 static trilha_status outbox_metrics(trilha_job *job, trilha_error *error) {
@@ -43,7 +43,7 @@ static trilha_status outbox_metrics(trilha_job *job, trilha_error *error) {
   for (size_t i = 0; i < count; i++) {
     const trilha_metric *m = &trilha_outbox_metrics[i];
     if (status == TRILHA_OK) status = trilha_buffer_check(&samples[i], error);
-    if (tenants || !m->tenants) TRILHA_VIEW_OBJECT(&job->out, view_metric, m, &samples[i]);
+    if (tenants || !m->tenants) TRILHA_JSON_PUT_OBJECT(&job->out, view_metric, m, &samples[i]);
     trilha_buffer_done(&samples[i]);
   }
   trilha_buffer_add_char(&job->out, ']');
@@ -98,7 +98,7 @@ static trilha_status write_log(trilha *log, trilha_buffer *out, trilha_error *er
 static trilha_status log_metrics(trilha_job *job, trilha_error *error) {
   TRILHA_BUFFER_SCOPED text = {0};
   const trilha_status status = write_log(job->handle, &text, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_text, "text", trilha_buffer_text(&text));
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_json_put_text, "text", trilha_buffer_text(&text));
   return status;
 }
 

@@ -81,29 +81,29 @@ static trilha_status install_outbox(trilha_job *job, trilha_error *error) {
 }
 
 static trilha_status add_known(void *out, const trilha_outbox_breaker *breaker) {
-  trilha_view_item(out, breaker->destination);
+  trilha_json_put_item(out, breaker->destination);
   return TRILHA_OK;
 }
 
 static trilha_status add_route(void *out, trilha_text type_pattern, trilha_text destination) {
-  trilha_view_item(out, type_pattern);
-  trilha_view_item(out, destination);
+  trilha_json_put_item(out, type_pattern);
+  trilha_json_put_item(out, destination);
   return TRILHA_OK;
 }
 
 static trilha_status add_served(void *out, const trilha_outbox_worker *worker) {
-  if (!trilha_text_is(worker->status, "silent")) trilha_view_item(out, worker->destinations);
+  if (!trilha_text_is(worker->status, "silent")) trilha_json_put_item(out, worker->destinations);
   return TRILHA_OK;
 }
 
 static trilha_status add_busy(void *out, const trilha_outbox_standing *standing) {
   if (standing->ready + standing->waiting + standing->leased + standing->held > 0)
-    trilha_view_item(out, standing->destination);
+    trilha_json_put_item(out, standing->destination);
   return TRILHA_OK;
 }
 
 static trilha_status add_destination(void *out, const trilha_outbox_standing *standing) {
-  trilha_view_item(out, standing->destination);
+  trilha_json_put_item(out, standing->destination);
   return TRILHA_OK;
 }
 
@@ -152,16 +152,16 @@ static trilha_status list_outbox(trilha_job *job, trilha_error *error) {
 }
 
 static void backlog_members(trilha_buffer *out, const trilha_backlog_type *type) {
-  trilha_view_text(out, "destination", type->destination);
-  trilha_view_text(out, "message_type", type->message_type);
-  trilha_view_text(out, "version", type->version);
-  trilha_view_bool(out, "routed", type->routed);
-  trilha_view_number(out, "waiting", type->waiting);
-  trilha_view_number(out, "delayed", type->delayed);
+  trilha_json_put_text(out, "destination", type->destination);
+  trilha_json_put_text(out, "message_type", type->message_type);
+  trilha_json_put_text(out, "version", type->version);
+  trilha_json_put_bool(out, "routed", type->routed);
+  trilha_json_put_number(out, "waiting", type->waiting);
+  trilha_json_put_number(out, "delayed", type->delayed);
 }
 
 static trilha_status add_backlog_type(void *out, const trilha_backlog_type *type) {
-  TRILHA_VIEW_OBJECT(out, backlog_members, type);
+  TRILHA_JSON_PUT_OBJECT(out, backlog_members, type);
   return TRILHA_OK;
 }
 

@@ -9,7 +9,7 @@
 #include "view/resend.h"
 
 static trilha_status add_lane(void *out, const trilha_outbox_lane *lane) {
-  TRILHA_VIEW_OBJECT(out, trilha_view_lane, lane);
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_lane, lane);
   return TRILHA_OK;
 }
 
@@ -51,32 +51,32 @@ static trilha_status retry_dead_message(trilha_job *job, trilha_error *error) {
 static trilha_status add_delivery(void *user, const trilha_outbox_entry *entry) {
   trilha_buffer *out = user;
   if (out->size == 0) {
-    trilha_view_open(out);
+    trilha_json_open(out);
     trilha_view_message(out, entry);
-    trilha_view_open_array(out, "deliveries");
+    trilha_json_open_array(out, "deliveries");
   }
-  TRILHA_VIEW_OBJECT(out, trilha_view_delivery, entry);
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_delivery, entry);
   return TRILHA_OK;
 }
 
 static trilha_status add_attempt(void *out, const trilha_outbox_attempt *attempt) {
-  TRILHA_VIEW_OBJECT(out, trilha_view_attempt, attempt);
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_attempt, attempt);
   return TRILHA_OK;
 }
 
 static trilha_status add_revision(void *out, const trilha_outbox_revision *revision) {
-  TRILHA_VIEW_OBJECT(out, trilha_view_revision, revision);
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_revision, revision);
   return TRILHA_OK;
 }
 
 static trilha_status add_receipt(void *out, const trilha_outbox_receipt *receipt) {
-  TRILHA_VIEW_OBJECT(out, trilha_view_receipt, receipt);
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_receipt, receipt);
   return TRILHA_OK;
 }
 
 static trilha_buffer *next_array(trilha_job *job, const char *name) {
-  trilha_view_close_array(&job->out);
-  trilha_view_open_array(&job->out, name);
+  trilha_json_close_array(&job->out);
+  trilha_json_open_array(&job->out, name);
   return &job->out;
 }
 
@@ -103,10 +103,10 @@ static trilha_status reveal_message(trilha_job *job, trilha_error *error) {
   if (status == TRILHA_OK)
     status = trilha_outbox_reveal(job->outbox, id, revision, user, reason, &payload, &revision, error);
   if (status != TRILHA_OK) return status;
-  trilha_view_open(&job->out);
-  trilha_view_number(&job->out, "revision", revision);
-  trilha_view_string(&job->out, "payload", payload);
-  trilha_view_close(&job->out);
+  trilha_json_open(&job->out);
+  trilha_json_put_number(&job->out, "revision", revision);
+  trilha_json_put_string(&job->out, "payload", payload);
+  trilha_json_close(&job->out);
   trilha_free(payload);
   return TRILHA_OK;
 }
@@ -120,7 +120,7 @@ static trilha_status add_revealed_attempt(void *user, const trilha_outbox_attemp
 }
 
 static trilha_status add_answer(void *user, const trilha_outbox_answer *answer) {
-  TRILHA_VIEW_OBJECT(((revealed_errors *)user)->answers, trilha_view_answer, answer);
+  TRILHA_JSON_PUT_OBJECT(((revealed_errors *)user)->answers, trilha_view_answer, answer);
   return TRILHA_OK;
 }
 
@@ -128,10 +128,10 @@ static trilha_status reveal_errors(trilha_job *job, trilha_error *error) {
   const trilha_text id = trilha_job_required(job, "message_id");
   const trilha_text user = trilha_job_required(job, "user"), reason = trilha_job_required(job, "reason");
   TRILHA_BUFFER_SCOPED answers = {0}; /* continues job->out after the last attempt */
-  trilha_view_open(&job->out);
-  trilha_view_open_array(&job->out, "attempts");
-  trilha_view_close_array(&answers);
-  trilha_view_open_array(&answers, "answers");
+  trilha_json_open(&job->out);
+  trilha_json_open_array(&job->out, "attempts");
+  trilha_json_close_array(&answers);
+  trilha_json_open_array(&answers, "answers");
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK)
     status = trilha_outbox_reveal_attempts(job->outbox, id, user, reason, add_revealed_attempt, add_answer,
@@ -153,7 +153,7 @@ static trilha_status correct_message(trilha_job *job, trilha_error *error) {
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_correct(job->outbox, &correction, &corrected, error);
   if (status != TRILHA_OK) return status;
-  TRILHA_VIEW_OBJECT(&job->out, trilha_view_corrected, &corrected, correction.dry_run);
+  TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_corrected, &corrected, correction.dry_run);
   trilha_outbox_corrected_done(&corrected);
   return TRILHA_OK;
 }
@@ -167,7 +167,7 @@ static trilha_status discard_message(trilha_job *job, trilha_error *error) {
                                              .override_reconciliation = trilha_job_flag(job, "override")};
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_discard(job->outbox, &operation, NULL, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_operated, &operation, true);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_operated, &operation, true);
   return status;
 }
 
@@ -185,7 +185,7 @@ static trilha_status resend_messages(trilha_job *job, trilha_error *error) {
   trilha_outbox_resend_counts counts = {0};
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_resend(job->outbox, &options, &counts, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_resend, &options, &counts);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_resend, &options, &counts);
   return status;
 }
 
@@ -199,11 +199,11 @@ static trilha_status set_paused(trilha_job *job, bool paused, trilha_error *erro
   if (status != TRILHA_OK) return status;
   if (tenant.data == NULL) {
     status = trilha_outbox_set_paused(job->outbox, destination, paused, user, reason, &changed, error);
-    TRILHA_VIEW_OBJECT(&job->out, trilha_view_pause_change, destination, paused, changed);
+    TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_pause_change, destination, paused, changed);
   } else {
     status = trilha_outbox_set_tenant_paused(job->outbox, tenant, destination, paused, user, reason, &changed, &known,
                                              error);
-    TRILHA_VIEW_OBJECT(&job->out, trilha_view_tenant_pause_change, tenant, paused, changed, known);
+    TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_tenant_pause_change, tenant, paused, changed, known);
   }
   return status;
 }
@@ -222,7 +222,7 @@ static trilha_status probe_destination(trilha_job *job, trilha_error *error) {
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK)
     status = trilha_outbox_probe(job->outbox, destination, user, trilha_job_text(job, "reason"), &asked, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_probe, destination, asked);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_probe, destination, asked);
   return status;
 }
 
@@ -240,7 +240,7 @@ static trilha_status record_receipt(trilha_job *job, trilha_error *error) {
   bool is_new = false;
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_record(job->outbox, &receipt, &is_new, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_bool, "recorded", is_new);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_json_put_bool, "recorded", is_new);
   return status;
 }
 
@@ -253,7 +253,7 @@ static trilha_status complete_advice(trilha_job *job, trilha_error *error) {
   advice.schema = schema.size == 0 ? NULL : schema.data;
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_advice_add_error(&text, &advice, trilha_job_text(job, "code"), trilha_job_text(job, "text"));
-  TRILHA_VIEW_OBJECT(&job->out, trilha_view_text, "text", trilha_buffer_text(&text));
+  TRILHA_JSON_PUT_OBJECT(&job->out, trilha_json_put_text, "text", trilha_buffer_text(&text));
   return trilha_buffer_check(&text, error);
 }
 

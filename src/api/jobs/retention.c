@@ -40,7 +40,7 @@ static trilha_status purge_outbox(trilha_job *job, trilha_error *error) {
   retention.reason = trilha_job_text(job, "reason");
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_purge(job->outbox, &retention, NULL, NULL, &result, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&job->out, trilha_view_purged, &result, retention.dry_run);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_purged, &result, retention.dry_run);
   return status;
 }
 

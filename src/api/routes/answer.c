@@ -57,12 +57,12 @@ void trilha_answer_problem(trilha_http_answer *answer, unsigned status, const ch
   answer->status = status;
   answer->content_type = "application/problem+json";
   trilha_buffer_clear(&answer->body);
-  trilha_view_open(&answer->body);
-  trilha_view_string(&answer->body, "type", "about:blank");
-  trilha_view_string(&answer->body, "title", title_of(status));
-  trilha_view_number(&answer->body, "status", status);
-  if (code != NULL) trilha_view_string(&answer->body, "code", code);
-  if (detail != NULL) trilha_view_string(&answer->body, "detail", detail);
+  trilha_json_open(&answer->body);
+  trilha_json_put_string(&answer->body, "type", "about:blank");
+  trilha_json_put_string(&answer->body, "title", title_of(status));
+  trilha_json_put_number(&answer->body, "status", status);
+  if (code != NULL) trilha_json_put_string(&answer->body, "code", code);
+  if (detail != NULL) trilha_json_put_string(&answer->body, "detail", detail);
   trilha_buffer_add_string(&answer->body, "}\n");
 }
 
@@ -89,7 +89,7 @@ void trilha_answer_localize(const trilha_http_request *request, trilha_http_answ
   if (trilha_json_parse(trilha_buffer_text(&answer->body), &limits, &problem, NULL, NULL) != TRILHA_OK) return;
   TRILHA_BUFFER_SCOPED text = {0}, member = {0};
   if (trilha_words_translate(&text, trilha_json_member_string(problem->values, "detail"), portuguese)) {
-    trilha_view_text(&member, "localized_detail", trilha_buffer_text(&text));
+    trilha_json_put_text(&member, "localized_detail", trilha_buffer_text(&text));
     if (text.failed == TRILHA_OK && member.failed == TRILHA_OK)
       trilha_answer_problem_extend(answer, trilha_buffer_text(&member));
   }

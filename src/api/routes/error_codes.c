@@ -13,10 +13,10 @@ void trilha_api_error_codes(trilha_call *call) {
   if (!trilha_api_no_parameters(call)) return;
   trilha_view_open_list(out);
   for (size_t i = 0; (mapping = trilha_error_map_at(call->errors, i)) != NULL; i++)
-    TRILHA_VIEW_OBJECT(out, trilha_view_error_code, mapping->code, mapping->status, "exact");
+    TRILHA_JSON_PUT_OBJECT(out, trilha_view_error_code, mapping->code, mapping->status, "exact");
   for (size_t i = 0; (suffix = trilha_error_suffix_at(i, &status)) != NULL; i++)
-    TRILHA_VIEW_OBJECT(out, trilha_view_error_code, suffix, status, "suffix");
-  TRILHA_VIEW_OBJECT(out, trilha_view_error_code, "*", OTHERWISE, "otherwise");
+    TRILHA_JSON_PUT_OBJECT(out, trilha_view_error_code, suffix, status, "suffix");
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_error_code, "*", OTHERWISE, "otherwise");
   trilha_view_close_list(out);
   trilha_answer_json(call);
 }

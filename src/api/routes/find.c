@@ -26,17 +26,17 @@ typedef struct search {
 static trilha_status add_row(search *s, const trilha_outbox_message_summary *row, bool delayed) {
   trilha_buffer *out = &s->call->answer->body;
   if (!trilha_identity_sees(&s->call->caller.identity, row->tenant_id) || ++s->found > FOUND_MAX) return TRILHA_OK;
-  trilha_view_open(out);
-  trilha_view_text(out, "source", s->source);
-  trilha_view_text(out, "tenant_id", row->tenant_id);
-  trilha_view_text(out, "aggregate_type", row->aggregate_type);
-  trilha_view_text(out, "aggregate_key", row->aggregate_key);
-  trilha_view_text(out, "message_id", row->message_id);
-  trilha_view_text(out, "message_type", row->message_type);
-  trilha_view_bool(out, "delayed", delayed);
-  trilha_view_text(out, "correlation_id", row->correlation_id);
-  trilha_view_bool(out, "by_correlation", s->by_correlation);
-  trilha_view_close(out);
+  trilha_json_open(out);
+  trilha_json_put_text(out, "source", s->source);
+  trilha_json_put_text(out, "tenant_id", row->tenant_id);
+  trilha_json_put_text(out, "aggregate_type", row->aggregate_type);
+  trilha_json_put_text(out, "aggregate_key", row->aggregate_key);
+  trilha_json_put_text(out, "message_id", row->message_id);
+  trilha_json_put_text(out, "message_type", row->message_type);
+  trilha_json_put_bool(out, "delayed", delayed);
+  trilha_json_put_text(out, "correlation_id", row->correlation_id);
+  trilha_json_put_bool(out, "by_correlation", s->by_correlation);
+  trilha_json_close(out);
   return TRILHA_OK;
 }
 
@@ -111,8 +111,8 @@ static trilha_status search_source(search *s, trilha_error *err) {
 }
 
 static void write_unsearched(trilha_buffer *out, trilha_text source, const char *code) {
-  trilha_view_text(out, "source", source);
-  trilha_view_string(out, "code", code);
+  trilha_json_put_text(out, "source", source);
+  trilha_json_put_string(out, "code", code);
 }
 
 /* A source that fails is named, so that "not found" is never an outage in disguise, and leaves the scope. False: the
@@ -126,9 +126,9 @@ static bool search_sources(search *s, trilha_api_scope *scope) {
     const int64_t before = s->found;
     s->source = scope->sources[i];
     if (trilha_deadline_passed(gives_up))
-      TRILHA_VIEW_OBJECT(&s->unsearched, write_unsearched, s->source, "STORE_TIMEOUT");
+      TRILHA_JSON_PUT_OBJECT(&s->unsearched, write_unsearched, s->source, "STORE_TIMEOUT");
     else if (search_source(s, &error) != TRILHA_OK)
-      TRILHA_VIEW_OBJECT(&s->unsearched, write_unsearched, s->source, error.code);
+      TRILHA_JSON_PUT_OBJECT(&s->unsearched, write_unsearched, s->source, error.code);
     else
       scope->sources[scope->source_count++] = s->source;
     if (s->found > before && s->call->caller.identity.all_tenants &&
@@ -153,7 +153,7 @@ static void add_story(search *s, const trilha_story *story) {
   for (const trilha_story_gap *gap = story->gaps; gap != NULL; gap = gap->next) {
     s->more |= gap->kind == TRILHA_GAP_SCAN_LIMIT;
     if (gap->kind == TRILHA_GAP_UNSEARCHED)
-      TRILHA_VIEW_OBJECT(&s->unsearched, write_unsearched, gap->source, gap->code.data);
+      TRILHA_JSON_PUT_OBJECT(&s->unsearched, write_unsearched, gap->source, gap->code.data);
   }
 }
 
@@ -189,12 +189,12 @@ void trilha_api_outbox_find(trilha_call *call) {
   search s = {.call = call, .text = text.text, .tenants = scope.tenants, .tenant_count = scope.tenant_count};
   trilha_buffer *out = trilha_view_open_list(&call->answer->body);
   if (search_sources(&s, &scope) && search_correlation(&s, &scope)) {
-    trilha_view_close_array(out);
-    trilha_view_open_array(out, "unsearched");
+    trilha_json_close_array(out);
+    trilha_json_open_array(out, "unsearched");
     trilha_buffer_add_text(out, trilha_buffer_text(&s.unsearched));
-    trilha_view_close_array(out);
-    trilha_view_bool(out, "more", s.more || s.found > FOUND_MAX);
-    trilha_view_close(out);
+    trilha_json_close_array(out);
+    trilha_json_put_bool(out, "more", s.more || s.found > FOUND_MAX);
+    trilha_json_close(out);
     if (s.unsearched.failed != TRILHA_OK) out->failed = s.unsearched.failed;
     trilha_answer_json(call);
   }

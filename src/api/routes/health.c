@@ -42,7 +42,7 @@ static void write_source(trilha_buffer *out, trilha_call *call, const trilha_api
   health->add_source_findings(call, source->name, &full);
   if (!all_tenants && trilha_picture_narrow(&narrow, &full)) check_tenants(call, source, &narrow);
   const trilha_picture *shown = all_tenants ? &full : &narrow;
-  trilha_view_text(out, "source", source->name);
+  trilha_json_put_text(out, "source", source->name);
   trilha_tally_view(out, &shown->tally);
   if (all_tenants) health->write_destinations(call, source->name, out);
   trilha_picture_merge(whole, shown);
@@ -57,10 +57,10 @@ void trilha_api_write_health(trilha_buffer *out, trilha_call *call, const trilha
   trilha_picture picture = {0};
   if (identity->all_tenants) health->add_log_findings(call, &picture);
   if (!has_tenants) trilha_picture_without_tenants(&picture);
-  trilha_view_open_array(out, "sources");
+  trilha_json_open_array(out, "sources");
   for (size_t i = 0; has_tenants && call->host->source_at(call, i, &source); i++)
-    TRILHA_VIEW_OBJECT(out, write_source, call, health, &source, &picture);
-  trilha_view_close_array(out);
+    TRILHA_JSON_PUT_OBJECT(out, write_source, call, health, &source, &picture);
+  trilha_json_close_array(out);
   trilha_picture_view(out, &picture, trilha_api_finding_style(call));
   trilha_picture_done(&picture);
 }

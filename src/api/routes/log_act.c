@@ -51,7 +51,7 @@ static trilha_status retry(trilha_call *call, trilha_dead_letters_retry_options 
   trilha_dead_letters_retried retried = {0};
   options.user = subject_of(call);
   const trilha_status status = call->host->retry_dead_letters(call, options, &retried, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_retried, &retried, options.dry_run);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_retried, &retried, options.dry_run);
   return status;
 }
 
@@ -102,7 +102,7 @@ static trilha_status set_paused(trilha_call *call, bool paused, trilha_text reas
   trilha_status status =
       trilha_consumer_set_paused(call->log, call->operands[0], paused, subject_of(call), reason, &changed, error);
   if (status == TRILHA_OK)
-    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_pause_change, call->operands[0], paused, changed);
+    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_pause_change, call->operands[0], paused, changed);
   return status;
 }
 
@@ -140,7 +140,7 @@ typedef struct partition_move {
 
 static trilha_status answer_moved(void *user, const trilha_kafka_moved *moved) {
   const partition_move *m = user;
-  TRILHA_VIEW_OBJECT(&m->call->answer->body, trilha_view_kafka_moved, m->call->operands[0], moved, m->dry_run);
+  TRILHA_JSON_PUT_OBJECT(&m->call->answer->body, trilha_view_kafka_moved, m->call->operands[0], moved, m->dry_run);
   return TRILHA_OK;
 }
 
@@ -173,7 +173,7 @@ static trilha_status move_cursor(trilha_call *call, const trilha_member *m, tril
   if (status == TRILHA_OK && !dry_run)
     status = trilha_consumer_set_cursor(handle, colony, type, after, subject_of(call), m[MOVE_REASON].text, error);
   if (status == TRILHA_OK)
-    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_cursor_move, colony, type, after, &preview, dry_run);
+    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_cursor_move, colony, type, after, &preview, dry_run);
   return status;
 }
 

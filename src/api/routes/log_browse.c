@@ -17,12 +17,12 @@ static trilha_buffer *begin(trilha_call *call, trilha_parameter *parameters, siz
 }
 
 static void end_rows(trilha_buffer *out, int64_t next) {
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
   trilha_view_next(out, next);
 }
 
 static void answer(trilha_call *call, trilha_status status, const trilha_error *error) {
-  trilha_view_close(&call->answer->body);
+  trilha_json_close(&call->answer->body);
   trilha_answer_result(call, status, error);
 }
 
@@ -57,12 +57,12 @@ void trilha_api_events_search(trilha_call *call) {
   int64_t next = 0, newest = 0;
   trilha_status status = trilha_events_browse(call->log, &filter, trilha_view_event, out, &next, &newest, &error);
   end_rows(out, next);
-  trilha_view_sequence(out, "last_sequence", newest);
+  trilha_json_put_sequence(out, "last_sequence", newest);
   answer(call, status, &error);
 }
 
 static trilha_status add_audit_record(void *user, const trilha_audit_record *record) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_audit_record, record);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_audit_record, record);
   return TRILHA_OK;
 }
 
@@ -108,21 +108,21 @@ typedef struct dead_letter_page {
 
 static trilha_status add_dead_letter(void *user, const trilha_dead_letter *dead_letter) {
   dead_letter_page *page = user;
-  TRILHA_VIEW_OBJECT(page->out, trilha_view_dead_letter, dead_letter);
+  TRILHA_JSON_PUT_OBJECT(page->out, trilha_view_dead_letter, dead_letter);
   if (page->count < TRILHA_BROWSE_ROWS_MAX) page->ids[page->count++] = dead_letter->id;
   return TRILHA_OK;
 }
 
 static trilha_status add_dismissal(void *user, const trilha_dismissal *dismissal) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_dismissal, dismissal);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_dismissal, dismissal);
   return TRILHA_OK;
 }
 
 static trilha_status add_cause(void *out, int64_t id, const trilha_cause *cause) {
-  trilha_view_open(out);
-  trilha_view_sequence(out, "id", id);
+  trilha_json_open(out);
+  trilha_json_put_sequence(out, "id", id);
   trilha_view_cause(out, cause);
-  trilha_view_close(out);
+  trilha_json_close(out);
   return TRILHA_OK;
 }
 
@@ -147,18 +147,18 @@ void trilha_api_letters_search(trilha_call *call) {
   dead_letter_page page = {.out = out};
   trilha_status status = trilha_dead_letters_browse(call->log, &filter, add_dead_letter, &page, &next, &error);
   end_rows(out, next);
-  trilha_view_open_array(out, "dismissals");
+  trilha_json_open_array(out, "dismissals");
   if (status == TRILHA_OK)
     status = trilha_dead_letter_dismissals(call->log, page.ids, page.count, add_dismissal, out, &error);
-  trilha_view_close_array(out);
-  trilha_view_open_array(out, "causes");
+  trilha_json_close_array(out);
+  trilha_json_open_array(out, "causes");
   if (status == TRILHA_OK) status = trilha_dead_letter_causes(call->log, page.ids, page.count, add_cause, out, &error);
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
   answer(call, status, &error);
 }
 
 static trilha_status add_group(void *user, const trilha_dead_letter_group *group) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_dead_letter_group, group);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_dead_letter_group, group);
   return TRILHA_OK;
 }
 
@@ -177,7 +177,7 @@ void trilha_api_letter_groups(trilha_call *call) {
   trilha_status status = trilha_api_check_grouping(p[BY].text, &error);
   const trilha_dead_letter_groups_filter filter = {.colonia = p[COLONY].text, .by_cause = p[BY].given};
   if (status == TRILHA_OK) status = trilha_dead_letter_groups(call->log, &filter, add_group, out, &error);
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
   answer(call, status, &error);
 }
 
@@ -189,7 +189,7 @@ typedef struct handler_list {
 static trilha_status add_handler(void *user, const trilha_handler_guarantee *handler) {
   const handler_list *list = user;
   if (list->tipo.data == NULL || trilha_text_equal(list->tipo, handler->tipo))
-    TRILHA_VIEW_OBJECT(list->out, trilha_view_handler, handler);
+    TRILHA_JSON_PUT_OBJECT(list->out, trilha_view_handler, handler);
   return TRILHA_OK;
 }
 
@@ -201,6 +201,6 @@ void trilha_api_handlers(trilha_call *call) {
   handler_list list = {out, type.text};
   trilha_error error = {0};
   trilha_status status = trilha_handlers_list(call->log, add_handler, &list, &error);
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
   answer(call, status, &error);
 }

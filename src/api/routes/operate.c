@@ -40,10 +40,10 @@ void trilha_api_letters(trilha_call *call) {
   trilha_dead_letters *letters = letters_of(call, &filter);
   if (letters == NULL) return;
   trilha_buffer *out = trilha_view_open_list(&call->answer->body);
-  for (size_t i = 0; i < letters->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_dead_letter, &letters->items[i]);
-  trilha_view_close_array(out);
+  for (size_t i = 0; i < letters->count; i++) TRILHA_JSON_PUT_OBJECT(out, trilha_view_dead_letter, &letters->items[i]);
+  trilha_json_close_array(out);
   trilha_view_next(out, letters->next_after);
-  trilha_view_close(out);
+  trilha_json_close(out);
   trilha_answer_json(call);
   trilha_dead_letters_free(letters);
 }
@@ -65,7 +65,8 @@ void trilha_api_letter(trilha_call *call) {
     trilha_answer_problem(call->answer, 404, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
   } else {
     trilha_error error = {0};
-    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_letter_with_dismissal, call->log, &letters->items[0], &error);
+    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_letter_with_dismissal, call->log, &letters->items[0],
+                           &error);
     trilha_answer_result(call, error.status, &error);
   }
   trilha_dead_letters_free(letters);
@@ -79,7 +80,7 @@ void trilha_api_letter_stats(trilha_call *call) {
     trilha_answer_error(call, &error);
     return;
   }
-  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_dead_letter_stats, stats);
+  TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_dead_letter_stats, stats);
   trilha_answer_json(call);
   trilha_dead_letter_statistics_free(stats);
 }
@@ -114,7 +115,7 @@ void trilha_api_consumers(trilha_call *call) {
     return;
   }
   trilha_buffer *out = trilha_view_open_list(&call->answer->body);
-  for (size_t i = 0; i < states->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_consumer_at, states, i);
+  for (size_t i = 0; i < states->count; i++) TRILHA_JSON_PUT_OBJECT(out, trilha_view_consumer_at, states, i);
   trilha_view_close_list(out);
   trilha_answer_json(call);
   trilha_consumer_states_free(states);

@@ -60,7 +60,7 @@ static trilha_status operate_one(trilha_call *call, trilha_outbox *outbox, const
   if (status == TRILHA_OK)
     status = (discard ? trilha_outbox_discard : trilha_outbox_retry)(outbox, &operation, NULL, error);
   if (status != TRILHA_OK) return status;
-  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_operated, &operation, discard);
+  TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_operated, &operation, discard);
   return TRILHA_OK;
 }
 
@@ -100,7 +100,7 @@ typedef struct selected_lanes {
 
 static trilha_status add_selected(void *user, const trilha_outbox_lane *lane) {
   selected_lanes *selected = user;
-  TRILHA_VIEW_OBJECT(selected->out, trilha_view_lane, lane);
+  TRILHA_JSON_PUT_OBJECT(selected->out, trilha_view_lane, lane);
   trilha_view_heads_add(&selected->heads, lane);
   return TRILHA_OK;
 }
@@ -130,17 +130,17 @@ static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many
   trilha_status status = trilha_api_read_after(m[MANY_AFTER].text, &selection.after_place, error);
   if (status == TRILHA_OK)
     status = (discard ? trilha_outbox_discard : trilha_outbox_retry)(outbox, &operation, t, error);
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
   trilha_view_tally(out, t, dry_run);
-  if (t->old != 0) trilha_view_number(out, "old", t->old);
-  if (t->next_place != 0) trilha_view_sequence(out, "next", t->next_place);
+  if (t->old != 0) trilha_json_put_number(out, "old", t->old);
+  if (t->next_place != 0) trilha_json_put_sequence(out, "next", t->next_place);
   if (status == TRILHA_OK && discard && dry_run) {
     int64_t unreconciled = 0;
     status = trilha_outbox_count_unreconciled(outbox, operation.destination, selected->heads.ids, selected->heads.count,
                                               &unreconciled, error);
-    trilha_view_number(out, "unreconciled", unreconciled);
+    trilha_json_put_number(out, "unreconciled", unreconciled);
   }
-  trilha_view_close(out);
+  trilha_json_close(out);
   free(selected);
   return status;
 }
@@ -149,8 +149,8 @@ static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many
 static void add_tally(trilha_http_answer *answer, const trilha_outbox_tally *t) {
   TRILHA_BUFFER_SCOPED told;
   trilha_buffer_init(&told, 0);
-  trilha_view_name(&told, "tally");
-  TRILHA_VIEW_OBJECT(&told, trilha_view_tally, t, false); /* nothing fails in a dry run */
+  trilha_json_put_name(&told, "tally");
+  TRILHA_JSON_PUT_OBJECT(&told, trilha_view_tally, t, false); /* nothing fails in a dry run */
   trilha_answer_problem_extend(answer, trilha_buffer_text(&told));
 }
 
@@ -210,9 +210,9 @@ static trilha_status reveal(trilha_call *call, trilha_outbox *outbox, void *user
     status = trilha_outbox_reveal(outbox, call->operands[1], m[REVEAL_REVISION].number, subject_of(call),
                                   m[REVEAL_REASON].text, &payload, &revision, error);
   if (status != TRILHA_OK) return status;
-  trilha_view_open(&call->answer->body);
-  trilha_view_number(&call->answer->body, "revision", revision);
-  trilha_view_string(&call->answer->body, "payload", payload);
+  trilha_json_open(&call->answer->body);
+  trilha_json_put_number(&call->answer->body, "revision", revision);
+  trilha_json_put_string(&call->answer->body, "payload", payload);
   trilha_buffer_add_char(&call->answer->body, '}');
   trilha_free(payload);
   return TRILHA_OK;
@@ -240,7 +240,7 @@ static trilha_status correct(trilha_call *call, trilha_outbox *outbox, void *use
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK) status = trilha_outbox_correct(outbox, &correction, &corrected, error);
   if (status != TRILHA_OK) return status;
-  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_corrected, &corrected, correction.dry_run);
+  TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_corrected, &corrected, correction.dry_run);
   trilha_outbox_corrected_done(&corrected);
   return TRILHA_OK;
 }
@@ -273,7 +273,7 @@ static trilha_status record(trilha_call *call, trilha_outbox *outbox, void *user
                                          .note = m[SAY_NOTE].text};
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK) status = trilha_outbox_record(outbox, &receipt, &is_new, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_bool, "recorded", is_new);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_json_put_bool, "recorded", is_new);
   return status;
 }
 
@@ -296,8 +296,8 @@ static trilha_status drain(trilha_call *call, trilha_outbox *outbox, void *user,
   trilha_status status = trilha_outbox_worker_drain(outbox, call->operands[1], subject_of(call), reason->text, error);
   if (status != TRILHA_OK) return status;
   trilha_buffer_add_char(&call->answer->body, '{');
-  trilha_view_text(&call->answer->body, "worker", call->operands[1]);
-  trilha_view_string(&call->answer->body, "done", "asked to drain");
+  trilha_json_put_text(&call->answer->body, "worker", call->operands[1]);
+  trilha_json_put_string(&call->answer->body, "done", "asked to drain");
   trilha_buffer_add_char(&call->answer->body, '}');
   return TRILHA_OK;
 }

@@ -9,22 +9,22 @@ enum { DESTINATION, REASON, MEMBERS };
 
 static trilha_status add_breaker(void *user, const trilha_outbox_breaker *breaker) {
   trilha_buffer *out = user;
-  TRILHA_VIEW_OBJECT(out, trilha_view_breaker, breaker);
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_breaker, breaker);
   return TRILHA_OK;
 }
 
 static trilha_status add_tenant(void *user, const trilha_outbox_tenant_state *state) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_tenant_state, state);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_tenant_state, state);
   return TRILHA_OK;
 }
 
 static void answered_members(trilha_buffer *out, trilha_text destination, trilha_text message_id) {
-  trilha_view_text(out, "destination", destination);
-  trilha_view_text(out, "message_id", message_id);
+  trilha_json_put_text(out, "destination", destination);
+  trilha_json_put_text(out, "message_id", message_id);
 }
 
 static trilha_status add_answered(void *user, trilha_text destination, trilha_text message_id) {
-  TRILHA_VIEW_OBJECT(user, answered_members, destination, message_id);
+  TRILHA_JSON_PUT_OBJECT(user, answered_members, destination, message_id);
   return TRILHA_OK;
 }
 
@@ -32,13 +32,13 @@ static trilha_status list_breakers(trilha_call *call, trilha_outbox *outbox, voi
   (void)user;
   trilha_view_open_list(&call->answer->body);
   trilha_status status = trilha_outbox_breakers(outbox, add_breaker, &call->answer->body, error);
-  trilha_view_close_array(&call->answer->body);
-  trilha_view_open_array(&call->answer->body, "tenants");
+  trilha_json_close_array(&call->answer->body);
+  trilha_json_open_array(&call->answer->body, "tenants");
   if (status == TRILHA_OK)
     status = trilha_outbox_tenant_states(outbox, (trilha_text){0}, TRILHA_BROWSE_ROWS_MAX, add_tenant,
                                          &call->answer->body, error);
-  trilha_view_close_array(&call->answer->body);
-  trilha_view_open_array(&call->answer->body, "last_answered");
+  trilha_json_close_array(&call->answer->body);
+  trilha_json_open_array(&call->answer->body, "last_answered");
   if (status == TRILHA_OK) status = trilha_outbox_last_answered(outbox, add_answered, &call->answer->body, error);
   trilha_view_close_list(&call->answer->body);
   return status;
@@ -53,7 +53,7 @@ static trilha_status probe(trilha_call *call, trilha_outbox *outbox, void *user,
   bool asked = false;
   trilha_status status = trilha_outbox_probe(outbox, m[DESTINATION].text, trilha_text_of(call->caller.identity.subject),
                                              m[REASON].text, &asked, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_probe, m[DESTINATION].text, asked);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_probe, m[DESTINATION].text, asked);
   return status;
 }
 

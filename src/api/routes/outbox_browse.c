@@ -20,16 +20,16 @@ static trilha_status end_rows(trilha_call *call, trilha_status status) {
 }
 
 static trilha_status end_page(trilha_call *call, trilha_status status, const char *next) {
-  trilha_view_close_array(&call->answer->body);
-  trilha_view_string(&call->answer->body, "proximo", next[0] == '\0' ? NULL : next);
-  trilha_view_close(&call->answer->body);
+  trilha_json_close_array(&call->answer->body);
+  trilha_json_put_string(&call->answer->body, "proximo", next[0] == '\0' ? NULL : next);
+  trilha_json_close(&call->answer->body);
   return status;
 }
 
 /* --- routes and destinations -------------------------------------------------------------------------------------- */
 
 static trilha_status add_route(void *user, trilha_text type_pattern, trilha_text destination) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_route, type_pattern, destination);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_route, type_pattern, destination);
   return TRILHA_OK;
 }
 
@@ -42,7 +42,7 @@ void trilha_api_outbox_routes(trilha_call *call) {
 }
 
 static trilha_status add_destination(void *user, const trilha_outbox_destination *destination) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_destination, destination);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_destination, destination);
   return TRILHA_OK;
 }
 
@@ -67,7 +67,7 @@ static trilha_status set_paused(trilha_call *call, trilha_outbox *outbox, void *
       trilha_outbox_set_paused(outbox, call->operands[1], request->paused,
                                trilha_text_of(call->caller.identity.subject), request->reason.text, &changed, error);
   if (status == TRILHA_OK)
-    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_pause_change, call->operands[1], request->paused, changed);
+    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_pause_change, call->operands[1], request->paused, changed);
   return status;
 }
 
@@ -100,8 +100,8 @@ static trilha_status set_tenant_paused(trilha_call *call, trilha_outbox *outbox,
                                                          trilha_text_of(call->caller.identity.subject), m[2].text,
                                                          &changed, &known, error);
   if (status == TRILHA_OK)
-    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_tenant_pause_change, m[0].text, request->paused, changed,
-                       known);
+    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_tenant_pause_change, m[0].text, request->paused, changed,
+                           known);
   return status;
 }
 
@@ -138,7 +138,7 @@ static void for_tenant(trilha_call *call, trilha_parameter *p, size_t count, con
 }
 
 static trilha_status add_group(void *user, const trilha_outbox_blocked_group *group) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_blocked_group, group);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_blocked_group, group);
   return TRILHA_OK;
 }
 
@@ -157,7 +157,7 @@ void trilha_api_outbox_blocked(trilha_call *call) {
 }
 
 static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_lane, lane);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_lane, lane);
   return TRILHA_OK;
 }
 
@@ -199,7 +199,7 @@ static trilha_status add_tenant(void *user, const trilha_outbox_tenant *tenant) 
   int64_t quota = -1;
   for (size_t i = 0; i < list->count; i++)
     if (trilha_text_is(tenant->destination, list->quotas[i].destination)) quota = list->quotas[i].quota;
-  TRILHA_VIEW_OBJECT(list->out, trilha_view_tenant, tenant, quota);
+  TRILHA_JSON_PUT_OBJECT(list->out, trilha_view_tenant, tenant, quota);
   return TRILHA_OK;
 }
 
@@ -241,10 +241,10 @@ typedef struct message_list {
 
 static trilha_status add_message(void *user, const trilha_outbox_message_summary *message) {
   message_list *list = user;
-  TRILHA_VIEW_OBJECT(list->out, trilha_view_message_summary, message);
+  TRILHA_JSON_PUT_OBJECT(list->out, trilha_view_message_summary, message);
   for (size_t i = 0; i < message->delivery_count; i++)
     if (!trilha_text_is(message->deliveries[i].status, "Dispatched"))
-      trilha_view_item(&list->undelivered, message->message_id);
+      trilha_json_put_item(&list->undelivered, message->message_id);
   return TRILHA_OK;
 }
 
@@ -252,7 +252,7 @@ static trilha_status add_message(void *user, const trilha_outbox_message_summary
 static void add_causes(message_list *list, trilha_outbox *outbox) {
   TRILHA_ARENA_SCOPED arena = {0};
   trilha_story_step *steps = NULL;
-  trilha_view_close_array(&list->undelivered);
+  trilha_json_close_array(&list->undelivered);
   const trilha_text ids = trilha_buffer_text(&list->undelivered);
   if (!trilha_text_is(ids, "[]") &&
       trilha_story_read_messages(outbox, ids, (trilha_text){0}, &arena, &steps, &(trilha_error){0}) == TRILHA_OK)
@@ -277,8 +277,8 @@ static trilha_status search_messages(trilha_call *call, trilha_outbox *outbox, v
   message_list list = {.out = begin_rows(call)};
   trilha_buffer_add_char(&list.undelivered, '[');
   const trilha_status status = trilha_outbox_messages(outbox, &filter, add_message, &list, next, error);
-  trilha_view_close_array(list.out);
-  trilha_view_open_array(list.out, "failures");
+  trilha_json_close_array(list.out);
+  trilha_json_open_array(list.out, "failures");
   if (status == TRILHA_OK) add_causes(&list, outbox);
   trilha_buffer_done(&list.undelivered);
   return end_page(call, status, next);
@@ -301,7 +301,7 @@ void trilha_api_outbox_messages(trilha_call *call) {
 }
 
 static trilha_status add_attempt(void *user, const trilha_outbox_attempt *attempt) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_attempt, attempt);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_attempt, attempt);
   return TRILHA_OK;
 }
 
@@ -323,7 +323,7 @@ typedef struct trail_request {
 } trail_request;
 
 static trilha_status add_entry(void *user, const trilha_outbox_trail_entry *entry) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_trail_entry, entry);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_trail_entry, entry);
   return TRILHA_OK;
 }
 

@@ -6,7 +6,7 @@
 enum { TENANT, KEY, MESSAGE_TYPE, AGGREGATE_KEY, MESSAGE_ID, OVERDUE, LIMIT, AFTER, COUNT };
 
 static trilha_status add_message(void *user, const trilha_delayed_message *message) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_delayed, message);
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_delayed, message);
   return TRILHA_OK;
 }
 
@@ -15,8 +15,8 @@ static trilha_status add_counts(trilha_buffer *out, trilha_outbox *outbox, trilh
   trilha_delayed_counts counts = {0};
   if (tenant.data != NULL) return TRILHA_OK;
   const trilha_status status = trilha_outbox_delayed_count(outbox, &counts, error);
-  trilha_view_name(out, "counts");
-  TRILHA_VIEW_OBJECT(out, trilha_view_delayed_counts, &counts);
+  trilha_json_put_name(out, "counts");
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_delayed_counts, &counts);
   return status;
 }
 
@@ -36,10 +36,10 @@ static trilha_status list(trilha_call *call, trilha_outbox *outbox, void *user, 
   char next[TRILHA_DELAYED_CURSOR_SIZE] = "";
   trilha_view_open_list(out);
   trilha_status status = trilha_outbox_delayed_list(outbox, &filter, add_message, out, next, error);
-  trilha_view_close_array(out);
-  trilha_view_string(out, "proximo", next[0] == '\0' ? NULL : next);
+  trilha_json_close_array(out);
+  trilha_json_put_string(out, "proximo", next[0] == '\0' ? NULL : next);
   if (status == TRILHA_OK) status = add_counts(out, outbox, filter.tenant_id, error);
-  trilha_view_close(out);
+  trilha_json_close(out);
   return status;
 }
 
@@ -65,7 +65,8 @@ static trilha_status cancel(trilha_call *call, trilha_outbox *outbox, void *user
   if (status == TRILHA_OK)
     status = trilha_outbox_delayed_cancel(outbox, call->operands[1], trilha_text_of(call->caller.identity.subject),
                                           reason->text, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_delayed_cancelled, call->operands[1]);
+  if (status == TRILHA_OK)
+    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_delayed_cancelled, call->operands[1]);
   return status;
 }
 

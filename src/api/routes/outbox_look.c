@@ -24,7 +24,7 @@ typedef struct standings {
 
 static trilha_status add_standing(void *user, const trilha_outbox_standing *s) {
   standings *all = user;
-  TRILHA_VIEW_OBJECT(all->rows.out, trilha_view_standing, s, &all->holders);
+  TRILHA_JSON_PUT_OBJECT(all->rows.out, trilha_view_standing, s, &all->holders);
   return TRILHA_OK;
 }
 
@@ -48,7 +48,7 @@ static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
   rows *r = user;
   r->count++;
   r->last = lane->place;
-  TRILHA_VIEW_OBJECT(r->out, trilha_view_lane_with_cause, lane);
+  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_lane_with_cause, lane);
   return TRILHA_OK;
 }
 
@@ -57,9 +57,9 @@ static trilha_status lanes(trilha_call *call, trilha_outbox *outbox, void *user,
   const trilha_outbox_lanes_filter *filter = user;
   rows r = rows_begin(call);
   trilha_status status = trilha_outbox_lanes(outbox, filter, add_lane, &r, error);
-  trilha_view_close_array(r.out);
+  trilha_json_close_array(r.out);
   trilha_view_next(r.out, filter->by_place && r.count == filter->limit ? r.last : 0);
-  trilha_view_close(r.out);
+  trilha_json_close(r.out);
   return status;
 }
 
@@ -103,11 +103,11 @@ void trilha_api_outbox_lanes(trilha_call *call) {
 static trilha_status add_entry(void *user, const trilha_outbox_entry *e) {
   rows *r = user;
   if (r->count++ == 0) {
-    trilha_view_open(r->out);
+    trilha_json_open(r->out);
     trilha_view_message(r->out, e);
-    trilha_view_open_array(r->out, "deliveries");
+    trilha_json_open_array(r->out, "deliveries");
   }
-  TRILHA_VIEW_OBJECT(r->out, trilha_view_delivery, e);
+  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_delivery, e);
   return TRILHA_OK;
 }
 
@@ -126,7 +126,7 @@ void trilha_api_outbox_message(trilha_call *call) {
 
 static trilha_status add_revision(void *user, const trilha_outbox_revision *v) {
   rows *r = user;
-  TRILHA_VIEW_OBJECT(r->out, trilha_view_revision, v);
+  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_revision, v);
   return TRILHA_OK;
 }
 
@@ -145,7 +145,7 @@ void trilha_api_outbox_revisions(trilha_call *call) {
 
 static trilha_status add_receipt(void *user, const trilha_outbox_receipt *v) {
   rows *r = user;
-  TRILHA_VIEW_OBJECT(r->out, trilha_view_receipt, v);
+  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_receipt, v);
   return TRILHA_OK;
 }
 
@@ -180,7 +180,7 @@ static void keep_place(rows *r, trilha_text place) {
 static trilha_status add_accepted(void *user, const trilha_inbox_entry *e) {
   rows *r = user;
   r->count++;
-  TRILHA_VIEW_OBJECT(r->out, trilha_view_inbox_entry, e);
+  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_inbox_entry, e);
   keep_place(r, e->place);
   return TRILHA_OK;
 }
@@ -188,15 +188,15 @@ static trilha_status add_accepted(void *user, const trilha_inbox_entry *e) {
 static trilha_status add_conflict(void *user, const trilha_inbox_conflict *c) {
   rows *r = user;
   r->count++;
-  TRILHA_VIEW_OBJECT(r->out, trilha_view_inbox_conflict, c);
+  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_inbox_conflict, c);
   keep_place(r, c->place);
   return TRILHA_OK;
 }
 
 /* A page that was full has a next one, which may be empty. */
 static void end_inbox(const rows *r, int64_t limit) {
-  trilha_view_close_array(r->out);
-  trilha_view_text(r->out, "proximo", r->count == limit ? trilha_buffer_text(r->place) : (trilha_text){0});
+  trilha_json_close_array(r->out);
+  trilha_json_put_text(r->out, "proximo", r->count == limit ? trilha_buffer_text(r->place) : (trilha_text){0});
   trilha_buffer_add_char(r->out, '}');
 }
 
@@ -254,7 +254,7 @@ void trilha_api_outbox_conflicts(trilha_call *call) {
 
 static trilha_status add_worker(void *user, const trilha_outbox_worker *w) {
   rows *r = user;
-  TRILHA_VIEW_OBJECT(r->out, trilha_view_worker, w);
+  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_worker, w);
   return TRILHA_OK;
 }
 

@@ -37,7 +37,7 @@ static trilha_status dismiss(trilha_call *call, trilha_dismiss_options options, 
   trilha_dismiss_counts counts = {0};
   options.user = subject_of(call);
   trilha_status status = trilha_dead_letters_dismiss(call->log, &options, &counts, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_dismissed, &counts, options.dry_run);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_dismissed, &counts, options.dry_run);
   return status;
 }
 
@@ -91,7 +91,7 @@ static trilha_status retire(trilha_call *call, const trilha_member *m, trilha_er
                                          .dry_run = trilha_api_is_dry_run(&m[RETIRE_DRY_RUN])};
   trilha_retire_counts counts = {0};
   trilha_status status = trilha_consumer_retire(call->log, &options, &counts, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_retired, &options, &counts);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_retired, &options, &counts);
   return status;
 }
 
@@ -152,7 +152,7 @@ static trilha_status resend(trilha_call *call, trilha_outbox *outbox, void *user
   trilha_outbox_resend_counts counts = {0};
   trilha_status status = trilha_api_read_after(m[RESEND_AFTER].text, &options.after, error);
   if (status == TRILHA_OK) status = trilha_outbox_resend(outbox, &options, &counts, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_resend, &options, &counts);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_resend, &options, &counts);
   return status;
 }
 
@@ -179,12 +179,12 @@ typedef struct revealed {
 } revealed;
 
 static trilha_status add_attempt(void *user, const trilha_outbox_attempt *attempt) {
-  TRILHA_VIEW_OBJECT(((revealed *)user)->attempts, trilha_view_attempt, attempt);
+  TRILHA_JSON_PUT_OBJECT(((revealed *)user)->attempts, trilha_view_attempt, attempt);
   return TRILHA_OK;
 }
 
 static trilha_status add_answer(void *user, const trilha_outbox_answer *answer) {
-  TRILHA_VIEW_OBJECT(&((revealed *)user)->answers, trilha_view_answer, answer);
+  TRILHA_JSON_PUT_OBJECT(&((revealed *)user)->answers, trilha_view_answer, answer);
   return TRILHA_OK;
 }
 
@@ -192,10 +192,10 @@ static trilha_status reveal(trilha_call *call, trilha_outbox *outbox, void *user
   const trilha_member *reason = user;
   revealed r = {.attempts = &call->answer->body};
   trilha_buffer_init(&r.answers, 0);
-  trilha_view_open(r.attempts);
-  trilha_view_open_array(r.attempts, "attempts");
-  trilha_view_close_array(&r.answers);
-  trilha_view_open_array(&r.answers, "answers");
+  trilha_json_open(r.attempts);
+  trilha_json_open_array(r.attempts, "attempts");
+  trilha_json_close_array(&r.answers);
+  trilha_json_open_array(&r.answers, "answers");
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK)
     status = trilha_outbox_reveal_attempts(outbox, call->operands[1], subject_of(call), reason->text, add_attempt,

@@ -14,14 +14,14 @@ typedef struct month {
 
 static void write_month(const month *m) {
   if (m->files == 0) return;
-  trilha_view_open(m->out);
-  trilha_view_string(m->out, "month", m->name);
-  trilha_view_sequence(m->out, "first_sequence", m->first_sequence);
-  trilha_view_sequence(m->out, "last_sequence", m->last_sequence);
-  trilha_view_number(m->out, "parts", m->files);
-  trilha_view_number(m->out, "events", m->events);
-  trilha_view_number(m->out, "bytes", m->bytes);
-  trilha_view_close(m->out);
+  trilha_json_open(m->out);
+  trilha_json_put_string(m->out, "month", m->name);
+  trilha_json_put_sequence(m->out, "first_sequence", m->first_sequence);
+  trilha_json_put_sequence(m->out, "last_sequence", m->last_sequence);
+  trilha_json_put_number(m->out, "parts", m->files);
+  trilha_json_put_number(m->out, "events", m->events);
+  trilha_json_put_number(m->out, "bytes", m->bytes);
+  trilha_json_close(m->out);
 }
 
 static trilha_status add_part(void *user, const trilha_archive_part *part) {
@@ -40,7 +40,7 @@ static trilha_status add_part(void *user, const trilha_archive_part *part) {
 }
 
 static trilha_status add_partition(void *user, const trilha_log_partition_size *partition) {
-  TRILHA_VIEW_OBJECT((trilha_buffer *)user, trilha_view_log_partition_size, partition);
+  TRILHA_JSON_PUT_OBJECT((trilha_buffer *)user, trilha_view_log_partition_size, partition);
   return TRILHA_OK;
 }
 
@@ -54,13 +54,13 @@ void trilha_api_log(trilha_call *call) {
   if (!trilha_api_no_parameters(call)) return;
   trilha_status status = trilha_log_get_status(handle, &log, &error);
   if (status == TRILHA_OK) status = trilha_log_get_partition_state(handle, &partitions, &error);
-  trilha_view_open(out);
+  trilha_json_open(out);
   trilha_view_log_status(out, &log);
   trilha_view_partition_state(out, &partitions);
-  trilha_view_open_array(out, "partitions");
+  trilha_json_open_array(out, "partitions");
   if (status == TRILHA_OK) status = trilha_log_partition_sizes(handle, add_partition, out, &error);
-  trilha_view_close_array(out);
-  trilha_view_open_array(out, "months");
+  trilha_json_close_array(out);
+  trilha_json_open_array(out, "months");
   if (status == TRILHA_OK) status = trilha_archive_list(handle, add_part, &m, &error);
   write_month(&m);
   trilha_view_close_list(out);

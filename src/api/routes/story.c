@@ -95,7 +95,7 @@ void trilha_api_outbox_story(trilha_call *call) {
   if (trilha_story_read(&stores, &query, &story, &error) != TRILHA_OK) {
     trilha_answer_error(call, &error);
   } else if (trilha_api_audit_story(&scope, &story)) {
-    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_story_view, &story);
+    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_story_view, &story);
     trilha_answer_json(call);
   }
   trilha_story_done(&story);

@@ -5,10 +5,10 @@
 
 static void answer_records(trilha_call *call, const trilha_audit_records *records) {
   trilha_buffer *out = trilha_view_open_list(&call->answer->body);
-  for (size_t i = 0; i < records->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_audit_record, &records->items[i]);
-  trilha_view_close_array(out);
+  for (size_t i = 0; i < records->count; i++) TRILHA_JSON_PUT_OBJECT(out, trilha_view_audit_record, &records->items[i]);
+  trilha_json_close_array(out);
   trilha_view_next(out, records->next_after);
-  trilha_view_close(out);
+  trilha_json_close(out);
   trilha_answer_json(call);
 }
 

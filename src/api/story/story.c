@@ -147,7 +147,7 @@ static trilha_status check_query(const trilha_story_query *query, trilha_error *
 static trilha_text write_tenants(const trilha_story_stores *stores, trilha_buffer *out) {
   if (stores->tenants == NULL) return (trilha_text){0};
   trilha_buffer_add_char(out, '[');
-  for (size_t i = 0; i < stores->tenant_count; i++) trilha_view_item(out, stores->tenants[i]);
+  for (size_t i = 0; i < stores->tenant_count; i++) trilha_json_put_item(out, stores->tenants[i]);
   trilha_buffer_add_char(out, ']');
   return trilha_buffer_text(out);
 }

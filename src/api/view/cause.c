@@ -5,9 +5,9 @@
 
 void trilha_view_cause(trilha_buffer *out, const trilha_cause *cause) {
   if (cause == NULL) return;
-  if (cause->id.data != NULL) trilha_view_text(out, "cause", cause->id);
-  if (cause->error_class.data != NULL) trilha_view_text(out, "error_class", cause->error_class);
-  if (cause->location.data != NULL) trilha_view_text(out, "error_location", cause->location);
+  if (cause->id.data != NULL) trilha_json_put_text(out, "cause", cause->id);
+  if (cause->error_class.data != NULL) trilha_json_put_text(out, "error_class", cause->error_class);
+  if (cause->location.data != NULL) trilha_json_put_text(out, "error_location", cause->location);
 }
 
 void trilha_view_lane_with_cause(trilha_buffer *out, const trilha_outbox_lane *lane) {

@@ -7,26 +7,26 @@ const char *trilha_view_delayed_state(const trilha_delayed_message *message) {
 }
 
 void trilha_view_delayed(trilha_buffer *out, const trilha_delayed_message *message) {
-  trilha_view_text(out, "message_id", message->message_id);
-  trilha_view_text(out, "tenant_id", message->tenant_id);
-  trilha_view_text(out, "key", message->key);
-  trilha_view_text(out, "aggregate_type", message->aggregate_type);
-  trilha_view_text(out, "aggregate_key", message->aggregate_key);
-  trilha_view_text(out, "message_type", message->message_type);
-  trilha_view_text(out, "version", message->version);
-  trilha_view_text(out, "correlation_id", message->correlation_id);
-  trilha_view_text(out, "due_at", message->due_at);
-  trilha_view_text(out, "written_at", message->written_at);
-  trilha_view_string(out, "state", trilha_view_delayed_state(message));
+  trilha_json_put_text(out, "message_id", message->message_id);
+  trilha_json_put_text(out, "tenant_id", message->tenant_id);
+  trilha_json_put_text(out, "key", message->key);
+  trilha_json_put_text(out, "aggregate_type", message->aggregate_type);
+  trilha_json_put_text(out, "aggregate_key", message->aggregate_key);
+  trilha_json_put_text(out, "message_type", message->message_type);
+  trilha_json_put_text(out, "version", message->version);
+  trilha_json_put_text(out, "correlation_id", message->correlation_id);
+  trilha_json_put_text(out, "due_at", message->due_at);
+  trilha_json_put_text(out, "written_at", message->written_at);
+  trilha_json_put_string(out, "state", trilha_view_delayed_state(message));
 }
 
 void trilha_view_delayed_counts(trilha_buffer *out, const trilha_delayed_counts *counts) {
-  trilha_view_number(out, "waiting", counts->waiting);
-  trilha_view_number(out, "overdue", counts->overdue);
-  trilha_view_string(out, "next_due_at", counts->next_due_at[0] == '\0' ? NULL : counts->next_due_at);
+  trilha_json_put_number(out, "waiting", counts->waiting);
+  trilha_json_put_number(out, "overdue", counts->overdue);
+  trilha_json_put_string(out, "next_due_at", counts->next_due_at[0] == '\0' ? NULL : counts->next_due_at);
 }
 
 void trilha_view_delayed_cancelled(trilha_buffer *out, trilha_text message_id) {
-  trilha_view_text(out, "message_id", message_id);
-  trilha_view_bool(out, "cancelled", true);
+  trilha_json_put_text(out, "message_id", message_id);
+  trilha_json_put_bool(out, "cancelled", true);
 }

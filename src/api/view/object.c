@@ -2,8 +2,8 @@
 #include "view/object.h"
 
 trilha_buffer *trilha_view_open_list(trilha_buffer *out) {
-  trilha_view_open(out);
-  trilha_view_open_array(out, "linhas");
+  trilha_json_open(out);
+  trilha_json_open_array(out, "linhas");
   return out;
 }
 
@@ -13,7 +13,7 @@ void trilha_view_close_list(trilha_buffer *out) {
 
 void trilha_view_next(trilha_buffer *out, int64_t next) {
   if (next == 0)
-    trilha_view_string(out, "proximo", NULL);
+    trilha_json_put_string(out, "proximo", NULL);
   else
-    trilha_view_sequence(out, "proximo", next);
+    trilha_json_put_sequence(out, "proximo", next);
 }

@@ -5,17 +5,17 @@
 
 void trilha_view_partition_state(trilha_buffer *out, const trilha_partition_state *state) {
   static const char *const layouts[] = {"plain", "converting", "partitioned"};
-  trilha_view_string(out, "layout", layouts[state->layout]);
+  trilha_json_put_string(out, "layout", layouts[state->layout]);
   if (state->layout != TRILHA_LOG_PARTITIONED) return;
-  trilha_view_string(out, "open_month", state->month);
-  trilha_view_number(out, "room", state->room);
-  trilha_view_bool(out, "maintenance_overdue", state->overdue);
+  trilha_json_put_string(out, "open_month", state->month);
+  trilha_json_put_number(out, "room", state->room);
+  trilha_json_put_bool(out, "maintenance_overdue", state->overdue);
 }
 
 void trilha_view_partition_step(trilha_buffer *out, const trilha_partition_step *step) {
-  trilha_view_string(out, "step", step->name);
-  if (step->subject.data != NULL) trilha_view_text(out, "subject", step->subject);
+  trilha_json_put_string(out, "step", step->name);
+  if (step->subject.data != NULL) trilha_json_put_text(out, "subject", step->subject);
   if (strcmp(step->name, "copied") != 0) return;
-  trilha_view_number(out, "copied", step->copied);
-  trilha_view_number(out, "estimated", step->estimated);
+  trilha_json_put_number(out, "copied", step->copied);
+  trilha_json_put_number(out, "estimated", step->estimated);
 }

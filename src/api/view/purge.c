@@ -11,8 +11,8 @@ static int64_t rows_of(const trilha_purged *r, size_t part) {
 }
 
 void trilha_view_purged(trilha_buffer *out, const trilha_purged *result, bool dry_run) {
-  for (size_t i = 0; i < PARTS; i++) trilha_view_number(out, NAMES[i], rows_of(result, i));
-  trilha_view_bool(out, "dry_run", dry_run);
+  for (size_t i = 0; i < PARTS; i++) trilha_json_put_number(out, NAMES[i], rows_of(result, i));
+  trilha_json_put_bool(out, "dry_run", dry_run);
 }
 
 bool trilha_view_purged_fields(trilha_fields *fields, const trilha_purged *result) {

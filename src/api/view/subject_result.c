@@ -18,13 +18,13 @@ static trilha_status add_record(void *user, const trilha_subject_record *record)
   if (c->hides_tenants && strcmp(record->kind, "tenant") == 0) return TRILHA_OK;
   c->incomplete |= trilha_view_subject_is_gap(record);
   if (c->hides_causes && record->code != NULL) {
-    trilha_view_open(out);
-    trilha_view_string(out, "state", record->state);
-    if (record->id != NULL) trilha_view_string(out, "message_id", record->id);
-    trilha_view_string(out, "code", record->code);
-    trilha_view_string(out, "kind", record->kind);
-    if (record->source != NULL) trilha_view_string(out, "source", record->source);
-    trilha_view_close(out);
+    trilha_json_open(out);
+    trilha_json_put_string(out, "state", record->state);
+    if (record->id != NULL) trilha_json_put_string(out, "message_id", record->id);
+    trilha_json_put_string(out, "code", record->code);
+    trilha_json_put_string(out, "kind", record->kind);
+    if (record->source != NULL) trilha_json_put_string(out, "source", record->source);
+    trilha_json_close(out);
   } else if (record->json.data != NULL) {
     if (out->size > 1) trilha_buffer_add_char(out, ',');
     trilha_buffer_add_text(out, record->json);
@@ -47,11 +47,11 @@ trilha_status trilha_view_subject_result(trilha_buffer *out, const trilha_view_s
   if (c.records.failed != TRILHA_OK) {
     status = trilha_buffer_check(&c.records, error);
   } else if (status == TRILHA_OK || strcmp(error->code, "SUBJECT_INCOMPLETE") == 0) {
-    trilha_view_open(out);
+    trilha_json_open(out);
     if (call->erases) trilha_view_erasure(out, &erasure, call->request.dry_run);
-    trilha_view_bool(out, "complete", status == TRILHA_OK && !c.incomplete);
-    trilha_view_json(out, "records", trilha_buffer_text(&c.records));
-    trilha_view_close(out);
+    trilha_json_put_bool(out, "complete", status == TRILHA_OK && !c.incomplete);
+    trilha_json_put_raw(out, "records", trilha_buffer_text(&c.records));
+    trilha_json_close(out);
   }
   trilha_buffer_done(&c.records);
   return status == TRILHA_OK ? trilha_buffer_check(out, error) : status;

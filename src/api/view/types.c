@@ -31,7 +31,7 @@ trilha_status trilha_view_explained_types(trilha_buffer *out, trilha *handle, co
     const trilha_json_value *explanation = document->values + 1;
     trilha_view_open_list(out);
     for (size_t i = 0; i < types->count; i++, explanation = trilha_json_next(explanation))
-      TRILHA_VIEW_OBJECT(out, view_explained, &types->items[i], explanation);
+      TRILHA_JSON_PUT_OBJECT(out, view_explained, &types->items[i], explanation);
     trilha_view_close_list(out);
   }
   trilha_json_document_free(document);

@@ -11,28 +11,28 @@ static void separate(trilha_buffer *out) {
   if (last != '{' && last != '[' && last != ':') trilha_buffer_add_char(out, ',');
 }
 
-void trilha_view_open(trilha_buffer *out) {
+void trilha_json_open(trilha_buffer *out) {
   separate(out);
   trilha_buffer_add_char(out, '{');
 }
 
-void trilha_view_close(trilha_buffer *out) {
+void trilha_json_close(trilha_buffer *out) {
   trilha_buffer_add_char(out, '}');
 }
 
-void trilha_view_name(trilha_buffer *out, const char *name) {
+void trilha_json_put_name(trilha_buffer *out, const char *name) {
   separate(out);
   trilha_buffer_add_char(out, '"');
   trilha_buffer_add_string(out, name);
   trilha_buffer_add_string(out, "\":");
 }
 
-void trilha_view_open_array(trilha_buffer *out, const char *name) {
-  trilha_view_name(out, name);
+void trilha_json_open_array(trilha_buffer *out, const char *name) {
+  trilha_json_put_name(out, name);
   trilha_buffer_add_char(out, '[');
 }
 
-void trilha_view_close_array(trilha_buffer *out) {
+void trilha_json_close_array(trilha_buffer *out) {
   trilha_buffer_add_char(out, ']');
 }
 
@@ -59,7 +59,7 @@ static void write_invalid_utf8(trilha_buffer *out, trilha_text text) {
   if (out->failed == TRILHA_OK) out->failed = valid.failed;
 }
 
-void trilha_view_item(trilha_buffer *out, trilha_text text) {
+void trilha_json_put_item(trilha_buffer *out, trilha_text text) {
   separate(out);
   if (text.data == NULL)
     trilha_buffer_add_string(out, "null");
@@ -69,43 +69,43 @@ void trilha_view_item(trilha_buffer *out, trilha_text text) {
     write_invalid_utf8(out, text);
 }
 
-void trilha_view_text(trilha_buffer *out, const char *name, trilha_text text) {
-  trilha_view_name(out, name);
-  trilha_view_item(out, text);
+void trilha_json_put_text(trilha_buffer *out, const char *name, trilha_text text) {
+  trilha_json_put_name(out, name);
+  trilha_json_put_item(out, text);
 }
 
-void trilha_view_string(trilha_buffer *out, const char *name, const char *string) {
-  trilha_view_text(out, name, trilha_text_of(string));
+void trilha_json_put_string(trilha_buffer *out, const char *name, const char *string) {
+  trilha_json_put_text(out, name, trilha_text_of(string));
 }
 
-void trilha_view_bool(trilha_buffer *out, const char *name, bool value) {
-  trilha_view_name(out, name);
+void trilha_json_put_bool(trilha_buffer *out, const char *name, bool value) {
+  trilha_json_put_name(out, name);
   trilha_buffer_add_string(out, value ? "true" : "false");
 }
 
-void trilha_view_number(trilha_buffer *out, const char *name, int64_t number) {
-  trilha_view_name(out, name);
+void trilha_json_put_number(trilha_buffer *out, const char *name, int64_t number) {
+  trilha_json_put_name(out, name);
   trilha_buffer_add_i64(out, number);
 }
 
-void trilha_view_optional(trilha_buffer *out, const char *name, int64_t number, int64_t least) {
+void trilha_json_put_optional(trilha_buffer *out, const char *name, int64_t number, int64_t least) {
   if (number < least)
-    trilha_view_string(out, name, NULL);
+    trilha_json_put_string(out, name, NULL);
   else
-    trilha_view_number(out, name, number);
+    trilha_json_put_number(out, name, number);
 }
 
-void trilha_view_sequence(trilha_buffer *out, const char *name, int64_t number) {
-  trilha_view_name(out, name);
+void trilha_json_put_sequence(trilha_buffer *out, const char *name, int64_t number) {
+  trilha_json_put_name(out, name);
   trilha_buffer_add_format(out, "\"%lld\"", (long long)number);
 }
 
-void trilha_view_json(trilha_buffer *out, const char *name, trilha_text json) {
-  trilha_view_name(out, name);
-  trilha_view_json_item(out, json);
+void trilha_json_put_raw(trilha_buffer *out, const char *name, trilha_text json) {
+  trilha_json_put_name(out, name);
+  trilha_json_put_raw_item(out, json);
 }
 
-void trilha_view_json_item(trilha_buffer *out, trilha_text json) {
+void trilha_json_put_raw_item(trilha_buffer *out, trilha_text json) {
   separate(out);
   trilha_buffer_add_text(out, json.data == NULL ? TRILHA_TEXT("null") : json);
 }

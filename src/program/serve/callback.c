@@ -153,7 +153,7 @@ static trilha_status record(trilha_call *call, trilha_outbox *outbox, void *user
   if (!trilha_text_is(receipt.fact, "Received") && !trilha_text_is(receipt.fact, "Applied"))
     return trilha_error_set(error, TRILHA_USAGE, "FACT_UNKNOWN", "a callback must report Received or Applied");
   trilha_status status = trilha_outbox_record(outbox, &receipt, &is_new, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_bool, "recorded", is_new);
+  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_json_put_bool, "recorded", is_new);
   return status;
 }
 

@@ -6,7 +6,7 @@ enum { FINDINGS_AT_ONCE = 2 }; /* a check of an unreachable database keeps a wor
 
 static void add_finding(void *user, const trilha_finding *finding) {
   trilha_call *call = user;
-  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_doctor_view_finding, finding, trilha_api_finding_style(call));
+  TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_doctor_view_finding, finding, trilha_api_finding_style(call));
 }
 
 static void note_outbox(void *found, const trilha_doctor_outbox *outbox) {
@@ -21,8 +21,8 @@ static void run_doctor(trilha_call *call) {
     round.options->without_outboxes = !call->caller.identity.lists_sources;
     round.options->visit = add_finding;
     round.options->user = call;
-    trilha_view_open(&call->answer->body);
-    trilha_view_open_array(&call->answer->body, "findings");
+    trilha_json_open(&call->answer->body);
+    trilha_json_open_array(&call->answer->body, "findings");
     trilha_doctor_run(round.options);
     bool has_outbox = false;
     if (round.options->without_outboxes) trilha_doctor_each_outbox(round.options, note_outbox, &has_outbox);

@@ -6,8 +6,8 @@ void trilha_health_write_status(trilha_monitor *monitor, trilha_buffer *out) {
   const trilha_finding_style style = {.causes = TRILHA_CAUSES_NONE, .without_actions = true};
   trilha_picture picture = {0};
   trilha_monitor_picture(monitor, &picture);
-  trilha_view_name(out, "health");
-  TRILHA_VIEW_OBJECT(out, trilha_picture_view, &picture, style);
+  trilha_json_put_name(out, "health");
+  TRILHA_JSON_PUT_OBJECT(out, trilha_picture_view, &picture, style);
   trilha_picture_done(&picture);
 }
 

@@ -61,9 +61,9 @@ void trilha_history_set(trilha_history *history, const char *name, const char *o
 }
 
 static void write_series(trilha_buffer *out, const trilha_series *s, size_t from, size_t to) {
-  trilha_view_string(out, "name", s->name);
-  trilha_view_string(out, "of", s->of);
-  trilha_view_open_array(out, "values");
+  trilha_json_put_string(out, "name", s->name);
+  trilha_json_put_string(out, "of", s->of);
+  trilha_json_open_array(out, "values");
   for (size_t i = from; i < to; i++) {
     if (i > from) trilha_buffer_add_char(out, ',');
     if (s->values[slot_of(i)] == GAP)
@@ -71,23 +71,23 @@ static void write_series(trilha_buffer *out, const trilha_series *s, size_t from
     else
       trilha_buffer_add_i64(out, s->values[slot_of(i)]);
   }
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }
 
 void trilha_history_write(const trilha_history *history, size_t points, trilha_buffer *out) {
   if (points > TRILHA_HISTORY_SAMPLES_MAX) points = TRILHA_HISTORY_SAMPLES_MAX;
   const size_t from = history->samples > points ? history->samples - points : 0;
-  trilha_view_open_array(out, "times");
+  trilha_json_open_array(out, "times");
   for (size_t i = from; i < history->samples; i++) {
     char time[TRILHA_TIMESTAMP_SIZE];
     trilha_timestamp_format(history->times_us[slot_of(i)], time);
-    trilha_view_item(out, trilha_text_of(time));
+    trilha_json_put_item(out, trilha_text_of(time));
   }
-  trilha_view_close_array(out);
-  trilha_view_open_array(out, "series");
+  trilha_json_close_array(out);
+  trilha_json_open_array(out, "series");
   for (const trilha_series *s = history->first; s != NULL; s = s->next)
-    TRILHA_VIEW_OBJECT(out, write_series, s, from, history->samples);
-  trilha_view_close_array(out);
+    TRILHA_JSON_PUT_OBJECT(out, write_series, s, from, history->samples);
+  trilha_json_close_array(out);
 }
 
 void trilha_history_done(trilha_history *history) {

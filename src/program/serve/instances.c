@@ -35,7 +35,7 @@ static void request(trilha_call *call, trilha_member *members, size_t count) {
       status = trilha_instance_request(call->log, call->operands[0], trilha_buffer_text(&text),
                                        trilha_text_of(call->caller.identity.subject), members[0].text, &error);
     if (status == TRILHA_OK) {
-      TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_bool, "requested", true);
+      TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_json_put_bool, "requested", true);
       trilha_answer_json(call);
     } else {
       trilha_api_write_failed(call, TRILHA_API_LOG, &error);

@@ -362,9 +362,9 @@ void trilha_outboxes_picture(trilha_outboxes *all, trilha_text name, trilha_pict
 
 static void write_destination(trilha_buffer *out, const watched *w, const char *destination) {
   static const char *const names[] = {"backlog", "head_age_us", "ready", "leased", "waiting", "held", "dead"};
-  trilha_view_string(out, "destination", destination);
+  trilha_json_put_string(out, "destination", destination);
   for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-    trilha_view_number(out, names[i], largest_of(w, names[i], destination, 0));
+    trilha_json_put_number(out, names[i], largest_of(w, names[i], destination, 0));
 }
 
 void trilha_outboxes_write_destinations(trilha_outboxes *all, trilha_text name, trilha_buffer *out) {
@@ -374,13 +374,13 @@ void trilha_outboxes_write_destinations(trilha_outboxes *all, trilha_text name, 
   for (size_t i = 0; i < all->count; i++)
     if (trilha_text_is(name, all->sources[i].name)) w = &all->sources[i];
   const bool up = is_up(w);
-  trilha_view_bool(out, "up", up);
-  trilha_view_string(out, "error", w->up || w->code[0] == '\0' ? NULL : w->code);
-  trilha_view_open_array(out, "destinations");
+  trilha_json_put_bool(out, "up", up);
+  trilha_json_put_string(out, "error", w->up || w->code[0] == '\0' ? NULL : w->code);
+  trilha_json_open_array(out, "destinations");
   for (size_t i = 0; up && i < w->last.count; i++)
     if (strcmp(w->last.gauges[i].name, "backlog") == 0 && w->last.gauges[i].label != NULL)
-      TRILHA_VIEW_OBJECT(out, write_destination, w, w->last.gauges[i].label);
-  trilha_view_close_array(out);
+      TRILHA_JSON_PUT_OBJECT(out, write_destination, w, w->last.gauges[i].label);
+  trilha_json_close_array(out);
   pthread_mutex_unlock(&all->mutex);
 }
 
@@ -427,19 +427,19 @@ void trilha_outboxes_write_metrics(trilha_outboxes *all, trilha_buffer *out) {
 
 static void write_source(const watched *w, trilha_buffer *out) {
   bool up = is_up(w);
-  trilha_view_open(out);
-  trilha_view_string(out, "source", w->name);
-  trilha_view_bool(out, "ready", up);
-  trilha_view_string(out, "error", up || w->code[0] == '\0' ? NULL : w->code);
-  trilha_view_open_array(out, "gauges");
+  trilha_json_open(out);
+  trilha_json_put_string(out, "source", w->name);
+  trilha_json_put_bool(out, "ready", up);
+  trilha_json_put_string(out, "error", up || w->code[0] == '\0' ? NULL : w->code);
+  trilha_json_open_array(out, "gauges");
   for (size_t i = 0; up && i < w->last.count; i++) {
     const gauge *g = &w->last.gauges[i];
-    trilha_view_open(out);
-    trilha_view_string(out, "name", g->name);
-    trilha_view_string(out, "of", g->label);
-    if (g->tenant != NULL) trilha_view_string(out, "tenant", g->tenant);
-    trilha_view_number(out, "value", g->value);
-    trilha_view_close(out);
+    trilha_json_open(out);
+    trilha_json_put_string(out, "name", g->name);
+    trilha_json_put_string(out, "of", g->label);
+    if (g->tenant != NULL) trilha_json_put_string(out, "tenant", g->tenant);
+    trilha_json_put_number(out, "value", g->value);
+    trilha_json_close(out);
   }
   trilha_view_close_list(out);
 }
@@ -450,22 +450,22 @@ bool trilha_outboxes_write_history(trilha_outboxes *all, trilha_text name, size_
   for (size_t i = 0; i < all->count; i++)
     if (trilha_text_is(name, all->sources[i].name)) w = &all->sources[i];
   if (w != NULL) {
-    trilha_view_open(out);
-    trilha_view_bool(out, "up", is_up(w));
-    trilha_view_string(out, "error", w->up || w->code[0] == '\0' ? NULL : w->code);
+    trilha_json_open(out);
+    trilha_json_put_bool(out, "up", is_up(w));
+    trilha_json_put_string(out, "error", w->up || w->code[0] == '\0' ? NULL : w->code);
     trilha_history_write(&w->history, points, out);
-    trilha_view_close(out);
+    trilha_json_close(out);
   }
   pthread_mutex_unlock(&all->mutex);
   return w != NULL;
 }
 
 void trilha_outboxes_write_status(trilha_outboxes *all, trilha_buffer *out) {
-  trilha_view_open_array(out, "outboxes");
+  trilha_json_open_array(out, "outboxes");
   if (all != NULL) {
     pthread_mutex_lock(&all->mutex);
     for (size_t i = 0; i < all->count; i++) write_source(&all->sources[i], out);
     pthread_mutex_unlock(&all->mutex);
   }
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }

@@ -8,13 +8,13 @@ static void write_log_gauges(trilha_buffer *out, trilha_serve *serve, size_t poi
   trilha_sample *sample = &serve->sample;
   char started[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(serve->started_us / 1000000 * 1000000, started);
-  trilha_view_string(out, "started", started);
-  trilha_view_number(out, "requests", trilha_count_from(&serve->counters, 0));
-  trilha_view_number(out, "server_errors", trilha_count_from(&serve->counters, 500));
+  trilha_json_put_string(out, "started", started);
+  trilha_json_put_number(out, "requests", trilha_count_from(&serve->counters, 0));
+  trilha_json_put_number(out, "server_errors", trilha_count_from(&serve->counters, 500));
   pthread_mutex_lock(&sample->mutex);
-  trilha_view_bool(out, "up", trilha_sample_is_up(sample));
-  trilha_view_string(out, "error", sample->up || sample->error.code[0] == '\0' ? NULL : sample->error.code);
-  trilha_view_string(out, "audit_error", sample->trail_code[0] == '\0' ? NULL : sample->trail_code);
+  trilha_json_put_bool(out, "up", trilha_sample_is_up(sample));
+  trilha_json_put_string(out, "error", sample->up || sample->error.code[0] == '\0' ? NULL : sample->error.code);
+  trilha_json_put_string(out, "audit_error", sample->trail_code[0] == '\0' ? NULL : sample->trail_code);
   trilha_history_write(&sample->history, points, out);
   pthread_mutex_unlock(&sample->mutex);
 }
@@ -22,7 +22,7 @@ static void write_log_gauges(trilha_buffer *out, trilha_serve *serve, size_t poi
 void trilha_api_gauges(trilha_call *call) {
   const size_t points = trilha_api_points(call);
   if (points == 0) return;
-  TRILHA_VIEW_OBJECT(&call->answer->body, write_log_gauges, trilha_serve_of(call), points);
+  TRILHA_JSON_PUT_OBJECT(&call->answer->body, write_log_gauges, trilha_serve_of(call), points);
   trilha_answer_json(call);
 }
 
@@ -67,11 +67,11 @@ static void write_overview(trilha_buffer *out, trilha_call *call, const trilha_i
   const trilha_finding_style style = trilha_api_finding_style(call);
   if (!identity->all_tenants && identity->tenant_count == 0) warn_of_no_tenant(call);
   trilha_api_write_health(out, call, &health);
-  trilha_view_name(out, "instances");
+  trilha_json_put_name(out, "instances");
   trilha_instances_view(out, identity->all_tenants ? instances : NULL, style.causes);
-  trilha_view_name(out, "log");
+  trilha_json_put_name(out, "log");
   if (identity->all_tenants && call->log != NULL)
-    TRILHA_VIEW_OBJECT(out, write_log_gauges, trilha_serve_of(call), points);
+    TRILHA_JSON_PUT_OBJECT(out, write_log_gauges, trilha_serve_of(call), points);
   else
     trilha_buffer_add_string(out, "null");
 }
@@ -83,7 +83,7 @@ void trilha_api_overview(trilha_call *call) {
   if (points == 0) return;
   trilha_monitor_await(trilha_serve_of(call)->monitor);
   if (trilha_monitor_instances(trilha_serve_of(call)->monitor, &instances, &error) == TRILHA_OK) {
-    TRILHA_VIEW_OBJECT(&call->answer->body, write_overview, call, instances, points);
+    TRILHA_JSON_PUT_OBJECT(&call->answer->body, write_overview, call, instances, points);
     trilha_answer_json(call);
   } else {
     trilha_answer_error(call, &error);

@@ -18,7 +18,7 @@ static void reprocess(trilha_call *call, trilha_text colony) {
     trilha_api_write_failed(call, TRILHA_API_LOG, &error);
     return;
   }
-  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_reprocessed, &done);
+  TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_reprocessed, &done);
   trilha_answer_json(call);
 }
 

@@ -14,6 +14,6 @@ trilha_status trilha_serve_restore_of_log(trilha *handle, trilha_restore_state *
 }
 
 void trilha_serve_restore_write_status(const trilha_restore_state *state, trilha_buffer *out) {
-  trilha_view_name(out, "restore");
-  TRILHA_VIEW_OBJECT(out, trilha_view_restore_state, state);
+  trilha_json_put_name(out, "restore");
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_restore_state, state);
 }

@@ -7,14 +7,14 @@ void trilha_api_outbox_sources(trilha_call *call) {
   const trilha_config_source *source;
   trilha_buffer *out = trilha_view_open_list(&call->answer->body);
   for (size_t i = 0; (source = trilha_sources_at(trilha_serve_of(call)->sources, i)) != NULL; i++)
-    TRILHA_VIEW_OBJECT(out, trilha_view_source, source, (trilha_text){0});
+    TRILHA_JSON_PUT_OBJECT(out, trilha_view_source, source, (trilha_text){0});
   trilha_view_close_list(out);
   trilha_answer_json(call);
 }
 
 static void add_finding(void *user, const char *check, trilha_text text) {
   trilha_call *call = user;
-  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_finding, call->operands[0], check, text);
+  TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_finding, call->operands[0], check, text);
 }
 
 void trilha_api_outbox_check(trilha_call *call) {

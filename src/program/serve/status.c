@@ -12,20 +12,20 @@ static void plain(trilha_http_answer *answer, unsigned status, const char *text)
 }
 
 static void write_consumers(const trilha_consumer_states *states, trilha_buffer *out) {
-  trilha_view_open_array(out, "consumers");
+  trilha_json_open_array(out, "consumers");
   for (size_t i = 0; states != NULL && i < states->count; i++) {
     const trilha_consumer_state *state = &states->items[i];
-    trilha_view_open(out);
-    trilha_view_string(out, "colonia", state->colonia);
-    trilha_view_string(out, "grupo", state->grupo);
-    trilha_view_string(out, "tipo", state->tipo);
-    trilha_view_string(out, "state", state->state);
-    trilha_view_sequence(out, "last_sequence", state->last_sequence);
-    trilha_view_optional(out, "lag_events", state->lag_events, 0);
-    trilha_view_optional(out, "lag_seconds", state->lag_seconds, 0);
-    trilha_view_close(out);
+    trilha_json_open(out);
+    trilha_json_put_string(out, "colonia", state->colonia);
+    trilha_json_put_string(out, "grupo", state->grupo);
+    trilha_json_put_string(out, "tipo", state->tipo);
+    trilha_json_put_string(out, "state", state->state);
+    trilha_json_put_sequence(out, "last_sequence", state->last_sequence);
+    trilha_json_put_optional(out, "lag_events", state->lag_events, 0);
+    trilha_json_put_optional(out, "lag_seconds", state->lag_seconds, 0);
+    trilha_json_close(out);
   }
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }
 
 /* Without an event log, the outboxes are the store. */
@@ -45,21 +45,21 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
   pthread_mutex_lock(&sample->mutex);
   bool up = trilha_sample_is_up(sample);
   trilha_buffer_add_char(out, '{');
-  trilha_view_string(out, "version", trilha_version());
-  trilha_view_string(out, "started", started);
-  trilha_view_bool(out, "ready", ready);
-  trilha_view_string(out, "store_error", sample->up || sample->error.code[0] == '\0' ? NULL : sample->error.code);
-  trilha_view_string(out, "audit_error", sample->trail_code[0] == '\0' ? NULL : sample->trail_code);
+  trilha_json_put_string(out, "version", trilha_version());
+  trilha_json_put_string(out, "started", started);
+  trilha_json_put_bool(out, "ready", ready);
+  trilha_json_put_string(out, "store_error", sample->up || sample->error.code[0] == '\0' ? NULL : sample->error.code);
+  trilha_json_put_string(out, "audit_error", sample->trail_code[0] == '\0' ? NULL : sample->trail_code);
   if (up) {
-    trilha_view_sequence(out, "last_sequence", sample->last_sequence);
-    trilha_view_name(out, "dead_letters");
-    trilha_view_open(out);
-    trilha_view_number(out, "total_pendentes", sample->pending_total);
-    trilha_view_bool(out, "alert", sample->pending_total >= serve->alert_at);
-    trilha_view_name(out, "pendentes_por_colonia");
-    trilha_view_open(out);
+    trilha_json_put_sequence(out, "last_sequence", sample->last_sequence);
+    trilha_json_put_name(out, "dead_letters");
+    trilha_json_open(out);
+    trilha_json_put_number(out, "total_pendentes", sample->pending_total);
+    trilha_json_put_bool(out, "alert", sample->pending_total >= serve->alert_at);
+    trilha_json_put_name(out, "pendentes_por_colonia");
+    trilha_json_open(out);
     for (size_t i = 0; i < sample->colony_count; i++) {
-      trilha_view_item(out, trilha_text_of(sample->colonies[i].name));
+      trilha_json_put_item(out, trilha_text_of(sample->colonies[i].name));
       trilha_buffer_add_format(out, ":%lld", (long long)sample->colonies[i].pending);
     }
     trilha_buffer_add_string(out, "}}");

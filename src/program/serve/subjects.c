@@ -58,7 +58,7 @@ static void answer_error(trilha_call *call, const trilha_error *error, const tri
   } else if (strcmp(error->code, "SUBJECT_INCOMPLETE") == 0) {
     TRILHA_BUFFER_SCOPED member = {0};
     trilha_answer_problem(call->answer, 503, error->code, "some records are unreached; repeat the request later");
-    trilha_view_json(&member, "result", trilha_buffer_text(result));
+    trilha_json_put_raw(&member, "result", trilha_buffer_text(result));
     if (member.failed == TRILHA_OK && result->size != 0)
       trilha_answer_problem_extend(call->answer, trilha_buffer_text(&member));
   } else {

@@ -31,7 +31,7 @@ static trilha_status show_file(void *user, const trilha_archive_part *part) {
   listing *l = user;
   l->files++;
   if (l->json != NULL) {
-    TRILHA_VIEW_OBJECT(l->json, trilha_view_archive_part, part);
+    TRILHA_JSON_PUT_OBJECT(l->json, trilha_view_archive_part, part);
     return TRILHA_OK;
   }
   trilha_cli_tell(l->cli, SAY_FILE, (long long)part->events);
@@ -56,7 +56,7 @@ void trilha_cli_archive_report_newer(trilha_cli *cli, trilha *log, bool restorin
   const trilha_archive_job job = {.dry_run = true, .quick = true, .visit = show_file, .user = &l};
   trilha_archive_location place = {0};
   trilha_error error = {0}, refusal = {0};
-  if (json != NULL) trilha_view_name(json, "newer_archive_files");
+  if (json != NULL) trilha_json_put_name(json, "newer_archive_files");
   if (json != NULL) trilha_buffer_add_char(json, '[');
   const bool searched = trilha_archive_recover(log, &job, &error) == TRILHA_OK;
   if (json != NULL) trilha_buffer_add_char(json, ']');

@@ -18,21 +18,21 @@
 /* clang-format on */
 
 static trilha_status add_partition(void *user, const trilha_log_partition_size *partition) {
-  TRILHA_VIEW_OBJECT((trilha_buffer *)user, trilha_view_log_partition_size, partition);
+  TRILHA_JSON_PUT_OBJECT((trilha_buffer *)user, trilha_view_log_partition_size, partition);
   return TRILHA_OK;
 }
 
 static trilha_status print_json(trilha_cli *cli, trilha *handle, const trilha_log_status *log, trilha_error *error) {
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_open(&json);
+  trilha_json_open(&json);
   trilha_view_log_status(&json, log);
-  trilha_view_open_array(&json, "partitions");
+  trilha_json_open_array(&json, "partitions");
   trilha_status status = trilha_log_partition_sizes(handle, add_partition, &json, error);
-  trilha_view_close_array(&json);
+  trilha_json_close_array(&json);
   trilha_partition_state state = {0};
   if (status == TRILHA_OK) status = trilha_log_get_partition_state(handle, &state, error);
   trilha_view_partition_state(&json, &state);
-  trilha_view_close(&json);
+  trilha_json_close(&json);
   if (status == TRILHA_OK) trilha_cli_put_record(cli, &json);
   return status;
 }

@@ -258,9 +258,9 @@ static int retry_letter(trilha_cli *cli, trilha *handle, const trilha_dead_lette
     return trilha_cli_fail(cli, &error);
   if (cli->json) {
     TRILHA_BUFFER_SCOPED json = {0};
-    trilha_view_sequence(&json, "id", letter->id);
-    trilha_view_string(&json, "status", cli->dry_run ? letter->status : "pendente");
-    trilha_view_bool(&json, "dry_run", cli->dry_run);
+    trilha_json_put_sequence(&json, "id", letter->id);
+    trilha_json_put_string(&json, "status", cli->dry_run ? letter->status : "pendente");
+    trilha_json_put_bool(&json, "dry_run", cli->dry_run);
     trilha_cli_put_members(cli, &json);
     return TRILHA_EXIT_OK;
   }

@@ -154,10 +154,10 @@ static int tell(const reprocess *r) {
 
 static void dry_run_members(trilha_buffer *out, const reprocess *r) {
   trilha_view_reprocessed(out, &(trilha_reprocessed){.reason = "dry run"});
-  trilha_view_open_array(out, "would_try");
+  trilha_json_open_array(out, "would_try");
   for (size_t i = 0; i < r->count; i++)
     trilha_buffer_add_format(out, "%s\"%lld\"", i == 0 ? "" : ",", (long long)r->ids[i]);
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }
 
 static int tell_dry(const reprocess *r) {

@@ -52,20 +52,20 @@ typedef struct handler {
 
 static void put_json(listing *l, const handler *h) {
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_text(&json, "handler", h->kind);
+  trilha_json_put_text(&json, "handler", h->kind);
   if (h->relay != NULL) {
-    trilha_view_text(&json, "source", l->source);
-    trilha_view_text(&json, "destination", h->relay->destination);
+    trilha_json_put_text(&json, "source", l->source);
+    trilha_json_put_text(&json, "destination", h->relay->destination);
   } else {
-    trilha_view_text(&json, "colonia", h->consumer->colonia);
-    trilha_view_text(&json, "grupo", h->consumer->grupo);
-    trilha_view_text(&json, "tipo", h->consumer->tipo);
-    trilha_view_bool(&json, "running", h->consumer->running);
+    trilha_json_put_text(&json, "colonia", h->consumer->colonia);
+    trilha_json_put_text(&json, "grupo", h->consumer->grupo);
+    trilha_json_put_text(&json, "tipo", h->consumer->tipo);
+    trilha_json_put_bool(&json, "running", h->consumer->running);
   }
-  trilha_view_text(&json, "guarantee", h->guarantee);
-  trilha_view_text(&json, "because", h->because);
-  trilha_view_text(&json, "declared_by", h->by);
-  trilha_view_text(&json, "declared_at", h->at);
+  trilha_json_put_text(&json, "guarantee", h->guarantee);
+  trilha_json_put_text(&json, "because", h->because);
+  trilha_json_put_text(&json, "declared_by", h->by);
+  trilha_json_put_text(&json, "declared_at", h->at);
   trilha_cli_put_members(l->rows.cli, &json);
 }
 

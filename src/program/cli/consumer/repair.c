@@ -27,12 +27,12 @@ static int take_request(trilha_cli *cli, const trilha_cli_args *args, request *r
 }
 
 static void render(trilha_buffer *out, const trilha_consumer_state *state, int64_t after, bool dry_run) {
-  trilha_view_string(out, "colonia", state->colonia);
-  trilha_view_string(out, "tipo", state->tipo);
-  trilha_view_string(out, "state", state->state);
-  trilha_view_sequence(out, "previous_sequence", state->last_sequence);
-  trilha_view_sequence(out, "last_sequence", after);
-  trilha_view_bool(out, "dry_run", dry_run);
+  trilha_json_put_string(out, "colonia", state->colonia);
+  trilha_json_put_string(out, "tipo", state->tipo);
+  trilha_json_put_string(out, "state", state->state);
+  trilha_json_put_sequence(out, "previous_sequence", state->last_sequence);
+  trilha_json_put_sequence(out, "last_sequence", after);
+  trilha_json_put_bool(out, "dry_run", dry_run);
 }
 
 static void print_move(trilha_cli *cli, const trilha_consumer_state *state, int64_t after, bool dry_run) {

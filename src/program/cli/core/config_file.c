@@ -18,11 +18,11 @@
 
 static void problem_json(trilha_cli *cli, const trilha_config_problem *p) {
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_string(&json, "source", p->source);
-  trilha_view_number(&json, "line", p->line);
-  trilha_view_number(&json, "column", p->column);
-  trilha_view_text(&json, "pointer", p->pointer);
-  trilha_view_text(&json, "text", p->text);
+  trilha_json_put_string(&json, "source", p->source);
+  trilha_json_put_number(&json, "line", p->line);
+  trilha_json_put_number(&json, "column", p->column);
+  trilha_json_put_text(&json, "pointer", p->pointer);
+  trilha_json_put_text(&json, "text", p->text);
   trilha_cli_put_members(cli, &json);
 }
 

@@ -11,13 +11,13 @@ void trilha_cli_put_record(trilha_cli *cli, const trilha_buffer *record);
 void trilha_cli_put_members(trilha_cli *cli, const trilha_buffer *members);
 
 /* Prints one object with the members that `render(buffer, ...)` adds. */
-#define TRILHA_CLI_PUT_RECORD(cli, render, ...)            \
-  do {                                                     \
-    trilha_buffer record_json;                             \
-    trilha_buffer_init(&record_json, 0);                   \
-    TRILHA_VIEW_OBJECT(&record_json, render, __VA_ARGS__); \
-    trilha_cli_put_record(cli, &record_json);              \
-    trilha_buffer_done(&record_json);                      \
+#define TRILHA_CLI_PUT_RECORD(cli, render, ...)                \
+  do {                                                         \
+    trilha_buffer record_json;                                 \
+    trilha_buffer_init(&record_json, 0);                       \
+    TRILHA_JSON_PUT_OBJECT(&record_json, render, __VA_ARGS__); \
+    trilha_cli_put_record(cli, &record_json);                  \
+    trilha_buffer_done(&record_json);                          \
   } while (0)
 
 #endif

@@ -194,7 +194,7 @@ void trilha_cli_rows_put(trilha_cli_rows *rows, const char *const *members, cons
   rows->count++;
   for (size_t i = 0; i < count; i++) {
     if (rows->cli->json)
-      trilha_view_text(&json, members[i], texts[i]);
+      trilha_json_put_text(&json, members[i], texts[i]);
     else
       trilha_cli_table_add(&rows->table, texts[i]);
   }

@@ -29,8 +29,8 @@ void trilha_demo_begin(trilha_demo *d, const char *name, trilha_cli_words title,
   d->steps++;
   d->command = command;
   trilha_buffer_clear(&d->facts);
-  trilha_view_number(&d->facts, "step", d->steps);
-  trilha_view_string(&d->facts, "name", name);
+  trilha_json_put_number(&d->facts, "step", d->steps);
+  trilha_json_put_string(&d->facts, "name", name);
   if (cli->json) return;
   trilha_cli_puts(&cli->out, "\n");
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_BOLD);
@@ -43,7 +43,7 @@ void trilha_demo_begin(trilha_demo *d, const char *name, trilha_cli_words title,
 }
 
 void trilha_demo_fact(trilha_demo *d, const char *name, int64_t number) {
-  trilha_view_number(&d->facts, name, number);
+  trilha_json_put_number(&d->facts, name, number);
 }
 
 void trilha_demo_end(trilha_demo *d) {
@@ -266,7 +266,7 @@ static trilha_status show_stored(trilha_demo *d, trilha_error *error) {
     trilha_cli_put_indented(d->cli, (trilha_text){event->payload, event->payload_size}, 3);
     trilha_cli_puts(out, "\n");
   } else {
-    trilha_view_json(&d->facts, "payload", (trilha_text){event->payload, event->payload_size});
+    trilha_json_put_raw(&d->facts, "payload", (trilha_text){event->payload, event->payload_size});
   }
   trilha_event_free(event);
   trilha_demo_end(d);
@@ -458,8 +458,8 @@ static void say_farewell(trilha_demo *d) {
   trilha_cli *cli = d->cli;
   if (cli->json) {
     TRILHA_BUFFER_SCOPED json = {0};
-    trilha_view_string(&json, "folder", d->folder);
-    trilha_view_bool(&json, "as_promised", !d->failed);
+    trilha_json_put_string(&json, "folder", d->folder);
+    trilha_json_put_bool(&json, "as_promised", !d->failed);
     trilha_cli_put_members(cli, &json);
     return;
   }

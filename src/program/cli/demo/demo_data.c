@@ -189,27 +189,27 @@ static void add_decimal(trilha_buffer *b, const char *name, unsigned value, unsi
 
 static trilha_text received(maker *m, const demand *d, trilha_buffer *b) {
   trilha_buffer_add_char(b, '{');
-  trilha_view_text(b, "demanda_id", d->id);
-  trilha_view_text(b, "texto_bruto", d->text);
+  trilha_json_put_text(b, "demanda_id", d->id);
+  trilha_json_put_text(b, "texto_bruto", d->text);
   trilha_buffer_add_format(b, ",\"localizacao_bruta\":{\"lat\":-23.%04u,\"lng\":-46.%04u,\"fonte\":\"gps\"",
                            4500 + below(m, 2000), 5000 + below(m, 3000));
-  trilha_view_text(b, "endereco_informado", d->address);
+  trilha_json_put_text(b, "endereco_informado", d->address);
   trilha_buffer_add_char(b, '}');
-  trilha_view_text(b, "cidadao_id", d->citizen);
-  trilha_view_text(b, "canal", trilha_text_of(d->channel));
+  trilha_json_put_text(b, "cidadao_id", d->citizen);
+  trilha_json_put_text(b, "canal", trilha_text_of(d->channel));
   trilha_buffer_add_format(b, ",\"urgente\":%s,\"contato\":{", below(m, 4) == 0 ? "true" : "false");
-  trilha_view_text(b, "nome", d->person);
-  trilha_view_text(b, "email", d->email);
-  trilha_view_text(b, "telefone", d->telephone);
+  trilha_json_put_text(b, "nome", d->person);
+  trilha_json_put_text(b, "email", d->email);
+  trilha_json_put_text(b, "telefone", d->telephone);
   trilha_buffer_add_string(b, "}}");
   return keep(m, b);
 }
 
 static trilha_text normalized(maker *m, const demand *d, trilha_buffer *b) {
   trilha_buffer_add_char(b, '{');
-  trilha_view_text(b, "demanda_id", d->id);
-  trilha_view_text(b, "titulo", d->title);
-  trilha_view_text(b, "descricao_limpa", d->text);
+  trilha_json_put_text(b, "demanda_id", d->id);
+  trilha_json_put_text(b, "titulo", d->title);
+  trilha_json_put_text(b, "descricao_limpa", d->text);
   add_decimal(b, "confianca_normalizacao", 60 + below(m, 40), 100);
   trilha_buffer_add_char(b, '}');
   return keep(m, b);
@@ -217,8 +217,8 @@ static trilha_text normalized(maker *m, const demand *d, trilha_buffer *b) {
 
 static trilha_text categorized(maker *m, const demand *d, trilha_buffer *b) {
   trilha_buffer_add_char(b, '{');
-  trilha_view_text(b, "demanda_id", d->id);
-  trilha_view_text(b, "categoria_id", trilha_text_of(d->problem->category));
+  trilha_json_put_text(b, "demanda_id", d->id);
+  trilha_json_put_text(b, "categoria_id", trilha_text_of(d->problem->category));
   trilha_buffer_add_format(b, ",\"nivel_precedencia\":%u", 1 + below(m, 5));
   add_decimal(b, "score_horizontal", below(m, 10000), 100);
   add_decimal(b, "confianca_categorizacao", 50 + below(m, 50), 100);
@@ -264,12 +264,12 @@ void trilha_demo_data_done(trilha_demo_data *data) {
 
 void trilha_demo_request_line(trilha_buffer *out, const trilha_publication *publication) {
   trilha_buffer_add_char(out, '{');
-  trilha_view_text(out, "tipo", publication->tipo);
-  trilha_view_text(out, "origem", publication->origem);
-  trilha_view_text(out, "event_id", publication->event_id);
-  trilha_view_text(out, "versao_schema", publication->versao_schema);
-  trilha_view_text(out, "timestamp", publication->timestamp);
-  trilha_view_text(out, "correlacao_id", publication->correlacao_id);
-  trilha_view_json(out, "payload", publication->payload);
+  trilha_json_put_text(out, "tipo", publication->tipo);
+  trilha_json_put_text(out, "origem", publication->origem);
+  trilha_json_put_text(out, "event_id", publication->event_id);
+  trilha_json_put_text(out, "versao_schema", publication->versao_schema);
+  trilha_json_put_text(out, "timestamp", publication->timestamp);
+  trilha_json_put_text(out, "correlacao_id", publication->correlacao_id);
+  trilha_json_put_raw(out, "payload", publication->payload);
   trilha_buffer_add_string(out, "}\n");
 }

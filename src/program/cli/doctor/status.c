@@ -136,9 +136,9 @@ static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
     if (trilha_doctor_expects_log(&in.options) && trilha_open(&log, &overview.log, &error) != TRILHA_OK)
       status = TRILHA_EXIT_UNAVAILABLE;
     trilha_cli_overview_ask_brokers(&overview);
-    trilha_view_open(&json);
+    trilha_json_open(&json);
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) sections[i](&overview);
-    trilha_view_close(&json);
+    trilha_json_close(&json);
     if (cli->json) trilha_cli_put_record(cli, &json);
     trilha_cli_hint_at_checked_store(cli);
   }

@@ -24,7 +24,7 @@ void trilha_cli_overview_instances(const trilha_cli_overview *o) {
   if (o->json == NULL) {
     print_instances(o->cli, all);
   } else {
-    trilha_view_name(o->json, "instances");
+    trilha_json_put_name(o->json, "instances");
     trilha_instances_view(o->json, all, TRILHA_CAUSES_ALL);
   }
   trilha_instances_free(all);

@@ -20,10 +20,10 @@ static int worst_first(const void *left, const void *right) {
 static void show(const trilha_cli_overview *o, const partition *partitions, size_t count) {
   static const char *const headings[] = {"COLONY", "TOPIC", "STATE", "PARTITION", "LAG", "OLDEST", "LOST", "WAITING"};
   if (o->json != NULL) {
-    trilha_view_open_array(o->json, "kafka_partitions");
+    trilha_json_open_array(o->json, "kafka_partitions");
     for (size_t i = 0; i < count; i++)
-      TRILHA_VIEW_OBJECT(o->json, trilha_view_kafka_partition, partitions[i].state, partitions[i].health);
-    trilha_view_close_array(o->json);
+      TRILHA_JSON_PUT_OBJECT(o->json, trilha_view_kafka_partition, partitions[i].state, partitions[i].health);
+    trilha_json_close_array(o->json);
     return;
   }
   trilha_cli_table table;

@@ -62,19 +62,19 @@ static size_t gather(const trilha_consumer_states *cursors, const trilha_consume
 }
 
 static void view_colony(trilha_buffer *out, const colony *c) {
-  trilha_view_string(out, "colonia", c->name);
-  trilha_view_string(out, "state", c->state);
-  trilha_view_number(out, "lag_events", c->lag_events);
-  trilha_view_number(out, "lag_seconds", c->lag_seconds < 0 ? 0 : c->lag_seconds);
-  trilha_view_number(out, "dead_letters", c->dead_letters);
+  trilha_json_put_string(out, "colonia", c->name);
+  trilha_json_put_string(out, "state", c->state);
+  trilha_json_put_number(out, "lag_events", c->lag_events);
+  trilha_json_put_number(out, "lag_seconds", c->lag_seconds < 0 ? 0 : c->lag_seconds);
+  trilha_json_put_number(out, "dead_letters", c->dead_letters);
 }
 
 static void show_colonies(const trilha_cli_overview *o, const colony *colonies, size_t count) {
   static const char *const headings[] = {"COLONY", "STATE", "LAG", "OLDEST", "DEAD LETTERS"};
   if (o->json != NULL) {
-    trilha_view_open_array(o->json, "colonies");
-    for (size_t i = 0; i < count; i++) TRILHA_VIEW_OBJECT(o->json, view_colony, &colonies[i]);
-    trilha_view_close_array(o->json);
+    trilha_json_open_array(o->json, "colonies");
+    for (size_t i = 0; i < count; i++) TRILHA_JSON_PUT_OBJECT(o->json, view_colony, &colonies[i]);
+    trilha_json_close_array(o->json);
     return;
   }
   trilha_cli_table table;
@@ -99,8 +99,8 @@ static void show_end(const trilha_cli_overview *o) {
   const char *at = page->count == 0 ? NULL : page->linhas[0].criado_em;
   *o->is_used |= newest.sequence_inicio > 0;
   if (o->json != NULL) {
-    trilha_view_sequence(o->json, "last_sequence", newest.sequence_inicio);
-    trilha_view_string(o->json, "last_event_at", at);
+    trilha_json_put_sequence(o->json, "last_sequence", newest.sequence_inicio);
+    trilha_json_put_string(o->json, "last_event_at", at);
   } else if (at == NULL) {
     trilha_cli_tell(o->cli, "log: empty\n", "log: vazio\n");
   } else {

@@ -85,9 +85,9 @@ static int worst_first(const void *left, const void *right) {
 }
 
 static void view_destination(trilha_buffer *out, const destination *row) {
-  trilha_view_string(out, "source", row->source);
-  trilha_view_string(out, "destination", row->name);
-  for (size_t i = 0; i < GAUGES; i++) trilha_view_number(out, gauge_names[i], row->gauges[i]);
+  trilha_json_put_string(out, "source", row->source);
+  trilha_json_put_string(out, "destination", row->name);
+  for (size_t i = 0; i < GAUGES; i++) trilha_json_put_number(out, gauge_names[i], row->gauges[i]);
 }
 
 static void print_destinations(trilha_cli *cli, const destination *rows, size_t count) {
@@ -117,9 +117,9 @@ void trilha_cli_overview_outboxes(const trilha_cli_overview *o) {
   if (o->json == NULL) {
     print_destinations(o->cli, rows, count);
   } else {
-    trilha_view_open_array(o->json, "destinations");
-    for (size_t i = 0; i < count; i++) TRILHA_VIEW_OBJECT(o->json, view_destination, &rows[i]);
-    trilha_view_close_array(o->json);
+    trilha_json_open_array(o->json, "destinations");
+    for (size_t i = 0; i < count; i++) TRILHA_JSON_PUT_OBJECT(o->json, view_destination, &rows[i]);
+    trilha_json_close_array(o->json);
   }
   trilha_buffer_done(&s.rows);
 }

@@ -72,9 +72,9 @@ static int trilha_cli_run_audit_lint(trilha_cli *cli, const trilha_cli_args *arg
     if (!fits) status = TRILHA_EXIT_REFUSED;
     if (cli->json) {
       TRILHA_BUFFER_SCOPED json = {0};
-      trilha_view_text(&json, "action", action);
-      trilha_view_bool(&json, "valid", fits);
-      trilha_view_string(&json, "text", fits ? NULL : error.text);
+      trilha_json_put_text(&json, "action", action);
+      trilha_json_put_bool(&json, "valid", fits);
+      trilha_json_put_string(&json, "text", fits ? NULL : error.text);
       trilha_cli_put_members(cli, &json);
     } else {
       trilha_cli_put_safe(&cli->out, action);

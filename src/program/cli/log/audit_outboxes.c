@@ -68,10 +68,10 @@ static trilha_status keep(void *user, const trilha_outbox_trail_entry *e) {
       !fits(l->filter->entity, entity) || !fits(l->filter->entity_id, id))
     return TRILHA_OK;
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_string(&json, "source", l->source);
-  trilha_view_text(&json, "created_at", e->at);
-  trilha_view_text(&json, "entity", entity);
-  trilha_view_text(&json, "entity_id", id);
+  trilha_json_put_string(&json, "source", l->source);
+  trilha_json_put_text(&json, "created_at", e->at);
+  trilha_json_put_text(&json, "entity", entity);
+  trilha_json_put_text(&json, "entity_id", id);
   trilha_view_trail_entry(&json, e);
   const trilha_text cells[COLUMNS] = {e->at, e->action, e->user, trilha_text_of(l->source), id, e->reason};
   for (size_t i = 0; i < COLUMNS; i++)

@@ -28,10 +28,10 @@ static void print_result(trilha_cli *cli, const char *destination, const trilha_
     return;
   }
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_string(&json, "destination", destination);
-  trilha_view_number(&json, "bytes", result->bytes);
-  trilha_view_string(&json, "verified_by", result->verified_by);
-  trilha_view_optional(&json, "last_sequence_number", result->last_sequence_number, 0);
+  trilha_json_put_string(&json, "destination", destination);
+  trilha_json_put_number(&json, "bytes", result->bytes);
+  trilha_json_put_string(&json, "verified_by", result->verified_by);
+  trilha_json_put_optional(&json, "last_sequence_number", result->last_sequence_number, 0);
   trilha_cli_put_members(cli, &json);
 }
 

@@ -25,8 +25,8 @@ void trilha_cli_report_migration(void *user, const char *name, const char *what)
   const bool known = i < TRILHA_CLI_MIGRATION_OUTCOMES;
   if (cli->json) {
     TRILHA_BUFFER_SCOPED json = {0};
-    trilha_view_string(&json, "migration", name);
-    trilha_view_string(&json, "what", what);
+    trilha_json_put_string(&json, "migration", name);
+    trilha_json_put_string(&json, "what", what);
     trilha_cli_put_members(cli, &json);
   } else if (known && cli->out.terminal && !cli->verbose) {
     report->counts[i]++;

@@ -38,9 +38,9 @@ static int trilha_cli_run_keyring_add(trilha_cli *cli, const trilha_cli_args *ar
   if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
   if (cli->json) {
     TRILHA_BUFFER_SCOPED json = {0};
-    trilha_view_string(&json, "kid", kid);
-    trilha_view_string(&json, "file", path);
-    if (dry) trilha_view_bool(&json, "dry_run", true);
+    trilha_json_put_string(&json, "kid", kid);
+    trilha_json_put_string(&json, "file", path);
+    if (dry) trilha_json_put_bool(&json, "dry_run", true);
     trilha_cli_put_members(cli, &json);
     return TRILHA_EXIT_OK;
   }
@@ -63,8 +63,8 @@ static int trilha_cli_run_keyring_add(trilha_cli *cli, const trilha_cli_args *ar
 static void list_kid(trilha_cli *cli, trilha_text kid, bool newest) {
   if (cli->json) {
     TRILHA_BUFFER_SCOPED json = {0};
-    trilha_view_text(&json, "kid", kid);
-    trilha_view_bool(&json, "newest", newest);
+    trilha_json_put_text(&json, "kid", kid);
+    trilha_json_put_bool(&json, "newest", newest);
     trilha_cli_put_members(cli, &json);
     return;
   }

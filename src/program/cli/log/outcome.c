@@ -11,18 +11,18 @@ static const char *content_name(trilha_content content) {
 }
 
 static void ok_json(trilha_buffer *out, int64_t line, bool dry_run, const trilha_publish_result *result) {
-  if (line > 0) trilha_view_number(out, "line", line);
-  trilha_view_string(out, "status", trilha_status_name(TRILHA_OK));
+  if (line > 0) trilha_json_put_number(out, "line", line);
+  trilha_json_put_string(out, "status", trilha_status_name(TRILHA_OK));
   if (dry_run) {
-    trilha_view_bool(out, "dry_run", true);
+    trilha_json_put_bool(out, "dry_run", true);
   } else {
-    trilha_view_sequence(out, "sequence_number", result->event->sequence_number);
-    trilha_view_string(out, "event_id", result->event->event_id);
-    trilha_view_bool(out, "duplicate", result->duplicate);
-    trilha_view_string(out, "content", content_name(result->content));
+    trilha_json_put_sequence(out, "sequence_number", result->event->sequence_number);
+    trilha_json_put_string(out, "event_id", result->event->event_id);
+    trilha_json_put_bool(out, "duplicate", result->duplicate);
+    trilha_json_put_string(out, "content", content_name(result->content));
   }
   if (!dry_run && line != 0) return;
-  trilha_view_name(out, "event");
+  trilha_json_put_name(out, "event");
   trilha_view_event(out, result->event, NULL);
 }
 
@@ -54,22 +54,22 @@ void trilha_cli_outcome_ok(trilha_cli *cli, int64_t line, const trilha_publish_r
 
 static void failed_json(trilha_buffer *out, int64_t line, const trilha_error *error,
                         const trilha_publish_result *result) {
-  if (line > 0) trilha_view_number(out, "line", line);
-  trilha_view_string(out, "status", trilha_status_name(error->status));
-  trilha_view_string(out, "code", error->code);
-  trilha_view_string(out, "text", error->text);
-  trilha_view_bool(out, "retriable", error->retriable);
-  trilha_view_open_array(out, "errors");
+  if (line > 0) trilha_json_put_number(out, "line", line);
+  trilha_json_put_string(out, "status", trilha_status_name(error->status));
+  trilha_json_put_string(out, "code", error->code);
+  trilha_json_put_string(out, "text", error->text);
+  trilha_json_put_bool(out, "retriable", error->retriable);
+  trilha_json_open_array(out, "errors");
   for (size_t i = 0; result != NULL && i < result->payload_error_count; i++) {
     const trilha_payload_error *e = &result->payload_errors[i];
-    trilha_view_open(out);
-    trilha_view_string(out, "instance_pointer", e->instance_pointer);
-    trilha_view_string(out, "schema_pointer", e->schema_pointer);
-    trilha_view_string(out, "keyword", e->keyword);
-    trilha_view_string(out, "text", e->text);
-    trilha_view_close(out);
+    trilha_json_open(out);
+    trilha_json_put_string(out, "instance_pointer", e->instance_pointer);
+    trilha_json_put_string(out, "schema_pointer", e->schema_pointer);
+    trilha_json_put_string(out, "keyword", e->keyword);
+    trilha_json_put_string(out, "text", e->text);
+    trilha_json_close(out);
   }
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }
 
 /* The reasons under a refusal: where, what, by which rule. */

@@ -30,13 +30,13 @@ static const char *change_name(trilha_registry_change change) {
 static void tell_json(trilha_cli *cli, const char *path, const trilha_type_version *version,
                       const trilha_registry_result *result) {
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_text(&json, "tipo", version->tipo);
-  trilha_view_text(&json, "versao", version->versao);
-  trilha_view_string(&json, "file", path);
-  trilha_view_string(&json, "change", change_name(result->change));
+  trilha_json_put_text(&json, "tipo", version->tipo);
+  trilha_json_put_text(&json, "versao", version->versao);
+  trilha_json_put_string(&json, "file", path);
+  trilha_json_put_string(&json, "change", change_name(result->change));
   if (result->change == TRILHA_REGISTRY_REFUSED) {
-    trilha_view_string(&json, "code", result->error.code);
-    trilha_view_string(&json, "text", result->error.text);
+    trilha_json_put_string(&json, "code", result->error.code);
+    trilha_json_put_string(&json, "text", result->error.text);
   }
   trilha_cli_put_members(cli, &json);
 }
@@ -206,9 +206,9 @@ static int trilha_cli_run_registry_deprecate(trilha_cli *cli, const trilha_cli_a
     status = trilha_cli_fail(cli, &error);
   } else if (cli->json) {
     TRILHA_BUFFER_SCOPED json = {0};
-    trilha_view_text(&json, "tipo", tipo);
-    trilha_view_text(&json, "versao", versao);
-    trilha_view_string(&json, "status", "deprecated");
+    trilha_json_put_text(&json, "tipo", tipo);
+    trilha_json_put_text(&json, "versao", versao);
+    trilha_json_put_string(&json, "status", "deprecated");
     trilha_cli_put_members(cli, &json);
   } else {
     const char *at = versao.data == NULL ? "" : "@", *which = versao.data == NULL ? "" : versao.data;

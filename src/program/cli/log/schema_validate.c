@@ -35,12 +35,12 @@ typedef struct place {
 /* --- telling -------------------------------------------------------------------------------------------- */
 
 static void begin_json(trilha_buffer *out, place at, bool valid) {
-  trilha_view_bool(out, "valid", valid);
-  trilha_view_string(out, "instance", at.path);
-  if (at.line > 0) trilha_view_number(out, "line", at.line);
+  trilha_json_put_bool(out, "valid", valid);
+  trilha_json_put_string(out, "instance", at.path);
+  if (at.line > 0) trilha_json_put_number(out, "line", at.line);
   if (valid) return;
-  trilha_view_string(out, "keywordLocation", "");
-  trilha_view_string(out, "instanceLocation", "");
+  trilha_json_put_string(out, "keywordLocation", "");
+  trilha_json_put_string(out, "instanceLocation", "");
 }
 
 static void begin_people(validation *v, place at, bool valid, const char *word) {
@@ -75,38 +75,38 @@ static void tell_error(validation *v, place at, const trilha_error *error, const
   }
   TRILHA_BUFFER_SCOPED json = {0};
   begin_json(&json, at, false);
-  trilha_view_string(&json, "error", error->text);
-  trilha_view_string(&json, "code", error->code);
+  trilha_json_put_string(&json, "error", error->text);
+  trilha_json_put_string(&json, "code", error->code);
   if (fault != NULL && fault->line > 0) {
-    trilha_view_number(&json, "errorLine", fault->line);
-    trilha_view_number(&json, "errorColumn", fault->column);
+    trilha_json_put_number(&json, "errorLine", fault->line);
+    trilha_json_put_number(&json, "errorColumn", fault->column);
   }
   trilha_cli_put_members(v->cli, &json);
 }
 
 /* One unit of the flat list of 2020-12 core, section 12.4.2. */
 static void put_unit(trilha_buffer *out, const trilha_violation *violation) {
-  trilha_view_bool(out, "valid", false);
-  trilha_view_text(out, "keywordLocation", violation->schema_pointer);
+  trilha_json_put_bool(out, "valid", false);
+  trilha_json_put_text(out, "keywordLocation", violation->schema_pointer);
   bool absolute = violation->schema_location.size > 0 && violation->schema_location.data[0] != '#';
-  if (absolute) trilha_view_text(out, "absoluteKeywordLocation", violation->schema_location);
-  trilha_view_text(out, "instanceLocation", violation->instance_pointer);
-  trilha_view_text(out, "keyword", violation->keyword);
-  trilha_view_text(out, "error", violation->text);
+  if (absolute) trilha_json_put_text(out, "absoluteKeywordLocation", violation->schema_location);
+  trilha_json_put_text(out, "instanceLocation", violation->instance_pointer);
+  trilha_json_put_text(out, "keyword", violation->keyword);
+  trilha_json_put_text(out, "error", violation->text);
 }
 
 /* The same as a unit of the later drafts' "list" format, for tools that know that one. */
 static void put_detail(trilha_buffer *out, const trilha_violation *violation) {
-  trilha_view_bool(out, "valid", false);
-  trilha_view_text(out, "evaluationPath", violation->schema_pointer);
-  trilha_view_text(out, "schemaLocation", violation->schema_location);
-  trilha_view_text(out, "instanceLocation", violation->instance_pointer);
-  trilha_view_name(out, "errors");
-  trilha_view_open(out);
-  trilha_view_item(out, violation->keyword);
+  trilha_json_put_bool(out, "valid", false);
+  trilha_json_put_text(out, "evaluationPath", violation->schema_pointer);
+  trilha_json_put_text(out, "schemaLocation", violation->schema_location);
+  trilha_json_put_text(out, "instanceLocation", violation->instance_pointer);
+  trilha_json_put_name(out, "errors");
+  trilha_json_open(out);
+  trilha_json_put_item(out, violation->keyword);
   trilha_buffer_add_char(out, ':');
-  trilha_view_item(out, violation->text);
-  trilha_view_close(out);
+  trilha_json_put_item(out, violation->text);
+  trilha_json_close(out);
 }
 
 static void put_line_for_people(trilha_cli *cli, const trilha_violation *violation) {
@@ -133,13 +133,13 @@ static void tell_violations(validation *v, place at, const trilha_violations *fo
   if (v->cli->json) {
     TRILHA_BUFFER_SCOPED json = {0};
     begin_json(&json, at, false);
-    trilha_view_number(&json, "errorCount", (int64_t)found->total);
-    trilha_view_open_array(&json, "errors");
-    for (size_t i = 0; i < found->count; i++) TRILHA_VIEW_OBJECT(&json, put_unit, &found->items[i]);
-    trilha_view_close_array(&json);
-    trilha_view_open_array(&json, "details");
-    for (size_t i = 0; i < found->count; i++) TRILHA_VIEW_OBJECT(&json, put_detail, &found->items[i]);
-    trilha_view_close_array(&json);
+    trilha_json_put_number(&json, "errorCount", (int64_t)found->total);
+    trilha_json_open_array(&json, "errors");
+    for (size_t i = 0; i < found->count; i++) TRILHA_JSON_PUT_OBJECT(&json, put_unit, &found->items[i]);
+    trilha_json_close_array(&json);
+    trilha_json_open_array(&json, "details");
+    for (size_t i = 0; i < found->count; i++) TRILHA_JSON_PUT_OBJECT(&json, put_detail, &found->items[i]);
+    trilha_json_close_array(&json);
     trilha_cli_put_members(v->cli, &json);
     return;
   }

@@ -112,9 +112,9 @@ static void print_file(trilha_cli *cli, const char *migration, trilha_text path)
     return;
   }
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_string(&json, "migration", migration);
-  trilha_view_string(&json, "what", cli->dry_run ? "pending" : "written");
-  trilha_view_text(&json, "file", path);
+  trilha_json_put_string(&json, "migration", migration);
+  trilha_json_put_string(&json, "what", cli->dry_run ? "pending" : "written");
+  trilha_json_put_text(&json, "file", path);
   trilha_cli_put_members(cli, &json);
 }
 

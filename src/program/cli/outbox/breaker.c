@@ -61,7 +61,7 @@ typedef struct breaker_rows {
 static trilha_status keep_tenant(void *user, const trilha_outbox_tenant_state *t) {
   trilha_buffer *kept = user;
   TRILHA_BUFFER_SCOPED json = {0};
-  TRILHA_VIEW_OBJECT(&json, trilha_view_tenant_state, t);
+  TRILHA_JSON_PUT_OBJECT(&json, trilha_view_tenant_state, t);
   trilha_buffer_add_format(kept, "%.*s%c%s%c", (int)t->destination.size, t->destination.data, '\0',
                            trilha_buffer_text(&json).data, '\0');
   return json.failed != TRILHA_OK ? json.failed : kept->failed;
@@ -69,13 +69,13 @@ static trilha_status keep_tenant(void *user, const trilha_outbox_tenant_state *t
 
 static void view_with_tenants(trilha_buffer *out, const trilha_outbox_breaker *b, const trilha_buffer *tenants) {
   trilha_view_breaker(out, b);
-  trilha_view_open_array(out, "tenants");
+  trilha_json_open_array(out, "tenants");
   for (size_t at = 0; at < tenants->size;) {
     const char *destination = tenants->data + at, *json = destination + strlen(destination) + 1;
-    if (trilha_text_is(b->destination, destination)) trilha_view_json_item(out, trilha_text_of(json));
+    if (trilha_text_is(b->destination, destination)) trilha_json_put_raw_item(out, trilha_text_of(json));
     at += strlen(destination) + strlen(json) + 2;
   }
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }
 
 static trilha_status put_tenant(void *user, const trilha_outbox_tenant_state *t) {

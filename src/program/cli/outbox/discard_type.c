@@ -189,11 +189,11 @@ static trilha_status discard_waiting(sweep *s, trilha_error *error) {
 /* --- the command -------------------------------------------------------------------------------------------------- */
 
 static void result_members(trilha_buffer *out, const sweep *s, bool dry_run) {
-  trilha_view_bool(out, "dry_run", dry_run);
-  trilha_view_number(out, "discarded", s->discarded);
-  trilha_view_number(out, "cancelled", s->cancelled);
-  trilha_view_number(out, "waiting", s->left.waiting);
-  trilha_view_number(out, "delayed", s->left.delayed);
+  trilha_json_put_bool(out, "dry_run", dry_run);
+  trilha_json_put_number(out, "discarded", s->discarded);
+  trilha_json_put_number(out, "cancelled", s->cancelled);
+  trilha_json_put_number(out, "waiting", s->left.waiting);
+  trilha_json_put_number(out, "delayed", s->left.delayed);
 }
 
 static void print_result(trilha_cli *cli, const sweep *s, bool dry_run) {

@@ -48,9 +48,9 @@ static trilha_status add_message(void *user, const trilha_outbox_entry *e) {
                {"payload_sha256", e->payload_sha256},
                {"status", e->status}};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
-    if (texts[i].text.data != NULL) trilha_view_text(&a->question, texts[i].name, texts[i].text);
-  trilha_view_sequence(&a->question, "aggregate_sequence", e->aggregate_sequence);
-  trilha_view_number(&a->question, "revision", e->revision);
+    if (texts[i].text.data != NULL) trilha_json_put_text(&a->question, texts[i].name, texts[i].text);
+  trilha_json_put_sequence(&a->question, "aggregate_sequence", e->aggregate_sequence);
+  trilha_json_put_number(&a->question, "revision", e->revision);
   a->revision = e->revision;
   a->goes_there = true;
   return TRILHA_OK;
@@ -60,7 +60,7 @@ static trilha_status add_message(void *user, const trilha_outbox_entry *e) {
 static trilha_status add_operation(void *user, const trilha_outbox_receipt *receipt) {
   asking *a = user;
   if (!trilha_text_equal(receipt->destination, a->destination) || receipt->operation_id.data == NULL) return TRILHA_OK;
-  trilha_view_item(&a->question, receipt->operation_id);
+  trilha_json_put_item(&a->question, receipt->operation_id);
   return TRILHA_OK;
 }
 
@@ -68,12 +68,12 @@ static trilha_status write_question(asking *a, trilha_text id, trilha_error *err
   trilha_buffer_clear(&a->question);
   a->goes_there = false;
   trilha_buffer_add_char(&a->question, '{');
-  trilha_view_text(&a->question, "message_id", id);
+  trilha_json_put_text(&a->question, "message_id", id);
   trilha_status status = trilha_outbox_message(a->outbox, id, add_message, a, error);
   if (status == TRILHA_OK && !a->goes_there)
     status = trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND", "%s does not go to %s", id.data,
                               a->destination.data);
-  trilha_view_open_array(&a->question, "operation_ids");
+  trilha_json_open_array(&a->question, "operation_ids");
   if (status == TRILHA_OK) status = trilha_outbox_receipts(a->outbox, id, add_operation, a, error);
   trilha_buffer_add_string(&a->question, "]}\n");
   return status == TRILHA_OK ? trilha_buffer_check(&a->question, error) : status;

@@ -112,10 +112,10 @@ static bool show_progress(void *user, const trilha_imported *so_far) {
 static void tell_import(trilha_cli *cli, const trilha_imported *imported, bool dry_run) {
   if (cli->json) {
     TRILHA_BUFFER_SCOPED json = {0};
-    trilha_view_number(&json, "total", imported->total);
-    trilha_view_number(&json, "imported", imported->rows);
-    trilha_view_bool(&json, "finished", imported->finished);
-    trilha_view_bool(&json, "dry_run", dry_run);
+    trilha_json_put_number(&json, "total", imported->total);
+    trilha_json_put_number(&json, "imported", imported->rows);
+    trilha_json_put_bool(&json, "finished", imported->finished);
+    trilha_json_put_bool(&json, "dry_run", dry_run);
     trilha_cli_put_members(cli, &json);
     return;
   }

@@ -66,11 +66,11 @@ static trilha_status find_waiting_head(trilha_outbox *outbox, sought *s, trilha_
 }
 
 static void dry_run_members(trilha_buffer *out, const trilha_outbox_operation *o, const char *status, bool would) {
-  trilha_view_text(out, "message_id", o->message_id);
-  trilha_view_text(out, "destination", o->destination);
-  trilha_view_string(out, "status", status[0] == '\0' ? NULL : status);
-  trilha_view_bool(out, "dry_run", true);
-  trilha_view_bool(out, "would", would);
+  trilha_json_put_text(out, "message_id", o->message_id);
+  trilha_json_put_text(out, "destination", o->destination);
+  trilha_json_put_string(out, "status", status[0] == '\0' ? NULL : status);
+  trilha_json_put_bool(out, "dry_run", true);
+  trilha_json_put_bool(out, "would", would);
 }
 
 /* Adds the heads whose discard needs a reconciliation to *count, unless the command already has one. */
@@ -179,7 +179,7 @@ static trilha_status put_selected(void *user, const trilha_outbox_lane *lane) {
 
 static void tally_members(trilha_buffer *out, const trilha_outbox_tally *t, bool dry_run) {
   trilha_view_tally(out, t, dry_run);
-  if (t->old != 0) trilha_view_number(out, "old", t->old);
+  if (t->old != 0) trilha_json_put_number(out, "old", t->old);
 }
 
 /* What was done and what not, also when it ends with an error, which follows. */

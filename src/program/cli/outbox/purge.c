@@ -78,12 +78,12 @@ static void put_part(purging *p, const trilha_config_source *source, const char 
     return;
   }
   TRILHA_BUFFER_SCOPED json = {0};
-  if (p->named) trilha_view_text(&json, "source", source->name);
-  trilha_view_string(&json, "what", what);
-  trilha_view_number(&json, "rows", part->rows);
-  trilha_view_text(&json, "oldest", oldest);
-  trilha_view_text(&json, "newest", newest);
-  if (recognised_ms >= 0) trilha_view_number(&json, "recognised_ms", recognised_ms);
+  if (p->named) trilha_json_put_text(&json, "source", source->name);
+  trilha_json_put_string(&json, "what", what);
+  trilha_json_put_number(&json, "rows", part->rows);
+  trilha_json_put_text(&json, "oldest", oldest);
+  trilha_json_put_text(&json, "newest", newest);
+  if (recognised_ms >= 0) trilha_json_put_number(&json, "recognised_ms", recognised_ms);
   trilha_cli_put_members(r->cli, &json);
 }
 

@@ -78,8 +78,8 @@ static trilha_status put_tenant(void *user, const trilha_outbox_gauge *gauge) {
     return TRILHA_OK;
   }
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_text(&json, "tenant_id", gauge->label);
-  trilha_view_number(&json, "lanes", gauge->value);
+  trilha_json_put_text(&json, "tenant_id", gauge->label);
+  trilha_json_put_number(&json, "lanes", gauge->value);
   trilha_cli_put_members(r->cli, &json);
   return TRILHA_OK;
 }

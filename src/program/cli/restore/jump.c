@@ -28,10 +28,10 @@ static void print_rule(trilha_cli *cli, const trilha_cli_part *part, const trilh
   const bool announced = jump->announced_until[0] != '\0';
   if (cli->json) {
     TRILHA_BUFFER_SCOPED json = {0};
-    trilha_view_string(&json, "part", part->log != NULL ? "log" : "outbox");
-    trilha_view_string(&json, "schema", part->schema);
-    trilha_view_optional(&json, "distance", jump->distance, 1);
-    trilha_view_string(&json, "announced_until", announced ? jump->announced_until : NULL);
+    trilha_json_put_string(&json, "part", part->log != NULL ? "log" : "outbox");
+    trilha_json_put_string(&json, "schema", part->schema);
+    trilha_json_put_optional(&json, "distance", jump->distance, 1);
+    trilha_json_put_string(&json, "announced_until", announced ? jump->announced_until : NULL);
     trilha_cli_put_members(cli, &json);
     return;
   }

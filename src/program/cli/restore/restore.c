@@ -56,7 +56,7 @@ static trilha_status print_destination(void *user, const trilha_restore_destinat
 }
 
 static trilha_status add_destination(void *user, const trilha_restore_destination *d) {
-  TRILHA_VIEW_OBJECT((trilha_buffer *)user, trilha_view_restore_destination, d);
+  TRILHA_JSON_PUT_OBJECT((trilha_buffer *)user, trilha_view_restore_destination, d);
   return TRILHA_OK;
 }
 
@@ -69,11 +69,11 @@ static trilha_status list_cursors(trilha_cli *cli, trilha *log, trilha_buffer *j
     const trilha_consumer_state *c = &states->items[i];
     if (strncmp(c->state, "cursor-", strlen("cursor-")) != 0) continue;
     if (json != NULL) {
-      trilha_view_open(json);
-      trilha_view_string(json, "colonia", c->colonia);
-      trilha_view_string(json, "tipo", c->tipo);
-      trilha_view_string(json, "state", c->state);
-      trilha_view_close(json);
+      trilha_json_open(json);
+      trilha_json_put_string(json, "colonia", c->colonia);
+      trilha_json_put_string(json, "tipo", c->tipo);
+      trilha_json_put_string(json, "state", c->state);
+      trilha_json_close(json);
       continue;
     }
     const char *const words[] = {"  ", c->colonia, " ", c->tipo, ": ", c->state};
@@ -89,17 +89,17 @@ static trilha_status print_json(trilha_cli *cli, const trilha_cli_part *part, co
                                 trilha_error *error) {
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
-  trilha_view_open(&json);
-  trilha_view_string(&json, "part", part->outbox == NULL ? "log" : "outbox");
-  trilha_view_string(&json, "schema", part->schema);
+  trilha_json_open(&json);
+  trilha_json_put_string(&json, "part", part->outbox == NULL ? "log" : "outbox");
+  trilha_json_put_string(&json, "schema", part->schema);
   trilha_view_restore_state(&json, state);
-  trilha_view_open_array(&json, part->outbox == NULL ? "invalid_cursors" : "destinations");
+  trilha_json_open_array(&json, part->outbox == NULL ? "invalid_cursors" : "destinations");
   trilha_status status = part->outbox == NULL
                              ? list_cursors(cli, part->log, &json, error)
                              : trilha_restore_destinations(part->restore, add_destination, &json, error);
-  trilha_view_close_array(&json);
+  trilha_json_close_array(&json);
   if (part->log != NULL) trilha_cli_archive_report_newer(cli, part->log, false, &json);
-  trilha_view_close(&json);
+  trilha_json_close(&json);
   if (status == TRILHA_OK) trilha_cli_put_record(cli, &json);
   return status;
 }

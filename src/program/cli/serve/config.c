@@ -38,15 +38,15 @@ static void put_warning(void *user, const trilha_diagnostic *diagnostic) {
 
 static void put_connections_json(trilha_cli *cli, const trilha_connection_budget *budget) {
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_number(&json, "connections", budget->total);
-  trilha_view_open_array(&json, "pools");
+  trilha_json_put_number(&json, "connections", budget->total);
+  trilha_json_open_array(&json, "pools");
   for (size_t i = 0; i < budget->count; i++) {
-    trilha_view_open(&json);
-    trilha_view_string(&json, "setting", budget->pools[i].setting);
-    trilha_view_number(&json, "connections", budget->pools[i].connections);
-    trilha_view_close(&json);
+    trilha_json_open(&json);
+    trilha_json_put_string(&json, "setting", budget->pools[i].setting);
+    trilha_json_put_number(&json, "connections", budget->pools[i].connections);
+    trilha_json_close(&json);
   }
-  trilha_view_close_array(&json);
+  trilha_json_close_array(&json);
   trilha_cli_put_members(cli, &json);
 }
 
@@ -91,10 +91,10 @@ static const char *origin_name(trilha_setting_origin origin) {
 
 static void show_json(trilha_cli *cli, trilha_setting s, trilha_text value, const char *origin) {
   TRILHA_BUFFER_SCOPED json = {0};
-  trilha_view_string(&json, "setting", trilha_setting_name(s));
-  trilha_view_text(&json, "value", value);
-  trilha_view_string(&json, "origin", origin);
-  trilha_view_string(&json, "variable", trilha_setting_variable(s));
+  trilha_json_put_string(&json, "setting", trilha_setting_name(s));
+  trilha_json_put_text(&json, "value", value);
+  trilha_json_put_string(&json, "origin", origin);
+  trilha_json_put_string(&json, "variable", trilha_setting_variable(s));
   trilha_cli_put_members(cli, &json);
 }
 

@@ -24,11 +24,11 @@ static void add_source(void *user, const trilha_doctor_outbox *outbox) {
   char name[NAME_SIZE] = "";
   for (size_t i = 0; i + 1 < sizeof name && outbox->name[i] != '\0'; i++)
     name[i] = (char)(outbox->name[i] == '_' ? '-' : outbox->name[i]);
-  trilha_view_open(user);
-  trilha_view_string(user, "name", name);
-  trilha_view_string(user, "store", outbox->url);
-  if (outbox->schema != NULL) trilha_view_string(user, "schema", outbox->schema);
-  trilha_view_close(user);
+  trilha_json_open(user);
+  trilha_json_put_string(user, "name", name);
+  trilha_json_put_string(user, "store", outbox->url);
+  if (outbox->schema != NULL) trilha_json_put_string(user, "schema", outbox->schema);
+  trilha_json_close(user);
 }
 
 /* If no source is configured and the store holds outboxes, adds these as sources. */

@@ -8,7 +8,7 @@
 
 static void row_members(trilha_buffer *out, const char *code, unsigned status, const char *rule, const char *because) {
   trilha_view_error_code(out, code, status, rule);
-  trilha_view_string(out, "because", because);
+  trilha_json_put_string(out, "because", because);
 }
 
 static void row(trilha_cli *cli, trilha_cli_table *table, const char *code, unsigned status, const char *rule,

@@ -20,9 +20,9 @@
 
 static void add_field(trilha_buffer *line, const trilha_field *field) {
   if (field->is_number)
-    trilha_view_json(line, field->name, field->text);
+    trilha_json_put_raw(line, field->name, field->text);
   else
-    trilha_view_text(line, field->name, field->text.data == NULL ? TRILHA_TEXT("") : field->text);
+    trilha_json_put_text(line, field->name, field->text.data == NULL ? TRILHA_TEXT("") : field->text);
 }
 
 enum { LINE_BYTES_MAX = 4096 }; /* Linux's PIPE_BUF; that of macOS would drop ordinary lines */
@@ -45,18 +45,18 @@ static void write_line(json_log *log, const trilha_buffer *line) {
 static void begin_line(trilha_buffer *line, const char *level, const char *name, const char *message) {
   char now[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(trilha_clock_wall_us(), now);
-  trilha_view_open(line);
-  trilha_view_string(line, "time", now);
-  trilha_view_string(line, "level", level);
-  trilha_view_string(line, "name", name);
-  trilha_view_string(line, "message", message);
+  trilha_json_open(line);
+  trilha_json_put_string(line, "time", now);
+  trilha_json_put_string(line, "level", level);
+  trilha_json_put_string(line, "name", name);
+  trilha_json_put_string(line, "message", message);
 }
 
 static void tell_lost(json_log *log) {
   TRILHA_BUFFER_SCOPED line;
   trilha_buffer_init(&line, 0);
   begin_line(&line, "warning", "serve.log_lost", "earlier log lines were dropped because the log queue was full");
-  trilha_view_number(&line, "lines", log->lost);
+  trilha_json_put_number(&line, "lines", log->lost);
   trilha_buffer_add_string(&line, "}\n");
   int64_t lost = log->lost;
   log->lost = 0;

@@ -147,10 +147,10 @@ static bool write_report(trilha_reporter *r, bool to_store, trilha_buffer *out) 
       .reload_at = reload.count == 0 ? NULL : reload.at,
       .reload_code = refused ? reload.refusal.code : NULL,
       .reload_cause = refused ? reload.refusal.text : NULL};
-  trilha_view_open(out);
+  trilha_json_open(out);
   trilha_instance_view(out, &state, TRILHA_CAUSES_ALL);
   const bool all_work = trilha_supervisor_write_parts(r->supervisor, TRILHA_CAUSES_ALL, out);
-  trilha_view_close(out);
+  trilha_json_close(out);
   return !all_work || refused || reload.file_changed;
 }
 

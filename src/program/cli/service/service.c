@@ -47,13 +47,13 @@ static void write_status(void *user, trilha_buffer *out) {
   const long long lost_last = atomic_load(&service->lost_last), lost_first = atomic_load(&service->lost_first);
   (void)trilha_supervisor_write_parts(service->supervisor, TRILHA_CAUSES_NONE, out);
   if (lost_last != 0) {
-    trilha_view_name(out, "lost_events");
-    trilha_view_open(out);
-    trilha_view_sequence(out, "first_sequence", lost_first);
-    trilha_view_sequence(out, "last_sequence", lost_last);
-    trilha_view_close(out);
+    trilha_json_put_name(out, "lost_events");
+    trilha_json_open(out);
+    trilha_json_put_sequence(out, "first_sequence", lost_first);
+    trilha_json_put_sequence(out, "last_sequence", lost_last);
+    trilha_json_close(out);
   }
-  trilha_view_bool(out, "reload_refused", trilha_reporter_reload_refused(service->reporter));
+  trilha_json_put_bool(out, "reload_refused", trilha_reporter_reload_refused(service->reporter));
 }
 
 static void write_instance(void *user, trilha_buffer *out) {

@@ -452,17 +452,17 @@ static bool write_part(const runner *r, trilha_causes causes, trilha_buffer *out
       .failing = !is_stopping(r) && r->last_failed &&
                  (r->state == FAILED || is_before_first_step || age_ms < r->failed_after_ms + RECOVERED_MS),
       .settling = !is_stopping(r) && (r->state == STARTING || r->state == RUNNING) && age_ms < SETTLED_MS};
-  TRILHA_VIEW_OBJECT(out, trilha_instance_part_view, &part, causes);
+  TRILHA_JSON_PUT_OBJECT(out, trilha_instance_part_view, &part, causes);
   return !part.failing && !trilha_instance_part_ended(&part);
 }
 
 bool trilha_supervisor_write_parts(trilha_supervisor *s, trilha_causes causes, trilha_buffer *out) {
   bool all_work = true;
-  trilha_view_open_array(out, "parts");
+  trilha_json_open_array(out, "parts");
   pthread_mutex_lock(&s->mutex);
   for (const runner *r = s->runners; r != NULL; r = r->next)
     if (!is_stopping(r) || !r->finished) all_work &= write_part(r, causes, out);
   pthread_mutex_unlock(&s->mutex);
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
   return all_work;
 }

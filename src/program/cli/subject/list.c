@@ -220,16 +220,16 @@ void trilha_cli_subject_list_print(const trilha_cli_subject_list *list) {
 }
 
 void trilha_cli_subject_list_view(trilha_buffer *out, const trilha_cli_subject_list *list) {
-  trilha_view_open_array(out, "lines");
+  trilha_json_open_array(out, "lines");
   for (size_t i = 0; i < list->count; i++) {
     const line *l = line_at(list, i);
-    trilha_view_open(out);
-    trilha_view_number(out, "line", (int64_t)l->number);
-    trilha_view_string(out, "state", state_of(l));
-    trilha_view_string(out, "titular_id", l->subject_id[0] == '\0' ? NULL : l->subject_id);
-    trilha_view_close(out);
+    trilha_json_open(out);
+    trilha_json_put_number(out, "line", (int64_t)l->number);
+    trilha_json_put_string(out, "state", state_of(l));
+    trilha_json_put_string(out, "titular_id", l->subject_id[0] == '\0' ? NULL : l->subject_id);
+    trilha_json_close(out);
   }
-  trilha_view_close_array(out);
+  trilha_json_close_array(out);
 }
 
 void trilha_cli_subject_list_done(trilha_cli_subject_list *list) {

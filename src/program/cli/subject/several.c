@@ -27,7 +27,7 @@ static trilha_status check_list(trilha_cli_subject_list *list, trilha_subject_re
 static void view_result(trilha_buffer *out, const trilha_erasure *erasure, bool dry_run, bool complete,
                         const trilha_cli_subject_list *list) {
   trilha_view_erasures(out, erasure, dry_run);
-  trilha_view_bool(out, "complete", complete && !list->incomplete);
+  trilha_json_put_bool(out, "complete", complete && !list->incomplete);
   if (list->count != 0) trilha_cli_subject_list_view(out, list);
 }
 
