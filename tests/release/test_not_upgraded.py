@@ -69,6 +69,12 @@ def test_a_single_run_refuses_the_outbox_of_every_earlier_release() -> None:
             assert contents(site) == before, release
 
 
+def test_a_list_that_needs_a_missing_routine_or_column_names_the_command() -> None:
+    with outdated("0.6.0") as site:
+        done = site.run("outbox", "lanes", *OUTBOX, status=None, role="operator")
+        assert done.returncode > 0 and FIX in done.stderr and not done.stdout, done
+
+
 def test_a_worker_waits_without_writing_and_starts_by_itself_after_the_migration() -> None:
     with outdated() as site:
         scenario.enqueue(site, ("early", "early"))
