@@ -15,7 +15,7 @@
 typedef struct trilha_cli_part {
   const char *name;   /* "log", "outbox" or "outbox SCHEMA" */
   const char *schema; /* may be NULL */
-  trilha *log;        /* one of these two is set; neither for a log that is not upgraded yet */
+  trilha *log;        /* one of these two is set */
   trilha_outbox *outbox;
   trilha_restore *restore;
   bool others_left_out; /* the database has parts that the command does not cover */
