@@ -86,6 +86,17 @@ def test_a_configuration_in_another_encoding_is_refused_also_if_it_is_not_named(
         assert stored(store) == []
 
 
+def test_a_configuration_in_another_encoding_is_refused_by_commands_that_can_do_without_one():
+    own_store, retry = ("--store", "sqlite:trilha.db"), ("outbox", "retry", "--destination", "erp", "--code", "X", "--reason", "r")
+    with Store() as store:
+        ok(store.run("outbox", "install"))
+        store.write("trilha.yaml", "kafka: {brokers: ['127.0.0.1:9']}\n".encode("utf-16"))
+        for named in ((), ("--config", "trilha.yaml")):
+            for command in (("kafka", "topics"), ("kafka", "lag", *own_store), (*retry, *own_store)):
+                assert_encoding_is_refused(store.run(*command, *named))
+        (store.path / "trilha.yaml").unlink()
+
+
 def test_a_long_file_whose_last_line_is_not_utf8_publishes_nothing():
     with Store() as store:
         text = (json.dumps(request("a")) + "\n") * 3000 + json.dumps(request("Maceió"), ensure_ascii=False)

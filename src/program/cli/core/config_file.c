@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/core/input_messages.h"
@@ -239,11 +240,13 @@ static void warn_of_misnamed_file(trilha_cli *cli) {
     if (access(names[i], F_OK) == 0) trilha_cli_say(cli, SAY_CONFIG_MISNAMED, names[i]);
 }
 
-/* A command goes on without a faulty file that it found by itself, but not without one that was only saved wrongly. */
+/* A command may go on without a faulty file, but not without one that was only saved wrongly. A pipe is left unread. */
 static int check_encoding(trilha_cli *cli) {
   TRILHA_BUFFER_SCOPED yaml = {0};
   trilha_error error = {0};
-  if (cli->config_named || (cli->verb->shared & (TRILHA_CLI_STORE | TRILHA_CLI_KEYRING)) == 0) return TRILHA_EXIT_OK;
+  struct stat about;
+  if ((cli->verb->shared & (TRILHA_CLI_STORE | TRILHA_CLI_KEYRING)) == 0) return TRILHA_EXIT_OK;
+  if (stat(cli->config_path, &about) != 0 || !S_ISREG(about.st_mode)) return TRILHA_EXIT_OK;
   const trilha_status status = trilha_cli_read_file(cli->config_path, CONFIG_BYTES_MAX, &yaml, &error);
   return status == TRILHA_INVALID ? trilha_cli_fail(cli, &error) : TRILHA_EXIT_OK;
 }

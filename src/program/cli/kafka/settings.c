@@ -7,17 +7,19 @@
 
 enum { CONFIG_BYTES = 1 << 20 };
 
-/* A fault in a file that says nothing of Kafka must not stop a consumer of the log. */
-static bool mentions_kafka(const trilha_cli *cli) {
+/* A fault in a file that says nothing of Kafka must not stop a consumer of the log. A file in another encoding
+ * cannot be searched, so it counts, and loading it says how to save it. */
+static bool may_mention_kafka(const trilha_cli *cli) {
   TRILHA_BUFFER_SCOPED yaml = {0};
-  return cli->config_path != NULL && trilha_cli_read_file(cli->config_path, CONFIG_BYTES, &yaml, NULL) == TRILHA_OK &&
-         strstr(trilha_buffer_text(&yaml).data, "kafka") != NULL;
+  if (cli->config_path == NULL) return false;
+  const trilha_status status = trilha_cli_read_file(cli->config_path, CONFIG_BYTES, &yaml, NULL);
+  return status == TRILHA_OK ? strstr(trilha_buffer_text(&yaml).data, "kafka") != NULL : status == TRILHA_INVALID;
 }
 
 int trilha_cli_kafka_config(trilha_cli *cli, bool required, trilha_config **ret_config) {
   TRILHA_BUFFER_SCOPED settings = {0};
   trilha_error error = {0};
-  const int code = mentions_kafka(cli) ? trilha_cli_load_section(cli, "kafka", ret_config) : TRILHA_EXIT_OK;
+  const int code = may_mention_kafka(cli) ? trilha_cli_load_section(cli, "kafka", ret_config) : TRILHA_EXIT_OK;
   if (code != TRILHA_EXIT_OK) return code;
   if (trilha_config_kafka(*ret_config, &settings, &error) == TRILHA_OK && required && settings.size == 0)
     trilha_error_set(&error, TRILHA_USAGE, "KAFKA_NOT_CONFIGURED",
