@@ -1,6 +1,6 @@
-# view: the CLI and the HTTP API show the same records, and neither loses what release 0.1.0 showed.
-"""released.json holds the output of 0.1.0 for the scenario below. To cover one more released record, add it to the scenario and run
-this file on a 0.1.0 program: TRILHA_RECORD_RELEASE=1 tools/test-python tests/api/view/test_records.py PROGRAM"""
+# view: the CLI and the HTTP API show the same records, and neither loses what release 0.7.0 showed.
+"""released.json holds the output of 0.7.0 for the scenario below. To cover one more released record, add it to the scenario and run
+this file on a 0.7.0 program: TRILHA_RECORD_RELEASE=1 tools/test-python tests/api/view/test_records.py PROGRAM"""
 import functools
 import json
 import os
@@ -18,7 +18,7 @@ BASE = "/api/v1/outbox/billing"
 SECRET = "only-in-the-payload"
 FUTURE = "2999-01-01T00:00:00Z"
 AT_US = 1767225600000000
-VARYING = ("lag_seconds", "text", "because")  # a duration and two explanations: only their type is recorded
+VARYING = ("lag_seconds", "text", "because", "place")  # a duration, two explanations and a cursor: only their type is recorded
 
 
 class Scenario:
