@@ -144,7 +144,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Delayed messages of {{ $labels.source }} are overdue
-          description: trilha outbox delayed --overdue lists them; only workers of 0.3.0 or later promote them.
+          description: trilha outbox delayed --overdue lists them; check that a worker runs and that no restore is in progress.
       - alert: TrilhaOutboxDestinationDown
         # A probe takes its lane out of the held ones for as long as it lasts.
         expr: max without (instance, pod, node, pod_template_hash, otel_scope_version) (max_over_time(trilha_outbox_lanes_held[2m]) > 0 and trilha_outbox_breaker_open == 1)

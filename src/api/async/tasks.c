@@ -105,5 +105,3 @@ void trilha_async_visit(trilha_async *async, const trilha_async_work *work,
     if (task->run == work->run && !task->ended) visit(user, task->id, task->subject);
   pthread_mutex_unlock(&async->mutex);
 }
-
-/* --- relays ------------------------------------------------------------------------------------------------------ */

@@ -3,7 +3,6 @@
 
 #include "outbox/outbox.h"
 
-/* Also checks the result's size, so that nothing is refused after the message is written. */
 static trilha_status check_enqueue(const void *connection, const char *schema, bool schema_needed,
                                    const trilha_message *message, const trilha_delay *delay,
                                    trilha_delayed *ret_delayed, trilha_due *ret_due, trilha_error *err) {

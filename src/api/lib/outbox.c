@@ -31,7 +31,7 @@ static const struct {
     {"postgres", trilha_postgres_outbox_open, trilha_postgres_reaction_open, SCAN_MS_POSTGRES, REACTIONS_POSTGRES},
 };
 
-/* By a connection string or, unless `needs_url`, by the bare name of a kind; -1: none. */
+/* The adapter for a connection string; -1: none. */
 static int find_adapter(const char *url) {
   if (url == NULL) return -1;
   const trilha_text scheme = trilha_text_of(trilha_store_url_kind_name(trilha_text_of(url)));

@@ -27,7 +27,7 @@ enum { TRILHA_JSON_PAD_FRONT = 16, TRILHA_JSON_PAD_BACK = 32 };
  * limit to it, so that their stacks can be plain arrays. */
 enum { TRILHA_JSON_STACK_MAX = TRILHA_JSON_DEPTH_MAX };
 
-/* --- one run of the reader------------------------------------------------------------------------------- */
+/* --- one run of the reader ------------------------------------------------------------------------------ */
 
 /* What the state machine is given, what it found, and the first fault. `values` moves when it grows. */
 typedef struct trilha_json_run {

@@ -15,8 +15,8 @@
                           "nada a arquivar: nenhum evento além do mais novo foi gravado antes de %s; vale a hora da gravação, não o `timestamp`\n"
 #define SAY_BLOCKED       "nothing was archived\n", "nada foi arquivado\n"
 #define SAY_WARNING       "warning: %.*s", "aviso: %.*s"
-#define SAY_WOULD_ARCHIVE "events to archive: %lld. Add --yes to move them; programs of version 0.1.0 cannot read an archive.\n", \
-                          "eventos a arquivar: %lld. Acrescente --yes para movê-los; programas da versão 0.1.0 não leem eventos arquivados.\n"
+#define SAY_WOULD_ARCHIVE "events to archive: %lld. Add --yes to move them.\n", \
+                          "eventos a arquivar: %lld. Acrescente --yes para movê-los.\n"
 #define SAY_ARCHIVED      "events archived: %lld, in %s\n", "eventos arquivados: %lld, em %s\n"
 #define SAY_WOULD_RESTORE "events to restore: %lld. Add --yes to move them back.\n", "eventos a restaurar: %lld. Acrescente --yes para trazê-los de volta.\n"
 #define SAY_RESTORED      "events restored: %lld; their files were not deleted\n", "eventos restaurados: %lld; seus arquivos não foram apagados\n"
@@ -37,8 +37,8 @@
 #define SAY_RENUMBERED    "the log had gone on, so events were appended with new sequence numbers; their ids are unchanged\n", \
                           "o log havia prosseguido, então eventos foram acrescentados com novos números de sequência; seus ids não mudaram\n"
 #define SAY_IDS_AGE       "--ids must be a duration such as 90d", "--ids deve ser uma duração, como 90d"
-#define SAY_WOULD_EXPIRE  "archived ids to expire: %lld. Add --yes to leave them to their files; programs of version 0.2.0 cannot read the log then.\n", \
-                          "ids arquivados a expirar: %lld. Acrescente --yes para deixá-los só nos arquivos; programas da versão 0.2.0 deixam de ler o log.\n"
+#define SAY_WOULD_EXPIRE  "archived ids to expire: %lld. Add --yes to leave them to their files.\n", \
+                          "ids arquivados a expirar: %lld. Acrescente --yes para deixá-los só nos arquivos.\n"
 #define SAY_EXPIRED       "archived ids expired: %lld\n", "ids arquivados expirados: %lld\n"
 #define SAY_WHICH_MONTHS  "give either --month or --all", "indique --month ou --all"
 /* clang-format on */
