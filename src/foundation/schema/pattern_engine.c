@@ -9,6 +9,7 @@
 
 struct trilha_engine {
   pcre2_code *code;
+  uint32_t subject_max; /* bytes */
 };
 
 struct trilha_pattern_scratch {
@@ -76,6 +77,29 @@ static reference_fate reference_fate_of(const trilha_items *items, size_t refere
   return REFERENCE_KEPT;
 }
 
+/* --- the longest subject ---------------------------------------------------------------------------- */
+
+/* Whether the pattern is ^ and a row of classes, none of which repeats a character that the next one could take. Giving
+ * a character back then fails at once, so a match takes linear time. */
+static bool is_linear(const trilha_items *items) {
+  const trilha_item *list = items->list;
+  const size_t end = items->count - 1 - (list[items->count - 2].kind == TRILHA_ITEM_END);
+  if (list[1].kind != TRILHA_ITEM_START) return false;
+  for (size_t i = 2; i < end; i++)
+    if (list[i].kind != TRILHA_ITEM_SET || !list[i].members->known) return false;
+  for (size_t i = 2; i < end; i++)
+    for (size_t next = i + 1; list[i].min < list[i].max && next < end; next++) {
+      if (trilha_sets_overlap(&list[i].members->all, &list[next].members->all)) return false;
+      if (list[next].min > 0) break;
+    }
+  return true;
+}
+
+/* PCRE2 counts a scan of the subject as one step, so its limit on steps still allows quadratic time. */
+static uint32_t subject_max_of(const trilha_items *items) {
+  return is_linear(items) ? TRILHA_PATTERN_LINEAR_SUBJECT_MAX : TRILHA_PATTERN_ENGINE_SUBJECT_MAX;
+}
+
 /* --- rewriting ------------------------------------------------------------------------------------ */
 
 static void write_ranges(const trilha_set *set, trilha_buffer *out) {
@@ -118,8 +142,8 @@ static trilha_status write_quantifier(const trilha_item *item, trilha_buffer *ou
 /* A class that repeats more often than PCRE2 can count, in two steps: whole blocks, and then the rest. Each length has
  * one way to match, so a mismatch backtracks no more than a plain repetition does. A bound that no subject of the
  * engine can reach is lowered first. */
-static void write_long_repeat(const trilha_item *item, trilha_buffer *out) {
-  const uint32_t block = TRILHA_PATTERN_ENGINE_REPEAT_MAX, unreachable = TRILHA_PATTERN_ENGINE_SUBJECT_MAX + 1;
+static void write_long_repeat(const trilha_item *item, uint32_t subject_max, trilha_buffer *out) {
+  const uint32_t block = TRILHA_PATTERN_ENGINE_REPEAT_MAX, unreachable = subject_max + 1;
   const uint32_t min = item->min < unreachable ? item->min : unreachable;
   TRILHA_BUFFER_SCOPED class = {0};
   write_class(item->members, &class);
@@ -159,7 +183,7 @@ static trilha_status write_item(const trilha_items *items, size_t index, trilha_
   switch (item->kind) {
     case TRILHA_ITEM_SET:
       if (repeats_too_often(item) && !items->has_reference) { /* a capture could depend on a lazy repetition's order */
-        write_long_repeat(item, out);
+        write_long_repeat(item, subject_max_of(items), out);
         return TRILHA_OK;
       }
       write_class(item->members, out);
@@ -238,6 +262,7 @@ trilha_status trilha_engine_compile(const trilha_items *items, size_t *work, tri
   if (status != TRILHA_OK) return status;
   trilha_engine *engine = calloc(1, sizeof *engine);
   if (engine == NULL) return trilha_error_no_memory(err);
+  engine->subject_max = subject_max_of(items);
   int code = 0;
   PCRE2_SIZE at = 0;
   engine->code =
@@ -301,7 +326,7 @@ static bool prepare(trilha_pattern_scratch *scratch) {
 }
 
 trilha_match trilha_engine_match(const trilha_engine *engine, trilha_text subject, trilha_pattern_scratch *scratch) {
-  if (subject.size > TRILHA_PATTERN_ENGINE_SUBJECT_MAX || !prepare(scratch)) return TRILHA_MATCH_UNDECIDED;
+  if (subject.size > engine->subject_max || !prepare(scratch)) return TRILHA_MATCH_UNDECIDED;
   (void)pcre2_set_match_limit(
       scratch->context, TRILHA_PATTERN_ENGINE_STEPS + TRILHA_PATTERN_ENGINE_STEPS_A_BYTE * (uint32_t)subject.size);
   PCRE2_SPTR data = (PCRE2_SPTR)(subject.data == NULL ? "" : subject.data);

@@ -25,11 +25,12 @@
 #define TRILHA_PATTERN_PARTS_MAX            16      /* leading look-aheads taken apart */
 #define TRILHA_PATTERN_ENGINE_REPEAT_MAX    65535   /* PCRE2's own bound on {m,n} */
 #define TRILHA_PATTERN_ENGINE_SUBJECT_MAX \
-  ((size_t)128 << 10)                             /* bytes; longer ones are UNDECIDED when PCRE2 would have to look */
-#define TRILHA_PATTERN_ENGINE_STEPS        100000 /* match_limit, and … */
-#define TRILHA_PATTERN_ENGINE_STEPS_A_BYTE 16     /* … so much more for each byte of the subject */
-#define TRILHA_PATTERN_ENGINE_DEPTH_MAX    100000 /* depth_limit */
-#define TRILHA_PATTERN_ENGINE_HEAP_KIB     16384  /* heap_limit */
+  ((size_t)128 << 10) /* bytes; longer ones are UNDECIDED when PCRE2 would have to look */
+#define TRILHA_PATTERN_LINEAR_SUBJECT_MAX  ((size_t)1 << 20) /* the same where it takes linear time: a whole payload */
+#define TRILHA_PATTERN_ENGINE_STEPS        100000            /* match_limit, and … */
+#define TRILHA_PATTERN_ENGINE_STEPS_A_BYTE 16                /* … so much more for each byte of the subject */
+#define TRILHA_PATTERN_ENGINE_DEPTH_MAX    100000            /* depth_limit */
+#define TRILHA_PATTERN_ENGINE_HEAP_KIB     16384             /* heap_limit */
 #define TRILHA_PATTERN_JIT_STACK_START     ((size_t)32 << 10)
 #define TRILHA_PATTERN_JIT_STACK_MAX       ((size_t)1 << 20)
 
@@ -52,7 +53,8 @@ typedef struct trilha_set {
 
 void trilha_set_add(trilha_set *set, uint32_t low, uint32_t high, trilha_arena *arena);
 void trilha_set_finish(trilha_set *set);
-void trilha_set_invert(trilha_set *set, trilha_arena *arena); /* of a finished set; finished again */
+void trilha_set_invert(trilha_set *set, trilha_arena *arena);       /* of a finished set; finished again */
+bool trilha_sets_overlap(const trilha_set *a, const trilha_set *b); /* of finished sets */
 
 /* The class escapes d, D, w, W, s, S and '.' of ECMA-262. */
 void trilha_set_add_escape(trilha_set *set, char escape, trilha_arena *arena);

@@ -106,3 +106,15 @@ void trilha_set_add_escape(trilha_set *set, char escape, trilha_arena *arena) {
       break;
   }
 }
+
+bool trilha_sets_overlap(const trilha_set *a, const trilha_set *b) {
+  for (size_t i = 0, k = 0; i < a->count && k < b->count;) {
+    if (a->ranges[i].high < b->ranges[k].low)
+      i++;
+    else if (b->ranges[k].high < a->ranges[i].low)
+      k++;
+    else
+      return true;
+  }
+  return false;
+}

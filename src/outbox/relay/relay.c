@@ -96,8 +96,7 @@ static trilha_status check_windows(const trilha_relay_options *o, bool counts_at
   return TRILHA_OK;
 }
 
-/* Without a limit of attempts, repeats come for a day. Earlier releases accept a shorter retention, so it only warns.
- */
+/* Without a limit of attempts, repeats come for a day. */
 static void warn_of_short_retention(const trilha_relay_options *o) {
   const int64_t needed_ms = TRILHA_POLICY_RETRY_MS + o->restore_window_ms;
   if (o->inbox_retention_ms <= 0 || o->inbox_retention_ms >= needed_ms) return;

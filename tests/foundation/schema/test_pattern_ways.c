@@ -176,6 +176,29 @@ static void what_citizens_write_at_length_is_decided_at_once(void **state) {
   trilha_pattern_scratch_free(l.scratch);
 }
 
+static void a_long_subject_is_undecided_only_if_its_match_may_take_quadratic_time(void **state) {
+  (void)state;
+  static const struct {
+    const char *pattern;
+    trilha_match expected;
+  } rows[] = {
+      {"^.{1,5000}", TRILHA_MATCH_YES},
+      {"^[a-z]{1,500000}-?[0-9]*$", TRILHA_MATCH_YES},
+      {"^[a-z]{1,500000}-?[a-c]*!$", TRILHA_MATCH_UNDECIDED},
+      {"[a-z]{1,500000}!$", TRILHA_MATCH_UNDECIDED},
+  };
+  trilha_pattern_scratch *scratch = must_have_scratch();
+  TRILHA_BUFFER_SCOPED text = {0};
+  for (size_t n = 0; n < 200000; n++) trilha_buffer_add_char(&text, 'a');
+  for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    trilha_pattern *pattern = must_compile(trilha_text_of(rows[i].pattern));
+    if (trilha_pattern_match(pattern, trilha_buffer_text(&text), scratch) != rows[i].expected)
+      fail_msg("%s", rows[i].pattern);
+    trilha_pattern_free(pattern);
+  }
+  trilha_pattern_scratch_free(scratch);
+}
+
 static void long_repeats_are_decided_at_their_bounds(void **state) {
   (void)state;
   static const struct {
@@ -190,6 +213,8 @@ static void long_repeats_are_decided_at_their_bounds(void **state) {
       {"^[a-z]{2,65536}-[0-9]{1,2000000000}$", "a", "-1", 2, 65536},
       {"^[a-z]{1,131000}-$", "a", "-", 1, 131000},
       {"^[a-z]{70000,70001}-$", "a", "-", 70000, 70001},
+      {"^[A-Za-z0-9+/]{1,1000000}={0,2}$", "a", "==", 1, 1000000},
+      {"^[a-z]{200000,500000}-?[0-9]{1,5000}$", "a", "1", 200000, 500000},
   };
   trilha_pattern_scratch *scratch = must_have_scratch();
   for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -244,6 +269,7 @@ int main(void) {
       cmocka_unit_test(no_public_pattern_needs_the_engine),
       cmocka_unit_test(what_citizens_write_at_length_is_decided_at_once),
       cmocka_unit_test(long_repeats_are_decided_at_their_bounds),
+      cmocka_unit_test(a_long_subject_is_undecided_only_if_its_match_may_take_quadratic_time),
       cmocka_unit_test(thousands_of_hard_patterns_are_compiled_or_refused_in_bounded_time),
   };
   return cmocka_run_group_tests_name("schema pattern ways", tests, NULL, NULL);

@@ -1,5 +1,5 @@
 -- The statements that give a new core.event_log what the present one has. They are read before the rename, and so name the new table.
--- Stage 7 moves a statistics object that only the archiver of release 0.7.0 creates. That archiver fails if it stays on the first partition.
+-- Stage 7 moves a statistics object that only the archiver of release 0.7.0 creates (replaced in: 0.8.0). That archiver fails if it stays on the first partition.
 CREATE OR REPLACE FUNCTION core.partition_parent_statements() RETURNS text[] LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
     WITH log AS (SELECT c.* FROM pg_class c WHERE c.oid = 'core.event_log'::regclass)
     SELECT array_agg(s.statement ORDER BY s.stage) FROM log l, LATERAL (
