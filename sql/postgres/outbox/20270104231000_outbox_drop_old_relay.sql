@@ -1,4 +1,5 @@
 -- Drops the routines that only the workers of 0.6.0 and earlier call. It locks no table.
+-- It follows the generated migration, because until then the heartbeat of 0.7.0 calls the shorter outbox_worker_beat.
 DROP FUNCTION
     {{p}}outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz),
     {{p}}outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[]),
