@@ -3,7 +3,7 @@
 import sys
 
 from release import format_two, scenario
-from release.deployment import RELEASES, Deployment
+from release.deployment import LAST, OUTBOX, RELEASES, Deployment
 from release.format_two import WHY, complaint, complaints
 from support import tap
 
@@ -50,6 +50,26 @@ def test_a_backup_of_each_release_is_upgraded_and_then_restored_with_the_erasure
             site.run("restore", "finish", "--grants", "confirm", *WHY)
             assert complaints(site)[:4] == [("apagado", None)] * 4, release
             assert [row["state"] for row in site.json("subject", "report", "ana")][:3] == ["erased", "erased", "tombstone"], release
+
+
+def test_the_restore_of_an_outbox_is_not_finished_while_its_outdated_log_cannot_say_who_was_erased():
+    with Deployment(STORE, PROGRAM) as site:
+        start_from(site, LAST)
+        site.run("subject", "erase", "pending", "--tenant", "acme", "--mentions", "--force", "--yes", *WHY)
+        newest_ledger = (site.path / "erasures").read_bytes()
+        put_backup_in_place(site, LAST)
+        (site.path / "erasures").write_bytes(newest_ledger)
+        mentions = "SELECT message_id FROM {p}outbox_message WHERE payload LIKE '%pending%'"
+        finish = ("restore", "finish", *OUTBOX, "--grants", "confirm", *WHY)
+
+        site.run("outbox", "install", *OUTBOX)
+        site.run("restore", "begin", *OUTBOX, *WHY)
+        refused = site.run(*finish, status=None)
+        assert refused.returncode > 0 and "STORE_OUTDATED" in refused.stderr and "trilha init" in refused.stderr, refused
+        assert site.query(mentions) and site.json("restore", "status", *OUTBOX)[0]["in_progress"]
+        site.run("init")
+        site.run(*finish)
+        assert not site.query(mentions)
 
 
 def test_keys_and_values_of_format_1_are_read_rotated_and_erased_and_only_format_2_is_written():

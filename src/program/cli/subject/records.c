@@ -101,6 +101,10 @@ static trilha_config *load_store(const trilha_cli *cli) {
   return trilha_config_load(&sources, &config, NULL) == TRILHA_OK ? config : NULL;
 }
 
+static bool is_outdated(const trilha_error *error) {
+  return strcmp(error->code, "STORE_OUTDATED") == 0;
+}
+
 /* The log is in the restored database, or else it is the configuration's store. */
 trilha_status trilha_cli_open_log_of_outbox(trilha_cli *cli, trilha **ret_log, trilha_error *error) {
   trilha_error cause = {0};
@@ -118,7 +122,7 @@ trilha_status trilha_cli_open_log_of_outbox(trilha_cli *cli, trilha **ret_log, t
     if (cause.status == TRILHA_NOT_FOUND) trilha_error_clear(&cause);
     trilha_error own = {0};
     if (trilha_open(&options, &log, &own) != TRILHA_OK) log = NULL;
-    if (cause.status == TRILHA_OK) cause = own;
+    if (cause.status == TRILHA_OK || is_outdated(&own)) cause = own;
   }
   trilha_config_free(config);
   *ret_log = log;
@@ -136,7 +140,7 @@ trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_su
   trilha_status status = trilha_cli_open_log_of_outbox(cli, &log, &own);
   if (status == TRILHA_OK) status = run_sweep(cli, log, &scope, false, &own);
   trilha_close(log);
-  if (s.blocked) return trilha_error_copy(error, &own);
+  if (s.blocked || is_outdated(&own)) return trilha_error_copy(error, &own);
   if (status != TRILHA_OK && warn_without_log) trilha_cli_hint(cli, SAY_NO_LOG);
   return TRILHA_OK;
 }

@@ -25,7 +25,7 @@ bool trilha_cli_subject_notice(trilha_cli *cli, const trilha_subject_record *rec
  * NULL. */
 trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool *ret_complete, trilha_error *error);
 /* The same for a restored outbox, or with NULL for a restored log. It fails only if that outbox has an erasure that
- * could not be applied. */
+ * could not be applied, or if there is a log that must be upgraded before its erasures can be read. */
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
                                                 bool warn_without_log, trilha_error *error);
 /* After a step of a log's restore: names the outboxes that lack an erasure, such as those of other databases. */
