@@ -3,13 +3,14 @@
 #include "lib/handle.h"
 #include "relay/relay.h"
 
-/* A sweep's record has only a code. Whatever needs an operator, such as a right or an upgrade, is not listed. */
+/* A sweep's record has only a code. Whatever needs an operator, such as a right, is not listed. A missing migration is:
+ * every deployment passes through that state. */
 static bool is_transient(const char *code) {
   static const char *const codes[] = {
-      "COMMIT_UNKNOWN",        "DEADLINE_PASSED", "MESSAGE_NOT_ERASED",   "OUTCOME_UNKNOWN",
-      "REGISTRY_TIMEOUT",      "STORE_BUSY",      "STORE_COMMIT_UNKNOWN", "STORE_CONNECTIONS",
-      "STORE_CONTENTION",      "STORE_READ_ONLY", "STORE_REPLACED",       "STORE_SCHEMA_CHANGED",
-      "STORE_SESSION_CHANGED", "STORE_TIMEOUT",   "STORE_UNAVAILABLE",    "STORE_UNREACHABLE"};
+      "COMMIT_UNKNOWN",    "DEADLINE_PASSED",      "MESSAGE_NOT_ERASED",   "OUTCOME_UNKNOWN",       "REGISTRY_TIMEOUT",
+      "STORE_BUSY",        "STORE_COMMIT_UNKNOWN", "STORE_CONNECTIONS",    "STORE_CONTENTION",      "STORE_OUTDATED",
+      "STORE_READ_ONLY",   "STORE_REPLACED",       "STORE_SCHEMA_CHANGED", "STORE_SESSION_CHANGED", "STORE_TIMEOUT",
+      "STORE_UNAVAILABLE", "STORE_UNREACHABLE"};
   for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
     if (strcmp(code, codes[i]) == 0) return true;
   return false;

@@ -106,7 +106,7 @@ def test_a_keyring_without_an_erasure_waits_for_no_log() -> None:
             assert BIA["text"] in log.folder.run(*worker, "crm", "--once", **log.env).out
 
 
-def test_a_missing_or_outdated_log_holds_nothing() -> None:
+def test_a_missing_log_holds_nothing() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene)
         with unreachable_log(log, store="sqlite:absent.db") as worker:
@@ -114,8 +114,21 @@ def test_a_missing_or_outdated_log_holds_nothing() -> None:
             assert BIA["text"] in done.out and "subject reapply" in done.err, done
             done = log.folder.run(*worker, "crm", "--once", **log.env, TRILHA_ERASURE_LEDGER="absent")
             assert done.status == 0 and "subject reapply" not in done.err, done
-        log.db.sql("DELETE FROM {core}trilha_migration WHERE name > '2027'")
-        assert "STORE_OUTDATED" in log.run(*SEND).err and BIA["text"] in text_of(log, "erp")
+
+
+def test_delivery_waits_for_the_migration_of_the_log_and_then_sends_the_erased_form() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        log.db.sql("DELETE FROM {core}trilha_migration WHERE name = (SELECT max(name) FROM {core}trilha_migration)")
+        process = log.folder.start(*(word for word in SEND if word != "--once"), stderr="worker.log", TRILHA_STORE=log.db.url, **log.env)
+        try:
+            wait_until(lambda: "trilha init" in text_of(log, "worker.log"), lambda: text_of(log, "worker.log"))
+            assert "ERASURE_NOT_APPLIED" in text_of(log, "worker.log") and not text_of(log, "erp"), text_of(log, "worker.log")
+            log.run("init")
+            await_erased_delivery(log, "erp")
+        finally:
+            process.terminate()
+            process.communicate()
 
 
 def test_doctor_names_a_wait_for_the_ledger_and_its_advice_ends_it() -> None:
