@@ -62,12 +62,10 @@ trilha_status trilha_archive_inspect(trilha *handle, const trilha_archive_job *j
 
 trilha_status trilha_archive_check_location(trilha *handle, trilha_archive_location *ret_location,
                                             trilha_error *error) {
-  trilha_archive_location own = {0};
-  trilha_status status = check(handle, ret_location != NULL, "ret_location", error);
-  if (status != TRILHA_OK) return status;
-  status = trilha_archive_describe_place(trilha_archive_of(handle->store), &own, error);
-  *ret_location = own;
-  return status;
+  const trilha_status status = check(handle, ret_location != NULL, "ret_location", error);
+  if (status != TRILHA_OK || ret_location == NULL) return status;
+  *ret_location = (trilha_archive_location){0};
+  return trilha_archive_describe_place(trilha_archive_of(handle->store), ret_location, error);
 }
 
 trilha_status trilha_archive_adopt(trilha *handle, const trilha_archive_job *job, trilha_error *error) {
@@ -85,11 +83,10 @@ trilha_status trilha_archive_recover(trilha *handle, const trilha_archive_job *j
 }
 
 trilha_status trilha_log_get_status(trilha *handle, trilha_log_status *ret_status, trilha_error *error) {
-  trilha_log_status own = {0};
-  trilha_status status = check(handle, ret_status != NULL, "ret_status", error);
-  if (status == TRILHA_OK) status = trilha_archive_log_status(trilha_archive_of(handle->store), &own, error);
-  if (status == TRILHA_OK) *ret_status = own;
-  return status;
+  const trilha_status status = check(handle, ret_status != NULL, "ret_status", error);
+  if (status != TRILHA_OK || ret_status == NULL) return status;
+  *ret_status = (trilha_log_status){0};
+  return trilha_archive_log_status(trilha_archive_of(handle->store), ret_status, error);
 }
 
 typedef struct partition_list {

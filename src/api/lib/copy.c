@@ -1,6 +1,7 @@
 /* lib/copy: detaches the log or an outbox in a copy of a database. */
 #include "trilha/copy.h"
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "consumer/consumer.h"
 #include "lib/handle.h"
@@ -16,6 +17,7 @@ static trilha_status read_options(const trilha_copy_options *given, trilha_copy_
 }
 
 static trilha_status run(const trilha_copy_options *o, trilha_statement_call call, trilha_error *err) {
+  TRILHA_ASSERT(o->log != NULL || o->outbox != NULL);
   return o->log != NULL ? trilha_statement_on_log(o->log->store, call, err)
                         : trilha_statement_on_outbox(o->outbox->store, call, err);
 }

@@ -6,11 +6,11 @@
 static trilha_status check_enqueue(const void *connection, const char *schema, bool schema_needed,
                                    const trilha_message *message, const trilha_delay *delay,
                                    trilha_delayed *ret_delayed, trilha_due *ret_due, trilha_error *err) {
-  const trilha_delayed empty = {0};
   trilha_status status = trilha_outbox_check_call(connection, schema, schema_needed,
                                                   message != NULL && delay != NULL && ret_delayed != NULL, err);
-  if (status == TRILHA_OK) *ret_delayed = empty;
-  return status == TRILHA_OK ? trilha_outbox_read_delay(delay, ret_due, err) : status;
+  if (status != TRILHA_OK || ret_delayed == NULL) return status;
+  *ret_delayed = (trilha_delayed){0};
+  return trilha_outbox_read_delay(delay, ret_due, err);
 }
 
 trilha_status trilha_outbox_enqueue_delayed_postgres(struct pg_conn *connection, const char *schema,
@@ -20,7 +20,7 @@ trilha_status trilha_outbox_enqueue_delayed_postgres(struct pg_conn *connection,
   trilha_due due;
   trilha_status status = check_enqueue(connection, schema, true, message, delay, ret_delayed, &due, error);
   if (status == TRILHA_OK) status = trilha_postgres_enqueue_delayed(connection, schema, message, &due, &own, error);
-  if (status == TRILHA_OK) *ret_delayed = own;
+  if (status == TRILHA_OK && ret_delayed != NULL) *ret_delayed = own;
   return status;
 }
 
@@ -31,7 +31,7 @@ trilha_status trilha_outbox_enqueue_delayed_sqlite(struct sqlite3 *connection, c
   trilha_due due;
   trilha_status status = check_enqueue(connection, schema, false, message, delay, ret_delayed, &due, error);
   if (status == TRILHA_OK) status = trilha_sqlite_enqueue_delayed(connection, schema, message, &due, &own, error);
-  if (status == TRILHA_OK) *ret_delayed = own;
+  if (status == TRILHA_OK && ret_delayed != NULL) *ret_delayed = own;
   return status;
 }
 

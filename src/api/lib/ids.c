@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/short_id.h"
 #include "json/json.h"
@@ -61,6 +62,7 @@ static trilha_status find(const trilha_id_query *query, const trilha_id_pattern 
                                               .tail = trilha_text_of(pattern->tail[0] == '\0' ? NULL : pattern->tail),
                                               .limit = limit > INT64_MAX ? INT64_MAX : (int64_t)limit,
                                               .scope = scope};
+  TRILHA_ASSERT(query->kind < TRILHA_ID_MESSAGE ? query->log != NULL : query->outbox != NULL);
   const id_kind *kind = &KINDS[query->kind];
   const trilha_statement_call call = kind->call(&params, visit, user);
   return query->kind < TRILHA_ID_MESSAGE ? trilha_statement_on_log(query->log->store, call, error)

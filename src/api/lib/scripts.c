@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "lib/handle.h"
 #include "store/postgres/postgres.h"
@@ -60,6 +61,7 @@ static trilha_status select_parts(const trilha_script_options *given, selection 
   s->options = given != NULL ? *given : (trilha_script_options){0};
   trilha_status status = find_source(s, err);
   if (status != TRILHA_OK) return status;
+  TRILHA_ASSERT(s->source.count > 0);
   s->parts = calloc(s->source.count, sizeof *s->parts);
   if (s->parts == NULL) return trilha_error_no_memory(err);
   for (size_t i = 0; i < s->source.count; i++)

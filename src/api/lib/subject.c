@@ -229,10 +229,8 @@ trilha_status trilha_subject_keys_rotate(trilha *handle, const trilha_rotation_o
 }
 
 trilha_status trilha_subject_keys_check(trilha *handle, trilha_subject_keys_state *ret_state, trilha_error *error) {
-  trilha_subject_keys_state state = {0};
-  trilha_status status = check(handle, ret_state != NULL, "the output pointer", error);
-  if (status == TRILHA_OK) status = trilha_sealer_check(handle->sealer, &state, error);
-  if (status != TRILHA_OK) return status;
-  *ret_state = state;
-  return TRILHA_OK;
+  const trilha_status status = check(handle, ret_state != NULL, "the output pointer", error);
+  if (status != TRILHA_OK || ret_state == NULL) return status;
+  *ret_state = (trilha_subject_keys_state){0};
+  return trilha_sealer_check(handle->sealer, ret_state, error);
 }

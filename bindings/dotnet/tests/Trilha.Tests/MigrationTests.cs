@@ -50,9 +50,9 @@ public class MigrationTests
     public void Every_release_since_the_first_embedded_one_has_its_SQL_frozen()
     {
         var releases = Directory
-            .GetDirectories(TestDatabase.Folder("Root") + "tests/release", "*.*.*")
+            .GetDirectories(TestDatabase.Folder("Root") + "tests/release")
             .Select(Path.GetFileName)
-            .Where(name => Version.Parse(name!) >= new Version(0, 4))
+            .Where(name => Version.TryParse(name, out var version) && version >= new Version(0, 4))
             .ToList();
         Assert.NotEmpty(releases);
         Assert.All(releases, release =>
