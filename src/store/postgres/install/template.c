@@ -109,7 +109,7 @@ bool trilha_pg_creates_objects(const char *outbox, const trilha_sql_migration *m
 static void add_manifest(trilha_buffer *out, const trilha_pg_marks *marks) {
   const char *separator = "    ";
   for (const trilha_sql_right *right = rights_of(marks->outbox); right->row != NULL; right++) {
-    if (marks->migration != NULL && strcmp(right->migration, marks->migration->name) != 0) continue;
+    if (marks->migration == NULL ? right->is_dropped : strcmp(right->migration, marks->migration->name) != 0) continue;
     trilha_buffer_add_string(out, separator);
     add_for_schema(out, marks->outbox, right->row);
     separator = ",\n    ";
