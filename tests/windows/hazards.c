@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/wait.h"
 #include "os/os.h"
-#include "trilha/async.h"
+#include "trilha/private/bindings.h"
 
 #define REQUIRE(condition) require(condition, #condition, __LINE__)
 
