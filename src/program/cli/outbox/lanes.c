@@ -131,7 +131,7 @@ static const trilha_cli_option outbox_lanes_options[] = {
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
      {"only lanes that failed or are held with this error code", "só faixas que falharam ou estão retidas com este código de erro"}},
     {"cause", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only lanes of this cause", "só faixas desta causa"}},
-    {"by-cause", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one row for each cause: the exception's class and where it was lane->cause", "uma linha por causa: a classe da exceção e onde ela foi lançada"}},
+    {"by-cause", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one row for each cause: the exception's class and where it was thrown", "uma linha por causa: a classe da exceção e onde ela foi lançada"}},
     {"wide", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one line for each lane, with all columns and whole ids", "uma linha por faixa, com todas as colunas e ids inteiros"}},
     {"after", 0, TRILHA_CLI_NUMBER, false, 0, "PLACE",
      {"paginate: pass 0, then the `place` of the last row, shown by --json", "paginar: informe 0 e depois o `place` da última linha, que --json mostra"}},
