@@ -146,6 +146,15 @@ def test_the_steps_work_on_postgresql() -> None:
             place_an_order("dist/main.js", steps, DATABASE_URL=url)
 
 
+@tap.only_if(not IS_RELEASED)
+def test_the_starter_changes_no_table_of_the_application() -> None:
+    with database() as url:
+        postgres.query(url, "CREATE TABLE invoice (id serial PRIMARY KEY, total numeric, customer text); INSERT INTO invoice VALUES (1, 5, 'Bia')")
+        for _ in range(2):
+            place_an_order("dist/main.js", DATABASE_URL=url)
+        assert postgres.query(url, "SELECT string_agg(invoice::text, ' ') FROM invoice") == postgres.query(url, "SELECT '(1,5,Bia)'")
+
+
 def test_the_bundle_of_esbuild_works() -> None:
     shell(f"{MODULES}/.bin/esbuild dist/main.js {printed('--bundle', DEPLOY)} {printed('--format', DEPLOY)} --outfile=esbuild.js", application(STEPS))
     place_an_order("esbuild.js")
