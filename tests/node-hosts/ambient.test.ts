@@ -154,12 +154,13 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
     assert.deepEqual(await faultsOf(shop.bus), [['transaction.not_joined'], ['transaction.not_ambient']]);
   });
 
-  test(`a subscriber leaves its publisher's transaction of ${name}, or gets a warning`, async (t) => {
+  test(`a subscriber leaves its publisher's transaction of ${name}, unless it asks for it`, async (t) => {
     const shop = await Shop.open(t, 'postgresql');
     const { save, transactional } = await open(shop);
-    for (const [inheritContext, rows, warnings] of [
-      [undefined, 0, ['subscriber.in_transaction']],
-      [false, 1, []],
+    for (const [inheritContext, rows] of [
+      [true, 0],
+      [undefined, 1],
+      [false, 2],
     ]) {
       const bus = await openBus({ ...shop.options, inheritContext });
       shop.atEnd(() => bus.close());
@@ -174,7 +175,7 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
         /undone/,
       );
       await shop.has('subscriber', rows, 0);
-      assert.deepEqual(await faultsOf(bus), [[], warnings]);
+      assert.deepEqual(await faultsOf(bus), [[], []]);
     }
   });
 }

@@ -210,7 +210,7 @@ test('an extension of one model gets a warning when it first moves a row out of 
 });
 
 for (const store of STORES)
-  test(`${store}: a cancel without a tenant warns only if another tenant has its key`, async (t) => {
+  test(`${store}: a cancel without a tenant is refused only if another tenant has its key`, async (t) => {
     const shop = await Shop.open(t, store);
     const db = shop.prisma();
     const cancel = (key: string, tenant_id?: string) =>
@@ -219,6 +219,6 @@ for (const store of STORES)
       shop.outbox.enqueueDelayed(tx, { ...message('k'), tenant_id: 'acme' }, { delayMs: 1e6, key: 'k' }),
     );
     assert.deepEqual([await cancel('absent'), shop.logged], [false, []]);
-    assert.deepEqual([await cancel('k'), shop.logged], [false, ['outbox.tenant_implicit']]);
-    assert.deepEqual([await cancel('k'), await cancel('k', 'acme')], [false, true]);
+    await assert.rejects(cancel('k'), /pass \{ tenant_id \}/);
+    assert.deepEqual([await cancel('k', 'default'), await cancel('k', 'acme')], [false, true]);
   });

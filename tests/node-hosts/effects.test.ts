@@ -113,25 +113,6 @@ for (const [name, open] of Object.entries(CLIENTS)) {
     });
 }
 
-for (const store of STORES)
-  test(`effects: ${store}: two destinations or colonies with one consumer are named, unless it is marked`, async (t) => {
-    const shop = await Shop.open(t, store);
-    const db = await shop.typeorm();
-    const once = (consumer: string, options = {}) => new Inbox(db, { ...INBOX, consumer, ...options }).handler(ignore);
-    await deliver(shop, db, { a: once('a'), b: once('b'), moved: once('a', { sharedConsumer: true }) });
-    assert.deepEqual(await warnings(shop), []);
-    const inbox = new Inbox(db.manager, { ...INBOX, consumer: 'billing' });
-    await deliver(shop, db, { billing: once('billing'), stock: (envelope) => inbox.process(envelope, ignore) });
-    for (const colony of ['x', 'y'])
-      shop.bus.subscribe('placed', colony, ({ event_id }) => inbox.process(received(event_id), ignore));
-    await shop.bus.publish(EVENT);
-    await shop.bus.waitForDeliveries(60_000);
-    const [destinations, colonies, ...others] = await warnings(shop);
-    assert.match(destinations, /^inbox.consumer_shared: .*'billing' and 'stock' share .* 'billing'/);
-    assert.match(colonies, /'x' and 'y'/);
-    assert.deepEqual([others, shop.logged.filter((each) => each === 'inbox.consumer_shared').length], [[], 2]);
-  });
-
 test('effects: a read that TypeORM caches in a table is no write', async (t) => {
   const shop = await Shop.open(t, 'postgresql');
   const entities = [new EntitySchema({ name: 'price', columns: { id: { type: 'int', primary: true } } })];
@@ -143,24 +124,6 @@ test('effects: a read that TypeORM caches in a table is no write', async (t) => 
   assert.deepEqual(await warnings(shop), []);
   await transaction(db, () => db.manager.insert('price', { id: 1 }));
   assert.deepEqual(await faultsOf(shop.bus), [[], ['transaction.bypassed']]);
-});
-
-test('effects: a query builder of TypeORM that is returned without execute() gets a warning', async (t) => {
-  const shop = await Shop.open(t, 'postgresql');
-  const db = await shop.typeorm();
-  const inbox = new Inbox(db, INBOX);
-  const forgetful = (tx) => tx.createQueryBuilder().insert().into('effect').values({ note: 'built' });
-  await deliver(shop, db, { billing: inbox.handler((tx) => forgetful(tx).execute()) });
-  await deliver(shop, db, { billing: inbox.handler((tx) => tx.getRepository('effect').find()) });
-  await transaction(db, (tx) => tx.createQueryBuilder().select('1'));
-  assert.deepEqual(await warnings(shop), []);
-  await deliver(shop, db, { billing: inbox.handler(forgetful) });
-  await transaction(db, (tx) => [forgetful(tx)]);
-  assert.deepEqual(
-    (await warnings(shop)).map((line) => /^query.not_executed: (.*) returned/.exec(line)?.[1]),
-    ['forgetful', "a transaction's work"],
-  );
-  await shop.has('built', 1, 0);
 });
 
 test("effects: Prisma's transaction lasts as long as its handler may, or as its options say", async (t) => {

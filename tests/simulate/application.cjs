@@ -8,7 +8,9 @@ const { openBus } = require(task.package);
 /** Asks the simulator what the handler does with this event, as the handler program of outside.py does. */
 async function ask(event) {
   const socket = createConnection(task.port, '127.0.0.1');
-  socket.write(`${task.generation} ${task.colony} ${JSON.stringify(event, (_, value) => (typeof value === 'bigint' ? `${value}` : value))}\n`);
+  socket.write(
+    `${task.generation} ${task.colony} ${JSON.stringify(event, (_, value) => (typeof value === 'bigint' ? `${value}` : value))}\n`,
+  );
   const [, status, error] = /^(\S*) ?(.*)/.exec(await text(socket));
   if (status !== '0' && status !== 'rollback') throw Object.assign(new Error(error), { permanent: status === '65' });
   return status;
@@ -40,8 +42,10 @@ const faults = {
 
 const tasks = {
   async host(bus) {
-    const handlers = { [task.colony]: (message) => (message.message_id === task.bad ? faults[task.fault]() : ask(message)) };
-    await bus.startRelay({ schema: task.outbox, handlers, once: true, ...task.options }).done;
+    const handlers = {
+      [task.colony]: (message) => (message.message_id === task.bad ? faults[task.fault]() : ask(message)),
+    };
+    await bus.startRelay({ schema: task.outbox, handlers, once: true, timeoutMs: 30_000, ...task.options }).done;
     return true;
   },
   async publish(bus) {
@@ -54,11 +58,19 @@ const tasks = {
     await bus.waitForDeliveries(task.timeoutMs);
   },
   relay: (bus) => bus.startRelay({ schema: task.outbox, busDestination: 'log', once: true }).done,
-  erase: (bus) => bus.eraseSubject({ subject: task.person, tenantId: task.tenant, reason: 'request', force: true }).then(() => null),
-  replay: async (bus) => (await bus.replayDeSequence(0)).map((event) => [`${event.sequence_number}`, event.event_id, event.payload]),
+  erase: (bus) =>
+    bus.eraseSubject({ subject: task.person, tenantId: task.tenant, reason: 'request', force: true }).then(() => null),
+  replay: async (bus) =>
+    (await bus.replayDeSequence(0)).map((event) => [`${event.sequence_number}`, event.event_id, event.payload]),
 };
 
-openBus({ store: task.store, keyring: 'file:keys', archive: task.archive, handlerTimeoutMs: 0, shutdownTimeoutMs: task.timeoutMs }).then(async (bus) => {
+openBus({
+  store: task.store,
+  keyring: 'file:keys',
+  archive: task.archive,
+  handlerTimeoutMs: 0,
+  shutdownTimeoutMs: task.timeoutMs,
+}).then(async (bus) => {
   const result = await tasks[task.name](bus);
   await bus.close();
   console.log(JSON.stringify(result ?? null));

@@ -32,6 +32,7 @@ import { withHostFaults } from './health/host-faults.js';
 import { Metrics, type MetricsOptions } from './health/metrics.js';
 import { KafkaSubscriptions } from './log/kafka.js';
 import { type OptionNames, refuseUnknownOptions } from './session/native.js';
+import { refuseIgnoredValues } from './session/option-values.js';
 import {
   ARCHIVE_OPTIONS,
   type ArchiveOptions,
@@ -77,7 +78,7 @@ export interface Audited {
 export interface SubscribeOptions {
   /**
    * Runs the handler in the asynchronous context of the publish, and so in its ambient transaction if it has one.
-   * Default: the bus's `inheritContext`, and false for the decorator.
+   * Default: the bus's `inheritContext`, or else true unless the publisher has a transaction; false for the decorator.
    */
   inheritContext?: boolean;
   /**
@@ -257,8 +258,8 @@ export class EventBus {
   ): Promise<EventoConsultado<PayloadOf<T>>>;
   publicar(dto: PublicarEventoDto, extra?: unknown): Promise<unknown> {
     if (Object(extra) === extra) {
-      const problem = 'publicar ignores its second argument, and stores the event even if your transaction rolls back';
-      this.#session.warnOnce('call.member_unknown', `${problem}: use outbox.publish(tx, event)`);
+      const problem = 'publicar takes no second argument, and cannot join a transaction';
+      return Promise.reject(invalidArgument(`${problem}: use outbox.publish(tx, event)`));
     }
     return this.#session.publish(dto);
   }
@@ -296,7 +297,8 @@ export class EventBus {
     checkMilliseconds('timeoutMs', timeoutMs ?? 0);
     const attempts = retryOf(options.retry)?.attempts;
     if (this.#session.isFedFromKafka(colonia, tipo)) {
-      if (options.inheritContext) this.#warnOfValue(`${colonia} reads from Kafka, so inheritContext has no effect`);
+      if (options.inheritContext)
+        throw invalidArgument(`${colonia} reads from Kafka, so it has no publisher's context: remove inheritContext`);
       const later: Handler = (event, delivery) =>
         starting?.()?.then(() => manipulador(event, delivery)) ?? manipulador(event, delivery);
       this.#kafka.add(
@@ -311,8 +313,6 @@ export class EventBus {
           .catch(() => undefined);
       return;
     }
-    const inherits = options.inheritContext ?? this.#session.inheritContext;
-    if (inherits === undefined && !options.retry) this.#session.typesInheritingByDefault.add(tipo);
     this.#session.register(
       'subscribe',
       {
@@ -322,7 +322,7 @@ export class EventBus {
         ...retryArguments(options.retry, this.#session.test.retryDelayMs),
       },
       {
-        inheritsContext: inherits ?? true,
+        inheritsContext: options.inheritContext ?? this.#session.inheritContext,
         read(parsed) {
           const event = parsed as EventoConsultado;
           return {
@@ -343,10 +343,6 @@ export class EventBus {
     this.#session.subscribedTypes.add(tipo);
   }
 
-  #warnOfValue(message: string): void {
-    this.#session.warnOnce('call.value_ignored', message);
-  }
-
   /** Not an error, since the type may be registered later. */
   async #warnOfUnknownType(tipo: string): Promise<void> {
     if (await this.#session.job('isKnownType', { tipo }).catch(() => true)) return;
@@ -357,7 +353,7 @@ export class EventBus {
   /** @internal Ends an application's start. A consumer that is slow to start does not hold the application back. */
   async startConsumers(all: ConsumerOptions[]): Promise<void> {
     const consumers = (this.#session.runsConsumers ? all : []).map((options) =>
-      this.#track(new RunningConsumer(this.#session, options)),
+      this.#track(new RunningConsumer(this.#session, options, this.#active())),
     );
     // started() logs what it waits for.
     const started = (consumer: RunningConsumer): Promise<void> => within(CONSUMER_START_WAIT_MS, consumer.started());
@@ -374,7 +370,7 @@ export class EventBus {
     if (Object.hasOwn(filtros ?? {}, 'tenant_id'))
       throw invalidArgument('consultarEventos has no filter tenant_id: use searchEvents({ tenant_id, where: {} })');
     refuseUnknownOptions('consultarEventos', filtros, EVENT_FILTERS);
-    this.#session.warnOfIgnoredValues('consultarEventos', filtros);
+    refuseIgnoredValues('consultarEventos', filtros);
     for (const name of ['limite', 'sequence_fim'] as const) {
       // To C, 0 means that the filter is absent.
       if (/^0+$/.test(String(filtros[name]))) throw invalidArgument(`${name} must be at least 1`);
@@ -407,7 +403,7 @@ export class EventBus {
   ): Promise<StoredEvent<T>[]> {
     if (deSequence === undefined || deSequence === null)
       throw invalidArgument('deSequence is required; 0 replays from the start');
-    this.#session.warnOfUnknownMembers('replayDeSequence', options, { colonia: true });
+    refuseUnknownOptions('replayDeSequence', options ?? {}, { colonia: true });
     const events: EventoConsultado[] = [];
     const add = (part: unknown): void => {
       for (const event of part as unknown[]) events.push(reviveEvent(event));
@@ -507,7 +503,7 @@ export class EventBus {
     } = {},
   ): Promise<Reprocessed> {
     requireText('colonia', colonia);
-    this.#session.warnOfUnknownMembers('reprocessarPendentesDLQ', by, { user: true, address: true });
+    refuseUnknownOptions('reprocessarPendentesDLQ', by ?? {}, { user: true, address: true });
     if (this.#draining) return { reprocessados: 0, motivo: 'not finished in time' };
     const { reprocessados, falhas, motivo } = (await this.#session.job('reprocess', {
       colonia,
@@ -532,7 +528,9 @@ export class EventBus {
       this.#session.warnOnce('consumer.disabled', message);
       return { done: Promise.resolve(), stop: () => Promise.resolve() };
     }
-    const consumer = this.#track(new RunningConsumer(this.#session, options as unknown as ConsumerOptions));
+    const consumer = this.#track(
+      new RunningConsumer(this.#session, options as unknown as ConsumerOptions, this.#active()),
+    );
     try {
       await consumer.started();
     } catch (error) {
@@ -551,22 +549,22 @@ export class EventBus {
   /** Moves a durable consumer's cursor, so that it continues after the given sequence number. */
   async setCursor(colonia: string, tipo: string, after: number | bigint, by: Audited): Promise<void> {
     if (after === undefined || after === null) throw invalidArgument('after is required; 0 goes back to the start');
-    this.#session.warnOfUnknownMembers('setCursor', by, AUDITED);
+    refuseUnknownOptions('setCursor', by ?? {}, AUDITED);
     await this.#session.job('setCursor', { colonia, tipo, after, user: by?.user, reason: by?.reason });
   }
 
   /** Returns one page of dead letters of any status, by id. */
   async listDeadLetters(filter: DeadLetterFilter = {}): Promise<DLQEntrada[]> {
     refuseUnknownOptions('listDeadLetters', filter, DEAD_LETTER_FILTERS);
-    this.#session.warnOfIgnoredValues('listDeadLetters', filter);
+    refuseIgnoredValues('listDeadLetters', filter);
     if (Number(filter.limite) > DEAD_LETTERS_PAGE_MAX)
-      this.#warnOfValue(`listDeadLetters returns at most ${DEAD_LETTERS_PAGE_MAX} at once: continue with afterId`);
+      throw invalidArgument(`listDeadLetters returns at most ${DEAD_LETTERS_PAGE_MAX} at once: continue with afterId`);
     return reviveRows(await this.#session.job('queryDeadLetters', filter));
   }
 
   /** Makes a 'failed_permanent' dead letter pending again, for the next reprocessarPendentesDLQ(). */
   async retryDeadLetter(id: number | bigint, by: Audited): Promise<void> {
-    this.#session.warnOfUnknownMembers('retryDeadLetter', by, AUDITED);
+    refuseUnknownOptions('retryDeadLetter', by ?? {}, AUDITED);
     await this.#session.job('retryDeadLetter', { id, user: by?.user, reason: by?.reason });
   }
 
@@ -610,9 +608,11 @@ export class EventBus {
   setHandlerTimeout(colonia: string, timeoutMs: number): void {
     requireText('colonia', colonia);
     if (timeoutMs === undefined || timeoutMs === null)
-      this.#warnOfValue(`setHandlerTimeout got no time, so ${colonia} has no limit`);
+      throw invalidArgument('setHandlerTimeout needs a time in milliseconds, or 0 for no limit');
     if (this.relays.some((relay) => relay.serves(colonia)))
-      this.#warnOfValue(`setHandlerTimeout does not apply to the outbox destination '${colonia}': use its timeoutMs`);
+      throw invalidArgument(
+        `setHandlerTimeout does not apply to the outbox destination '${colonia}': use its timeoutMs`,
+      );
     this.#session.setHandlerTimeout(colonia, timeoutMs);
   }
 
@@ -623,14 +623,17 @@ export class EventBus {
 
   /** Starts a relay that delivers an outbox's messages to handlers in this process, or to this bus. */
   startRelay(options: RelayOptions): Relay {
-    return this.#track(new RunningRelay(this.#session, options));
+    return this.#track(new RunningRelay(this.#session, options, this.#active()));
+  }
+
+  #active(): RunningWorker[] {
+    return [...this.#workers].filter((worker) => !worker.ended && !worker.stopping);
   }
 
   /** A worker that failed stays, for health(), until one of the same name replaces it. */
   #track<T extends RunningWorker>(worker: T): T {
     for (const other of this.#workers)
       if (other.failure !== undefined && other.name === worker.name) this.#workers.delete(other);
-    for (const other of this.#workers) if (!other.ended && !other.stopping) worker.warnOfRival?.(other);
     this.#workers.add(worker);
     worker.done.then(
       () => this.#workers.delete(worker),
@@ -696,7 +699,8 @@ export class EventBus {
    * durable consumers have caught up. It does not wait for outbox messages that a relay has not claimed yet.
    */
   async waitForDeliveries(timeoutMs = 10_000): Promise<void> {
-    if (typeof timeoutMs !== 'number') this.#warnOfValue('waitForDeliveries ignores a time limit that is not a number');
+    if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
+      throw invalidArgument('waitForDeliveries takes a number of milliseconds');
     const deadline = now() + timeoutMs;
     for (let pause = 0; !(await this.#isIdle()); pause = Math.min(pause + 1, IDLE_POLL_MAX_MS)) {
       if (now() >= deadline) {

@@ -4,6 +4,7 @@ import type { TypeVersion } from './foundation/dto.js';
 import { invalidArgument } from './foundation/errors.js';
 import { type KafkaSettings, kafkaSettings } from './log/kafka.js';
 import { type OptionNames, refuseUnknownOptions, toJobJson } from './session/native.js';
+import { refuseIgnoredValues } from './session/option-values.js';
 import type { PasswordProvider } from './session/password.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
@@ -82,7 +83,7 @@ export interface BusOptions {
   types?: TypeSource;
   /** Create or upgrade the store's tables. Default: false. */
   migrate?: boolean;
-  /** The time limit of each call of a handler that has no `timeoutMs`; 0: none. Default: 30,000. It never shortens a relay's. */
+  /** The time limit of each call of a handler that has no `timeoutMs`; 0: none. Default: 30,000. A relay needs a limit, so with 0 give it one. */
   handlerTimeoutMs?: number;
   /**
    * How long close() waits for handlers and queued publishes, in milliseconds. Default: 10,000.
@@ -123,7 +124,7 @@ export interface BusOptions {
   aroundDelivery?: AroundDelivery;
   /** Called for every failed call of a handler, with the unredacted error. It is not awaited, and changes no outcome. */
   onHandlerError?: HandlerErrorHook;
-  /** The default of subscribe()'s option. Set it to false if you use ambient transactions. Default: true. */
+  /** The default of subscribe()'s option. Set it to false if you keep transactions in an AsyncLocalStorage of your own. */
   inheritContext?: boolean;
   /** False: this instance starts no durable consumer, and leaves their events to other instances. Default: true. */
   consumers?: boolean;
@@ -185,11 +186,6 @@ export function checkMilliseconds(name: string, value: number): number {
   throw invalidArgument(`${name} must be an integer from 0 to ${2 ** 31 - 1}`);
 }
 
-/** @internal As in `store: process.env.DATABASE_URL` without that variable. */
-export function hasUnsetStore(options: BusOptions): boolean {
-  return Object.hasOwn(options, 'store') && (options.store === undefined || options.store === null);
-}
-
 function keyringArguments(options: BusOptions): Pick<BusOptions, 'keyring' | 'keys'> {
   // C cannot see the process.env of a worker thread or of a test runner's sandbox.
   const fromVariable =
@@ -214,6 +210,7 @@ export function erasureArguments(options: BusOptions): object | undefined {
 /** @internal Checks the options and returns those that the addon reads. */
 export function openArguments(options: BusOptions): object {
   refuseUnknownOptions('openBus', options, BUS_OPTIONS);
+  refuseIgnoredValues('openBus', options);
   refuseUnknownOptions('archive', options.archive ?? {}, ARCHIVE_OPTIONS);
   const level = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
   if (level < 0) throw invalidArgument(`logLevel must be one of ${LOG_LEVELS.join(', ')}`);
@@ -226,7 +223,7 @@ export function openArguments(options: BusOptions): object {
       throw invalidArgument(`${name} needs the event log: remove it, or eventLog: false`);
   if (options.password && !('store' in options))
     throw invalidArgument('password needs store: give the connection string of its login');
-  if (options.store === '' || (hasUnsetStore(options) && process.env.NODE_ENV === 'production')) {
+  if (Object.hasOwn(options, 'store') && !options.store) {
     throw invalidArgument(
       "store is undefined or empty: set the variable that it comes from, or leave the option out to use 'sqlite:trilha.db'",
     );

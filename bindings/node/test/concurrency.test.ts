@@ -144,7 +144,7 @@ if (onPostgres) {
 }
 
 test('an application drains its running calls when it closes, and the next one repeats none', async () => {
-  const { options, logged } = await freshOptions({ shutdownTimeoutMs: PATIENCE_MS });
+  const { options } = await freshOptions({ shutdownTimeoutMs: PATIENCE_MS });
   const [seen, slow] = [[] as number[], gate()];
   let running = 0;
   @Injectable()
@@ -156,7 +156,7 @@ test('an application drains its running calls when it closes, and the next one r
       seen.push(await nextTurn(payload.n));
     }
 
-    @Consume('b', 'stock')
+    @Consume('b', 'stock', { group: 'ordered' })
     release() {}
   }
   @Module({ imports: [EventBusModule.forRoot(testBusOptions(options))], providers: [Stock] })
@@ -173,5 +173,4 @@ test('an application drains its running calls when it closes, and the next one r
   const next = await start();
   await settled(next.get(EventBusService)).finally(() => next.close());
   assertOnceInOrder(seen, 40, 8);
-  assert.match(logged.find(({ name }) => name === 'handler.concurrency_inherited')?.message ?? '', /^Stock.release /);
 });

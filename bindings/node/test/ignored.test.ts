@@ -1,4 +1,4 @@
-// A call or option that has no effect says so.
+// A call or option that would have no effect is refused.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,50 +9,45 @@ import { freshBus, publish, range, settled } from './fixture.js';
 
 const handler = (): void => undefined;
 
-test('a second consumer of a colony or relay of a destination is named, unless both get their work', async (t) => {
-  const { bus, named } = await startApplication(t, []);
+test('a second consumer of a colony or relay of a destination is refused, unless both get their work', async (t) => {
+  const { bus } = await startApplication(t, []);
   for (const colonia of ['group', 'type', 'apart']) await bus.consume({ colonia, tipos: ['a'], handler });
   await (await bus.consume({ colonia: 'apart', grupo: 'g', tipos: ['b'], handler })).stop();
   await bus.consume({ colonia: 'apart', grupo: 'g', tipos: ['b'], handler });
-  await bus.consume({ colonia: 'group', tipos: ['b'], handler });
-  await bus.consume({ colonia: 'type', grupo: 'g', tipos: ['a'], handler });
-  assert.deepEqual(
-    named('consumer.duplicated').map(({ fields }) => fields.colonia),
-    ['group', 'type'],
-  );
+  await assert.rejects(bus.consume({ colonia: 'group', tipos: ['b'], handler }), /list all types in one consume/);
+  await assert.rejects(bus.consume({ colonia: 'type', grupo: 'g', tipos: ['a'], handler }), /give each a colony/);
   await bus.installOutbox({ schema: 'shop', routes: { a: ['mail', 'sms'] } });
   for (const name of ['mail', 'sms', 'mail']) bus.startRelay({ schema: 'shop', handlers: { [name]: handler } });
-  assert.deepEqual(
-    named('relay.duplicated').map(({ fields }) => fields.destination),
-    ['mail'],
-  );
+  for (const rival of [{ handlers: { mail: () => undefined } }, { busDestination: 'mail' }])
+    assert.throws(() => bus.startRelay({ schema: 'shop', ...rival }), /another handler for the destination 'mail'/);
 });
 
-test('each value that a call accepts and does not obey gets a warning', async (t) => {
-  const { bus, named } = await startApplication(t, [], { maxAttempts: 0, handlerTimeoutMs: 5000 });
+test('each value that a call would not obey is refused', async (t) => {
+  const { bus } = await startApplication(t, []);
   await bus.installOutbox({ schema: 'shop', routes: { a: 'mail' } });
+  bus.startRelay({ schema: 'shop', handlers: { mail: handler } });
   const mistakes: [RegExp, () => unknown][] = [
-    [/openBus .*maxAttempts: 0/, handler],
+    [/openBus takes 1 or more for maxAttempts/, () => freshBus(t, { maxAttempts: 0 })],
+    [/true or false for migrate/, () => freshBus(t, { migrate: 'yes' as never })],
     [/one value for tipo/, () => bus.queryEvents({ tipo: ['a', 'b'] as never })],
     [/at most 500/, () => bus.listDeadLetters({ limite: 1000 })],
-    [/not an object/, () => bus.replay(0, ['a'], 'billing' as never)],
-    [/once as false/, () => bus.consume({ colonia: 'c', tipos: ['a'], handler, timeoutMs: 0, once: 1 as never })],
-    [/ignores because/, () => bus.consume({ colonia: 'd', tipos: ['a'], handler, because: 'a cache' })],
-    [/not the bus's handlerTimeoutMs/, () => bus.startRelay({ schema: 'shop', handlers: { mail: handler } })],
+    [/an object of options/, () => bus.replay(0, ['a'], 'billing' as never)],
+    [/no option 'why'/, () => bus.setCursor('c', 'a', 0, { reason: 'a test', why: '' } as never)],
+    [/false for once/, () => bus.consume({ colonia: 'c', tipos: ['a'], handler, timeoutMs: 0, once: 1 as never })],
+    [/because only with/, () => bus.consume({ colonia: 'd', tipos: ['a'], handler, because: 'a cache' })],
+    [/1 or more for maxLanes/, () => bus.startRelay({ schema: 'shop', handlers: { sms: handler }, maxLanes: 0 })],
     [/destination 'mail'/, () => bus.setHandlerTimeout('mail', 1)],
-    [/c has no limit/, () => bus.setHandlerTimeout('c', undefined as never)],
-    [/not a number/, () => bus.waitForDeliveries({ timeoutMs: 1 } as never)],
+    [/needs a time/, () => bus.setHandlerTimeout('c', undefined as never)],
+    [/takes a number/, () => bus.waitForDeliveries({ timeoutMs: 1 } as never)],
   ];
-  for (const [index, [warning, mistake]] of mistakes.entries()) {
-    await mistake();
-    assert.match(named('call.value_ignored')[index].message, warning);
-  }
+  for (const [message, mistake] of mistakes)
+    await assert.rejects(async () => await mistake(), { code: 'ARGUMENT_INVALID', message });
   assert.throws(() => Consume('a', 'c', { timeoutMs: -1 }), /timeoutMs/);
   assert.throws(() => bus.startRelay({ handlers: { mail: handler }, timeoutsMs: { mial: 1 } }), /'mial'/);
   await assert.rejects(freshBus(t, { consumers: 'false' as never }), /true or false/);
 });
 
-test('a decorated method of a guard is named', async (t) => {
+test('a decorated method of a guard stops the start', async (t) => {
   class Guard {
     canActivate = () => true;
     @Subscribe('a', 'cache')
@@ -60,8 +55,7 @@ test('a decorated method of a guard is named', async (t) => {
   }
   @UseGuards(Guard)
   class Guarded {}
-  const { named } = await startApplication(t, [Guarded]);
-  assert.match(named('handler.unreachable')[0].message, /^Guard.clear is never called/);
+  await assert.rejects(startApplication(t, [Guarded]), /Guard.clear would never be called/);
 });
 
 test('an instance with consumers: false publishes and subscribes, and leaves consuming to another', async (t) => {

@@ -418,6 +418,7 @@ test('declarations that cannot work stop the start', async (t) => {
     [[on('a', { guarantee: 'atomic' }), on('a', {})], /several methods for 'a'/],
     [[on('a', { group: 'x' }), on('a', {})], /two groups/],
     [[Subscribe('a', 'c', { inheritContext: true }) as MethodDecorator], /needs retry: false/],
+    [[on('a', { concurrency: 4 }), on('b', {})], /would run concurrently/],
     [[on('a', { lease: 1 })], /no option 'lease'/],
     [[Subscribe('a', 'c', { retries: 1 } as never) as MethodDecorator], /no option 'retries'/],
   ];
@@ -427,7 +428,7 @@ test('declarations that cannot work stop the start', async (t) => {
   assert.throws(() => on('a', {})(class {}, 'handle', { value: () => undefined }), /instance method/);
 });
 
-test('handlers that are never called, or called twice, and routes without a handler are logged', async (t) => {
+test('handlers that are never called and routes without a handler are logged, and one that is provided twice is refused', async (t) => {
   @Injectable({ scope: Scope.REQUEST })
   class Scoped {
     constructor(readonly bus: EventBusService) {}
@@ -447,12 +448,15 @@ test('handlers that are never called, or called twice, and routes without a hand
   @Module({ providers: [Twice] })
   class OtherModule {}
   const outbox = OutboxModule.register({ schema: 'shop', install: { routes: { a: 'mail' } } });
-  const { warnings } = await start(t, { imports: [OtherModule, outbox], providers: [Scoped, Twice, Sender] });
+  await assert.rejects(
+    start(t, { imports: [OtherModule], providers: [Twice] }),
+    /Twice\.handle would get each event twice/,
+  );
+  const { warnings } = await start(t, { imports: [outbox], providers: [Scoped, Twice, Sender] });
   assert.match(
     warnings('handler.unreachable').join(),
     /^Sender\.send is never called.*'other',Scoped is request-scoped/,
   );
-  assert.match(warnings('handler.duplicated').join(), /^Twice\.handle gets each event twice/);
   assert.match(warnings('subscriber.type_unknown').join(), /"misspelt"/);
   await until(() => /'mail' has a route but no handler/.test(warnings('relay.handler_missing').join()));
   assert.match(warnings('relay.route_missing').join(), /'mial' has a handler but no route/);

@@ -195,18 +195,21 @@ test('all events that wait behind a failing subscriber become dead letters at sh
   assert.deepEqual([(await next.getDeadLetterStats()).total_pendentes, named('async.deliveries_dropped')], [3000, []]);
 });
 
-test("the bus's limit lengthens that of outbox handlers if their lease allows, and never shortens it", async (t) => {
+test("the bus's limit is that of outbox handlers, and is refused if their lease does not allow it", async (t) => {
   for (const [handlerTimeoutMs, leaseMs, expected] of [
     [90_000, undefined, 90_000],
-    [90_000, 40_000, 30_000],
-    [100, undefined, 30_000],
+    [90_000, 40_000, undefined],
+    [0, undefined, undefined],
+    [20_000, undefined, 20_000],
   ]) {
     const { bus, store } = await freshBus(t, { handlerTimeoutMs });
     await bus.installOutbox({ schema: 'shop', routes: { a: 'mail' } });
     await enqueue(store, 'k', 'a', 0);
     let limitMs: unknown;
     const mail = (_: unknown, delivery: Delivery) => (limitMs = Reflect.get(delivery, 'limitMs'));
-    await bus.startRelay({ schema: 'shop', handlers: { mail }, leaseMs, once: true }).done;
+    const relay = () => bus.startRelay({ schema: 'shop', handlers: { mail }, leaseMs, once: true }).done;
+    if (expected === undefined) assert.throws(relay, /give their relay the option timeoutMs/);
+    else await relay();
     assert.equal(limitMs, expected);
   }
 });

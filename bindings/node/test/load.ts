@@ -1,4 +1,4 @@
-// A NestJS application under load, for a test to kill or terminate: node load.js OPTIONS_JSON JOURNAL
+// A NestJS application under load, for a test to kill or terminate: node load.js OPTIONS_JSON JOURNAL HOOKS
 // It appends a line to the journal for each acknowledged publish and each handled event.
 import { openSync, writeSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -53,6 +53,7 @@ class Load implements OnApplicationBootstrap {
 class AppModule {}
 
 void NestFactory.createApplicationContext(AppModule, { logger: ['error'] }).then((app) => {
-  app.enableShutdownHooks();
+  if (process.argv[4] === 'hooks') app.enableShutdownHooks();
+  if (process.argv[4] === 'a removed listener') process.on('SIGTERM', process.abort).off('SIGTERM', process.abort);
   process.send?.('hooked');
 });

@@ -166,8 +166,7 @@ test('mistakes stop the start, and name the method and the fix', async (t) => {
   await assert.rejects(start([], { routes: {} } as never), /no option 'routes'/);
   const bus = EventBusModule.forRoot({ store, eventLog: false });
   await assert.rejects(boot([bus, OutboxModule.forRoot(options)], []), /give that module the option logger/);
-  const { app } = await boot([bus], [Billing]);
-  assert.match(JSON.stringify(await app.get(EventBusService).health(PATIENCE_MS)), /Billing.issue is never called/);
+  await assert.rejects(boot([bus], [Billing]), /Billing.issue would never be called/);
 });
 
 test('a stored payload that no longer fits fails without its values, until a schema with a default is deployed', async (t) => {
@@ -186,10 +185,11 @@ test('a stored payload that no longer fits fails without its values, until a sch
   await first.app.close();
   assert.equal(errors[0], 'TrilhaError: the payload of placed does not fit its schema at /total');
   assert.match(named('handler.error')[0], /^Billing.issue threw TrilhaError PAYLOAD_INVALID/);
-  class Lenient extends Message('placed', { ...ofOrder, schema: schemaOf(({ id, total = 0 }) => ({ id, total })) }) {}
+  const schema = schemaOf(({ id, total = 0 }) => ({ id, total }));
+  const Lenient = class Placed extends Message('placed', { ...ofOrder, schema }) {};
   class Billing {
     @Handle(Lenient, 'billing')
-    issue({ payload }: Lenient, _tx: object): void {
+    issue({ payload }: InstanceType<typeof Lenient>, _tx: object): void {
       calls.push(payload);
     }
   }
@@ -311,20 +311,35 @@ test('a test does not drop a type that install.routes has', async (t) => {
   assert.deepEqual([calls, named('outbox.unhandled_in_test')], [['paid'], []]);
 });
 
-test('a copied class that keeps its type is named, and a subclass or a class of the same name is not', async (t) => {
-  const { start, named } = await open(t);
-  await start([]);
+test('a copied class that keeps its type is refused, and a subclass or a class of the same name is not', async (t) => {
+  const { start } = await open(t);
   const define = () => class Shipped extends Message<Order>('shipped', ofOrder) {};
   class Express extends define() {}
   class Returned extends Message<Order>('shipped', ofOrder) {}
   class Lost extends Message<Order>('shipped', ofOrder) {}
   for (const Class of [Express, define(), Message<Order>('shipped', ofOrder)]) new Class(ORDER);
-  assert.deepEqual(named('message.type_shared'), []);
-  Lost.from({ ...new Returned(ORDER) } as unknown as OutboxEnvelope);
-  assert.match(
-    named('message.type_shared').join(),
-    /Shipped and Returned both have the type shipped.*Shipped and Lost/,
-  );
+  assert.throws(() => new Returned(ORDER), /Shipped and Returned both have the type shipped/);
+  assert.throws(() => Lost.from({ ...new Express(ORDER) } as unknown as OutboxEnvelope), /Shipped and Lost/);
+  class Returns {
+    @Handle(Returned, 'returns', { transaction: false })
+    refund() {}
+  }
+  await assert.rejects(start([Returns]), /Shipped and Returned/);
+});
+
+test('two names with one consumer stop the start, unless one is marked', async (t) => {
+  const { start } = await open(t);
+  const providerOf = (sharedConsumer: boolean) => {
+    class Shop {
+      @Handle(Placed, 'billing')
+      bill(_message: Placed, _tx: object) {}
+      @Handle(Placed, 'stock', { consumer: 'billing', sharedConsumer })
+      reserve(_message: Placed, _tx: object) {}
+    }
+    return Shop;
+  };
+  await assert.rejects(start([providerOf(false)]), /'billing' and 'stock' share the inbox's consumer 'billing'/);
+  await start([providerOf(true)]);
 });
 
 test('transaction() commits without waiting for a promise that its work returns beside a value', async (t) => {

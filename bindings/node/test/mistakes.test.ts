@@ -1,7 +1,6 @@
 // What a caller can get wrong, what a delivery hands on, and trilha/testing.
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -16,7 +15,7 @@ import { PATIENCE_MS, TYPES, freshBus, gate, publish, range, settled, until } fr
 
 const named = (logged: Diagnostic[], name: string) => logged.filter((each) => each.name === name);
 
-test('an undefined store means the default with a warning, and is refused in production', async (t) => {
+test('an undefined store is refused, and the default one gets a warning in production', async (t) => {
   const [folder, previous, environment] = [mkdtempSync(join(tmpdir(), 'trilha-')), process.cwd(), process.env.NODE_ENV];
   process.chdir(folder);
   t.after(() => {
@@ -25,44 +24,36 @@ test('an undefined store means the default with a warning, and is refused in pro
     process.chdir(previous);
     rmSync(folder, { recursive: true });
   });
-  const unset = [undefined, null as never];
-  process.env.NODE_ENV = 'production';
-  for (const store of [...unset, ''])
-    await assert.rejects(openBus({ store, migrate: true }), /store is undefined or empty/);
   delete process.env.NODE_ENV;
-  await assert.rejects(openBus({ store: '', migrate: true }), /store is undefined or empty/);
+  for (const store of [undefined, null as never, ''])
+    for (const eventLog of [true, false])
+      await assert.rejects(openBus({ store, eventLog, migrate: true }), /store is undefined or empty/);
   assert.ok(!existsSync('trilha.db'));
-  for (const store of unset) {
-    const logged: Diagnostic[] = [];
-    const bus = await openBus({ store, migrate: true, logger: (each) => logged.push(each) });
-    await bus.close();
-    assert.equal(named(logged, 'bus.store_default').length, 1);
-    assert.ok(existsSync('trilha.db'));
-  }
+  process.env.NODE_ENV = 'production';
+  const logged: Diagnostic[] = [];
+  await (await openBus({ migrate: true, logger: (each) => logged.push(each) })).close();
+  assert.equal(named(logged, 'bus.store_default').length, 1);
+  assert.ok(existsSync('trilha.db'));
 });
 
-test('an unknown member, an unregistered type and an undefined url are each logged once', async (t) => {
+test('an unknown member and an undefined url are refused, and an unregistered type is logged once', async (t) => {
   const { bus, logged } = await freshBus(t);
   const misspelt = { tipo: 'a', origem: 'D-1', payload: { n: 1 }, tenantId: 'acme' };
-  const [event] = await Promise.all([bus.publicar(misspelt), bus.publicar(misspelt)]);
-  await bus.publicar({ ...event, event_id: undefined });
-  assert.deepEqual(
-    named(logged, 'call.member_unknown').map(({ message }) => /"\w+"/.exec(message)?.[0]),
-    ['"tenantId"'],
-  );
+  await assert.rejects(bus.publicar(misspelt), /no option 'tenantId'/);
+  assert.equal(await bus.getLastSequence(), 0n);
+  await bus.publicar({ ...(await publish(bus, 'a', 1)), event_id: undefined });
   for (const tipo of ['a', 'misspelt', 'misspelt']) bus.inscrever(tipo, 'c', () => undefined);
   assert.throws(() => bus.inscrever('a', 'c', () => undefined, { retries: 3 } as never), /no option 'retries'/);
-  await bus.installOutbox({ schema: 'shop', url: undefined });
+  await assert.rejects(bus.installOutbox({ schema: 'shop', url: undefined }), /url is undefined or empty/);
   await bus.close();
   assert.deepEqual(
     named(logged, 'subscriber.type_unknown').map(({ fields }) => fields.tipo),
     ['misspelt'],
   );
-  assert.equal(named(logged, 'outbox.url_undefined').length, 1);
 });
 
-test('a payload that cannot fit is refused with its path, and a value that JSON empties is reported', async (t) => {
-  const { bus, logged } = await freshBus(t);
+test('a payload that cannot fit, or that JSON would empty, is refused with its path', async (t) => {
+  const { bus } = await freshBus(t);
   class Money {
     #cents = 5;
     format = undefined;
@@ -106,7 +97,6 @@ test('a payload that cannot fit is refused with its path, and a value that JSON 
     for (const call of [send, enqueue])
       await assert.rejects(call(secret), (error: Error) => message.test(error.message) && error.cause instanceof Error);
   }
-  // A program can rely on what JSON keeps of these.
   const incomplete: [unknown, RegExp][] = [
     [new Error('lost'), /'\/secret' is an Error/],
     [new ArrayBuffer(4), /'\/secret' is of type ArrayBuffer/],
@@ -116,16 +106,10 @@ test('a payload that cannot fit is refused with its path, and a value that JSON 
     [{ 'ana@example.com': /x/ }, /'\/secret\/\*' is of type RegExp/],
     [hidden, /'\/secret' has only private state/],
     [{ why: Object.assign(new Error('lost'), { code: 'DECLINED' }) }, /'\/secret\/why' is an Error/],
-    [[new Computed()], /'\/secret\/\*' has only private state or getters/],
+    [[new Computed()], /'\/secret\/0' has only private state or getters/],
   ];
   for (const [secret, message] of incomplete) {
-    assert.deepEqual((await send(secret)).payload.secret, JSON.parse(JSON.stringify(secret)));
-    assert.match(logged.findLast(({ name }) => name === 'payload.value_lost')?.message ?? '', message);
-    const warning = once(process, 'warning');
-    const before = statements;
-    await assert.rejects(enqueue(secret));
-    assert.ok(statements > before);
-    assert.match((await warning)[0].message, message);
+    for (const call of [send, enqueue]) await assert.rejects(call(secret), { code: 'PAYLOAD_NOT_JSON', message });
   }
   const throwing = {
     get total() {
@@ -244,8 +228,8 @@ test('each Portuguese method has an English alias that calls it', async (t) => {
   }
 });
 
-test("what a handler publishes inherits its event's tenant, and a mixed batch is reported", async (t) => {
-  const { bus, logged } = await freshBus(t);
+test("what a handler publishes inherits its event's tenant, also when its batch has several", async (t) => {
+  const { bus } = await freshBus(t);
   const send = (tipo: string, n: number, tenant_id?: string) =>
     bus.publish({ tipo, origem: 'D-1', payload: { n }, tenant_id });
   const tenants: unknown[] = [];
@@ -268,13 +252,12 @@ test("what a handler publishes inherits its event's tenant, and a mixed batch is
         batchHandler,
       })
     ).done;
-    assert.equal(named(logged, 'delivery.tenant_ambiguous').length, batchSize === 1 ? 0 : 1);
   }
-  assert.deepEqual(tenants, ['acme', undefined, undefined, undefined]);
+  assert.deepEqual(tenants, ['acme', undefined, undefined, 'acme', undefined, undefined]);
   const { linhas } = await bus.searchEvents({ tenant_id: 'acme', where: {} });
   assert.deepEqual(
     linhas.map(({ tipo }) => tipo),
-    ['a', 'b', 'b'],
+    ['a', 'b', 'b', 'b'],
   );
   await assert.rejects(bus.queryEvents({ tenant_id: 'acme' } as object), /use searchEvents/);
 });

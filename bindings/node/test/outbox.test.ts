@@ -134,8 +134,16 @@ test("a reminder that inherited its handler's tenant warns, and is cancelled wit
   bus.subscribe('a', 'c', () => run((tx) => outbox.enqueueDelayed(tx, message('b'), { delayMs: 1e9, key: 'r' })));
   await bus.publish({ ...event, tenant_id: 'acme' });
   await settled(bus);
-  assert.equal(await run((tx) => outbox.cancelDelayed(tx, 'r')), false);
-  assert.match(warnings('outbox.tenant_implicit'), /inherited its handler's tenant.*\n.*pass \{ tenant_id \}/);
+  await assert.rejects(
+    run((tx) => outbox.cancelDelayed(tx, 'r')),
+    /another tenant has .* pass \{ tenant_id \}/,
+  );
+  assert.equal(await run((tx) => outbox.cancelDelayed(tx, 'r', { tenant_id: 'default' })), false);
+  bus.subscribe('b', 'c', async () => assert.equal(await run((tx) => outbox.cancelDelayed(tx, 'r')), false));
+  await bus.publish({ ...event, tipo: 'b', tenant_id: 'other' });
+  await settled(bus);
+  assert.deepEqual(await bus.listDeadLetters(), []);
+  assert.match(warnings('outbox.tenant_implicit'), /inherited its handler's tenant/);
   assert.equal(await run((tx) => outbox.cancelDelayed(tx, 'r', { tenant_id: 'acme' })), true);
   await assert.rejects(
     run((tx) => outbox.cancelDelayed(tx, undefined as never)),
@@ -157,24 +165,25 @@ test("onHandlerError gets the driver's own error from an inbox's handler", async
   assert.equal((errors[0] as { code: string }).code, onPostgres ? '42P01' : 'SQLITE_ERROR');
 });
 
-test('what a call ignores is reported', async (t) => {
-  const { bus, db, outbox, run, warnings } = await openShop(t, { a: 'mail', b: [] });
-  // @ts-expect-error plain JavaScript can pass it
-  await bus.publish(event, { tx: db });
-  // @ts-expect-error the same
-  await run((tx) => outbox.enqueue(tx, { ...message('a'), payload: { error: new Error() } }, { priority: 1 }));
-  // @ts-expect-error the same
-  await outbox.startRelay(bus, { schema: 'other', handlers: { mail: () => undefined } }).stop();
-  assert.match(
-    warnings('call.member_unknown'),
-    /'b' has no destination.*\n.*outbox\.publish.*\n.*"priority".*\n.*"schema"/,
-  );
-  assert.match(warnings('payload.value_lost'), /a@1\.0\.0/);
-
-  const emitted = t.mock.method(process, 'emitWarning', () => undefined);
-  const received = { message_id: 'a', body: '', payload_sha256: '0'.repeat(64), tenantId: 'acme' };
-  await new Inbox(db, { schema: 'shop', consumer: 'c' }).process(received, () => ({ error: new Error() }));
-  assert.match(emitted.mock.calls.map((call) => call.arguments[0]).join(), /"body".*"tenantId".*effect's result/);
+test('what a call would ignore or lose is refused', async (t) => {
+  const { bus, db, outbox, run } = await openShop(t, { a: 'mail' });
+  const inbox = new Inbox(db, { schema: 'shop', consumer: 'c' });
+  const received = { message_id: 'a', body: '' };
+  const mistakes: [RegExp, () => unknown][] = [
+    [/'b' has no destination/, () => bus.installOutbox({ schema: 'shop', routes: { b: [] } })],
+    // @ts-expect-error plain JavaScript can pass it
+    [/outbox\.publish/, () => bus.publish(event, { tx: db })],
+    // @ts-expect-error the same
+    [/no options/, () => run((tx) => outbox.enqueue(tx, message('a'), { priority: 1 }))],
+    // @ts-expect-error the same
+    [/its option schema/, () => outbox.startRelay(bus, { schema: 'other', handlers: { mail: () => undefined } })],
+    [/is an Error/, () => run((tx) => outbox.enqueue(tx, { ...message('a'), payload: { error: new Error() } }))],
+    [/not the hash of body/, () => inbox.process({ ...received, payload_sha256: '0'.repeat(64) }, () => 1)],
+    [/'tenantId'/, () => inbox.process({ ...received, tenantId: 'acme' } as never, () => 1)],
+    [/effect's result.* is an Error/, () => inbox.process(received, () => ({ error: new Error() }))],
+  ];
+  for (const [refusal, mistake] of mistakes) await assert.rejects(async () => await mistake(), refusal);
+  assert.deepEqual([await bus.getLastSequence(), (await inbox.process(received, () => 1)).outcome], [0n, 'new']);
 });
 
 if (!onPostgres) {

@@ -10,10 +10,10 @@ import { PATIENCE_MS, freshBus, freshOptions, onPostgres, scratch, sql, until } 
 
 const ascending = (numbers: number[]) => [...numbers].sort((a, b) => a - b);
 
-async function interrupt(t: TestContext, signal: NodeJS.Signals) {
+async function interrupt(t: TestContext, signal: NodeJS.Signals, hooks = 'hooks') {
   const { options, store } = await freshOptions({ shutdownTimeoutMs: PATIENCE_MS, unsafeNoFsync: false });
-  const journal = join(scratch, signal);
-  const child = fork(join(__dirname, 'load.js'), [JSON.stringify(options), journal], { execArgv: [] });
+  const journal = join(scratch, signal + hooks);
+  const child = fork(join(__dirname, 'load.js'), [JSON.stringify(options), journal, hooks], { execArgv: [] });
   t.after(() => child.kill('SIGKILL'));
   const exit = once(child, 'exit'),
     messages = new Set();
@@ -75,11 +75,28 @@ test('SIGKILL loses no acknowledged event, and the consumer repeats at most the 
   assert.deepEqual([...consumed, ...resumed.slice(resumed[0] === consumed.at(-1) ? 1 : 0)], stored);
 });
 
-test('SIGTERM delivers every stored event, releases the lease and repeats nothing', async (t) => {
-  const { store, acknowledged, live, consumed } = await interrupt(t, 'SIGTERM');
-  const { holder, resumed, stored, letters } = await resume(t, store);
-  assert.deepEqual([holder, letters], [null, []]);
-  assert.deepEqual(ascending(acknowledged), stored);
-  assert.deepEqual(live, stored);
-  assert.deepEqual([...consumed, ...resumed], stored);
+for (const [signal, hooks] of [
+  ['SIGTERM', 'hooks'],
+  ['SIGTERM', 'no hooks'],
+  ['SIGINT', 'no hooks'],
+  ['SIGTERM', 'a removed listener'],
+] as const)
+  test(`${signal} with ${hooks} delivers every stored event, releases the lease and repeats nothing`, async (t) => {
+    const { store, acknowledged, live, consumed } = await interrupt(t, signal, hooks);
+    const { holder, resumed, stored, letters } = await resume(t, store);
+    assert.deepEqual([holder, letters], [null, []]);
+    assert.deepEqual(ascending(acknowledged), stored);
+    assert.deepEqual(live, stored);
+    assert.deepEqual([...consumed, ...resumed], stored);
+  });
+
+test("an application's listener of a signal is the only one when it runs, and the bus stays open", async (t) => {
+  const { bus } = await freshBus(t);
+  const counted: number[] = [];
+  process.once('SIGTERM', () => counted.push(process.listenerCount('SIGTERM')));
+  process.kill(process.pid, 'SIGTERM');
+  await until(() => counted.length > 0);
+  assert.deepEqual([counted, await bus.getLastSequence()], [[0], 0n]);
+  await bus.close();
+  assert.equal(process.listenerCount('SIGTERM'), 0);
 });

@@ -1,4 +1,4 @@
-// Copies a payload as JSON would have it, and refuses or reports what JSON would lose. C decides whether it matches its schema.
+// Copies a payload as JSON would have it, and refuses what JSON would lose. C decides whether it matches its schema.
 import { types } from 'node:util';
 import { TrilhaError } from './errors.js';
 
@@ -6,7 +6,6 @@ import { TrilhaError } from './errors.js';
 const BYTES_MAX = 1_048_576;
 const DEPTH_MAX = 1000;
 const PATH_SHOWN = 12;
-const WARNINGS_MAX = 100;
 
 type Members = Record<string, unknown>;
 const isRawJson = (JSON as { isRawJSON?: (value: unknown) => boolean }).isRawJSON;
@@ -39,9 +38,8 @@ const mayHaveState = (prototype: object): boolean =>
 
 /** What JSON loses of an object that is neither plain nor an array. An empty DTO loses nothing. */
 function lossOf(value: object): string | undefined {
-  if (types.isMap(value) || types.isSet(value))
-    throw new Refusal('is a Map or a Set; convert it to an object or an array');
-  if (types.isPromise(value)) throw new Refusal('is a promise; await it');
+  if (types.isMap(value) || types.isSet(value)) return 'is a Map or a Set; convert it to an object or an array';
+  if (types.isPromise(value)) return 'is a promise; await it';
   if (ArrayBuffer.isView(value) && !types.isDataView(value)) return undefined;
   if (types.isNativeError(value) || value instanceof Error)
     return 'is an Error, whose message JSON drops; copy the members that you need';
@@ -57,8 +55,6 @@ class Copier {
   readonly path: (string | number)[] = [];
   /** The copy has a JSON.rawJSON() in it, so it differs from its parsed text. */
   raw = false;
-  /** The first value that was copied incompletely. */
-  loss: string | undefined;
   readonly #ancestors: unknown[] = [];
   /** Less a lower bound of the JSON's size so far. */
   #bytesLeft: number;
@@ -117,9 +113,7 @@ class Copier {
       }
       if (types.isTypedArray(value)) this.#require(value.length * '"0":0'.length);
       const loss = lossOf(value);
-      // Without indexes, so that the warning is the same for each item.
-      if (loss !== undefined)
-        this.loss ??= `${describePath(this.path.map((key) => (typeof key === 'number' ? '*' : key)))} ${loss}`;
+      if (loss !== undefined) throw new Refusal(loss);
     }
     if (this.#ancestors.includes(given)) throw new Refusal('is circular: it refers to an object that contains it');
     if (this.#ancestors.push(given) > DEPTH_MAX) throw new Refusal('is nested too deeply; flatten it', 'JSON_DEPTH');
@@ -164,31 +158,16 @@ function describePath(path: (string | number)[]): string {
   return `'/${shown.join('/')}${path.length > PATH_SHOWN ? '/…' : ''}'`;
 }
 
-const warned = new Set<string>();
-
-/** For an outbox or inbox, which has no logger. */
-function warnProcess(message: string): void {
-  if (warned.has(message) || warned.size >= WARNINGS_MAX) return;
-  warned.add(message);
-  process.emitWarning(message, { code: 'TRILHA_PAYLOAD_VALUE_LOST' });
-}
-
-interface SnapshotOptions {
-  bytesMax?: number;
-  warn?: (message: string) => void;
-}
-
 /** Returns a payload's JSON, and the value that parsing this JSON would give. `what` names the type for an error. */
 export function snapshotPayload(
   payload: unknown,
   what: () => string,
-  { bytesMax = BYTES_MAX, warn = warnProcess }: SnapshotOptions = {},
+  { bytesMax = BYTES_MAX }: { bytesMax?: number } = {},
 ): { json: string; value: unknown } {
   const copier = new Copier(bytesMax);
   try {
     const value = copier.copy(payload) ?? null;
     const json = JSON.stringify(value);
-    if (copier.loss !== undefined) warn(`${what()} loses data: ${copier.loss}`);
     return { json, value: copier.raw ? JSON.parse(json) : value };
   } catch (cause) {
     const refused = cause instanceof Refusal;

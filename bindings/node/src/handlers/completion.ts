@@ -2,7 +2,7 @@
 import { types } from 'node:util';
 import type { AroundDelivery, Delivery } from './delivery.js';
 import { invalidArgument } from '../foundation/errors.js';
-import { reportToAll } from '../health/host-faults.js';
+import { runOnce } from './drizzle-queries.js';
 import type { RunningDelivery } from './running-delivery.js';
 
 interface Observable {
@@ -37,11 +37,12 @@ function isWriteBuilder(value: unknown): boolean {
   return typeof type === 'string' && type !== 'select';
 }
 
-function warnOfBuilders(result: unknown, delivery: Delivery | undefined): void {
+function refuseBuilders(result: unknown, delivery: Delivery | undefined): void {
   if (!holds(result, isWriteBuilder)) return;
   const who = (delivery as RunningDelivery | undefined)?.handlerName ?? "a transaction's work";
-  const message = `${who} returned a query builder of TypeORM, which writes nothing by itself: call its execute()`;
-  reportToAll({ level: 'warn', name: 'query.not_executed', message });
+  throw invalidArgument(
+    `${who} returned a query builder of TypeORM, which writes nothing by itself: call its execute()`,
+  );
 }
 
 /** Waits for all, also after a failure, so that the colony's next delivery does not overlap this one. */
@@ -55,12 +56,12 @@ async function completeAll(results: unknown[]): Promise<unknown[]> {
 /** @internal A handler's result, or a promise of its value if it is or holds a promise or an Observable. */
 export function completionOf(result: unknown, delivery: Delivery | undefined): unknown {
   if (result === undefined) return result;
-  if (isThenable(result)) return Promise.resolve(result).then((value) => completionOf(value, delivery));
+  if (isThenable(result)) return runOnce(result).then((value) => completionOf(value, delivery));
   if (Array.isArray(result) && holds(result, isWork))
     return completeAll(result.map(async (item) => await completionOf(item, delivery)));
   if (types.isGeneratorObject(result))
     throw invalidArgument('the handler returned a generator, whose body never runs: make it an async function');
-  warnOfBuilders(result, delivery);
+  refuseBuilders(result, delivery);
   if (!isObservable(result)) return result;
   return new Promise((resolve, error) => {
     const signal = delivery?.signal;
@@ -81,7 +82,7 @@ export function completionOf(result: unknown, delivery: Delivery | undefined): u
  */
 export async function completeQueries<R>(result: R, onObservable: () => void): Promise<R> {
   if (holds(result, isObservable)) onObservable();
-  warnOfBuilders(result, undefined);
+  refuseBuilders(result, undefined);
   if (!holds(result, isThenable)) return result;
   const hasValues = holds(result, (item) => Boolean(item) && !isThenable(item));
   const isQuery = (item: unknown): boolean => isThenable(item) && !(hasValues && types.isPromise(item));
@@ -89,7 +90,7 @@ export async function completeQueries<R>(result: R, onObservable: () => void): P
   const start = (item: unknown): unknown => {
     if (!holds(item, isQuery)) return item;
     if (Array.isArray(item)) return item.map(start);
-    started.push(Promise.resolve(item));
+    started.push(runOnce(item));
     return started.at(-1);
   };
   const promises = start(result) as R;

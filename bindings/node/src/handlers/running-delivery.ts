@@ -1,6 +1,6 @@
 // The Delivery that a handler gets: its time limit, its signal, and what its publishes inherit.
 import type { Delivery, Query } from './delivery.js';
-import { TrilhaError, closedError } from '../foundation/errors.js';
+import { TrilhaError, closedError, invalidArgument } from '../foundation/errors.js';
 import type { FailureReporter, MessageNames } from './failure-reporter.js';
 
 export type Handler = (subject: never, delivery: Delivery) => unknown;
@@ -13,7 +13,6 @@ export interface LimitedHandler {
 
 export interface DeliveryOwner {
   readonly failures: FailureReporter;
-  warnOnce(name: string, message: string): void;
   /** Starts the delivery's clock, and returns its limit. Undefined: the delivery is over. */
   begin(delivery: number, timeoutMs: number | undefined): number | undefined;
   receipt(delivery: number): [sql: string, parameter: string];
@@ -115,10 +114,10 @@ export class RunningDelivery implements Delivery {
 
   /** The tenant of a publish or enqueue that names none. An outbox writes 'default' for no tenant. */
   inheritedTenant(): string | undefined {
-    if (this.#mixedTenants) {
-      const message = `a batch of ${this.colonia} has events of several tenants, so its handler's publishes and enqueues inherit none: give them a tenant_id`;
-      this.#owner.warnOnce('delivery.tenant_ambiguous', message);
-    }
+    if (this.#mixedTenants)
+      throw invalidArgument(
+        `a batch of ${this.colonia} has events of several tenants, so its handler's publishes and enqueues inherit none: give them a tenant_id`,
+      );
     return this.tenant_id === 'default' ? undefined : this.tenant_id;
   }
 

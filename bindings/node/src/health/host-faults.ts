@@ -1,4 +1,4 @@
-// Faults in how the application uses Trilha, which released versions accept. They go to the log once, and stay in health().
+// Faults in how the application uses Trilha that cannot be refused. They go to the log once, and stay in health().
 import type { Health } from '../bus.js';
 import type { HealthWarning } from './checks.js';
 import { warnProcess } from '../outbox/warnings.js';

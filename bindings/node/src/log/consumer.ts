@@ -6,6 +6,7 @@ import { type StoredEvent, reviveEvent } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
 import type { HostFault } from '../health/host-faults.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { refuseIgnoredValues } from '../session/option-values.js';
 import { checkMilliseconds } from '../options.js';
 import { type RetryOptions, retryArguments, retryOf } from './retry.js';
 import type { Session } from '../session/session.js';
@@ -105,7 +106,8 @@ export class RunningConsumer extends RunningWorker {
   /** While its start takes long. */
   slowStart: HostFault | undefined;
 
-  constructor(session: Session, options: ConsumerOptions) {
+  /** `others` are the bus's running workers. */
+  constructor(session: Session, options: ConsumerOptions, others: RunningWorker[] = []) {
     refuseUnknownOptions('consume', options, CONSUMER_OPTIONS);
     const { handler: single, batchHandler, retry, timeoutMs, ...rest } = options;
     const handler = single ?? batchHandler;
@@ -115,7 +117,8 @@ export class RunningConsumer extends RunningWorker {
     if (!Array.isArray(options.tipos)) throw invalidArgument('tipos must be an array of event types');
     checkConcurrency(options);
     checkMilliseconds('timeoutMs', timeoutMs ?? 0);
-    session.warnOfIgnoredValues('consume', rest);
+    refuseIgnoredValues('consume', rest);
+    for (const other of others) if (other instanceof RunningConsumer) other.#refuseRival(options);
     const attempts = retryOf(retry)?.attempts;
     let checksAggregate = (options.concurrency ?? 1) > 1 && options.orderBy === undefined;
     const batches = batchHandler !== undefined;
@@ -157,15 +160,14 @@ export class RunningConsumer extends RunningWorker {
   }
 
   /** Consumers of the log exclude each other if they have the same group, or a type in common. */
-  override warnOfRival(other: RunningWorker): void {
-    if (!(other instanceof RunningConsumer) || this.#fromKafka || other.#fromKafka) return;
-    const { colonia, grupo, tipos } = this.#options;
-    if (other.#options.colonia !== colonia) return;
-    const sharesType = tipos.some((tipo) => other.#options.tipos.includes(tipo));
-    if (!sharesType && (grupo ?? '') !== (other.#options.grupo ?? '')) return;
+  #refuseRival({ colonia, grupo, tipos }: ConsumerOptions): void {
+    if (this.#options.colonia !== colonia || this.#fromKafka || this.#session.isFedFromKafka(colonia, tipos[0])) return;
+    const sharesType = tipos.some((tipo) => this.#options.tipos.includes(tipo));
+    if (!sharesType && (grupo ?? '') !== (this.#options.grupo ?? '')) return;
     const fix = sharesType ? 'give each a colony' : 'list all types in one consume(), or give each a grupo';
-    const message = `this bus has two consumers of ${colonia}, and one is not called while the other runs: ${fix}`;
-    this.#session.warnOnce('consumer.duplicated', message, { colonia });
+    throw invalidArgument(
+      `this bus has a consumer of ${colonia}, and a second one is not called while that runs: ${fix}`,
+    );
   }
 
   async #is(job: 'consumerStarted' | 'consumerCaughtUp'): Promise<boolean> {

@@ -1,6 +1,7 @@
 import { type ConsultarEventosDto, type EventoConsultado, reviveEvent, withToJson } from '../foundation/dto.js';
 import { invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { refuseIgnoredValues } from '../session/option-values.js';
 import type { Session } from '../session/session.js';
 
 /** A string matches only strings. Any other value also matches the string that spells it. */
@@ -79,7 +80,7 @@ function condition([field, value]: [string, unknown]): string {
 /** @internal */
 export async function searchEvents(session: Session, options: SearchOptions): Promise<SearchPage> {
   refuseUnknownOptions('searchEvents', options, OPTIONS);
-  session.warnOfIgnoredValues('searchEvents', options);
+  refuseIgnoredValues('searchEvents', options);
   if (typeof options.where !== 'object' || options.where === null || Array.isArray(options.where)) {
     throw invalidArgument('where must be an object of fields and values');
   }

@@ -6,6 +6,7 @@ import { DEFAULT_WINDOW } from '../log/concurrency.js';
 import type { ConsumerOptions } from '../log/consumer.js';
 import type { Handler, LimitedHandler } from '../handlers/running-delivery.js';
 import { invalidArgument } from '../foundation/errors.js';
+import { observeDrizzleQueries } from '../handlers/drizzle-queries.js';
 import { fanOut } from '../handlers/fan-out.js';
 import type { HostFault } from '../health/host-faults.js';
 import { noteAmbientSource } from '../outbox/ambient.js';
@@ -24,6 +25,8 @@ import {
 const LAZY_MODULES_POLL_MS = 500;
 /** How long after the bus has opened the application may still be starting, before that is logged. */
 const START_WAIT_MS = 10_000;
+/** The root of every Test.createTestingModule(). */
+const TESTING_ROOT = 'RootTestModule';
 
 const receivesEvents = ({ declaration: { kind } }: DeclaredHandler): boolean =>
   kind === 'consumer' || kind === 'subscriber';
@@ -155,12 +158,21 @@ export class DeclaredHandlers {
   addValues(): void {
     if (!this.#hasValues) this.#add(handlersOfValues(this.#modules));
     this.#hasValues = true;
-    for (const { instance } of providersOf(this.#modules)) noteAmbientSource(instance);
+    for (const { instance } of providersOf(this.#modules)) {
+      noteAmbientSource(instance);
+      observeDrizzleQueries(instance);
+    }
   }
 
   /** Whether a consumer or subscriber is declared. */
   get receiveEvents(): boolean {
     return this.all.some(receivesEvents);
+  }
+
+  /** A test may import only some of the application's modules. */
+  get inTest(): boolean {
+    const modules = [...this.#modules.values()];
+    return this.#bus.session.test.isTest === true || modules.some(({ metatype }) => metatype?.name === TESTING_ROOT);
   }
 
   get waiting(): boolean {
@@ -187,8 +199,9 @@ export class DeclaredHandlers {
   start(): ConsumerOptions[] {
     if (this.#starting === undefined) return []; // a hybrid application can run the hooks twice
     const consumers = consumersOf(ofKind('consumer', this.all));
-    this.#warnOfMistakes();
-    this.#warnOfInheritedConcurrency(consumers);
+    this.#refuseMistakes();
+    this.#refuseInheritedConcurrency(consumers);
+    this.#warnOfIdleHandlers();
     this.#watchLazyModules();
     this.#started();
     this.#starting = undefined;
@@ -220,30 +233,46 @@ export class DeclaredHandlers {
   }
 
   /** A method that did not ask for concurrency may rely on the order of the log. */
-  #warnOfInheritedConcurrency(consumers: ConsumerOptions[]): void {
+  #refuseInheritedConcurrency(consumers: ConsumerOptions[]): void {
     for (const { declaration, handler } of ofKind('consumer', this.all)) {
       const { colony, options } = declaration;
       const shared = consumers.find(
         ({ colonia, grupo }) => colonia === colony && (grupo ?? '') === (options.group ?? ''),
       );
       if (options.concurrency !== undefined || (shared?.concurrency ?? 1) === 1) continue;
-      const message = `${handler.name} runs concurrently, in order only per key, because another method of the colony '${colony}' sets concurrency: set it here too, or give this method a group`;
-      this.#bus.session.warnOnce('handler.concurrency_inherited', message);
+      throw invalidArgument(
+        `${handler.name} would run concurrently, in order only per key, because another method of the colony '${colony}' sets concurrency: set it here too, or give this method a group`,
+      );
     }
   }
 
-  #warnOfMistakes(): void {
-    const { session } = this.#bus;
+  /** Refuses handlers that would miss their events or messages, or get them twice. */
+  #refuseMistakes(): void {
     const handlersOf = new Map<object, Handler[]>();
     for (const each of this.all) {
       const { declaration, handler } = each;
       const others = handlersOf.get(declaration) ?? [];
-      if (receivesEvents(each) && others.some(({ name }) => name === handler.name)) {
-        const message = `${handler.name} gets each event twice, because its class is provided twice: provide it in one module, and export it`;
-        session.warnOnce('handler.duplicated', message);
-      }
+      if (receivesEvents(each) && others.some(({ name }) => name === handler.name))
+        throw invalidArgument(
+          `${handler.name} would get each event twice, because its class is provided twice: provide it in one module, and export it`,
+        );
       handlersOf.set(declaration, [...others, handler]);
     }
+    const refuse = (found: { handler: Handler }[], fix: string): void => {
+      if (found.length > 0) throw invalidArgument(`${found[0].handler.name} would never be called: ${fix}`);
+    };
+    const unknown = ({ declaration }: DeclaredHandler): boolean => !handlersOf.has(declaration);
+    if (!this.prepareOutbox && !this.inTest)
+      refuse(ofKind('message', this.all), '@Handle() needs OutboxModule.forRoot()');
+    refuse(handlersOfEnhancers(this.#modules).filter(unknown), "list its class in a module's providers");
+    refuse(
+      handlersOfScopedFactories(this.#modules).filter(unknown),
+      'its factory is request-scoped or transient, so provide it with useClass',
+    );
+  }
+
+  /** Another process may relay these outboxes, and these hooks may register no handler. */
+  #warnOfIdleHandlers(): void {
     for (const { declaration, handler } of ofKind('outbox', this.all)) {
       const { schema } = declaration;
       if (schema === undefined ? this.outboxSchemas.size > 0 : this.outboxSchemas.has(schema)) continue;
@@ -252,16 +281,6 @@ export class DeclaredHandlers {
     }
     for (const { handler } of this.prepareOutbox ? [] : ofKind('message', this.all))
       this.#reportUnreachable(`${handler.name} is never called: @Handle() needs OutboxModule.forRoot()`);
-    for (const { declaration, handler } of handlersOfEnhancers(this.#modules)) {
-      if (handlersOf.has(declaration)) continue;
-      this.#reportUnreachable(`${handler.name} is never called: list its class in a module's providers`);
-    }
-    for (const { declaration, handler } of handlersOfScopedFactories(this.#modules)) {
-      if (handlersOf.has(declaration)) continue;
-      this.#reportUnreachable(
-        `${handler.name} is never called: its factory is request-scoped or transient, so provide it with useClass`,
-      );
-    }
     for (const provider of providersOf(this.#modules)) {
       const type = classOf(provider);
       if (type === undefined || provider.isDependencyTreeStatic()) continue;

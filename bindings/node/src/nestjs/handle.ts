@@ -18,7 +18,7 @@ export interface HandleOptions {
   timeoutMs?: number;
   /** The inbox's consumer, for a converted handler whose inbox has another name. Default: the handler's name. */
   consumer?: string;
-  /** A handler of another name uses this consumer on purpose, so that gets no warning. Default: false. */
+  /** A handler of another name uses this consumer on purpose. Otherwise that is refused. Default: false. */
   sharedConsumer?: boolean;
 }
 

@@ -1,13 +1,14 @@
 // Turns an application's @Handle() methods into routes and into its relay's handlers.
 import type { InjectionToken } from '@nestjs/common';
-import type { ModuleRef, ModulesContainer } from '@nestjs/core';
+import type { ModuleRef } from '@nestjs/core';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { checkBegin, isRunner } from '../outbox/database.js';
 import { Inbox } from '../outbox/inbox.js';
-import { definedTypes } from '../outbox/message.js';
+import { definedTypes, refuseSharedType } from '../outbox/message.js';
+import { sharedConsumerError } from '../outbox/shared-consumers.js';
 import {
   type DeclaredRoutes,
   UNHANDLED_IN_TEST,
@@ -25,8 +26,6 @@ import { EventBusService } from './event-bus.service.js';
 
 const ROUTE_CHECK_WAIT_MS = 2000;
 const TEST_CLEANUP_WAIT_MS = 10_000;
-/** The root of every Test.createTestingModule(). */
-const TESTING_ROOT = 'RootTestModule';
 
 type Method = DeclaredHandler<'message'>;
 
@@ -52,7 +51,6 @@ export class MessageHandlers {
   constructor(
     private readonly settings: HandlerSettings,
     bus: EventBusService,
-    private readonly modules: ModulesContainer,
     private readonly providers: ModuleRef,
   ) {
     if (!EventBusService.isOpened(bus)) return;
@@ -67,6 +65,7 @@ export class MessageHandlers {
    */
   private async prepare({ session, declared }: EventBusService): Promise<void> {
     this.add(ofKind('message', declared.all));
+    this.checkConsumers();
     this.checkTransactions();
     const [outbox, routes] = [this.outbox(session), this.routes()];
     for (const [, destination] of routes.retired)
@@ -103,6 +102,7 @@ export class MessageHandlers {
   private add(found: Method[]): void {
     for (const method of found) {
       const { destination, message } = method.declaration;
+      refuseSharedType(message.type, message);
       const types = this.methods.get(destination) ?? new Map<string, Method>();
       const [name, other] = [method.handler.name, types.get(message.type)?.handler.name];
       if (other === name)
@@ -112,6 +112,17 @@ export class MessageHandlers {
           `${other} and ${name} both handle ${message.type} as '${destination}': give one another name, or let one method do both`,
         );
       this.methods.set(destination, types.set(message.type, method));
+    }
+  }
+
+  private checkConsumers(): void {
+    const users = new Map<string, string>();
+    for (const { declaration } of this.all()) {
+      const { destination, consumer = destination } = declaration;
+      if (declaration.transaction === false || declaration.sharedConsumer) continue;
+      const first = users.get(consumer) ?? destination;
+      if (first !== destination) throw sharedConsumerError([first, destination], consumer);
+      users.set(consumer, first);
     }
   }
 
@@ -146,10 +157,7 @@ export class MessageHandlers {
 
   /** A test may import only some feature modules. Their messages to the others would otherwise fail with NO_ROUTE. */
   private typesToDrop(): string[] {
-    const isTest =
-      this.bus?.session.test.isTest === true ||
-      [...this.modules.values()].some(({ metatype }) => metatype?.name === TESTING_ROOT);
-    if (!isTest || !this.settings.installs) return [];
+    if (!this.bus?.declared.inTest || !this.settings.installs) return [];
     const patterns = [
       ...this.all().map(({ declaration }) => declaration.message.type),
       ...routesOf(this.settings.routes).map(([pattern]) => pattern),

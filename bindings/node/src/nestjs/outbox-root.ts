@@ -110,11 +110,11 @@ function providers(moduleOptions: InjectionToken): Provider[] {
     EventBusHealthIndicator,
     {
       provide: MessageHandlers,
-      inject: [ROOT_OPTIONS, moduleOptions, EventBusService, ModulesContainer, ModuleRef],
+      inject: [ROOT_OPTIONS, moduleOptions, EventBusService, ModuleRef],
       useFactory: (
         { client, install = true, relay }: OutboxRootOptions,
         { schema, url }: { schema: string; url?: string },
-        ...rest: [EventBusService, ModulesContainer, ModuleRef]
+        ...rest: [EventBusService, ModuleRef]
       ) => {
         const routes = typeof install === 'object' ? install.routes : undefined;
         const settings = { schema, url, client, routes, installs: install !== false, relays: relay !== false };

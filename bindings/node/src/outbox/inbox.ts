@@ -21,7 +21,7 @@ import { UUID, textValue } from './outbox.js';
 import { PgPipeline } from './pg-pipeline.js';
 import { unlessDeadlocked } from './pool-deadlock.js';
 import { withinPoolShare } from './pool-share.js';
-import { warnOfSharedConsumer } from './shared-consumers.js';
+import { noteInboxHandler, refuseSharedConsumer } from './shared-consumers.js';
 import { inboxStatements } from './statements.js';
 import {
   type WatchedTransactionOptions,
@@ -32,7 +32,6 @@ import {
   statement,
   withoutData,
 } from './transaction.js';
-import { warnIgnored, warnProcess } from './warnings.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
   /** The PostgreSQL schema that has the inbox; on SQLite its tables' prefix. installOutbox() creates one beside every outbox. */
@@ -41,7 +40,7 @@ export interface InboxOptions extends WatchedTransactionOptions {
   consumer: string;
   /** Refuse a message until its aggregate's previous one was accepted. Default: false. */
   ordered?: boolean;
-  /** Another destination uses this consumer on purpose, as while a handler moves, so that gets no warning. Default: false. */
+  /** Another destination uses this consumer on purpose, as while a handler moves. Otherwise that is refused. Default: false. */
   sharedConsumer?: boolean;
 }
 
@@ -107,7 +106,7 @@ const MEMBERS: OptionNames<InboxMessage> = {
   aggregate_sequence: true,
   previous_sequence: true,
 };
-const RESULT_OPTIONS = { bytesMax: Infinity, warn: (text: string): void => warnProcess('payload.value_lost', text) };
+const RESULT_OPTIONS = { bytesMax: Infinity };
 const EFFECT_FAILED =
   'the effect of inbox.accept() failed, and a commit would count its message as handled: roll back, or catch the error inside the effect';
 
@@ -136,13 +135,13 @@ function parseResult(stored: string | null): unknown {
 const completed = <R>(result: R | PromiseLike<R>): R | PromiseLike<R> =>
   completionOf(result, currentDelivery()) as R | PromiseLike<R>;
 
-/** An envelope has more members than an inbox needs. */
-function warnOfIgnoredMembers(message: InboxMessage): void {
-  if (message.payload_sha256 && message.body !== undefined)
-    warnIgnored(warnProcess, 'the inbox', 'body', 'payload_sha256 is given too, and is not compared with it');
-  if ('message_type' in message) return;
-  for (const name of Object.keys(message).filter((each) => !Object.hasOwn(MEMBERS, each)))
-    warnIgnored(warnProcess, 'the inbox', name, `it knows ${Object.keys(MEMBERS).join(', ')}`);
+function digestOf(message: InboxMessage): string {
+  const ofBody = message?.body === undefined ? undefined : createHash('sha256').update(message.body).digest('hex');
+  const digest = message?.payload_sha256 ?? ofBody;
+  if (digest === undefined) throw invalidArgument('a message for the inbox needs payload_sha256 or body');
+  if (ofBody !== undefined && ofBody !== String(digest).toLowerCase())
+    throw invalidArgument('payload_sha256 is not the hash of body: give only one of them');
+  return digest;
 }
 
 /** Records each message in the transaction of its effect, so that the effect happens once. */
@@ -216,7 +215,7 @@ export class Inbox<D extends object> {
   async #accept<R>(tx: object, message: InboxMessage, effect: () => R | PromiseLike<R>): Promise<InboxResult<R>> {
     const values = this.#values(message);
     const connection = connectionOf(tx);
-    if (!this.#sharedConsumer) warnOfSharedConsumer(this.#db, this.#schema, this.#consumer, message.message_id);
+    if (!this.#sharedConsumer) refuseSharedConsumer(this.#db, this.#schema, this.#consumer, message.message_id);
     const { outcome, result: stored, xid } = await statement('the inbox', tx, this.#sql.accept, { values });
     if (!outcome) throw noRows();
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
@@ -270,15 +269,14 @@ export class Inbox<D extends object> {
         });
       }
     };
+    if (!this.#sharedConsumer) noteInboxHandler(handler, this.#db, this.#schema, this.#consumer);
     return Object.defineProperty(handler, 'name', { value: effect?.name ?? '' });
   }
 
   #values(message: InboxMessage): Values {
-    const digest =
-      message?.payload_sha256 ??
-      (message?.body === undefined ? undefined : createHash('sha256').update(message.body).digest('hex'));
-    if (digest === undefined) throw invalidArgument('a message for the inbox needs payload_sha256 or body');
-    warnOfIgnoredMembers(message);
+    const digest = digestOf(message);
+    // An envelope has more members than an inbox needs.
+    if (!('message_type' in message)) refuseUnknownOptions('a message for the inbox', message, MEMBERS);
     const key = [
       textValue('tenant_id', message.tenant_id ?? 'default'),
       this.#consumer,

@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { snapshotPayload } from '../foundation/payload.js';
-import { reportToAll } from '../health/host-faults.js';
 import type { OutboxEnvelope } from '../relay/relay.js';
 import { refuseUnknownOptions } from '../session/native.js';
 import type { OutboxMessage } from './outbox.js';
@@ -100,16 +99,21 @@ export const definedTypes = new Set<string>();
 /** By type: the name of the first class that was used for it. */
 const classNames = new Map<string, string>();
 
-/** A copied class that keeps its type would reach the other's handlers. A subclass counts as its parent. */
-function warnOfSharedType(type: string, base: object, used: { name: string }): void {
-  const parent = Object.getPrototypeOf(used) as typeof used | null;
+/** The classes that Message() has returned. */
+const bases = new WeakSet<object>();
+
+/** @internal A copied class that keeps its type would reach the other's handlers. A subclass counts as its parent. */
+export function refuseSharedType(type: string, used: object): void {
+  const parent = Object.getPrototypeOf(used) as object | null;
   if (parent === null) return;
-  if (parent !== base) return warnOfSharedType(type, base, parent);
-  const first = classNames.get(type) ?? used.name;
+  if (!bases.has(parent)) return refuseSharedType(type, parent);
+  const { name } = used as { name: string };
+  const first = classNames.get(type) ?? name;
   classNames.set(type, first);
-  if (first === used.name) return;
-  const message = `the classes ${first} and ${used.name} both have the type ${type}, so the handlers of each get the other's messages: give each its own type, or both one name if they are the same message`;
-  reportToAll({ level: 'warn', name: 'message.type_shared', message });
+  if (first !== name)
+    throw invalidArgument(
+      `the classes ${first} and ${name} both have the type ${type}, so the handlers of each would get the other's messages: give each its own type, or both one name if they are the same message`,
+    );
 }
 
 /** The error names only paths, because a validator's own text can quote values. */
@@ -165,11 +169,11 @@ export function Message<Out extends object, In = Out, Type extends string = stri
   checkDefinition(type, options);
   const { aggregate, key, schema } = options;
   definedTypes.add(type);
-  return class Base {
+  class Base {
     static readonly type = type;
 
     constructor(given: Out, members?: OtherMembers) {
-      warnOfSharedType(type, Base, new.target);
+      refuseSharedType(type, new.target);
       const payload = (schema ? payloadToStore(type, schema, given) : given) as Out | undefined;
       const id: unknown = payload?.[key];
       if (typeof id === 'string' ? id === '' : !Number.isFinite(id)) {
@@ -187,9 +191,11 @@ export function Message<Out extends object, In = Out, Type extends string = stri
     static from(envelope: OutboxEnvelope): unknown {
       if (envelope?.message_type !== type)
         throw invalidArgument(`${this.name}.from() takes a message of ${type}, not of ${envelope?.message_type}`);
-      warnOfSharedType(type, Base, this);
+      refuseSharedType(type, this);
       const message = Object.create(this.prototype, Object.getOwnPropertyDescriptors(envelope)) as object;
       return Object.assign(message, { payload: validated(type, schema, envelope.payload) });
     }
-  } as unknown as MessageClass<Type, Out>;
+  }
+  bases.add(Base);
+  return Base as unknown as MessageClass<Type, Out>;
 }

@@ -35,7 +35,6 @@ import { Outbox, type OutboxOptions } from './outbox.js';
 import { guardPool } from './pg-guard.js';
 import { isClient, warnIfUnreachable, warnOfOtherDatabase } from './reachability.js';
 import { withoutData } from './transaction.js';
-import { warnIgnored } from './warnings.js';
 
 export * from './index.js';
 export { Handle, type HandleOptions } from '../nestjs/handle.js';
@@ -124,7 +123,7 @@ function attach(outbox: Outbox, options: OutboxModuleOptions, bus: EventBusServi
     for (const name of ['url', 'schema'] as const) {
       const inner = (options[part] as OutboxLocation | undefined)?.[name];
       if (inner !== undefined && name in options && inner !== options[name])
-        warnIgnored(session.warnOnce.bind(session), 'OutboxModule', `${part}.${name}`, `its own ${name} applies`);
+        throw invalidArgument(`OutboxModule's ${name} and ${part}.${name} differ: remove the second`);
     }
   }
   if (options.relay === false) return;
@@ -167,6 +166,8 @@ function withoutDataInErrors(handler: OutboxHandler): OutboxHandler {
 /** Starts the relay when all providers are initialised. EventBusService drains it at shutdown. */
 @Injectable()
 class RelayStarter implements OnApplicationBootstrap {
+  private starting: Promise<void> | undefined;
+
   constructor(
     @Inject(MODULE_OPTIONS_TOKEN) private readonly options: OutboxModuleOptions,
     private readonly outbox: Outbox,
@@ -176,7 +177,12 @@ class RelayStarter implements OnApplicationBootstrap {
     @Optional() private readonly methods?: MessageHandlers,
   ) {}
 
-  async onApplicationBootstrap(): Promise<void> {
+  /** A hybrid application can run the hook twice. */
+  onApplicationBootstrap(): Promise<void> {
+    return (this.starting ??= this.bootstrap());
+  }
+
+  private async bootstrap(): Promise<void> {
     const { relay } = this.options;
     for (const { instance } of providersOf(this.modules)) if (isClient(instance)) guardPool(instance);
     await within(ROUTE_CHECK_WAIT_MS, this.checkClients());

@@ -23,7 +23,7 @@ import type { Call } from './dialects.js';
 import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
 import { type Statement, UUIDS, outboxStatements, withOtherTenants } from './statements.js';
 import { refuseSharedTransaction, statement, wakeAfterCommit } from './transaction.js';
-import { type Warn, warnIgnored, warnProcess } from './warnings.js';
+import { type Warn, warnProcess } from './warnings.js';
 
 export interface OutboxOptions {
   /** The PostgreSQL schema that has the outbox; on SQLite its tables' prefix. */
@@ -112,10 +112,9 @@ export function textValue(name: string, value: unknown): string | null {
   return value;
 }
 
-function payloadOf(message: OutboxMessage, version: string, warn: Warn): string {
-  const options = { warn: (text: string): void => warn('payload.value_lost', text) };
+function payloadOf(message: OutboxMessage, version: string): string {
   try {
-    return snapshotPayload(message.payload, () => `${message.message_type}@${version}`, options).json;
+    return snapshotPayload(message.payload, () => `${message.message_type}@${version}`).json;
   } catch (error) {
     // The code with which the database refuses a payload that is only slightly too large.
     if ((error as TrilhaError).code !== 'PAYLOAD_TOO_LARGE') throw error;
@@ -207,8 +206,7 @@ export class Outbox {
   enqueue(tx: QueryFunction | object, message: OutboxMessage, extra?: unknown): Promise<Enqueued> {
     const values = (): Values => {
       refuseDelay(extra);
-      for (const name of typeof extra === 'object' ? Object.keys(extra ?? {}) : [])
-        warnIgnored(this.#warn, 'enqueue', name, 'it takes no third argument');
+      if (Object(extra) === extra) throw invalidArgument('enqueue takes a message, and no options');
       return this.#values(message, this.testNow?.());
     };
     return this.#run('enqueue', tx, this.#sql.enqueue, NAMES.length, values, (row) =>
@@ -243,7 +241,7 @@ export class Outbox {
    * Cancels the waiting message with this key, in an open transaction. The tenant's default is that of enqueue().
    *
    * Resolves to true if the message will never be sent, and to false if none was waiting: it became due, was cancelled
-   * before, or never existed.
+   * before, or never existed. Without any tenant, it rejects if only another tenant has that key.
    */
   cancelDelayed(
     tx: QueryFunction | object,
@@ -263,13 +261,16 @@ export class Outbox {
       const message = `cancelDelayed failed: tenant_id and delay_key must have 1 to ${KEY_CHARACTERS_MAX} characters`;
       throw new TrilhaError({ code: 'MESSAGE_REFUSED', kind: 'invalid', message });
     };
-    const sql = (options?.tenant_id ?? this.#options.tenant_id) ? this.#sql.cancelDelayed : this.#cancelWithoutTenant;
+    const named =
+      options?.tenant_id ?? this.#options.tenant_id ?? currentDelivery()?.tenant_id?.replace(/^default$/, '');
+    const sql = named ? this.#sql.cancelDelayed : this.#cancelWithoutTenant;
     return this.#run('cancelDelayed', tx, sql, 2, values, ({ cancelled, elsewhere }) => {
-      if (elsewhere === 'true') {
-        const problem =
-          "cancelDelayed() named no tenant and found nothing, so another tenant's message with that key is still sent";
-        this.#warn('outbox.tenant_implicit', `${problem}: pass { tenant_id }, or set the outbox's tenant_id`);
-      }
+      const problem = 'cancelDelayed() named no tenant, and found nothing';
+      const fix = "pass { tenant_id }, or set the outbox's tenant_id";
+      if (elsewhere === 'true')
+        throw invalidArgument(`${problem}, but another tenant has a message with that key: ${fix}`);
+      if (elsewhere === 'unknown')
+        this.#warn('outbox.tenant_implicit', `${problem}; another tenant may have that key: ${fix}`);
       return cancelled === 'true';
     });
   }
@@ -287,13 +288,13 @@ export class Outbox {
   /** Starts a relay for this outbox, as bus.startRelay() does. A transaction() that enqueued wakes it after the commit. */
   startRelay(bus: EventBus, options: Omit<RelayOptions, 'schema'>): Relay {
     const { schema } = this.#options;
+    if (((options as RelayOptions)?.schema ?? schema) !== schema)
+      throw invalidArgument(`an outbox's relay delivers the outbox ${schema}: remove its option schema`);
     const busDestination = options?.busDestination ?? this.#options.busDestination;
     const relay = bus.startRelay({ ...options, schema, busDestination });
     // A test's mock has no session.
     if (bus.session instanceof Session && (busDestination !== undefined || this.#events?.session.closing !== false))
       this.attach(bus, { url: outboxUrl(bus.session, options ?? {}), busDestination });
-    if (((options as RelayOptions)?.schema ?? schema) !== schema)
-      warnIgnored(this.#warn, "an outbox's relay", 'schema', `it delivers the outbox ${schema}`);
     const forget = (): void => void this.#relays.delete(relay);
     this.#relays.add(relay);
     relay.done.then(forget, forget);
@@ -364,7 +365,7 @@ export class Outbox {
       causation_id: message.causation_id ?? parent?.event_id,
       traceparent: message.traceparent ?? activeTrace()?.traceparent ?? parent?.traceparent,
       occurred_at: occurredAt instanceof Date ? (occurredAt.toJSON() ?? '') : occurredAt,
-      payload: payloadOf(message, version, this.#warn),
+      payload: payloadOf(message, version),
     };
     return NAMES.map((name) => (name === 'payload' ? complete.payload : textValue(name, complete[name])));
   }

@@ -105,7 +105,7 @@ export function inboxStatements(schema: string, ordered: boolean): Record<'accep
 
 /**
  * @internal A cancel whose row, after a miss, has `elsewhere: 'true'` if another tenant has the key.
- * A login that may not ask gets that for every miss.
+ * A login that may not ask gets 'unknown' for every miss.
  */
 export function withOtherTenants(schema: string, cancel: Statement): Statement {
   const outcome = `"${schema}".outbox_cancel_delayed_outcome`;
@@ -120,7 +120,7 @@ export function withOtherTenants(schema: string, cancel: Statement): Statement {
     async complete(row, { query }, [, key]) {
       if (row.cancelled === 'true') return row;
       const onPostgres = 'allowed' in row;
-      if (onPostgres && row.allowed !== 'true') return { ...row, elsewhere: 'true' };
+      if (onPostgres && row.allowed !== 'true') return { ...row, elsewhere: 'unknown' };
       return { ...row, ...(await query(onPostgres ? postgres : sqlite, [key]))[0] };
     },
   };

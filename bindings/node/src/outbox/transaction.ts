@@ -2,6 +2,7 @@
 import { withCauseOf } from '../handlers/cause.js';
 import { completeQueries, completionOf } from '../handlers/completion.js';
 import { type Delivery, currentDelivery } from '../handlers/delivery.js';
+import { observeDrizzleQueries } from '../handlers/drizzle-queries.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type HostFault, reportToAll } from '../health/host-faults.js';
@@ -153,6 +154,7 @@ function observeExtensions<R>({ prisma, extensions }: Connection, work: () => R 
 
 /** @internal Runs the application's part of the transaction `tx` of `db`, and warns of writes that leave it. */
 export function runWork<R>(db: object, tx: object, connection: Connection, work: () => R | PromiseLike<R>): Promise<R> {
+  observeDrizzleQueries(tx);
   const complete = async (): Promise<R> => completeQueries(await work(), () => reportToAll(OBSERVABLE_RETURNED));
   return warnOfBypassedWrites(db, tx, connection, () => observeExtensions(connection, complete));
 }

@@ -1,4 +1,4 @@
-// Reports the mistakes that released versions accept. An Outbox or Inbox may have no bus, and so no logger.
+// An Outbox or Inbox may have no bus, and so no logger.
 const WARNINGS_MAX = 1000;
 const warned = new Set<string>();
 
@@ -11,8 +11,3 @@ export const warnProcess: Warn = (name, message) => {
   warned.add(message);
   process.emitWarning(message, { type: 'TrilhaWarning', code: name });
 };
-
-/** @internal */
-export function warnIgnored(warn: Warn, call: string, member: string, advice: string): void {
-  warn('call.member_unknown', `${call} ignores the member ${JSON.stringify(member)}: ${advice}`);
-}

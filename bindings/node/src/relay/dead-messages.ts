@@ -2,6 +2,7 @@
 import type { Audited } from '../bus.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, completeAdvice, refuseUnknownOptions } from '../session/native.js';
+import { refuseIgnoredValues } from '../session/option-values.js';
 import { outboxUrl } from './relay.js';
 import type { KnownOutbox, Session } from '../session/session.js';
 import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
@@ -103,7 +104,7 @@ export function withAdvice<T extends { error_text: string | null }>(row: T): T {
 /** @internal */
 export async function listDeadMessages(session: Session, filter: DeadMessageFilter): Promise<DeadMessage[]> {
   refuseUnknownOptions('listDeadMessages', filter, FILTERS);
-  session.warnOfIgnoredValues('listDeadMessages', filter);
+  refuseIgnoredValues('listDeadMessages', filter);
   const limit = filter.limit ?? 1;
   if (limit < 1 || limit > LIMIT_MAX) throw invalidArgument(`limit must be from 1 to ${LIMIT_MAX}`);
   const outbox = locate(session, filter);
@@ -117,7 +118,7 @@ export async function retryDeadMessage(
   message: DeadMessageId,
   by: RetryDeadMessageOptions,
 ): Promise<void> {
-  session.warnOfUnknownMembers('retryDeadMessage', by, RETRY_OPTIONS);
+  refuseUnknownOptions('retryDeadMessage', by ?? {}, RETRY_OPTIONS);
   const { message_id, destination } = message ?? {};
   if (typeof message_id !== 'string' || typeof destination !== 'string')
     throw invalidArgument('retryDeadMessage takes a message of listDeadMessages(), or { message_id, destination }');

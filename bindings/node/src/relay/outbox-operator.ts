@@ -203,7 +203,6 @@ export function outboxOperator(session: Session, which: WhichOutbox, wakeRelays:
     wakeRelays();
     return result;
   }
-  const warn = (message: string): void => session.warnOnce('payload.value_lost', message);
   return {
     metrics: (options) => read('outboxMetrics', options),
     lanes: async (filter) => (await read<OutboxLane[]>('listLanes', filter)).map(withAdvice),
@@ -222,7 +221,7 @@ export function outboxOperator(session: Session, which: WhichOutbox, wakeRelays:
       wakeRelays();
     },
     async correct(message_id, payload, options) {
-      const { json } = snapshotPayload(payload, () => `the message ${message_id}`, { warn });
+      const { json } = snapshotPayload(payload, () => `the message ${message_id}`);
       return await change('correctMessage', options, { message_id, payload: json });
     },
     discard: async (message, options) => void (await change('discardMessage', options, idOf(message))),

@@ -26,15 +26,13 @@ export function withTypeHandlers(otherTypes: OutboxHandler, types: ReadonlyMap<s
   return otherTypes;
 }
 
-/** The bus's limit only lengthens a relay's, because earlier releases gave these handlers 30 s whatever it was. */
-function inheritedLimit(session: Session, { leaseMs }: RelayOptions): number {
-  const { handlerTimeoutMs } = session;
-  if (handlerTimeoutMs === TIMEOUT_MS) return TIMEOUT_MS;
-  if (handlerTimeoutMs > TIMEOUT_MS && handlerTimeoutMs + LEASE_MARGIN_MS < (leaseMs ?? INHERITED_LEASE_MAX_MS))
+function inheritedLimit({ handlerTimeoutMs }: Session, { leaseMs }: RelayOptions): number {
+  if (handlerTimeoutMs > 0 && handlerTimeoutMs <= TIMEOUT_MS) return handlerTimeoutMs;
+  if (handlerTimeoutMs > 0 && handlerTimeoutMs + LEASE_MARGIN_MS < (leaseMs ?? INHERITED_LEASE_MAX_MS))
     return handlerTimeoutMs;
-  const message = `outbox handlers have a time limit of ${TIMEOUT_MS} ms, not the bus's handlerTimeoutMs: give them or their relay the option timeoutMs`;
-  session.warnOnce('call.value_ignored', message);
-  return TIMEOUT_MS;
+  throw invalidArgument(
+    "an outbox's handlers need a time limit within their lease, which the bus's handlerTimeoutMs exceeds: give their relay the option timeoutMs",
+  );
 }
 
 /** @internal The lease covers the `longest`. */

@@ -4,8 +4,10 @@ import type { Delivery } from '../handlers/delivery.js';
 import { type Payload, withToJson } from '../foundation/dto.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions, toJobJson } from '../session/native.js';
+import { refuseIgnoredValues } from '../session/option-values.js';
 import { inFlightArguments, relayLimits, typeHandlers } from './relay-limits.js';
 import { type RetentionOptions, retentionArgument } from './retention.js';
+import { refuseSharedConsumers } from '../outbox/shared-consumers.js';
 import { routesOf, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
 import type { Session } from '../session/session.js';
 import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
@@ -155,11 +157,10 @@ const RELAY_OPTIONS: OptionNames<RelayOptions> = {
 
 /** @internal The database of an outbox. */
 export function outboxUrl(session: Session, location: OutboxLocation): string {
-  if (Object.hasOwn(location, 'url') && location.url === undefined) {
-    const message =
-      "an outbox's url is undefined, so the bus's store is used: set the variable that it comes from, or leave the option out";
-    if (session.test.outboxUrl === undefined) session.warnOnce('outbox.url_undefined', message);
-  }
+  if (Object.hasOwn(location, 'url') && !location.url && !session.test.isTest)
+    throw invalidArgument(
+      "an outbox's url is undefined or empty: set the variable that it comes from, or leave the option out to use the bus's store",
+    );
   return location.url ?? session.test.outboxUrl ?? session.store;
 }
 
@@ -168,7 +169,7 @@ export async function installOutbox(session: Session, options: InstallOutboxOpti
   refuseUnknownOptions('installOutbox', options, INSTALL_OPTIONS);
   for (const [pattern, destinations] of Object.entries(options.routes ?? {})) {
     if (destinations?.length === 0)
-      session.warnOnce('call.member_unknown', `the route '${pattern}' has no destination, and adds or removes nothing`);
+      throw invalidArgument(`the route '${pattern}' has no destination: name one, or leave the route out`);
   }
   const routes = routesOf(options.routes);
   const location = { url: outboxUrl(session, options), schema: options.schema };
@@ -178,19 +179,23 @@ export async function installOutbox(session: Session, options: InstallOutboxOpti
   if (options.routes) await warnOfUndeclaredRoutes(session, location, routes);
 }
 
+const keyOf = ({ url, schema }: OutboxLocation): string => JSON.stringify([url, schema]);
+
 /** @internal */
 export class RunningRelay extends RunningWorker implements Relay {
   readonly #session: Session;
   readonly #location: OutboxLocation;
   readonly #destinations: string[];
+  readonly #handlers: ReadonlyMap<string, OutboxHandler>;
 
-  constructor(session: Session, options: RelayOptions) {
+  /** `others` are the bus's running workers. */
+  constructor(session: Session, options: RelayOptions, others: RunningWorker[]) {
     refuseUnknownOptions('startRelay', options, RELAY_OPTIONS);
     const handlers = new Map(Object.entries(options.handlers ?? {}));
     for (const [destination, handler] of handlers) {
       if (typeof handler !== 'function') throw invalidArgument(`the handler of '${destination}' must be a function`);
     }
-    session.warnOfIgnoredValues('startRelay', options);
+    refuseIgnoredValues('startRelay', options);
     if (options.busDestination && !session.hasLog) {
       const message = 'busDestination needs the event log: remove eventLog: false';
       throw new TrilhaError({ code: 'LOG_NOT_OPEN', kind: 'usage', message });
@@ -211,7 +216,12 @@ export class RunningRelay extends RunningWorker implements Relay {
       erasures: session.erasures(),
     };
     const json = toJobJson(flat);
-    const outboxKey = JSON.stringify([flat.url, options.schema]);
+    const outboxKey = keyOf(flat);
+    const siblings = others
+      .filter((other) => other instanceof RunningRelay)
+      .filter((other) => other.outboxKey === outboxKey);
+    for (const other of siblings) other.#refuseRival(handlers, options.busDestination);
+    refuseSharedConsumers([...siblings.flatMap((other) => [...other.#handlers]), ...handlers]);
     super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, { json }, (parsed) => {
       const envelope = withToJson(parsed as OutboxEnvelope);
       envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
@@ -231,6 +241,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       };
     });
     this.#session = session;
+    this.#handlers = handlers;
     session.addOutbox(flat.url, options.schema);
     noteOutbox(session, flat.url, options.schema, options.retention);
     this.#location = { url: flat.url, schema: options.schema };
@@ -248,7 +259,7 @@ export class RunningRelay extends RunningWorker implements Relay {
 
   /** The same for all relays of one outbox. */
   get outboxKey(): string {
-    return JSON.stringify(this.#location);
+    return keyOf(this.#location);
   }
 
   /** Makes its outbox's delayed messages due `ms` earlier. */
@@ -286,12 +297,15 @@ export class RunningRelay extends RunningWorker implements Relay {
     return this.#destinations.includes(destination);
   }
 
-  override warnOfRival(other: RunningWorker): void {
-    if (!(other instanceof RunningRelay) || other.outboxKey !== this.outboxKey) return;
-    for (const destination of this.#destinations.filter((own) => other.serves(own))) {
-      const message = `this bus has two relays for the destination '${destination}', and each message goes to only one: for two effects, use two destinations`;
-      this.#session.warnOnce('relay.duplicated', message, { destination });
-    }
+  /** Two relays may serve a destination only in the same way. */
+  #refuseRival(handlers: ReadonlyMap<string, OutboxHandler>, busDestination: string | undefined): void {
+    const taken = this.#destinations.find(
+      (own) => (handlers.has(own) || own === busDestination) && handlers.get(own) !== this.#handlers.get(own),
+    );
+    if (taken !== undefined)
+      throw invalidArgument(
+        `this bus has a relay with another handler for the destination '${taken}', and each message goes to only one: for two effects, use two destinations`,
+      );
   }
 
   wake(): void {

@@ -2,7 +2,8 @@
 // failure status, and any exit or shutdown during a call that was already running at an uncaught error.
 import { constants } from 'node:os';
 
-const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
+/** @internal */
+export const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 /** By convention, a process that ends because of a signal exits with one of these. */
 const SIGNAL_STATUSES = STOP_SIGNALS.map((signal) => 128 + constants.signals[signal]);
 /** Marks the observers of every copy of this package. */
@@ -36,13 +37,15 @@ function onRejection(): void {
 
 // A listener turns off the default action of these events, and libraries count the listeners to decide whether to exit.
 // So an observer exists only beside a listener of the application, and has removed itself before that runs.
-const asObserver = (listener: () => void): (() => void) => Object.assign(listener, { [OBSERVER]: true });
+/** @internal Marks a listener that is not the application's. */
+export const asObserver = (listener: () => void): (() => void) => Object.assign(listener, { [OBSERVER]: true });
 const observers = new Map<string, () => void>([
   ...STOP_SIGNALS.map((signal) => [signal, asObserver(() => void (askedToStop = true))] as const),
   [REJECTION, asObserver(onRejection)],
 ]);
 
-const isHandled = (event: string): boolean => events.listeners(event).some((each) => !(OBSERVER in each));
+/** @internal Whether the application listens for the event. */
+export const isHandled = (event: string): boolean => events.listeners(event).some((each) => !(OBSERVER in each));
 
 function observe(event: string): void {
   const observer = observers.get(event);

@@ -139,7 +139,7 @@ const JOB_LISTS = [
 ];
 const JOB_FLAGS = ['allowHashed', 'allowOld', 'newestFirst', 'once', 'unsafeNoFsync'];
 
-/** The arguments of a job. The library refuses what this package only warns of, so that is corrected here. */
+/** The arguments of a job, with the JSON types that the library demands. */
 export function toJobJson(given: object): string {
   const { retention, erasures, ...options } = given as { retention?: unknown; erasures?: unknown };
   const flat = toArguments(options).map((text) => text.replace(/\p{Surrogate}/gu, '\uFFFD'));

@@ -14,7 +14,6 @@ import { TrilhaError, closedError, invalidArgument } from '../foundation/errors.
 import { type CrashWatch, watchForCrash } from './exit-watch.js';
 import { FailureReporter } from '../handlers/failure-reporter.js';
 import { type HostFault, openBuses } from '../health/host-faults.js';
-import { ignoredValues } from './ignored-values.js';
 import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from '../log/kafka.js';
 import {
@@ -31,6 +30,7 @@ import {
   toArguments,
   completeAdvice,
   parseError,
+  refuseUnknownOptions,
 } from './native.js';
 import {
   type BusOptions,
@@ -41,7 +41,6 @@ import {
   type TestSettings,
   checkMilliseconds,
   formatDiagnostic,
-  hasUnsetStore,
   erasureArguments,
   openArguments,
 } from '../options.js';
@@ -52,6 +51,7 @@ import { PendingTable } from './pending.js';
 import { warnOfMissingRoute } from '../relay/routes.js';
 import { RunningDelivery, type Subject } from '../handlers/running-delivery.js';
 import { WriteLockGuard, sqliteFileOf } from '../foundation/sqlite-lock.js';
+import { closeOnStopSignal } from './stop-signals.js';
 import { holdTemporaryStore } from './temporary-stores.js';
 import { clearInterval, setImmediate, setInterval } from '../foundation/timers.js';
 import { activeTrace } from '../foundation/tracing.js';
@@ -88,7 +88,7 @@ const EVENT_MEMBERS: OptionNames<PublicarEventoDto & EventoConsultado> = {
 /** A subscription, consumer or relay. */
 export interface Receiver {
   read(parsed: unknown): Subject;
-  /** A subscriber runs in the asynchronous context of its publisher. */
+  /** Whether a subscriber runs in the asynchronous context of its publisher. Default: unless that has a transaction. */
   inheritsContext?: boolean;
   /** A consumer or relay has ended. */
   ended?(error: TrilhaError | undefined): void;
@@ -114,6 +114,8 @@ interface Publishing {
   eventId: string;
   /** The publisher's asynchronous context, if the type has subscribers. */
   context: AsyncResource | undefined;
+  /** Whether that context has an open transaction, whose rollback would undo a subscriber's writes. */
+  inTransaction: boolean;
   /** As it was at the call. The publisher gets this object back, and each handler a copy. */
   payload: unknown;
   event: EventoConsultado | undefined;
@@ -147,8 +149,6 @@ function logToConsole(diagnostic: Diagnostic): void {
 
 export class Session implements Acknowledger {
   readonly subscribedTypes = new Set<string>();
-  /** The types with a subscriber that inherits the publisher's context without having asked for it. */
-  readonly typesInheritingByDefault = new Set<string>();
   readonly inheritContext: boolean | undefined;
   /** By message. */
   readonly hostFaults = new Map<string, HostFault>();
@@ -163,7 +163,6 @@ export class Session implements Acknowledger {
   readonly test: TestSettings;
   readonly #outboxes = new Map<string, KnownOutbox>();
   readonly #warned = new Set<string>();
-  readonly #payloadOptions = { warn: (message: string): void => this.warnOnce('payload.value_lost', message) };
   readonly #releaseStore: (() => void) | undefined;
   readonly #store: string;
   /** Undefined once the bus is released. */
@@ -187,6 +186,7 @@ export class Session implements Acknowledger {
   #open = false;
   #closing: Promise<void> | undefined;
   #crashWatch: CrashWatch | undefined;
+  #leaveSignals: (() => void) | undefined;
   #onClosed: (() => void) | undefined;
 
   private constructor(options: BusOptions) {
@@ -246,15 +246,12 @@ export class Session implements Acknowledger {
       running: () => session.#dispatcher.runningOfWorkers(),
       onCrash: () => session.#addon.noteCrash(session.#handle),
     });
-    session.warnOfIgnoredValues('openBus', options);
+    session.#leaveSignals = closeOnStopSignal(() => session.close());
     const file = sqliteFileOf(session.#store);
     const isPending = (token: number): boolean => session.#publishing.get(token) !== undefined;
     if (file !== undefined && session.hasLog)
       session.#writeLock = new WriteLockGuard(file, isPending, session.warnOnce.bind(session));
-    if (
-      session.hasLog &&
-      (hasUnsetStore(options) || (options.store === undefined && process.env.NODE_ENV === 'production'))
-    )
+    if (session.hasLog && options.store === undefined && process.env.NODE_ENV === 'production')
       session.warnOnce('bus.store_default', 'no store is given, so events go to trilha.db in the working directory');
     try {
       session.setHandlerTimeout(undefined, session.handlerTimeoutMs);
@@ -327,6 +324,7 @@ export class Session implements Acknowledger {
 
   #release(): void {
     openBuses.delete(this);
+    this.#leaveSignals?.();
     clearInterval(this.#keepAliveTimer);
     this.#password = undefined;
     this.#addon.release(this.#handle);
@@ -401,7 +399,7 @@ export class Session implements Acknowledger {
     setImmediate(() => setImmediate(() => this.log(diagnostic)));
   }
 
-  /** Reports a caller's mistake that is not refused. */
+  /** Logs each message once. */
   warnOnce(name: string, message: string, fields: Diagnostic['fields'] = {}): void {
     if (this.#warned.has(message) || this.#warned.size >= WARNINGS_MAX) return;
     this.#warned.add(message);
@@ -414,37 +412,14 @@ export class Session implements Acknowledger {
     this.log({ ...fault, fields: {} });
   }
 
-  #reportJoinedSubscriber(tipo: string): void {
-    const message = `a subscriber of ${JSON.stringify(tipo)} runs in its publisher's ambient transaction, and its writes are lost if that rolls back: set inheritContext: false on the bus or in subscribe()`;
-    this.report({ level: 'warn', name: 'subscriber.in_transaction', message });
-  }
-
-  warnOfIgnoredValues(call: string, options: object): void {
-    for (const problem of ignoredValues(options)) this.warnOnce('call.value_ignored', `${call} ${problem}`);
-  }
-
-  warnOfUnknownMembers(call: string, given: object | undefined, known: Record<string, true>): void {
-    if (given !== undefined && typeof given !== 'object')
-      return this.warnOnce('call.value_ignored', `${call} ignores options that are not an object`);
-    for (const name in given) {
-      if (known[name] === true || !Object.hasOwn(given, name)) continue;
-      const message = `${call} ignores the member ${JSON.stringify(name)}; it knows ${Object.keys(known).join(', ')}`;
-      this.warnOnce('call.member_unknown', message);
-    }
-  }
-
   publish(dto: PublicarEventoDto): Promise<EventoConsultado> {
     return new Promise((resolve) => {
       if (typeof dto !== 'object' || dto === null)
         throw invalidArgument('publicar takes an object with tipo, origem and payload');
-      this.warnOfUnknownMembers('publicar', dto, EVENT_MEMBERS);
+      refuseUnknownOptions('publicar', dto, EVENT_MEMBERS);
       const tipo = optionalText('tipo', dto.tipo);
       const version = optionalText('versao_schema', dto.versao_schema);
-      const { json, value: payload } = snapshotPayload(
-        dto.payload,
-        () => `${tipo}@${version ?? '1.0.0'}`,
-        this.#payloadOptions,
-      );
+      const { json, value: payload } = snapshotPayload(dto.payload, () => `${tipo}@${version ?? '1.0.0'}`);
       // Made here and not in C, so that a refusal can name it.
       const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
       const id = ++this.#lastToken;
@@ -465,9 +440,9 @@ export class Session implements Acknowledger {
       check(refused);
       const depth = (parent?.depth ?? -1) + 1;
       const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
-      if (this.typesInheritingByDefault.has(dto.tipo) && inAmbientTransaction()) this.#reportJoinedSubscriber(dto.tipo);
+      const inTransaction = context !== undefined && inAmbientTransaction();
       if (this.#publishedLater) this.#publishedLater.maxDepth = Math.max(this.#publishedLater.maxDepth, depth);
-      this.#publishing.add({ id, resolve, eventId, context, payload, event: undefined });
+      this.#publishing.add({ id, resolve, eventId, context, inTransaction, payload, event: undefined });
     });
   }
 
@@ -587,7 +562,8 @@ export class Session implements Acknowledger {
         if (failedBefore) subject.failedBefore = true;
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
         const receiver = this.#receivers.get(token);
-        const publisher = receiver?.inheritsContext ? publishing?.context : undefined;
+        const inherits = receiver?.inheritsContext ?? !publishing?.inTransaction;
+        const publisher = inherits ? publishing?.context : undefined;
         return this.#dispatcher.add(delivery, token, queue, subject, running, publisher);
       }
       case ItemKind.Overdue:

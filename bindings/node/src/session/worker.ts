@@ -47,9 +47,6 @@ export class RunningWorker implements Worker {
     ({ token: this.token, id: this.id, stop: this.#stop } = session.register(call, options, { read, ended }));
   }
 
-  /** Warns if another running worker of the bus takes this one's work. */
-  warnOfRival?(other: RunningWorker): void;
-
   async stop(): Promise<void> {
     this.stopping = true;
     this.#stop();

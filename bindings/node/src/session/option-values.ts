@@ -1,4 +1,5 @@
-// Option values that the addon accepts without doing what they say. Earlier releases took them, so they only warn.
+// Refuses option values that the addon would accept without doing what they say.
+import { invalidArgument } from '../foundation/errors.js';
 
 const FLAGS = ['migrate', 'unsafeNoFsync', 'once', 'requireFullPayload', 'newestFirst', 'allowHashed'];
 const LISTS = ['types', 'tipos'];
@@ -27,17 +28,20 @@ const ZERO_IS_DEFAULT = [
 
 function problemOf(name: string, value: unknown, options: { guarantee?: unknown }): string | undefined {
   if (Array.isArray(value) && value.length !== 1 && !LISTS.includes(name))
-    return `takes one value for ${name}, and uses only the first of a list`;
+    return `takes one value for ${name}, not a list`;
   if (FLAGS.includes(name) && value && !['true', 'false'].includes(String(value)))
-    return `takes ${name} as false, because it is not a boolean`;
+    return `takes true or false for ${name}`;
   if (ZERO_IS_DEFAULT.includes(name) && [0, 0n, '0'].includes(value as number))
-    return `uses the default for ${name}: 0; give it 1 or more`;
+    return `takes 1 or more for ${name}; leave it out for the default`;
   if (name === 'because' && value && options.guarantee !== 'best effort')
-    return "ignores because without guarantee: 'best effort'";
+    return "takes because only with guarantee: 'best effort'";
   return undefined;
 }
 
-/** @internal One sentence for each, without its subject. */
-export function ignoredValues(options: object): string[] {
-  return Object.entries(options).flatMap(([name, value]) => problemOf(name, value, options) ?? []);
+/** @internal */
+export function refuseIgnoredValues(call: string, options: object): void {
+  for (const [name, value] of Object.entries(options)) {
+    const problem = problemOf(name, value, options);
+    if (problem !== undefined) throw invalidArgument(`${call} ${problem}`);
+  }
 }
