@@ -67,12 +67,12 @@ test('handlers and relays that startAllMicroservices() leaves unstarted show in 
   assert.match(`${status} ${warnings.at(-1).text}`, /^up the relay of lazy never starts/);
 });
 
-test('the handlers of a request-scoped or transient factory are named', async (t) => {
+test('the handlers of a request-scoped or transient factory stop the start', async (t) => {
   const shop = await Shop.open(t, 'sqlite');
   const module = application(shop, []);
   const [Billing] = module.providers;
   const create = (): object => new Billing();
-  for (const [provider, named] of [
+  for (const [provider, refused] of [
     [{ provide: Billing, useFactory: () => create(), scope: Scope.REQUEST }, true],
     [{ provide: 'billing', useFactory: create, inject: [REQUEST] }, true],
     [{ provide: 'billing', useFactory: create, scope: Scope.TRANSIENT }, true],
@@ -80,10 +80,9 @@ test('the handlers of a request-scoped or transient factory are named', async (t
     [{ provide: 'billing', useClass: Billing, scope: Scope.REQUEST }, false],
     [{ provide: 'other', useFactory: () => new Map(), scope: Scope.REQUEST }, false],
   ]) {
-    const app = await NestFactory.createApplicationContext({ ...module, providers: [provider] }, QUIET);
-    const health = await app.get(EventBusService).health(60_000);
-    await app.close();
-    assert.equal(JSON.stringify(health).includes('Billing.bill is never called'), named);
+    const app = await NestFactory.create({ ...module, providers: [provider] }, QUIET);
+    const started = app.init().finally(() => app.close());
+    await (refused ? assert.rejects(started, /Billing.bill would never be called/) : started);
   }
 });
 

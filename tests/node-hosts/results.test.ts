@@ -18,7 +18,10 @@ async function deliver(shop: Shop, db: object, handlers: object): Promise<string
   await waitForOutbox(shop.bus, 60_000);
   await relay.stop();
   const dead = await shop.bus.listDeadMessages({ schema: 'shop' });
-  return dead.filter((each) => each.message_type === type).map((each) => each.error_text);
+  const operator = shop.bus.outboxOperator({ schema: 'shop' });
+  const own = dead.filter((each) => each.message_type === type);
+  const errors = own.map(({ message_id }) => operator.revealErrors(message_id, { reason: 'a test' }));
+  return (await Promise.all(errors)).map((each) => JSON.stringify(each));
 }
 
 for (const store of STORES) {
@@ -58,7 +61,7 @@ for (const store of STORES) {
 
 test('results: each query of Drizzle in a returned array runs once, whether or not it was awaited', async (t) => {
   const shop = await Shop.open(t, 'postgresql');
-  const db = drizzle(shop.pool);
+  const db = drizzle({ client: shop.pool });
   const effect = pgTable('effect', { note: text('note') });
   const work = (note: string) => async (tx) => {
     const insert = () => tx.insert(effect).values({ note });
