@@ -48,6 +48,7 @@ if get_option('tests')
     ['mistakes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['outbox', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['inbox', ['postgresql'], ['node', 'processes']],
+    ['conflicts', ['postgresql'], ['node', 'processes']],
     ['messages', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['routes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],

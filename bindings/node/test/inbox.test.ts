@@ -261,16 +261,3 @@ test('an atomic handler whose commit loses a race moves its cursor in the repeat
   await settled(bus);
   assert.deepEqual([await sql(store, 'SELECT n FROM effect'), await bus.listDeadLetters()], [[{ n: 2 }], []]);
 });
-
-test('a handler that always deadlocks fails in the end, and another error is not repeated', async (t) => {
-  const { inbox } = await scene(t);
-  async function callsUntil(sqlstate: string): Promise<number> {
-    let calls = 0;
-    const handler = inbox.handler((tx) => (calls++, tx.query(`DO $$ ${raise(sqlstate)} $$`)));
-    await assert.rejects(async () => await handler(fresh() as never, {} as never), { sqlstate });
-    return calls;
-  }
-  const calls = await callsUntil('40P01');
-  assert.ok(calls > 5 && calls <= 51, `${calls} calls`);
-  assert.equal(await callsUntil('23505'), 1);
-});

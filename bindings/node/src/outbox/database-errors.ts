@@ -8,6 +8,7 @@ interface Wrapped {
   code?: unknown;
   message?: unknown;
   severity?: unknown;
+  routine?: unknown;
   originalCode?: unknown;
   originalMessage?: unknown;
   detail?: unknown;
@@ -90,6 +91,19 @@ function serverError(error: unknown): { sqlstate: string; message: string } | un
 /** Returns PostgreSQL's SQLSTATE from an error of a driver, an ORM or Trilha, or undefined if it has none. */
 export function sqlStateOf(error: unknown): string | undefined {
   return error instanceof TrilhaError ? error.sqlstate : serverError(error)?.sqlstate;
+}
+
+/**
+ * @internal Whether the server saw the other transaction of a conflict. A routine's RAISE can have the same code without
+ * one. Trilha's routines raise none, and Prisma passes on only the server's text.
+ */
+export function isProvenRace(conflict: unknown): boolean {
+  if (conflict instanceof TrilhaError) return true;
+  return layers(conflict).some(({ routine, originalMessage }) =>
+    routine === undefined
+      ? /^(could not serialize|deadlock detected)/.test(String(originalMessage))
+      : routine !== 'exec_stmt_raise',
+  );
 }
 
 /** @internal Whether a driver or ORM threw it. */
