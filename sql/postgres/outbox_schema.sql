@@ -49,6 +49,10 @@ CREATE FUNCTION billing.inbox_finish(tenant_id text, consumer text, message_id u
 CREATE FUNCTION billing.inbox_history() RETURNS TABLE(went_back_at timestamp with time zone, receives boolean, purged_before timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.inbox_keep_lanes(p_message_id uuid) RETURNS void
+    LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off';
 CREATE FUNCTION billing.inbox_list(p_tenant text, p_consumer text, p_message uuid, p_limit bigint, p_after_at timestamp with time zone DEFAULT 'infinity'::timestamp with time zone, p_after_tenant text DEFAULT NULL::text, p_after_consumer text DEFAULT NULL::text, p_after_message uuid DEFAULT NULL::uuid) RETURNS TABLE(tenant_id text, consumer text, message_id uuid, payload_sha256 text, accepted_at timestamp with time zone, result_bytes bigint, duplicates bigint, conflicts bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -880,6 +884,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'inbox_repeat', '', 'SELECT', ''),
     ('table', 'inbox_order', '', 'SELECT', ''),
     ('function', 'inbox_fault(text, text, uuid, text)', '', 'EXECUTE', ''),
+    ('function', 'inbox_keep_lanes(uuid)', '', 'EXECUTE', ''),
     ('table', 'outbox_handler_place', '', 'SELECT', ''),
     ('function', 'outbox_handler_places()', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_handler_places_put(jsonb)', 'relay', 'EXECUTE', ''),

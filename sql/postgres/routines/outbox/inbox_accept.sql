@@ -2,6 +2,7 @@
 -- In the transaction of the effect. 'new': do the effect, give its result to inbox_finish, commit. 'duplicate': it was done, here is what it gave.
 -- 'conflict': this key came before with other content; nothing may be done. Two that accept one message at once: the second waits for the
 -- first's end, and is a duplicate, or new when that one rolled back. Index: inbox_message_pkey.
+-- A handler with a snapshot sets trilha.keep_lanes if it may enqueue: see inbox_keep_lanes.
 CREATE OR REPLACE FUNCTION {{p}}inbox_accept(tenant_id text, consumer text, message_id uuid, payload_sha256 text, OUT outcome text, OUT result text)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 #variable_conflict use_column
@@ -14,6 +15,9 @@ BEGIN
     VALUES (inbox_accept.tenant_id, inbox_accept.consumer, inbox_accept.message_id, inbox_accept.payload_sha256) ON CONFLICT DO NOTHING;
     IF FOUND THEN
         inbox_accept.outcome := 'new';
+        IF current_setting('trilha.keep_lanes', true) = 'on' THEN
+            PERFORM {{p}}inbox_keep_lanes(inbox_accept.message_id);
+        END IF;
         RETURN;
     END IF;
     SELECT i.payload_sha256 = inbox_accept.payload_sha256 COLLATE "C" AS same, i.result INTO STRICT seen FROM {{p}}inbox_message i

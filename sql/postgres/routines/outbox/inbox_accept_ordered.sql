@@ -45,6 +45,9 @@ BEGIN
         END IF;
         IF fresh THEN
             inbox_accept_ordered.outcome := 'new';
+            IF current_setting('trilha.keep_lanes', true) = 'on' THEN
+                PERFORM {{p}}inbox_keep_lanes(inbox_accept_ordered.message_id);
+            END IF;
             RETURN;
         END IF;
     END IF;
