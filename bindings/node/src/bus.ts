@@ -288,6 +288,8 @@ export class EventBus {
     starting?: () => Promise<void> | undefined,
   ): void {
     refuseUnknownOptions('inscrever', options, SUBSCRIBE_OPTIONS);
+    if (typeof (options.inheritContext ?? true) !== 'boolean')
+      throw invalidArgument('inheritContext must be true or false');
     if (options.inheritContext && options.retry)
       throw invalidArgument('inheritContext needs retry: false, because a retry outlives its publisher');
     requireText('tipo', tipo);
@@ -652,6 +654,8 @@ export class EventBus {
 
   /** Reports 'down' when the store does not answer in time, a consumer or relay has failed, or the bus is closing. */
   async health(timeoutMs = 2000): Promise<Health> {
+    if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
+      throw invalidArgument('health takes a number of milliseconds');
     try {
       if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
       const checks = (this.#checks ??= new Checks(this.#session));

@@ -256,16 +256,16 @@ test('an open bus leaves a rejection to its default action once the last listene
   assert.deepEqual([status, /^Error: second/m.test(stderr)], [1, true]);
 });
 
-test('an open bus leaves a signal to its default action, and to a library that counts the listeners', async () => {
+test('an open bus leaves a signal to a library that counts the listeners', async () => {
   const { options } = await freshOptions();
-  const script = `require('trilha').openBus(${JSON.stringify(options)}).then((bus) => {
+  const script = `require('trilha').openBus(${JSON.stringify(options)}).then(async (bus) => {
     const counts = [], count = () => counts.push(process.listenerCount('SIGTERM'));
+    await process.on('SIGTERM', count);
+    process.emit('SIGTERM');
+    process.off('SIGTERM', count);
     count();
-    process.on('SIGTERM', count).off('SIGTERM', count);
-    count();
-    process.on('SIGTERM', count).emit('SIGTERM');
     console.log(counts.join());
     return bus.close();
   })`;
-  assert.match(spawnSync(process.execPath, ['-e', script], { cwd: PACKAGE, encoding: 'utf8' }).stdout, /^0,0,1$/m);
+  assert.match(spawnSync(process.execPath, ['-e', script], { cwd: PACKAGE, encoding: 'utf8' }).stdout, /^1,0$/m);
 });

@@ -45,6 +45,8 @@ test('an unknown member and an undefined url are refused, and an unregistered ty
   for (const tipo of ['a', 'misspelt', 'misspelt']) bus.inscrever(tipo, 'c', () => undefined);
   assert.throws(() => bus.inscrever('a', 'c', () => undefined, { retries: 3 } as never), /no option 'retries'/);
   await assert.rejects(bus.installOutbox({ schema: 'shop', url: undefined }), /url is undefined or empty/);
+  await bus.installOutbox({ schema: 'shop' });
+  await assert.rejects(bus.outboxOperator({ url: undefined }).lanes(), /url is undefined or empty/);
   await bus.close();
   assert.deepEqual(
     named(logged, 'subscriber.type_unknown').map(({ fields }) => fields.tipo),

@@ -1,4 +1,5 @@
 // The outboxes that a mounted console shows.
+import { invalidArgument } from '../foundation/errors.js';
 import { refuseUnknownOptions } from '../session/native.js';
 import { type RetentionOptions, daysToMs } from '../relay/retention.js';
 import type { Session } from '../session/session.js';
@@ -42,6 +43,8 @@ export function noteOutbox(
 /** @internal */
 export function checkOutbox(outbox: ConsoleOutbox): void {
   refuseUnknownOptions("the console's outbox", outbox, { url: true, schema: true, tenants: true, retryDays: true });
+  if (Object.hasOwn(outbox, 'url') && !outbox.url)
+    throw invalidArgument("the url of the console's outbox is undefined or empty: set the variable that it comes from");
   daysToMs('retryDays', outbox.retryDays);
 }
 

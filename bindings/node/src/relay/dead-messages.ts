@@ -88,12 +88,13 @@ const FILTERS: OptionNames<DeadMessageFilter> = {
 
 /** @internal */
 export function locate(session: Session, which: WhichOutbox): KnownOutbox {
+  const fallback = { url: outboxUrl(session, which), schema: which.schema };
   const known = session.outboxes.filter(
     ({ url, schema }) => (which.url ?? url) === url && (which.schema ?? schema) === schema,
   );
   if (known.length > 1)
     throw invalidArgument('this bus has several outboxes: name one by its schema, or by url and schema');
-  return known[0] ?? { url: outboxUrl(session, which), schema: which.schema };
+  return known[0] ?? fallback;
 }
 
 /** @internal A hidden error then names the method that reveals it. */

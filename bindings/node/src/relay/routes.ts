@@ -1,4 +1,5 @@
 // An outbox's stored routes, and the warnings about them.
+import { invalidArgument } from '../foundation/errors.js';
 import type { InstallOutboxOptions, OutboxLocation } from './relay.js';
 import type { Session } from '../session/session.js';
 
@@ -13,6 +14,8 @@ export async function storedRoutes(session: Session, location: OutboxLocation): 
 
 /** @internal */
 export function routesOf(routes: InstallOutboxOptions['routes']): Route[] {
+  if (typeof (routes ?? {}) !== 'object' || Array.isArray(routes))
+    throw invalidArgument("routes maps types to destinations, as in { 'order.*': 'mail' }");
   return Object.entries(routes ?? {}).flatMap(([pattern, destinations]) =>
     [destinations].flat().map((destination): Route => [pattern, destination]),
   );
