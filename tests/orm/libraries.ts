@@ -12,6 +12,8 @@ type Work = (tx: object) => Promise<unknown>;
 export interface Library {
   db: object;
   insert(tx: object, note: string, n?: string): Promise<unknown>;
+  /** The column `value` of a query's first row. */
+  value(tx: object, query: string): Promise<unknown>;
   /** The library's own transaction and savepoint. */
   own(work: Work): Promise<unknown>;
   nested(tx: object, work: Work): Promise<unknown>;
@@ -24,6 +26,7 @@ function library<D extends object>(
   db: D,
   calls: {
     insert(tx: TransactionOf<D>, note: string, n: string): PromiseLike<unknown>;
+    rows(tx: TransactionOf<D>, query: string): Promise<unknown>;
     own(work: Work): Promise<unknown>;
     nested(tx: TransactionOf<D>, work: Work): Promise<unknown>;
     close(): Promise<unknown>;
@@ -33,6 +36,7 @@ function library<D extends object>(
     ...calls,
     db,
     insert: async (tx, note, n = '1') => calls.insert(tx as TransactionOf<D>, note, n),
+    value: async (tx, query) => ((await calls.rows(tx as TransactionOf<D>, query)) as { value: unknown }[])[0].value,
   } as Library;
 }
 
@@ -55,6 +59,7 @@ export const LIBRARIES: Record<string, (url: string) => Promise<Library>> = {
     const pool = quietPool(url);
     return library(pool, {
       insert: (tx, note, n) => tx.query(INSERT, [note, n]),
+      rows: async (tx, query) => (await tx.query(query)).rows,
       async own(work) {
         const client = await pool.connect();
         await between(client, ['BEGIN', 'COMMIT', 'ROLLBACK'], work).finally(() => client.release());
@@ -70,6 +75,7 @@ export const LIBRARIES: Record<string, (url: string) => Promise<Library>> = {
     });
     return library(prisma, {
       insert: (tx, note, n) => tx.$executeRawUnsafe(INSERT, note, n),
+      rows: (tx, query) => tx.$queryRawUnsafe(query),
       own: (work) => prisma.$transaction(work),
       nested: (tx, work) => tx.$transaction(work),
       close: () => prisma.$disconnect(),
@@ -79,6 +85,7 @@ export const LIBRARIES: Record<string, (url: string) => Promise<Library>> = {
     const source = await new DataSource({ type: 'postgres', url }).initialize();
     return library(source, {
       insert: (tx, note, n) => tx.query(INSERT, [note, n]),
+      rows: (tx, query) => tx.query(query),
       own: (work) => source.transaction(work),
       nested: (tx, work) => tx.transaction(work),
       close: () => source.destroy(),
@@ -88,6 +95,7 @@ export const LIBRARIES: Record<string, (url: string) => Promise<Library>> = {
     const db = drizzle(quietPool(url));
     return library(db, {
       insert: (tx, note, n) => tx.execute(sql`INSERT INTO effect VALUES (${note}, ${n}::text::integer)`),
+      rows: async (tx, query) => (await tx.execute(query)).rows,
       own: (work) => db.transaction(work),
       nested: (tx, work) => tx.transaction(work),
       close: () => db.$client.end(),

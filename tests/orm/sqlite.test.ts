@@ -145,10 +145,6 @@ for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
       await watched(async (tx) => {
         finished = tx;
         await assert.rejects(async () => outbox.enqueue(lib.db, message('k')), safeError('NOT_IN_TRANSACTION'));
-        await assert.rejects(
-          watched(() => sleep(0)),
-          safeError('TRANSACTION_DEADLOCK'),
-        );
         await assert.rejects(bus.publish({ tipo: 'counted', origem: 'shop', payload: {} }), /use outbox\.publish/);
         const dead = { message_id: randomUUID(), destination: 'stock' };
         await assert.rejects(bus.retryDeadMessage(dead, { reason: 'fixed' }), safeError('TRANSACTION_DEADLOCK'));

@@ -148,7 +148,7 @@ test("the outbox is installed after the providers' factories, and before their o
 
 test('mistakes stop the start, and name the method and the fix', async (t) => {
   const { start, boot, options, store } = await open(t);
-  class NoTx {
+  class Second {
     @Handle(Placed, 'billing')
     issue(_message: Placed): void {}
   }
@@ -157,8 +157,7 @@ test('mistakes stop the start, and name the method and the fix', async (t) => {
     issue(): void {}
   }
   const Billing = billing([]);
-  await assert.rejects(start([NoTx]), /NoTx.issue takes no tx.*transaction: false/);
-  await assert.rejects(start([Billing, NoTx]), /Billing.issue and NoTx.issue both handle placed as 'billing'/);
+  await assert.rejects(start([Billing, Second]), /Billing.issue and Second.issue both handle placed as 'billing'/);
   await assert.rejects(start([Billing, Old]), /'billing' has @Handle\(\) methods and another handler/);
   await assert.rejects(start([Billing], { client: undefined }), /Billing.issue .* the option client/);
   await assert.rejects(start([Billing], { client: Pool }), /is no singleton provider/);

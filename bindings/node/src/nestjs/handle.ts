@@ -40,7 +40,6 @@ export interface MessageDeclaration extends HandleOptions {
   kind: 'message';
   message: { readonly type: string; from(envelope: OutboxEnvelope): object };
   destination: string;
-  takesTx: boolean;
 }
 
 const OPTIONS: OptionNames<HandleOptions> = {
@@ -67,13 +66,6 @@ function check(classes: Partial<MessageDeclaration['message']>[], name: unknown,
     throw invalidArgument('with transaction: false there is no inbox: remove consumer and sharedConsumer');
 }
 
-/** Without the compiler's metadata, a method that another decorator has wrapped gets the benefit of the doubt. */
-function takesTx(target: object, name: string | symbol, method: unknown): boolean {
-  const declared = Reflect.getMetadata?.('design:paramtypes', target, name) as unknown[] | undefined;
-  if (declared !== undefined) return declared.length > 1;
-  return typeof method !== 'function' || (method.length !== 1 && !/^[^(]*\(\s*\)/.test(String(method)));
-}
-
 /**
  * Routes messages to a provider's method, which gets `(message, delivery)` and can get a message twice.
  *
@@ -88,7 +80,8 @@ export function Handle<Class extends HandledClass>(
   },
 ): HandleDecorator<[InstanceType<Class>, Delivery]>;
 /**
- * Routes messages to a provider's method, which gets `(message, tx, delivery)`. What it writes through `tx` commits once.
+ * Routes messages to a provider's method, which gets `(message, tx, delivery)`. What it writes through the client, its
+ * repositories or `tx` commits once.
  *
  * `name` is stored, so it must not change. Use one for each feature module. It needs OutboxModule.forRoot().
  */
@@ -104,7 +97,7 @@ export function Handle(messages: unknown, destination: string, options: HandleOp
   const classes = [...new Set([messages].flat())] as MessageDeclaration['message'][];
   check(classes, destination, options);
   return (target, name, descriptor) => {
-    const common = { ...options, destination, takesTx: takesTx(target, name, descriptor?.value) };
+    const common = { ...options, destination };
     for (const message of classes)
       declaring('Handle', { ...common, kind: 'message', message })(target, name, descriptor);
   };

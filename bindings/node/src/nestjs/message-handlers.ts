@@ -5,7 +5,7 @@ import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
-import { checkBegin, isRunner } from '../outbox/database.js';
+import { checkBegin } from '../outbox/database.js';
 import { Inbox } from '../outbox/inbox.js';
 import { definedTypes, refuseSharedType } from '../outbox/message.js';
 import { sharedConsumerError } from '../outbox/shared-consumers.js';
@@ -148,11 +148,6 @@ export class MessageHandlers {
     if (methods.length === 0 || !this.settings.relays) return;
     this.client = this.findClient(methods[0]);
     checkBegin(this.client, {});
-    const without = methods.find(({ declaration }) => !declaration.takesTx && !declaration.retired);
-    if (without !== undefined && !isRunner(this.client))
-      throw invalidArgument(
-        `${without.handler.name} takes no tx, so a retry would repeat its work: write through its second parameter, or declare { transaction: false }`,
-      );
   }
 
   /** A test may import only some feature modules. Their messages to the others would otherwise fail with NO_ROUTE. */

@@ -1,28 +1,23 @@
-// Notices work that is meant for an ambient transaction, that of nestjs-cls or typeorm-transactional, and runs outside it.
-import { type HostFault, reportToAll } from '../health/host-faults.js';
+// Finds the ambient transaction of nestjs-cls or typeorm-transactional around the running code, and leaves it.
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { createRequire } from 'node:module';
 import { type Shapes, dataSourceOf, isRunner, isTransaction } from './database.js';
+import { realConnection } from './pg-lease.js';
+import { frameOn, leaveTransactions } from './scope.js';
+import { wrapMethod } from './wrap-method.js';
 
-/** @internal */
-export const PASS_RUNNER =
-  'pass the TransactionHost of nestjs-cls in place of the client, or for typeorm-transactional { get tx() { return dataSource.manager; }, withTransaction: runInTransaction }';
-
-const NOT_JOINED: HostFault = {
-  level: 'error',
-  name: 'transaction.not_joined',
-  message: `a second transaction was begun inside an ambient one. It commits even if that one rolls back, and can exhaust the pool: ${PASS_RUNNER}`,
-};
-const NOT_AMBIENT: HostFault = {
-  level: 'warn',
-  name: 'transaction.not_ambient',
-  message: `repositories and @Transactional() methods do not take part in a transaction that Trilha begins on their client, so their writes can outlive its rollback: ${PASS_RUNNER}`,
-};
+/** The propagation modes of both libraries that ask for a commit of their own. */
+const SEPARATE_MODES: unknown[] = ['REQUIRES_NEW', 'NOT_SUPPORTED'];
 
 interface Source {
   tx?: Shapes;
   manager?: Shapes;
   isTransactionActive?(): boolean;
+  withoutTransaction?(work: () => Promise<unknown>): Promise<unknown>;
 }
 
+/** The ambient transactions that allowSeparateCommit() could not end for its work. */
+const left = new AsyncLocalStorage<object[]>();
 const known = new WeakSet<object>();
 const sources = new Set<WeakRef<Source>>();
 
@@ -46,6 +41,20 @@ export function noteAmbientSource(value: unknown): void {
   if (typeof value !== 'object' || value === null || known.has(value) || !holds(() => isSource(value))) return;
   known.add(value);
   sources.add(new WeakRef(value));
+  keepSeparateModes(value);
+}
+
+/** A method that asks its library for a separate commit leaves Trilha's transaction too. */
+function keepSeparateModes(source: Source): void {
+  const leave = (call: () => unknown): unknown => leaveTransactions(call, rootOf(clientOf(source)));
+  wrapMethod(source, 'withTransaction', (call, [mode]) => (SEPARATE_MODES.includes(mode) ? leave(call) : call()));
+  wrapMethod(source, 'withoutTransaction', (call) => (isActive(source) ? leave(call) : call()));
+  if (!('createQueryRunner' in source)) return;
+  // typeorm-transactional begins a second transaction only for such a mode. This name is in the callback that it passes.
+  wrapMethod(source, 'transaction', (call, values) => {
+    const inBoth = frameOn(rootOf(clientOf(source))) !== undefined && isActive(source);
+    return inBoth && String(values.at(-1)).includes('setEntityManagerByDataSourceName') ? leave(call) : call();
+  });
 }
 
 function findSource(test: (source: Source) => boolean): Source | undefined {
@@ -58,24 +67,45 @@ function findSource(test: (source: Source) => boolean): Source | undefined {
 }
 
 const clientOf = (source: Source): Shapes => (source.tx ?? source.manager) as Shapes;
-const isActive = (source: Source): boolean => source.isTransactionActive?.() ?? isTransaction(clientOf(source));
+const isActive = (source: Source): boolean =>
+  (source.isTransactionActive?.() ?? isTransaction(clientOf(source))) && !left.getStore()?.includes(clientOf(source));
 /** @internal The same for an ORM's client and its transactions. */
-export const rootOf = (db: Shapes): unknown => dataSourceOf(db)?.driver ?? db._engine ?? db.dialect ?? db.raw ?? db;
+export const rootOf = (db: Shapes): unknown =>
+  dataSourceOf(db)?.driver ?? db._engine ?? db.dialect ?? db.raw ?? realConnection(db);
 
 /** @internal */
 export function inAmbientTransaction(): boolean {
   return findSource(isActive) !== undefined;
 }
 
-/** @internal The open ambient transaction on the client `db`. */
-export function ambientTransactionOn(db: Shapes): object | undefined {
-  const source = findSource((each) => isActive(each) && rootOf(clientOf(each)) === rootOf(db));
+/** @internal The open ambient transaction on the client with this root, or on any client. */
+export function ambientTransaction(root?: unknown): object | undefined {
+  const source = findSource((each) => isActive(each) && (root ?? rootOf(clientOf(each))) === rootOf(clientOf(each)));
   return source && clientOf(source);
 }
 
-/** @internal Call it before a transaction begins on the client itself. Joining instead would change what released programs commit. */
-export function reportBypassedRunner(db: Shapes): void {
-  noteAmbientSource(dataSourceOf(db));
-  const source = findSource((each) => rootOf(clientOf(each)) === rootOf(db));
-  if (source !== undefined) reportToAll(holds(() => isActive(source)) ? NOT_JOINED : NOT_AMBIENT);
+function withoutAmbient(source: Source, work: () => Promise<unknown>): Promise<unknown> {
+  if (source.withoutTransaction) return source.withoutTransaction(work);
+  const connectionName = Reflect.get(source, '@transactional/data-source') as string | undefined;
+  let library: { runInTransaction(work: unknown, options: object): Promise<unknown> } | undefined;
+  const isShared = holds(() => {
+    const loaded = createRequire(__filename)('typeorm-transactional');
+    library = loaded;
+    return loaded.getDataSourceByName(connectionName) === source;
+  });
+  if (isShared && library) return library.runInTransaction(work, { connectionName, propagation: 'NOT_SUPPORTED' });
+  return left.run([...(left.getStore() ?? []), clientOf(source)], work);
+}
+
+/**
+ * Runs `work` outside the open transaction, so that its writes commit by themselves and survive a rollback. Use it for a
+ * record of each attempt, or for a batcher that writes for several requests.
+ *
+ * Such a write needs a second connection. On SQLite and on a single `pg` Client it waits for the transaction's end, and
+ * fails with TRANSACTION_DEADLOCK if that takes over 2 s, as when the transaction awaits it.
+ */
+export function allowSeparateCommit<R>(work: () => R | PromiseLike<R>): Promise<R> {
+  const source = findSource(isActive);
+  if (source !== undefined) return withoutAmbient(source, () => allowSeparateCommit(work)) as Promise<R>;
+  return leaveTransactions(async () => await work());
 }

@@ -5,6 +5,7 @@ import { reportToAll } from '../health/host-faults.js';
 import { databaseError } from './database-errors.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { type Prisma8, prisma8Queries } from './prisma8.js';
+import { markOwn } from './sql-text.js';
 
 /** Runs the application's ambient transactions. The TransactionHost of nestjs-cls is one. */
 export interface TransactionRunner<Tx extends object = object> {
@@ -73,7 +74,7 @@ export interface Connection extends Queries {
   knownOpen: boolean;
   /** Prisma only: who commits the transaction, and its id there. */
   prisma?: { engine: PrismaEngine; id: string };
-  /** Only of a Prisma client on PostgreSQL that has extensions. All its transactions share this object. */
+  /** Only of a Prisma client that has extensions. All its transactions share this object. */
   extensions?: PrismaExtensions;
   /** The driver's connection. Prisma hides it, and only that of `pg` emits notices. */
   client?: Partial<NoticeSource>;
@@ -87,6 +88,7 @@ export interface NoticeSource {
 
 /** @internal The private object through which a PrismaClient begins and ends transactions and savepoints. */
 export interface PrismaEngine {
+  name?: string;
   transaction(
     action: 'start' | 'commit' | 'rollback',
     headers: unknown,
@@ -116,6 +118,9 @@ export interface Shapes {
   _engineConfig?: { adapter?: { adapterName?: string } };
   _activeProvider?: unknown;
   _extensions?: PrismaExtensions;
+  _appliedParent?: Shapes;
+  $client?: Shapes;
+  slaves?: object[];
   orm?: unknown;
   runtime?(): object;
   raw?: { sql?: unknown };
@@ -301,7 +306,7 @@ function prismaStateOf(tx: Required<Shapes>): State {
   const scope = Reflect.get(tx, PRISMA_SCOPE) as { scopeState?: object; txId?: string } | undefined;
   const id = scope?.txId ?? (Reflect.get(tx, PRISMA_ID) as string | undefined);
   const known = id !== undefined && typeof tx._engine?.transaction === 'function';
-  const extended = tx._extensions?.isEmpty?.() === false && dialectOf(tx) === 'postgres';
+  const extended = tx._extensions?.isEmpty?.() === false;
   return {
     key: scope?.scopeState ?? tx,
     knownOpen: true,
@@ -334,6 +339,16 @@ function stateOf(tx: Required<Shapes>): State {
   }
 }
 
+/** An extension could move Trilha's statements into transactions of their own. */
+function withoutExtensions(tx: Shapes): Shapes {
+  return tx._extensions?.isEmpty?.() === false && tx._appliedParent ? withoutExtensions(tx._appliedParent) : tx;
+}
+
+/** A joined connection tells Trilha's statements from the application's by their text. */
+function marked({ query, execute }: Queries): Queries {
+  return { query: (sql, values) => query(markOwn(sql), values), execute: (sql) => execute(markOwn(sql)) };
+}
+
 /** @internal It must be thrown and not returned as a rejection, which a synchronous transaction cannot await. */
 export class SynchronousRefusal extends TrilhaError {}
 
@@ -344,12 +359,16 @@ export function connectionOf(transaction: object): Connection {
       key: transaction,
       knownOpen: false,
       dialect: 'unknown',
-      query: async (sql, values) => rowsOf(await transaction(sql, values)),
-      execute: (sql) => start(() => transaction(sql, [])),
+      ...marked({
+        query: async (sql, values) => rowsOf(await transaction(sql, values)),
+        execute: (sql) => start(() => transaction(sql, [])),
+      }),
     };
   }
   const tx = transaction as Required<Shapes>;
-  const connection = { ...stateOf(tx), ...queriesOf(tx), dialect: dialectOf(tx), library: libraryOf(tx) };
+  const state = stateOf(tx);
+  const queries = marked(queriesOf(state.extensions ? withoutExtensions(tx) : tx));
+  const connection = { ...state, ...queries, dialect: dialectOf(tx), library: libraryOf(tx) };
   if (connection.dialect === 'sqlite' && isSynchronous(tx) && !synchronousTransactions.has(connection.key)) {
     const message =
       "a synchronous SQLite driver's own transaction cannot await: pass the tx of a running transaction(db, work)";
@@ -382,9 +401,7 @@ async function pgTransaction(
 ): Promise<unknown> {
   const pooled = db.totalCount !== undefined;
   if (!pooled && (busyClients.has(db) || ['T', 'E'].includes(db.getTransactionStatus?.() ?? ''))) {
-    throw invalidArgument(
-      'this pg Client is already in a transaction: use a Pool for concurrent transactions, and SAVEPOINT to nest',
-    );
+    throw invalidArgument('this pg Client is already in a transaction: use a Pool for concurrent transactions');
   }
   const client = (pooled ? await db.connect() : db) as Required<Shapes>;
   let broken = false;
@@ -467,10 +484,7 @@ export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWai
   if (library === 'prisma 8' && maxWaitMs !== undefined)
     throw invalidArgument("Prisma 8 has no maxWaitMs: set its pool's connection timeout");
   if (library === 'like pg' && typeof db.on !== 'function') throw unknownLibrary();
-  if (isTransaction(db))
-    throw invalidArgument(
-      "transaction() takes the outer client; to nest, use the ORM's own nested transaction or SAVEPOINT",
-    );
+  if (isTransaction(db)) throw invalidArgument('transaction() takes the outer client, also inside another transaction');
 }
 
 /** @internal Runs `work` in a new top-level transaction of the asynchronous library that `database` belongs to. */

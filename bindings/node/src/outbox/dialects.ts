@@ -1,7 +1,14 @@
 // How a statement runs in an open transaction of each database, and how that transaction remembers its failures and
 // its afterCommit() callbacks. Both are kept in the database, so that ROLLBACK TO undoes them, whoever made the savepoint.
 import { TrilhaError } from '../foundation/errors.js';
-import { type Connection, type Row, type Values, notInTransaction, refuseIfUnlikePg } from './database.js';
+import {
+  type Connection,
+  type Queries,
+  type Row,
+  type Values,
+  notInTransaction,
+  refuseIfUnlikePg,
+} from './database.js';
 import { abortedError, databaseError, sqliteErrorOf } from './database-errors.js';
 import type { StandbyWait } from './standby.js';
 import type { Statement } from './statements.js';
@@ -17,7 +24,9 @@ interface Dialect {
   run(connection: Connection, open: boolean, statement: Statement, call: Call): Promise<Row>;
   /** Returns the number of the last callback that was not rolled back, or 0. */
   addCallback(connection: Connection, number: number): Promise<number>;
-  /** Returns the same, and fails in an aborted transaction. `marked`: it had a callback or a failure. */
+  /** Fails if the transaction cannot commit. */
+  refuseAborted(connection: Connection): Promise<unknown>;
+  /** Returns the last callback's number, and fails in an aborted transaction. `marked`: it had a callback or a failure. */
   beforeCommit(connection: Connection, marked: boolean, standby?: StandbyWait, xid?: string): Promise<number>;
 }
 
@@ -39,7 +48,7 @@ export async function refuseRolledBack(connection: Connection, last: Row, xid?: 
 }
 
 /** @internal Whether two statements in a row run in one PostgreSQL transaction. It writes nothing. */
-export async function staysInTransaction(connection: Connection): Promise<boolean> {
+export async function staysInTransaction(connection: Queries): Promise<boolean> {
   await connection.query(MARK_OPEN, []);
   return (await connection.query(`SELECT 'on' AS mark${IF_OPEN}`, [])).length > 0;
 }
@@ -56,6 +65,7 @@ const postgres: Dialect = {
   async addCallback(connection, number) {
     return Number((await connection.query(ADD_CALLBACK, [String(number)]))[0].mark);
   },
+  refuseAborted: (connection) => connection.query(LAST_CALLBACK, []),
   async beforeCommit(connection, _marked, standby, xid) {
     const [last] = await connection.query(standby ? `${LAST_STATEMENT}, ${standby.column}` : LAST_STATEMENT, []);
     await refuseRolledBack(connection, last, xid);
@@ -88,6 +98,14 @@ async function markFailure(connection: Connection): Promise<void> {
   }
 }
 
+async function lastMark(connection: Connection): Promise<number> {
+  await connection.execute(MARKS);
+  const last = 'SELECT CAST(max(callback) AS TEXT) AS mark, CAST(max(failure) AS TEXT) AS failure';
+  const [{ mark, failure }] = await connection.query(`${last} FROM temp.trilha_mark`, []);
+  if (failure !== null) throw abortedError('the commit');
+  return Number(mark);
+}
+
 const sqlite: Dialect = {
   async run(connection, _open, statement, call) {
     try {
@@ -103,14 +121,12 @@ const sqlite: Dialect = {
     await connection.execute(`INSERT INTO temp.trilha_mark (callback) VALUES (${number})`);
     return Number(mark);
   },
+  refuseAborted: lastMark,
   async beforeCommit(connection, marked) {
     if (!marked) return 0;
-    await connection.execute(MARKS);
-    const last = 'SELECT CAST(max(callback) AS TEXT) AS mark, CAST(max(failure) AS TEXT) AS failure';
-    const [{ mark, failure }] = await connection.query(`${last} FROM temp.trilha_mark`, []);
-    if (failure !== null) throw abortedError('the commit');
+    const mark = await lastMark(connection);
     await connection.execute('DELETE FROM temp.trilha_mark');
-    return Number(mark);
+    return mark;
   },
 };
 
@@ -155,7 +171,10 @@ export async function inDialect<R>(
   try {
     return await step(DIALECTS[connection.dialect]);
   } catch (error) {
-    if (error instanceof TrilhaError) throw error;
+    // An ORM wraps the refusals of a joined connection.
+    const { driverError, cause } = Object(error) as { driverError?: unknown; cause?: unknown };
+    const own = [error, driverError, cause].find((each) => each instanceof TrilhaError);
+    if (own !== undefined) throw own;
     const failure = databaseError(what, error);
     refuseIfUnlikePg(connection.library, failure);
     throw failure;

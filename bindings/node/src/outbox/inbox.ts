@@ -8,18 +8,9 @@ import { acceptProxies, markTarget } from '../foundation/proxies.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { ConflictQueue } from './conflict-queue.js';
-import {
-  type QueryFunction,
-  type TransactionOf,
-  type Values,
-  connectionOf,
-  isRunner,
-  isTransaction,
-  noRows,
-} from './database.js';
+import { type QueryFunction, type TransactionOf, type Values, noRows } from './database.js';
 import { UUID, textValue } from './outbox.js';
 import { PgPipeline } from './pg-pipeline.js';
-import { unlessDeadlocked } from './pool-deadlock.js';
 import { withinPoolShare } from './pool-share.js';
 import { noteInboxHandler, refuseSharedConsumer } from './shared-consumers.js';
 import { inboxStatements } from './statements.js';
@@ -173,16 +164,11 @@ export class Inbox<D extends object> {
     this.#sql = inboxStatements(schema, ordered);
   }
 
-  /** In a transaction of its own: accepts the message, runs the effect if it is new, and stores the result for duplicates. */
+  /** In a transaction(): accepts the message, runs the effect if it is new, and stores the result for duplicates. */
   async process<R>(
     message: InboxMessage,
     effect: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   ): Promise<InboxResult<R>> {
-    if (isRunner(this.#db) && isTransaction(this.#db.tx)) {
-      throw invalidArgument(
-        'inbox.process() needs a transaction of its own, or a caught failure would count as handled: remove the @Transactional() around it, or call inbox.accept(tx, …) and let its error roll back',
-      );
-    }
     const pipeline = new PgPipeline();
     const work = (tx: TransactionOf<D>): Promise<InboxResult<R>> =>
       this.#accept(tx as object, message, () => {
@@ -214,14 +200,13 @@ export class Inbox<D extends object> {
 
   async #accept<R>(tx: object, message: InboxMessage, effect: () => R | PromiseLike<R>): Promise<InboxResult<R>> {
     const values = this.#values(message);
-    const connection = connectionOf(tx);
     if (!this.#sharedConsumer) refuseSharedConsumer(this.#db, this.#schema, this.#consumer, message.message_id);
     const { outcome, result: stored, xid } = await statement('the inbox', tx, this.#sql.accept, { values });
     if (!outcome) throw noRows();
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     if (xid) expectCommit(tx, xid);
-    const result = await runWork(this.#db, tx, connection, effect);
+    const result = await runWork(this.#db, tx, effect);
     if (result !== undefined) {
       const { json } = snapshotPayload(result, () => "the effect's result", RESULT_OPTIONS);
       await statement('the inbox', tx, this.#sql.finish, { values: [...values.slice(0, 3), json] });
@@ -248,11 +233,8 @@ export class Inbox<D extends object> {
           async (tx) => void (await completionOf(effect(tx, envelope, delivery), delivery)),
         );
       };
-      const { outcome } = await unlessDeadlocked(this.#db, (endWait) =>
-        withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () => {
-          endWait();
-          return withoutData(conflicts.run(delivery, tryOnce));
-        }),
+      const { outcome } = await withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () =>
+        withoutData(conflicts.run(delivery, tryOnce)),
       );
       if (outcome === 'held') {
         throw new TrilhaError({

@@ -22,7 +22,13 @@ import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } fro
 import type { Call } from './dialects.js';
 import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
 import { type Statement, UUIDS, outboxStatements, withOtherTenants } from './statements.js';
-import { refuseSharedTransaction, statement, wakeAfterCommit } from './transaction.js';
+import {
+  currentTransaction,
+  refuseSharedTransaction,
+  statement,
+  transactionOf,
+  wakeAfterCommit,
+} from './transaction.js';
 import { type Warn, warnProcess } from './warnings.js';
 
 export interface OutboxOptions {
@@ -75,6 +81,11 @@ export interface Enqueued {
   aggregate_sequence: bigint;
 }
 
+export interface CancelOptions {
+  /** The tenant whose key it is. A request does not know a handler's tenant, so name it here and in enqueueDelayed(). */
+  tenant_id?: string;
+}
+
 const OPTIONS: OptionNames<OutboxOptions> = { schema: true, origin: true, tenant_id: true, busDestination: true };
 /** In the order of outbox_enqueue's parameters. */
 const MEMBERS: OptionNames<OutboxMessage> = {
@@ -125,6 +136,17 @@ function payloadOf(message: OutboxMessage, version: string): string {
   }
 }
 
+/** Stands for the transaction around the call. */
+const CURRENT = Symbol('current transaction');
+type Given = object | typeof CURRENT;
+
+const has = (value: unknown, member: string): boolean => typeof value === 'object' && value !== null && member in value;
+
+/** The arguments of a call, whose `tx` is optional. */
+function withTx<Rest extends unknown[]>(given: unknown[], lacksTx: boolean): [Given, ...Rest] {
+  return (lacksTx || given.length === 1 ? [CURRENT, ...given] : given) as [Given, ...Rest];
+}
+
 /** Enqueues messages in the PostgreSQL or SQLite transactions of any driver. It has no connection of its own. */
 export class Outbox {
   readonly #options: OutboxOptions;
@@ -169,6 +191,8 @@ export class Outbox {
     return this;
   }
 
+  /** Publishes an event if the transaction() or handler around the call commits. Outside one it rejects. */
+  publish<T extends string, V extends string = '1.0.0'>(event: OutboxEvent<T, V>): Promise<EnqueuedEvent>;
   /**
    * Publishes an event if an open transaction commits. It is validated now, and a failure aborts the transaction.
    *
@@ -179,11 +203,12 @@ export class Outbox {
     tx: QueryFunction | object,
     event: OutboxEvent<T, V>,
   ): Promise<EnqueuedEvent>;
-  publish(tx: QueryFunction | object, event: OutboxEvent, extra?: unknown): Promise<EnqueuedEvent> {
-    const checkedValues = async (): Promise<Values> => {
-      if (extra !== undefined) throw invalidArgument('publish takes a transaction and an event, and no options');
+  publish(...given: unknown[]): Promise<EnqueuedEvent> {
+    const [tx, event, extra] = withTx<[OutboxEvent, unknown]>(given, has(given[0], 'tipo'));
+    const checkedValues = async (open: object): Promise<Values> => {
+      if (extra !== undefined) throw invalidArgument('publish takes an event, and no options');
       if (this.#events === undefined) throw invalidArgument('publish needs a bus: call outbox.attach(bus) first');
-      refuseSharedTransaction('outbox.publish', tx);
+      refuseSharedTransaction('outbox.publish', open);
       const values = this.#values(messageOf(event), this.testNow?.());
       await this.#events.check(Object.fromEntries(NAMES.map((name, i) => [name, values[i]])));
       return values;
@@ -193,6 +218,8 @@ export class Outbox {
     );
   }
 
+  /** Adds a message to the transaction() or handler around the call. Outside one it rejects with NOT_IN_TRANSACTION. */
+  enqueue<T extends string, V extends string = '1.0.0'>(message: OutboxMessage<T, V>): Promise<Enqueued>;
   /**
    * Adds a message to an open transaction: that of pg, Prisma, TypeORM or Drizzle, or any other through a query function.
    *
@@ -203,7 +230,8 @@ export class Outbox {
     tx: QueryFunction | object,
     message: OutboxMessage<T, V>,
   ): Promise<Enqueued>;
-  enqueue(tx: QueryFunction | object, message: OutboxMessage, extra?: unknown): Promise<Enqueued> {
+  enqueue(...given: unknown[]): Promise<Enqueued> {
+    const [tx, message, extra] = withTx<[OutboxMessage, unknown]>(given, has(given[0], 'message_type'));
     const values = (): Values => {
       refuseDelay(extra);
       if (Object(extra) === extra) throw invalidArgument('enqueue takes a message, and no options');
@@ -214,6 +242,11 @@ export class Outbox {
     );
   }
 
+  /** Adds a delayed message to the transaction() or handler around the call. */
+  enqueueDelayed<T extends string, V extends string = '1.0.0'>(
+    message: OutboxMessage<T, V>,
+    delay: Delay,
+  ): Promise<DelayedEnqueued>;
   /**
    * Like enqueue(), for a message that is not sent before it is due. It blocks nothing until then, and then becomes the
    * next message of its aggregate. The default of its `occurred_at` is the due time.
@@ -222,13 +255,15 @@ export class Outbox {
     tx: QueryFunction | object,
     message: OutboxMessage<T, V>,
     delay: Delay,
-  ): Promise<DelayedEnqueued> {
+  ): Promise<DelayedEnqueued>;
+  enqueueDelayed(...given: unknown[]): Promise<DelayedEnqueued> {
+    const [tx, message, delay] = withTx<[OutboxMessage, Delay]>(given, has(given[0], 'message_type'));
     const values = (): Values => {
       const now = this.testNow?.();
       const due = dueValues(delay, now);
       if (delay.key) this.#noteTenantOfKey(message?.tenant_id);
       const dueOnTestClock = now && new Date(now.getTime() + Number(due[1]));
-      return [...this.#values(message as OutboxMessage, dueOnTestClock), ...due, textValue('key', delay.key)];
+      return [...this.#values(message, dueOnTestClock), ...due, textValue('key', delay.key)];
     };
     return this.#run('enqueueDelayed', tx, this.#sql.enqueueDelayed, NAMES.length + 3, values, (row) => ({
       message_id: row.id as string,
@@ -237,23 +272,17 @@ export class Outbox {
     }));
   }
 
+  /** Cancels the waiting message with this key, in the transaction() or handler around the call. */
+  cancelDelayed(key: string, options?: CancelOptions): Promise<boolean>;
   /**
    * Cancels the waiting message with this key, in an open transaction. The tenant's default is that of enqueue().
    *
    * Resolves to true if the message will never be sent, and to false if none was waiting: it became due, was cancelled
    * before, or never existed. Without any tenant, it rejects if only another tenant has that key.
    */
-  cancelDelayed(
-    tx: QueryFunction | object,
-    key: string,
-    options: {
-      /**
-       * The tenant whose key it is. A request does not know a handler's tenant, so name it here and in
-       * enqueueDelayed().
-       */
-      tenant_id?: string;
-    } = {},
-  ): Promise<boolean> {
+  cancelDelayed(tx: QueryFunction | object, key: string, options?: CancelOptions): Promise<boolean>;
+  cancelDelayed(...given: unknown[]): Promise<boolean> {
+    const [tx, key, options = {}] = withTx<[string, CancelOptions?]>(given, typeof given[0] === 'string');
     const values = (): Values => {
       refuseUnknownOptions('cancelDelayed', options, { tenant_id: true });
       const both = [textValue('tenant_id', this.#tenant(options.tenant_id)), textValue('key', key)];
@@ -304,14 +333,15 @@ export class Outbox {
   /** If `valuesOf` throws, the statement runs with `count` NULLs, which the database refuses: that aborts the transaction. */
   #run<R>(
     what: string,
-    tx: object,
+    given: Given,
     sql: Statement,
     count: number,
-    valuesOf: () => Values | Promise<Values>,
+    valuesOf: (tx: object) => Values | Promise<Values>,
     resultOf: (row: Row) => R,
   ): Promise<R> {
-    let connection: Connection;
+    let tx: object, connection: Connection;
     try {
+      tx = given === CURRENT ? currentTransaction(what) : transactionOf(given);
       connection = connectionOf(tx);
     } catch (error) {
       if (error instanceof SynchronousRefusal) throw error;
@@ -326,8 +356,8 @@ export class Outbox {
     });
     let call: Call | Promise<Call>;
     try {
-      const given = valuesOf();
-      call = Array.isArray(given) ? { values: given } : given.then((values) => ({ values }), refused);
+      const result = valuesOf(tx);
+      call = Array.isArray(result) ? { values: result } : result.then((values) => ({ values }), refused);
     } catch (error) {
       call = refused(error);
     }

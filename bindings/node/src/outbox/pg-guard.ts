@@ -7,6 +7,7 @@ import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
 import { reportToAll } from '../health/host-faults.js';
 import { reportInlinedPg } from './inlined-pg.js';
+import { realConnection } from './pg-lease.js';
 import { poolOf } from './pool-share.js';
 
 type Statement = string | { text?: string; query_timeout?: number };
@@ -22,14 +23,16 @@ interface PgClient extends EventEmitter {
   __knex__disposed?: string;
 }
 
-/** Of `@prisma/adapter-pg`: its adapter, whose client is the pool, or a transaction. */
-interface PrismaQueryable {
+/** @internal Of `@prisma/adapter-pg`: its adapter, whose client is the pool, or a transaction. */
+export interface PrismaQueryable {
   client?: object;
   executeRaw(...values: unknown[]): unknown;
+  startTransaction(...values: unknown[]): unknown;
   dispose(): Promise<void>;
 }
 
-interface PrismaFactory {
+/** @internal */
+export interface PrismaFactory {
   adapterName?: string;
   externalPool?: { options: PrismaFactory['config'] } | null;
   config?: { query_timeout?: unknown; connectionString?: string };
@@ -56,6 +59,11 @@ function isFirstVisit(value: object): boolean {
 export function withoutGuard(query: object): object {
   const original = originals.get(query);
   return original === undefined ? query : withoutGuard(original);
+}
+
+/** @internal Records that Trilha has replaced `original` with `wrapper`. */
+export function noteWrapper(wrapper: object, original: object): void {
+  originals.set(wrapper, original);
 }
 
 function guardTransactionEnds(client: PgClient): void {
@@ -107,7 +115,7 @@ function surviveDisconnect(client: PgClient): void {
 
 /** @internal Ignores the connections of other drivers. */
 export function guardConnection(connection: object | undefined, pooled = false): void {
-  const client = connection as PgClient | undefined;
+  const client = (connection && realConnection(connection)) as PgClient | undefined;
   if (client?.connectionParameters === undefined || !isFirstVisit(client)) return;
   if (client.connectionParameters.query_timeout) guardTransactionEnds(client);
   if (pooled || client.release !== undefined) surviveDisconnect(client);
@@ -132,25 +140,32 @@ export function guardDrivers(): void {
   }
 }
 
-/** Prisma hides its connections. A second adapter, which never connects, leads to the class that sends its ROLLBACK. */
-async function guardPrisma(factory: PrismaFactory): Promise<void> {
-  const config = factory.externalPool?.options ?? factory.config;
-  if (!config?.query_timeout && !config?.connectionString?.includes('query_timeout')) return;
+/** @internal Prisma hides its adapter. A second one, which never connects, leads to the prototype that has `method`. */
+export async function adapterClassWith(
+  factory: PrismaFactory,
+  method: keyof PrismaQueryable,
+): Promise<PrismaQueryable> {
   const unconfigured = Object.create(factory, {
     externalPool: { value: null },
     config: { value: {} },
   }) as PrismaFactory;
   const adapter = await unconfigured.connect();
-  let base = adapter;
-  while (!Object.hasOwn(base, 'executeRaw')) base = Object.getPrototypeOf(base) as PrismaQueryable;
-  if (isFirstVisit(base)) {
-    const { executeRaw } = base;
-    base.executeRaw = function (...values) {
-      guardConnection(this.client);
-      return executeRaw.apply(this, values);
-    };
-  }
   await adapter.dispose();
+  let base = adapter;
+  while (!Object.hasOwn(base, method)) base = Object.getPrototypeOf(base) as PrismaQueryable;
+  return base;
+}
+
+async function guardPrisma(factory: PrismaFactory): Promise<void> {
+  const config = factory.externalPool?.options ?? factory.config;
+  if (!config?.query_timeout && !config?.connectionString?.includes('query_timeout')) return;
+  const base = await adapterClassWith(factory, 'executeRaw');
+  if (!isFirstVisit(base)) return;
+  const { executeRaw } = base;
+  base.executeRaw = function (...values) {
+    guardConnection(this.client);
+    return executeRaw.apply(this, values);
+  };
 }
 
 function reportUnguarded(): void {

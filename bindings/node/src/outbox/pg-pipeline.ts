@@ -1,6 +1,8 @@
 // Saves two round trips of an inbox transaction on `pg`: BEGIN travels with the first statement, and COMMIT with the last.
 import type { Connection, Row, Values } from './database.js';
 import { withoutGuard } from './pg-guard.js';
+import { realConnection } from './pg-lease.js';
+import { markOwn } from './sql-text.js';
 
 type Results = { rows: Row[] }[];
 
@@ -63,7 +65,7 @@ export class PgPipeline {
 
   /** False if the client is instrumented, or only resembles that of `pg`, as pg-native's does: the caller sends BEGIN itself. */
   deferBegin(client: object, begin: string): boolean {
-    const { constructor, connection, query } = client as PgClient;
+    const { constructor, connection, query } = realConnection(client) as PgClient;
     if (typeof constructor?.Query !== 'function' || typeof connection?.parse !== 'function') return false;
     if (!isUnwrapped(query)) return false;
     this.#client = client as PgClient;
@@ -76,7 +78,7 @@ export class PgPipeline {
   next(connection: Connection): Connection {
     if (this.#state !== 'deferred') return connection;
     this.#state = 'open';
-    return { ...connection, query: (sql, values) => queryAfter(this.#client, this.#begin, sql, values) };
+    return { ...connection, query: (sql, values) => queryAfter(this.#client, this.#begin, markOwn(sql), values) };
   }
 
   /** Call it once the transaction has written outside any savepoint. Only such a commit waits for a standby unaided. */
@@ -94,7 +96,7 @@ export class PgPipeline {
 
   /** Returns the row of `sql`. If that statement fails, the server skips the COMMIT. */
   async commitAfter(sql: string): Promise<Row> {
-    const [{ rows }] = (await this.#client.query(`${sql}; COMMIT`)) as Results;
+    const [{ rows }] = (await this.#client.query(`${markOwn(sql)}; COMMIT`)) as Results;
     this.#state = 'committed';
     return rows[0];
   }

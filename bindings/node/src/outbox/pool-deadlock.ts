@@ -1,16 +1,14 @@
-// Ends the deadlock in which every connection of a pool has an ambient transaction that waits for a second connection.
-import { AsyncResource } from 'node:async_hooks';
+// Ends the deadlocks in which a transaction awaits separate work that needs the transaction's own connection.
 import { TrilhaError } from '../foundation/errors.js';
-import { clearInterval, setInterval } from '../foundation/timers.js';
-import { PASS_RUNNER, ambientTransactionOn } from './ambient.js';
-import { poolOf } from './pool-share.js';
+import { clearInterval, setInterval, within } from '../foundation/timers.js';
+import { type Scope, scopeLeftOn } from './scope.js';
 
-/** A transaction that does not await its second one ends by itself, so a full pool alone proves nothing. */
-const STALL_MS = 10_000;
+/** A transaction that does not await the separate work ends by itself, so a wait alone proves nothing. */
+const POOL_STALL_MS = 10_000;
+const CONNECTION_STALL_MS = 2000;
 
 interface Waiter {
-  /** The ambient transaction around the call, while it is open. */
-  holder(): object | undefined;
+  holder: Scope;
   fail(error: TrilhaError): void;
 }
 
@@ -20,43 +18,52 @@ interface Queue {
 }
 
 const queues = new WeakMap<object, Queue>();
+const deadlock = (message: string): TrilhaError =>
+  new TrilhaError({ code: 'TRANSACTION_DEADLOCK', kind: 'usage', message });
 
 function failIfDeadlocked({ waiters }: Queue, size: number): void {
-  const holding = [...waiters].filter((waiter) => waiter.holder() !== undefined);
-  if (new Set(holding.map((waiter) => waiter.holder())).size < size) return;
-  const message = `all ${size} connections of the pool are in ambient transactions that wait for a second one: ${PASS_RUNNER}`;
-  for (const waiter of holding) waiter.fail(new TrilhaError({ code: 'TRANSACTION_DEADLOCK', kind: 'usage', message }));
+  const holding = [...waiters].filter(({ holder }) => !holder.fenced);
+  if (new Set(holding.map(({ holder }) => holder)).size < size) return;
+  const message = `all ${size} connections of the pool are in transactions that wait for a second one: give work that commits separately a client of its own`;
+  for (const waiter of holding) waiter.fail(deadlock(message));
 }
 
 function restartTimer(queue: Queue, size: number): void {
   clearInterval(queue.timer);
-  if (queue.waiters.size >= size) queue.timer = setInterval(() => failIfDeadlocked(queue, size), STALL_MS).unref();
+  if (queue.waiters.size >= size) queue.timer = setInterval(() => failIfDeadlocked(queue, size), POOL_STALL_MS).unref();
 }
 
-/** @internal `run` waits for a connection of `db`, and then calls `endWait`, which throws if the call has failed meanwhile. */
-export function unlessDeadlocked<R>(db: object, run: (endWait: () => void) => Promise<R>): Promise<R> {
-  const pool = ambientTransactionOn(db) && poolOf(db);
-  if (!pool?.size) return run(() => undefined);
-  const queue: Queue = queues.get(pool.key) ?? { waiters: new Set() };
-  queues.set(pool.key, queue);
+/** @internal Calls `connect`, which waits for a connection of `pool`. */
+export function unlessDeadlocked<C extends { release?(): void }>(
+  pool: { options?: { max?: number } },
+  connect: () => Promise<C>,
+): Promise<C> {
+  const [holder, size] = [scopeLeftOn(pool), pool.options?.max];
+  if (holder === undefined || !size) return connect();
+  const queue: Queue = queues.get(pool) ?? { waiters: new Set() };
+  queues.set(pool, queue);
   return new Promise((resolve, reject) => {
-    let failure: TrilhaError | undefined;
-    const leave = (): void => {
-      if (queue.waiters.delete(waiter)) restartTimer(queue, pool.size);
+    const leave = (): boolean => {
+      const waited = queue.waiters.delete(waiter);
+      if (waited) restartTimer(queue, size);
+      return waited;
     };
-    const waiter: Waiter = {
-      holder: AsyncResource.bind(() => ambientTransactionOn(db)),
-      fail(error) {
-        leave();
-        reject((failure = error));
-      },
-    };
+    const waiter: Waiter = { holder, fail: (error) => void (leave() && reject(error)) };
     queue.waiters.add(waiter);
-    restartTimer(queue, pool.size);
-    const running = run(() => {
-      leave();
-      if (failure !== undefined) throw failure;
-    });
-    running.finally(leave).then(resolve, reject);
+    restartTimer(queue, size);
+    connect().then((connection) => (leave() ? resolve(connection) : connection.release?.()), waiter.fail);
   });
+}
+
+/** @internal */
+export function onlyConnectionError(): TrilhaError {
+  return deadlock(
+    "work in allowSeparateCommit() needs the client's only connection, or SQLite's write lock, which the transaction around it holds: run it before or after that transaction",
+  );
+}
+
+/** @internal For a client that has one connection: waits for the transaction that the caller has left, if it ends soon. */
+export async function awaitEndOfLeft(owner: unknown): Promise<void> {
+  const ended = scopeLeftOn(owner)?.ended.then(() => true);
+  if (ended !== undefined && !(await within(CONNECTION_STALL_MS, ended))) throw onlyConnectionError();
 }

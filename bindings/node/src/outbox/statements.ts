@@ -18,8 +18,6 @@ export interface Statement {
   sqliteCleanup?: string;
   /** Completes the row with a further query, before the transaction's next statement of Trilha. */
   complete?(row: Row, queries: Queries, values: Values): Promise<Row>;
-  /** If it committed on its own, a message would be lost. */
-  mustRollBack?: boolean;
   /** Set once a query function has turned out to run on SQLite. */
   seenOnSqlite?: boolean;
 }
@@ -88,7 +86,6 @@ export function inboxStatements(schema: string, ordered: boolean): Record<'accep
   const answer = `${schema}_inbox_answer`;
   return {
     accept: {
-      mustRollBack: true,
       standby: standbyOf(schema),
       postgres: `SELECT a.outcome, a.result, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid FROM "${schema}".${postgres} a`,
       sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,

@@ -8,8 +8,8 @@ import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type HostFault, reportToAll } from '../health/host-faults.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
-import { noteAmbientSource, reportBypassedRunner } from './ambient.js';
-import { warnOfBypassedWrites } from './bypassed-writes.js';
+import { ambientTransaction, noteAmbientSource, rootOf } from './ambient.js';
+import { refuseBypassedWrites } from './bypassed-writes.js';
 import { ConflictQueue } from './conflict-queue.js';
 import {
   type Connection,
@@ -26,14 +26,19 @@ import {
   isQueryFunction,
   isRunner,
   isTransaction,
+  libraryOf,
   sharesConnection,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
 import { type Call, LAST_STATEMENT, inDialect, refuseRolledBack } from './dialects.js';
 import { guardConnection, guardDrivers, guardPool } from './pg-guard.js';
 import type { PgPipeline } from './pg-pipeline.js';
-import { unlessDeadlocked } from './pool-deadlock.js';
-import { checkExtensions, noteBegin, warnOfBegins } from './prisma-extensions.js';
+import { requireLevel } from './isolation.js';
+import { hasOneConnection, joinBeforeBegin, joinForeign, visiblePoolOf } from './join.js';
+import { inSavepoint } from './nested.js';
+import { awaitEndOfLeft } from './pool-deadlock.js';
+import { Scope, endedError, enter, findFrame, frameOn, openScope } from './scope.js';
+import { refuseSplitting } from './prisma-extensions.js';
 import { withHandlerLimit } from './prisma-timeout.js';
 import { beginOnSqlite } from './sqlite-transaction.js';
 import { STANDBY_SETTINGS, type StandbyFunction, StandbyWait } from './standby.js';
@@ -97,6 +102,9 @@ const OBSERVABLE_RETURNED: HostFault = {
 const ABORT: Statement = { postgres: "SELECT 'Trilha aborts a transaction in which work failed'::integer" };
 
 const watches = new WeakMap<object, Watch>();
+const scopeWatches = new WeakMap<Scope, Watch>();
+/** The scopes around work in transactions that others began, by the transaction's key. */
+const adopted = new WeakMap<object, Scope>();
 const newWatch = (): Watch => ({ pending: undefined, failure: undefined, callbacks: [], wakes: new Set() });
 const ignore = (): void => undefined;
 
@@ -137,7 +145,6 @@ function guardCommits(engine: PrismaEngine): PrismaWatches {
   }
   engine.transaction = (action, headers, info) => {
     const found = watched.get(info?.id);
-    if (action === 'start' && info?.newTxId === undefined) noteBegin(engine); // a savepoint has that id
     if (action === 'start' || found === undefined) return original(action, headers, info);
     return settle(action, info?.id, found.watch, found.connection).then(() => original(action, headers, info));
   };
@@ -145,18 +152,58 @@ function guardCommits(engine: PrismaEngine): PrismaWatches {
   return watched;
 }
 
-/** Runs a part of a transaction, and warns if a Prisma extension moves its queries to another. */
-function observeExtensions<R>({ prisma, extensions }: Connection, work: () => R | PromiseLike<R>): R | PromiseLike<R> {
-  if (prisma === undefined || extensions === undefined) return work();
-  if (!prismaWatches.has(prisma.engine)) guardCommits(prisma.engine);
-  return warnOfBegins(prisma.engine, extensions, work);
+/** The transaction that the other statements of this client or transaction join. */
+function joinedScope(db: object): Scope | undefined {
+  const scope = isQueryFunction(db) ? undefined : frameOn(rootOf(db))?.scope;
+  return scope?.savepoints && scope;
 }
 
-/** @internal Runs the application's part of the transaction `tx` of `db`, and warns of writes that leave it. */
-export function runWork<R>(db: object, tx: object, connection: Connection, work: () => R | PromiseLike<R>): Promise<R> {
+async function completed<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
   observeDrizzleQueries(tx);
-  const complete = async (): Promise<R> => completeQueries(await work(), () => reportToAll(OBSERVABLE_RETURNED));
-  return warnOfBypassedWrites(db, tx, connection, () => observeExtensions(connection, complete));
+  return await completeQueries(await work(), () => reportToAll(OBSERVABLE_RETURNED));
+}
+
+/** @internal Runs the application's part of the open transaction `tx`. What it runs on the client `db` joins `tx`. */
+export async function runWork<R>(db: object, tx: object, work: () => R | PromiseLike<R>): Promise<R> {
+  const complete = (): Promise<R> => completed(tx, work);
+  const { key } = connectionOf(tx);
+  const client = db && isRunner(db) ? db.tx : (db ?? {});
+  if (isQueryFunction(tx) || watches.has(key) || frameOn(rootOf(tx)) || frameOn(visiblePoolOf(client)))
+    return complete();
+  for (let other = adopted.get(key); other !== undefined; other = adopted.get(key)) {
+    if (other.state === 'open') return other.track(enter({ scope: other, inWork: true }, complete));
+    await other.ended;
+  }
+  const scope = new Scope(rootOf(tx));
+  adopted.set(key, scope);
+  scope.atEnd(() => adopted.delete(key));
+  return scope.run(async () => {
+    joinForeign(scope, client, tx);
+    const { savepoints } = scope;
+    if (savepoints === undefined) refuseBypassedWrites(scope, client, tx);
+    const result = await scope.open(tx, complete);
+    await savepoints?.inTurn(() => savepoints.restoreSettings());
+    return result;
+  });
+}
+
+/** @internal The transaction around the running code, for a call that was given none. */
+export function currentTransaction(what: string): object {
+  const scope = openScope();
+  const tx = ambientTransaction(scope?.root) ?? scope?.tx;
+  if (tx === undefined) {
+    const message = `${what}() without a tx must be called inside transaction() or a handler's transaction, while that runs: wrap it in transaction(db, …) together with your writes`;
+    throw new TrilhaError({ code: 'NOT_IN_TRANSACTION', kind: 'usage', message });
+  }
+  // The caller may be inside one of the ORM's own transactions, whose rollback would then have to undo the message.
+  if (tx === scope?.tx) for (const part of scope.savepoints?.guests ?? []) part.inseparable = true;
+  return tx;
+}
+
+/** @internal A single `pg` Client stands for the transaction that it is in. */
+export function transactionOf(given: object): object {
+  const scope = findFrame((frame) => !frame.left && frame.scope.root === given)?.scope;
+  return scope?.state === 'open' && 'connectionParameters' in given ? scope.tx : given;
 }
 
 function enlistInPrisma<T>(
@@ -215,18 +262,16 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
   if (watch?.standby && sql.standby) watch.standby.function = sql.standby;
   const run = (current: Connection, ready: Call): Promise<Row> =>
     inDialect(what, current, async (dialect) => {
-      if (current.extensions !== undefined) await checkExtensions(current, sql);
+      if (current.extensions !== undefined && !joinedScope(tx)) await refuseSplitting(tx, current);
       const open = current.knownOpen || watch !== undefined;
-      const row = await observeExtensions(current, () =>
-        dialect.run(watch?.pipeline?.next(current) ?? current, open, sql, ready),
-      );
+      const row = await dialect.run(watch?.pipeline?.next(current) ?? current, open, sql, ready);
       return sql.complete ? await sql.complete(row, current, ready.values) : row;
     }).catch((error) => Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : (ready.refusal ?? error)));
   const step = (): Promise<Row> =>
     'values' in call ? run(connection, call) : call.then((ready) => run(connection, ready));
   if (watch !== undefined) return enlist(watch, step);
   guardForeign(tx, connection);
-  if (sharesConnection(tx)) reportToAll(SHARED);
+  if (sharesConnection(tx) && !joinedScope(tx)) reportToAll(SHARED);
   if (connection.prisma !== undefined)
     return enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
   if (connection.library === 'prisma') reportToAll(COMMIT_UNGUARDED);
@@ -244,7 +289,7 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
 
 /** @internal Refuses a call that lets other requests run, in a transaction that their writes would join. */
 export function refuseSharedTransaction(what: string, tx: object): void {
-  if (sharesConnection(tx) && !watches.has(connectionOf(tx).key))
+  if (sharesConnection(tx) && !watches.has(connectionOf(tx).key) && !joinedScope(tx))
     throw invalidArgument(
       `on SQLite, ${what} needs the tx of transaction() as the outermost transaction, because other requests' writes would join the ORM's own, and be lost in its rollback: inside @Transactional() or the ORM's transaction, call outbox.enqueue() instead`,
     );
@@ -252,7 +297,9 @@ export function refuseSharedTransaction(what: string, tx: object): void {
 
 /** @internal Returns false if transaction() did not begin it. Otherwise `wake` runs after the commit. */
 export function wakeAfterCommit(connection: Connection, wake: () => void): boolean {
-  return watches.get(connection.key)?.wakes.add(wake) !== undefined;
+  const [watch, scope] = [watches.get(connection.key), openScope()];
+  (watch ?? (scope && scopeWatches.get(scope)))?.wakes.add(wake);
+  return watch !== undefined;
 }
 
 /**
@@ -334,8 +381,10 @@ function warn(error: unknown): void {
 /**
  * Runs `work` in a transaction of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database,
  * or of a database of better-sqlite3, libsql or node:sqlite. On SQLite, the transactions of one file run one at a time.
- * With a TransactionRunner in place of the client, it joins the ambient transaction, or begins one.
- * If it joins and fails, the ambient transaction cannot commit.
+ * What `work` runs on that client or its repositories joins the transaction, unless it is in allowSeparateCommit().
+ *
+ * Inside another transaction() it is a savepoint. Inside an ambient transaction it joins that, which cannot commit if
+ * `work` fails. With a TransactionRunner in place of the client, it begins an ambient transaction.
  *
  * It waits for enqueues that `work` did not await, and for an array of queries that `work` returns. It rejects with TRANSACTION_ABORTED if a failure was caught without
  * a savepoint, and with COMMIT_UNKNOWN if the wait for a synchronous standby was cancelled.
@@ -362,12 +411,11 @@ export async function preventCommit(tx: object, message: string, cause: unknown)
 }
 
 /** The commit belongs to the ambient transaction's owner, whose ORM may report success for an aborted one. */
-async function join<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
+async function joinAmbient<R>(db: object, tx: object, work: (tx: object) => R | PromiseLike<R>): Promise<R> {
   const connection = connectionOf(tx);
   guardForeign(tx, connection);
   try {
-    const result = await runWork(tx, tx, connection, work);
-    if (watches.has(connection.key)) return result;
+    const result = await runWork(db, tx, () => work(tx));
     await queues.get(connection.key)?.pending;
     await checkBeforeCommit(connection, newWatch());
     return result;
@@ -379,30 +427,87 @@ async function join<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
   }
 }
 
+/** Runs `work` on `tx`, which is that of `scope`, or an ORM's transaction that has joined it. */
+async function runNested<R>(scope: Scope, tx: object, work: (tx: object) => R | PromiseLike<R>): Promise<R> {
+  const connection = connectionOf(tx);
+  const watch = scopeWatches.get(scope);
+  if (watch !== undefined && !watches.has(connection.key)) {
+    watches.set(connection.key, watch);
+    scope.atEnd(() => watches.delete(connection.key));
+  }
+  const queue = (): Watch | undefined => watch ?? queues.get(connection.key);
+  const failure = queue()?.failure;
+  const result = await completed(tx, () => work(tx)).finally(() => queue()?.pending);
+  const own = queue();
+  // Only the database knows whether a savepoint has undone that failure.
+  if (own !== undefined && own.failure !== failure)
+    await inDialect('the commit', connection, (dialect) => dialect.refuseAborted(connection)).catch((error) => {
+      throw withCause(error as TrilhaError, own);
+    });
+  return result;
+}
+
+/** @internal The transaction whose work has called this code on `client`. It may have just ended. */
+export function outerScope(client: object): Scope | undefined {
+  const frame = frameOn(rootOf(client)) ?? frameOn(visiblePoolOf(client));
+  return frame?.inWork ? frame.scope : undefined;
+}
+
 /** @internal With a `pipeline`, `work` must begin with statement(). */
 export async function runTransaction<D extends object, R>(
   db: D,
-  work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
+  typedWork: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions,
   pipeline?: PgPipeline,
 ): Promise<R> {
   refuseUnknownOptions('transaction', options, OPTIONS);
   checkBegin(db, options);
+  const work = typedWork as (tx: object) => R | PromiseLike<R>;
   const client = isRunner(db) ? db.tx : db;
-  if (client === db) reportBypassedRunner(db);
-  else [db, dataSourceOf(client)].forEach(noteAmbientSource);
-  if (isTransaction(client)) return await join(client, () => work(client as TransactionOf<D>));
+  [db, dataSourceOf(client)].forEach(noteAmbientSource);
+  const scope = outerScope(client);
+  if (scope !== undefined && scope.state !== 'open') {
+    await scope.ended;
+    // The slow branch of a failed transaction begins no other.
+    if (scope.matters) throw endedError();
+    return await runTransaction(db, typedWork, options, pipeline);
+  }
+  const ambient = isTransaction(client) ? client : ambientTransaction(rootOf(client));
+  const open = ambient ?? scope?.tx;
+  if (open === undefined) return await runOutermost(db, work, options, pipeline);
+  const atLevel = async (tx: object): Promise<R> => {
+    if (options.isolationLevel) await requireLevel(scope, connectionOf(tx), options.isolationLevel);
+    return await work(tx);
+  };
+  if (scope === undefined) return await joinAmbient(db, open, atLevel);
+  const nested = (tx: object): Promise<R> => runNested(scope, tx, atLevel);
+  // A runner, or another library on the same pool, needs a transaction object of its own.
+  const needsOwnTx = ambient === undefined && (isRunner(db) || libraryOf(client) !== libraryOf(scope.tx));
+  return await inSavepoint(scope, () => (needsOwnTx ? (begin(db, nested, {}) as Promise<R>) : nested(open)));
+}
+
+async function runOutermost<R>(
+  db: object,
+  work: (tx: object) => R | PromiseLike<R>,
+  options: WatchedTransactionOptions,
+  pipeline?: PgPipeline,
+): Promise<R> {
+  const client = isRunner(db) ? db.tx : db;
   guardPool(client);
+  if (hasOneConnection(client)) await awaitEndOfLeft(rootOf(client));
+  const scope = new Scope(rootOf(client));
   const standby = new StandbyWait();
   const watch: Watch = { ...newWatch(), standby, pipeline };
+  scopeWatches.set(scope, watch);
   let lastCallback = 0;
   const watchedWork: Work = async (tx) => {
     const connection = connectionOf(tx);
     let result: R;
     guardConnection(connection.client);
+    if (scope.savepoints === undefined) refuseBypassedWrites(scope, client, tx);
     watches.set(connection.key, watch);
     try {
-      result = await runWork(client, tx, connection, () => work(tx as TransactionOf<D>));
+      result = await scope.open(tx, () => completed(tx, () => work(tx)));
     } finally {
       // Also before a rollback: a statement that ran after it would commit on its own.
       while (watch.pending !== undefined) await watch.pending;
@@ -413,15 +518,14 @@ export async function runTransaction<D extends object, R>(
       : checkBeforeCommit(connection, watch));
     return result;
   };
-  const committed = await unlessDeadlocked(db, (endWait) => {
-    const begun: Work = (tx) => {
-      endWait();
-      return watchedWork(tx);
-    };
-    const start = (given: Work): Promise<unknown> =>
-      (dialectOf(client) === 'sqlite' ? beginOnSqlite : begin)(db, given, options, pipeline);
-    return options.timeoutMs === undefined ? withHandlerLimit(client, begun, start) : start(begun);
-  }).finally(() => standby.stop());
+  const committed = await scope
+    .run(async () => {
+      const joined = await joinBeforeBegin(scope, client);
+      const start = (given: Work): Promise<unknown> =>
+        (dialectOf(client) === 'sqlite' ? beginOnSqlite : begin)(isRunner(db) ? db : joined, given, options, pipeline);
+      return options.timeoutMs === undefined ? withHandlerLimit(client, watchedWork, start) : start(watchedWork);
+    })
+    .finally(() => standby.stop());
   standby.check();
   for (const wake of watch.wakes) wake();
   for (const callback of survivingCallbacks(watch, lastCallback)) {
@@ -472,7 +576,9 @@ export function atomicHandler<D extends object, E>(
     };
     const tryOnce = (): Promise<void> => transaction(db, work, options);
     // Only its owner can repeat an ambient transaction.
-    const joins = isRunner(db) && isTransaction(db.tx);
+    const joins = isRunner(db)
+      ? isTransaction(db.tx)
+      : (outerScope(db) ?? ambientTransaction(rootOf(db))) !== undefined;
     await withoutData(joins ? tryOnce() : conflicts.run(delivery, tryOnce));
   };
   return Object.defineProperty(handler, 'name', { value: effect.name });

@@ -1,0 +1,21 @@
+// The isolation level of work that joins an open transaction.
+import { invalidArgument } from '../foundation/errors.js';
+import type { Scope } from './scope.js';
+import { isStricter } from './sql-text.js';
+import type { Channel } from './savepoints.js';
+
+const CURRENT_LEVEL = "SELECT pg_catalog.current_setting('transaction_isolation') AS level";
+
+/** @internal Refuses a level that is stricter than the open transaction's. The server is asked: a role may set it. */
+export async function requireLevel(
+  _scope: Scope | undefined,
+  { dialect, query }: Pick<Channel, 'query'> & { dialect: string },
+  wanted: string | undefined,
+): Promise<void> {
+  if (wanted === undefined || dialect === 'sqlite' || !isStricter(wanted, 'read committed')) return;
+  const [{ level }] = await query(CURRENT_LEVEL, []);
+  if (!isStricter(wanted, level as string)) return;
+  throw invalidArgument(
+    `a ${wanted} transaction cannot join one that is ${level}: give the outermost transaction that isolationLevel, or put this one in allowSeparateCommit()`,
+  );
+}

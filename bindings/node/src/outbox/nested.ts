@@ -1,0 +1,42 @@
+// Runs a transaction() that is called inside another, as a savepoint.
+import { TrilhaError } from '../foundation/errors.js';
+import { within } from '../foundation/timers.js';
+import { partsAround } from './guest.js';
+import { Part } from './savepoints.js';
+import { type Scope, enter } from './scope.js';
+
+/** How long one holds up the next. It may be waiting for that one. */
+const TURN_MS_MAX = 2000;
+const ignore = (): void => undefined;
+
+/** By enclosing part or scope: settles when its newest nested transaction has had its turn. */
+const turns = new WeakMap<object, Promise<unknown>>();
+
+/** Parallel ones run one after the other, so that each can be undone alone. */
+function inTurn<R>(parent: object, work: () => Promise<R>): Promise<R> {
+  const started = (turns.get(parent) ?? Promise.resolve()).then(() => ({ result: work() }));
+  turns.set(
+    parent,
+    started.then(({ result }) => within(TURN_MS_MAX, result.catch(ignore))),
+  );
+  return started.then(({ result }) => result);
+}
+
+/** @internal If `work` fails, what it has written is undone. Where that is impossible, the whole transaction fails. */
+export function inSavepoint<R>(scope: Scope, work: () => Promise<R>): Promise<R> {
+  const { savepoints } = scope;
+  const [outer, part] = [partsAround(scope), new Part()];
+  const run = async (): Promise<R> => {
+    try {
+      const result = await enter({ scope, inWork: true, parts: [...outer, part] }, work);
+      await savepoints?.inTurn(() => savepoints.keep(part));
+      return result;
+    } catch (cause) {
+      const message = 'a transaction() that had joined this one failed, and this client cannot undo it alone';
+      if (savepoints) await savepoints.inTurn(() => savepoints.undo(part));
+      else scope.doom ??= new TrilhaError({ code: 'TRANSACTION_DOOMED', kind: 'conflict', message }, { cause });
+      throw cause;
+    }
+  };
+  return scope.track(inTurn(outer.at(-1) ?? scope, run));
+}

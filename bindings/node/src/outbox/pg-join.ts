@@ -1,0 +1,157 @@
+// Makes a pool or a single Client of `pg` join the transaction around its caller. TypeORM, Prisma and Drizzle all get
+// their connections there. Only the objects of a client that Trilha was given are changed.
+import { invalidArgument } from '../foundation/errors.js';
+import { guardConnection, noteWrapper } from './pg-guard.js';
+import { type PgConnection, type RunCall, answer, leaseOf } from './pg-lease.js';
+import { PgTransaction } from './pg-transaction.js';
+import { awaitEndOfLeft, unlessDeadlocked } from './pool-deadlock.js';
+import { type Scope, currentContext, frameOn, outsideTransactions } from './scope.js';
+
+type Connected = (error: unknown, connection?: PgConnection, release?: unknown) => void;
+
+/** @internal */
+export interface PgPool {
+  options?: { max?: number };
+  connect(callback?: Connected): Promise<PgConnection> | undefined;
+}
+
+const ignore = (): void => undefined;
+const transactions = new WeakMap<Scope, PgTransaction>();
+const hooked = new WeakSet<object>();
+
+function ownerLease(scope: Scope, connection: PgConnection): PgConnection {
+  guardConnection(connection, true);
+  const transaction = new PgTransaction(scope, connection, (...given) => connection.query(...given));
+  const lease = leaseOf(connection, transaction.runOwn, {
+    release(error: unknown) {
+      transaction.release();
+      outsideTransactions(() => connection.release?.(error)); // the pool may call the next caller's callback
+    },
+  });
+  transactions.set(scope, transaction);
+  return lease;
+}
+
+function guestLease(transaction: PgTransaction, connect: () => Promise<PgConnection>): PgConnection {
+  const { connection } = transaction;
+  let separate: Promise<PgConnection> | undefined;
+  const guest = transaction.guest(async ({ given }) => (await (separate ??= connect())).query(...given));
+  // The connection's errors are its owner's to handle, and each statement gets its own.
+  const listen = (method: 'on' | 'once') => (event: string, listener: () => void) => {
+    if (event !== 'error') connection[method](event, listener);
+    return lease;
+  };
+  const lease: PgConnection = leaseOf(connection, guest.run, {
+    on: listen('on'),
+    once: listen('once'),
+    getTransactionStatus: () => (guest.inTransaction() ? 'T' : 'I'),
+    release(error: unknown) {
+      guest.release();
+      separate?.then((own) => outsideTransactions(() => own.release?.(error)), ignore);
+    },
+  });
+  return lease;
+}
+
+function hookPool(pool: PgPool): void {
+  const own = Object.hasOwn(pool, 'connect') ? pool.connect : undefined;
+  // An inherited method is looked up at each call, since a tracer may replace it.
+  const original = (): PgPool['connect'] => own ?? (Object.getPrototypeOf(pool) as PgPool).connect;
+  // A new socket would keep the context, and pass it on to the callbacks of other callers.
+  const connect = (): Promise<PgConnection> =>
+    unlessDeadlocked(pool, () => outsideTransactions(() => original().call(pool) as Promise<PgConnection>));
+  async function lend(): Promise<PgConnection> {
+    const { scope, inWork } = frameOn(pool) ?? {};
+    const transaction = scope && transactions.get(scope);
+    // An ORM's hooks around the work would wait for the end of the transaction that waits for them.
+    if (inWork && transaction !== undefined) return guestLease(transaction, connect);
+    const connection = await connect();
+    return scope?.state === 'beginning' && !transactions.has(scope) ? ownerLease(scope, connection) : connection;
+  }
+  pool.connect = function (callback) {
+    if (currentContext() === undefined) return original().call(this, callback);
+    if (callback === undefined) return lend();
+    lend().then(
+      (connection) => process.nextTick(callback, undefined, connection, connection.release),
+      (error) => process.nextTick(callback, error, undefined, ignore),
+    );
+    return undefined;
+  };
+}
+
+/** @internal The first connection that the pool gives inside `scope` is the transaction's, and later callers share it. */
+export function joinPool(scope: Scope, pool: PgPool): void {
+  scope.owners.add(pool);
+  if (hooked.has(pool)) return;
+  hooked.add(pool);
+  hookPool(pool);
+}
+
+/** A connection that the application uses directly. */
+interface Single {
+  query: (...given: unknown[]) => Promise<unknown>;
+  /** The transaction that has it. */
+  holder?: Scope;
+  /** For each transaction, where a statement from inside it goes. */
+  routes: WeakMap<Scope, { own: RunCall; joined: RunCall }>;
+}
+
+const singles = new WeakMap<object, Single>();
+
+/** Another caller's statement waits for the transaction's end, or it would be lost in its rollback. */
+function hookSingle(client: PgConnection): Single {
+  guardConnection(client);
+  const original = client.query;
+  const single: Single = { query: (...given) => original.apply(client, given), routes: new WeakMap() };
+  client.query = (...given) => {
+    const frame = frameOn(client);
+    const route = frame && single.routes.get(frame.scope);
+    if (frame && route) return answer(frame.inWork ? route.joined : route.own, given) as Promise<unknown>;
+    if (single.holder === undefined) return single.query(...given);
+    return answer(whenFree(client, single), given) as Promise<unknown>;
+  };
+  noteWrapper(client.query, original);
+  singles.set(client, single);
+  return single;
+}
+
+function whenFree(client: object, single: Single): RunCall {
+  return async ({ given }) => {
+    await awaitEndOfLeft(client);
+    while (single.holder !== undefined) await single.holder.ended;
+    return single.query(...given);
+  };
+}
+
+/** @internal Returns the connection on which `scope` must begin its transaction. */
+export function joinSingle(scope: Scope, client: PgConnection): PgConnection {
+  const single = singles.get(client) ?? hookSingle(client);
+  if (single.holder !== undefined)
+    throw invalidArgument('this pg Client is already in a transaction: use a Pool for concurrent transactions');
+  const transaction = new PgTransaction(scope, client, single.query);
+  single.holder = scope;
+  single.routes.set(scope, { own: transaction.runOwn, joined: transaction.guest(whenFree(client, single)).run });
+  scope.atEnd(() => {
+    transaction.release();
+    single.holder = undefined;
+  });
+  return leaseOf(client, transaction.runOwn, {});
+}
+
+/** @internal Lets the pool's callers join a transaction that somebody else began on `connection`, until `scope` ends. */
+export function adoptConnection(scope: Scope, pool: PgPool, connection: PgConnection): void {
+  const own = Object.getOwnPropertyDescriptor(connection, 'query');
+  const original = connection.query;
+  const transaction = new PgTransaction(scope, connection, (...given) => original.apply(connection, given));
+  // The transaction's owner may end it, or run statements, beside the work.
+  const query = (...given: unknown[]): unknown =>
+    scope.state === 'open' && !scope.fenced ? answer(transaction.runOwn, given) : original.apply(connection, given);
+  connection.query = query as PgConnection['query'];
+  scope.atEnd(() => {
+    if (connection.query !== query) return;
+    if (own) Object.defineProperty(connection, 'query', own);
+    else Reflect.deleteProperty(connection, 'query');
+  });
+  transactions.set(scope, transaction);
+  joinPool(scope, pool);
+}

@@ -1,0 +1,78 @@
+// Objects that look like a connection of `pg`, and hand each statement to a function.
+import type { EventEmitter } from 'node:events';
+
+/** @internal A cursor, a stream or a Query object. */
+export interface Submittable {
+  text?: string;
+  values?: unknown[];
+  cursor?: Submittable;
+  submit(protocol: object): unknown;
+  handleError(error: unknown, protocol?: object): void;
+  destroy?(error: unknown): void;
+}
+
+/** @internal */
+export interface PgConnection extends EventEmitter {
+  connection?: object;
+  query(...given: unknown[]): Promise<unknown>;
+  release?(error?: unknown): void;
+}
+
+/** @internal One call of query(). */
+export interface PgCall {
+  text: string;
+  values: readonly unknown[] | undefined;
+  /** Its arguments, without a callback. */
+  given: unknown[];
+}
+
+/** @internal */
+export type RunCall = (call: PgCall) => Promise<unknown>;
+
+/** A lease's real connection. */
+const connections = new WeakMap<object, object>();
+
+/** @internal Returns anything else unchanged. */
+export const realConnection = (client: object): object => connections.get(client) ?? client;
+
+/** @internal */
+export const isSubmittable = (query: unknown): query is Submittable =>
+  typeof (query as Partial<Submittable> | undefined)?.submit === 'function';
+
+/** @internal Implements the forms of query(): with a promise, with a callback, and with a Submittable. */
+export function answer(run: RunCall, given: unknown[]): unknown {
+  const [query] = given as [string | Partial<Submittable> | undefined];
+  if (query === null || query === undefined) throw new TypeError('query() needs a statement');
+  const config = (typeof query === 'string' ? { text: query } : (query.cursor ?? query)) as Partial<Submittable>;
+  const [text, values] = [config.text ?? '', Array.isArray(given[1]) ? given[1] : config.values];
+  if (isSubmittable(query)) {
+    run({ text, values, given }).catch((error) => (query.destroy ? query.destroy(error) : query.handleError(error)));
+    return query;
+  }
+  const callback = [...given.slice(1), (config as { callback?: unknown }).callback].find(
+    (each) => typeof each === 'function',
+  ) as ((error: unknown, result?: unknown) => void) | undefined;
+  if (callback === undefined) return run({ text, values, given });
+  const bare = typeof query === 'string' ? query : { ...config, callback: undefined };
+  // Outside the promise, so that an exception of the callback is uncaught, as it is with `pg`.
+  run({ text, values, given: [bare, values] }).then(
+    (result) => process.nextTick(callback, null, result),
+    (error) => process.nextTick(callback, error),
+  );
+  return undefined;
+}
+
+/** @internal `members` take the place of the connection's, and so does what the application assigns to them. */
+export function leaseOf(connection: PgConnection, run: RunCall, members: Record<string, unknown>): PgConnection {
+  const own: Record<string | symbol, unknown> = { query: (...given: unknown[]) => answer(run, given), ...members };
+  const lease = new Proxy(connection, {
+    get(target, name) {
+      if (Object.hasOwn(own, name)) return own[name];
+      const value: unknown = Reflect.get(target, name);
+      return typeof value === 'function' && name !== 'constructor' ? value.bind(target) : value;
+    },
+    set: (target, name, value) => Reflect.set(Object.hasOwn(own, name) ? own : target, name, value),
+  });
+  connections.set(lease, connection);
+  return lease;
+}

@@ -1,0 +1,262 @@
+// What the application's client runs inside a transaction() joins it, on PostgreSQL. orm.test.ts imports it.
+import assert from 'node:assert/strict';
+import { randomBytes, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { after, before, describe, test } from 'node:test';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { Client, type Pool } from 'pg';
+import { openBus } from 'trilha';
+import { Outbox, allowSeparateCommit, sqlStateOf, transaction } from 'trilha/outbox';
+import type { PrismaClient } from '../generated/client.js';
+import { type Site, failure, gate, ignore, message, testJoining, undo } from './joining.js';
+import { LIBRARIES, type Library, quietPool } from './libraries.js';
+
+const server = process.env.TRILHA_TEST_POSTGRES_URL as string;
+const database = `joining_${randomBytes(8).toString('hex')}`;
+const url = Object.assign(new URL(server), { pathname: database }).href;
+const outbox = new Outbox({ schema: 'shop', origin: 'shop' });
+const TENANT = "SELECT coalesce(current_setting('app.tenant', true), '') AS value";
+let pool: Pool;
+
+async function stored(key: string): Promise<number[]> {
+  const count = async (from: string): Promise<number> =>
+    (await pool.query(`SELECT FROM ${from} = $1`, [key])).rows.length;
+  return [await count('effect WHERE note'), await count('shop.outbox_message WHERE aggregate_key')];
+}
+
+/** A TCP proxy that counts the round trips of its connections. */
+async function countingProxy(): Promise<{
+  url: string;
+  count(run: () => Promise<unknown>): Promise<number>;
+  close(): void;
+}> {
+  const target = new URL(url);
+  let trips = 0;
+  const proxy = createServer((near) => {
+    const far = connect(Number(target.port), target.hostname);
+    let answered = true;
+    near.on('data', () => ((trips += Number(answered)), (answered = false)));
+    far.on('data', () => (answered = true));
+    near.on('error', ignore).pipe(far).on('error', ignore).pipe(near);
+  }).listen(0, '127.0.0.1');
+  await once(proxy, 'listening');
+  return {
+    url: Object.assign(new URL(url), { port: String((proxy.address() as AddressInfo).port) }).href,
+    async count(run) {
+      await run(); // opens the connection
+      trips = 0;
+      await run();
+      return trips;
+    },
+    close: () => proxy.close(),
+  };
+}
+
+async function single(name: 'pg' | 'drizzle'): Promise<Library> {
+  const client = new Client(url);
+  await client.connect();
+  const pooled = await LIBRARIES[name](url);
+  await pooled.close();
+  const db = name === 'pg' ? client : drizzle(client);
+  const own: Library['own'] = async (work) => {
+    if (!(db instanceof Client)) return db.transaction(work);
+    await db.query('BEGIN');
+    await work(db).then(
+      () => db.query('COMMIT'),
+      (error: Error) => db.query('ROLLBACK').then(() => Promise.reject(error)),
+    );
+  };
+  return { ...pooled, db, own, close: () => client.end() };
+}
+
+describe('joining on PostgreSQL', () => {
+  before(async () => {
+    const admin = quietPool(server);
+    await admin.query(`CREATE DATABASE ${database} TEMPLATE template0`).finally(() => admin.end());
+    pool = quietPool(url);
+    const bus = await openBus({ store: url, migrate: true, logger: ignore });
+    await bus.installOutbox({ schema: 'shop', routes: { kept: 'nobody' } }).finally(() => bus.close());
+    await pool.query('CREATE TABLE effect (note text, n integer); CREATE UNIQUE INDEX ON effect (note) WHERE n = -1');
+  });
+  after(async () => {
+    await pool.end();
+    const admin = quietPool(server);
+    await admin.query(`DROP DATABASE ${database} WITH (FORCE)`).finally(() => admin.end());
+  });
+
+  const siteOf = (lib: Library): Site => ({
+    db: lib.db,
+    outbox,
+    stored,
+    insert: (on, key, unique) => lib.insert(on, key, unique ? '-1' : '1'),
+    count: async (on, key) => Number(await lib.value(on, `SELECT count(*) AS value FROM effect WHERE note = '${key}'`)),
+    own: (work) => lib.own(work),
+  });
+
+  for (const name of ['pg', 'drizzle'] as const)
+    describe(`${name} on a single Client`, () => {
+      let lib: Library;
+      before(async () => void (lib = await single(name)));
+      after(() => lib.close());
+      testJoining(() => siteOf(lib), { concurrent: false, oneConnection: true, own: true });
+    });
+
+  for (const [name, open] of Object.entries(LIBRARIES))
+    describe(name, () => {
+      let lib: Library;
+      before(async () => void (lib = await open(url)));
+      after(() => lib.close());
+      testJoining(() => siteOf(lib), { concurrent: true, oneConnection: false, own: true });
+
+      test('a second client stays separate, and allowSeparateCommit() leaves the transaction', async () => {
+        const key = randomUUID();
+        const second = await open(url);
+        const run = transaction(lib.db, async () => {
+          await transaction(second.db, () => second.insert(second.db, key));
+          await second.insert(second.db, key);
+          await allowSeparateCommit(() => lib.insert(lib.db, key));
+          await allowSeparateCommit(() => transaction(lib.db, () => outbox.enqueue(message(key))));
+          await assert.rejects(
+            allowSeparateCommit(() => outbox.enqueue(message(key))),
+            failure('NOT_IN_TRANSACTION'),
+          );
+          await lib.insert(lib.db, key).then(undo);
+        });
+        await assert.rejects(run, /undone/).finally(() => second.close());
+        assert.deepEqual(await stored(key), [3, 1]);
+      });
+
+      test('a rollback that would undo a write beside it fails the whole transaction', async () => {
+        const key = randomUUID();
+        const [first, beside] = [gate(), gate()];
+        const failing = (tx: object) => lib.insert(tx, key).then(first.open).then(beside.wait).then(undo);
+        const run = transaction(lib.db, () =>
+          Promise.all([
+            lib.own(failing).catch(ignore),
+            first
+              .wait()
+              .then(() => lib.insert(lib.db, key))
+              .then(beside.open),
+          ]),
+        );
+        await assert.rejects(run, failure('TRANSACTION_DOOMED'));
+        assert.deepEqual(await stored(key), [0, 0]);
+      });
+
+      test('joined writes keep the savepoints of tx intact, and are undone with them', async () => {
+        const key = randomUUID();
+        await transaction(lib.db, async (tx) => {
+          await lib.insert(lib.db, key);
+          await lib.nested(tx, () => lib.insert(lib.db, key));
+          await assert.rejects(
+            lib.nested(tx, () => lib.insert(lib.db, key).then(undo)),
+            /undone/,
+          );
+          await lib.insert(lib.db, key);
+        });
+        assert.deepEqual(await stored(key), [3, 0]);
+      });
+
+      test('a local setting applies only to the joined transaction that made it', async () => {
+        const asTenant = (tenant: string) => async (tx: object) => {
+          await lib.value(tx, `SELECT set_config('app.tenant', '${tenant}', true) AS value`);
+          for (let i = 0; i < 2; i++) assert.equal(await lib.value(tx, TENANT), tenant);
+        };
+        await transaction(lib.db, async (tx) => {
+          await asTenant('outer')(tx);
+          await Promise.all([lib.own(asTenant('a')), lib.own(asTenant('b')), transaction(lib.db, asTenant('c'))]);
+          assert.equal(await lib.value(tx, TENANT), 'outer');
+          await assert.rejects(
+            lib.own((inner) => asTenant('d')(inner).then(undo)),
+            /undone/,
+          );
+          assert.equal(await lib.value(lib.db, TENANT), 'outer');
+        });
+      });
+
+      test("a nested isolation level is accepted unless it is stricter than the open transaction's", async () => {
+        const nested = (isolationLevel: 'read committed' | 'repeatable read' | 'serializable') =>
+          transaction(lib.db, ignore, { isolationLevel });
+        const work = async (): Promise<void> => {
+          await nested('read committed');
+          await nested('repeatable read');
+          await assert.rejects(nested('serializable'), /cannot join one that is repeatable read/);
+        };
+        await transaction(lib.db, work, { isolationLevel: 'repeatable read' });
+      });
+
+      test('tx costs no further round trip, a joined read none, and a joined write one', async (t) => {
+        const proxy = await countingProxy();
+        const counted = await open(proxy.url);
+        t.after(() => counted.close().then(proxy.close));
+        const trips = (work: (tx: object) => unknown) => proxy.count(() => transaction(counted.db, work));
+        const thrice = (step: (tx: object) => Promise<unknown>) =>
+          trips(async (tx) => {
+            for (let i = 0; i < 3; i++) await step(tx);
+          });
+        assert.deepEqual(
+          {
+            empty: await trips(ignore),
+            tx: await thrice((tx) => counted.insert(tx, 'counted')),
+            enqueue: await thrice(() => outbox.enqueue(message('counted'))),
+            read: await thrice(() => counted.value(counted.db, 'SELECT count(*) AS value FROM effect')),
+            write: await thrice(() => counted.insert(counted.db, 'counted')),
+            own: await thrice(() => counted.own((tx) => counted.insert(tx, 'counted'))),
+            nested: await thrice(() => transaction(counted.db, (tx) => counted.insert(tx, 'counted'))),
+          },
+          { empty: 3, tx: 6, enqueue: 6, read: 6, write: 9, own: 9, nested: 9 },
+        );
+      });
+    });
+
+  test("Prisma's extension for row security joins, and each query sees its own tenant", async (t) => {
+    const lib = await LIBRARIES.prisma(url);
+    t.after(() => lib.close());
+    const plain = lib.db as PrismaClient;
+    const asTenant = (tenant: string) =>
+      plain.$extends({
+        query: {
+          $allOperations: async ({ args, query }) =>
+            (
+              await plain.$transaction([
+                plain.$executeRaw`SELECT set_config('app.tenant', ${tenant}, TRUE)`,
+                query(args) as never,
+              ])
+            )[1],
+        },
+      });
+    const [a, b, key] = [asTenant('a'), asTenant('b'), randomUUID()];
+    const work = async (tx: object): Promise<void> => {
+      await Promise.all([lib.insert(tx, key), lib.insert(a, key), outbox.enqueue(tx, message(key))]);
+      assert.deepEqual(await Promise.all([tx, b, a, plain].map((on) => lib.value(on, TENANT))), ['a', 'b', 'a', '']);
+    };
+    await assert.rejects(
+      transaction(a, (tx) => work(tx).then(undo)),
+      /undone/,
+    );
+    await assert.rejects(
+      transaction(a, (tx) => work(tx).then(() => outbox.enqueue(tx, message(key, 'unrouted')).catch(ignore))),
+      failure('TRANSACTION_ABORTED'),
+    );
+    await transaction(a, work);
+    assert.deepEqual(await stored(key), [2, 1]);
+  });
+
+  test('pg joins with callbacks, and with several statements in one text', async (t) => {
+    const own = quietPool(url);
+    t.after(() => own.end());
+    const key = randomUUID();
+    const insert = `INSERT INTO effect VALUES ('${key}', 1)`;
+    const run = transaction(own, async () => {
+      await new Promise((resolve) => own.query(insert, () => own.query(insert, resolve)));
+      await own.query(`BEGIN; ${insert}; COMMIT`);
+      await own.query(`DO $$ BEGIN ${insert}; END $$`);
+      await assert.rejects(own.query('INSERT INTO effect VALUES (1 / 0)'), (error) => sqlStateOf(error) === '22012');
+      assert.equal((await own.query('SELECT FROM effect WHERE note = $1', [key])).rowCount, 4);
+      undo();
+    });
+    await assert.rejects(run, /undone/);
+    assert.deepEqual(await stored(key), [0, 0]);
+  });
+});
