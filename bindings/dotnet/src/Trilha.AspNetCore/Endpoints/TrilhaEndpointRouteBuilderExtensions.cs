@@ -8,6 +8,7 @@ using Trilha;
 namespace Microsoft.AspNetCore.Builder;
 
 /// <summary>Maps Trilha's endpoints. Each call throws if its secret or policy is missing, so none is ever open.</summary>
+/// <remarks>A signed endpoint obeys <c>RequireAuthorization</c> on itself or on its group. The fallback policy does not apply to it, because the signature authenticates its requests.</remarks>
 public static class TrilhaEndpointRouteBuilderExtensions
 {
     /// <summary>Takes the signed webhooks of a Trilha outbox into a module's inbox and handlers. It needs no relay and no native code.</summary>
@@ -112,7 +113,7 @@ public static class TrilhaEndpointRouteBuilderExtensions
     /// </remarks>
     /// <param name="endpoints">The application.</param>
     /// <param name="pattern">The route, such as <c>/trilha</c>.</param>
-    /// <param name="policy">The name of a registered authorization policy. It guards all data, even in a group that allows anonymous callers. The static files are anonymous.</param>
+    /// <param name="policy">The name of a registered authorization policy. It guards all data, even in a group that allows anonymous callers. The static files are anonymous, unless you call <c>RequireAuthorization</c> on the result.</param>
     /// <param name="access">Returns the role and tenants of a user who meets the policy. Null refuses the request.</param>
     public static IEndpointConventionBuilder MapTrilhaConsole(
         this IEndpointRouteBuilder endpoints,
@@ -131,9 +132,9 @@ public static class TrilhaEndpointRouteBuilderExtensions
         ConsoleEndpoint console = new(job, access);
         const string Rest = "{**" + ConsoleEndpoint.RestOfPath + "}";
         string[] reads = [HttpMethods.Get, HttpMethods.Head];
-        var group = endpoints.MapGroup(pattern).ExcludeFromDescription();
-        group.MapMethods("", reads, console.AnswerRootAsync).AllowAnonymous();
-        group.MapMethods("/console/" + Rest, reads, console.AnswerFileAsync).AllowAnonymous();
+        var group = endpoints.MapGroup(pattern).ExcludeFromDescription().AllowAnonymous();
+        group.MapMethods("", reads, console.AnswerRootAsync).Finally(ObeyLastRule);
+        group.MapMethods("/console/" + Rest, reads, console.AnswerFileAsync).Finally(ObeyLastRule);
         Enforce(group.MapGet("/console/login", ConsoleEndpoint.ReturnFromLoginAsync), policy);
         Enforce(group.Map("/api/" + Rest, console.AnswerApiAsync), policy);
         return group;
@@ -161,11 +162,7 @@ public static class TrilhaEndpointRouteBuilderExtensions
     private static void Enforce(IEndpointConventionBuilder route, string policy)
     {
         route.RequireAuthorization(policy);
-        route.Finally(endpoint =>
-        {
-            foreach (var bypass in endpoint.Metadata.OfType<IAllowAnonymous>().ToList())
-                endpoint.Metadata.Remove(bypass);
-        });
+        route.Finally(ForbidAnonymous);
     }
 
     private static TrilhaHost HostOf(IEndpointRouteBuilder endpoints)
@@ -190,16 +187,25 @@ public static class TrilhaEndpointRouteBuilderExtensions
             : new SignedEndpoint(secret, bodyBytesMax, handle, cause =>
                 host.Logger.WebhookRefused(pattern, cause)
             ).ReceiveAsync;
-        var route = endpoints.MapPost(pattern, receive).AllowAnonymous().ExcludeFromDescription();
-        route.Finally(endpoint =>
-        {
-            var asksForUser = endpoint.Metadata.Any(item =>
-                item is IAuthorizeData or AuthorizationPolicy or IAuthorizationRequirementData
-            );
-            var isAcknowledged = endpoint.Metadata.OfType<IAllowAnonymous>().Count() > 1;
-            if (asksForUser && !isAcknowledged && host.IsFirstReport(route))
-                host.Logger.AuthorizationIgnored(pattern);
-        });
+        var route = endpoints.MapPost(pattern, receive).ExcludeFromDescription();
+        route.Add(endpoint => endpoint.Metadata.Insert(0, new AllowAnonymousAttribute()));
+        route.Finally(ObeyLastRule);
         return route;
+    }
+
+    // In ASP.NET Core any AllowAnonymous overrides every requirement, and Trilha's own must not. Metadata runs from the outermost group to the endpoint.
+    private static void ObeyLastRule(EndpointBuilder endpoint)
+    {
+        var last = endpoint.Metadata.LastOrDefault(item =>
+            item is IAllowAnonymous or IAuthorizeData or AuthorizationPolicy or IAuthorizationRequirementData
+        );
+        if (last is not IAllowAnonymous)
+            ForbidAnonymous(endpoint);
+    }
+
+    private static void ForbidAnonymous(EndpointBuilder endpoint)
+    {
+        foreach (var bypass in endpoint.Metadata.OfType<IAllowAnonymous>().ToList())
+            endpoint.Metadata.Remove(bypass);
     }
 }
