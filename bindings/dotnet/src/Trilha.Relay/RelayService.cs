@@ -53,6 +53,9 @@ internal sealed class RelayService(
         {
             throw new InvalidOperationException(error.Message + advice, error);
         }
+        await new LayoutCheck(host, options.Value.Sources.Select(source => source.Schema))
+            .RunAsync(plan.ModulesWithDatabases, cancellationToken)
+            .ConfigureAwait(false);
     }
 
     // After the other hosted services, which may migrate the database or prepare what handlers need.
@@ -63,11 +66,6 @@ internal sealed class RelayService(
         var producers = plan.ModulesWithDatabases;
         await HandlerMove.WarnOfBacklogsAsync(host, producers, cancellationToken).ConfigureAwait(false);
         await moves.StartAsync(producers, cancellationToken, stopping.Token).ConfigureAwait(false);
-        LayoutCheck layout = new(host, options.Value.Sources.Select(source => source.Schema));
-        var checks = Task.WhenAll(
-            moves.Background,
-            Task.Run(() => layout.RunAsync(producers, stopping.Token), stopping.Token)
-        );
         PasswordRefresh passwords = new(host, options.Value, plan.Databases);
         var handle = RelayHandle.Open();
         try
@@ -93,8 +91,8 @@ internal sealed class RelayService(
         // A test often deletes its SQLite file right after the start, and no connection of these checks may still use it then.
         if (plan.HasOnlySqlite)
         {
-            await checks
-                .WaitAsync(FileChecksTimeout, cancellationToken)
+            await moves
+                .Background.WaitAsync(FileChecksTimeout, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

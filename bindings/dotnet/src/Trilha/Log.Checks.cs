@@ -20,17 +20,10 @@ internal static partial class Log
     [LoggerMessage(
         201,
         LogLevel.Warning,
-        "In the messages of module {Module}, {Member} does not arrive as it was sent. " + MessageJson.Advice
+        "In the messages of module {Module}, {Member} differs when it is read back. "
+            + "If it is a cache, mark it with [JsonIgnore]. If handlers need it, mark it with [JsonInclude], or add a converter with UseJson."
     )]
-    public static partial void MemberLost(this ILogger logger, string module, string member);
-
-    [LoggerMessage(
-        202,
-        LogLevel.Warning,
-        "The payload of {MessageName} has no name that matches {Member}, which keeps its default value. "
-            + "Set the producer's naming policy with UseJson, or use [JsonPropertyName]."
-    )]
-    public static partial void MemberUnmatched(this ILogger logger, string messageName, string member);
+    public static partial void MemberDiffers(this ILogger logger, string module, string member);
 
     [LoggerMessage(
         203,
@@ -39,31 +32,6 @@ internal static partial class Log
             + "If it was not removed on purpose, apply the pending migrations or call TrilhaOutbox.InstallAsync()."
     )]
     public static partial void RouteRemoved(this ILogger logger, string module, string messageName, string destination);
-
-    [LoggerMessage(
-        204,
-        LogLevel.Warning,
-        "Module {Module} cannot check the route of {MessageName} to {Destination}. Apply the pending migrations, and grant its login the duty producer."
-    )]
-    public static partial void RouteUnreadable(
-        this ILogger logger,
-        string module,
-        string messageName,
-        string destination
-    );
-
-    [LoggerMessage(
-        205,
-        LogLevel.Warning,
-        "{Destination} also gets {MessageName} {Version}, because a route takes every version of a name. "
-            + "Give that version a name of its own, or declare it for this destination too."
-    )]
-    public static partial void VersionAlsoRouted(
-        this ILogger logger,
-        string destination,
-        string messageName,
-        string version
-    );
 
     [LoggerMessage(
         206,
@@ -80,14 +48,6 @@ internal static partial class Log
             + "Apply its migrations to each tenant's database."
     )]
     public static partial void NotInstalled(this ILogger logger, Exception exception, string module);
-
-    [LoggerMessage(
-        208,
-        LogLevel.Warning,
-        "RequireAuthorization has no effect on {Route}, whose only authentication is the signature. "
-            + "Check anything else in an endpoint filter. To confirm that it needs no user, call AllowAnonymous() on it."
-    )]
-    public static partial void AuthorizationIgnored(this ILogger logger, string route);
 
     [LoggerMessage(
         209,

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -11,41 +10,84 @@ public class PayloadTests
 {
     private const string Lost = " does not arrive";
 
-    private static readonly Dictionary<string, Func<Task<App>>> Losses = new()
+    private static readonly Dictionary<string, Func<Task<App>>> LossesOfTypes = new()
     {
         ["Charged.Total"] = () => SendAsync(new Charged { Total = 12 }),
-        ["Value.id"] = () => SendAsync(new Box<OrderId?>(null), new(new(Guid.NewGuid()))),
+        ["Value.id"] = () => SendAsync(new Box<OrderId?>(null)),
         ["Value (as a Card)"] = () => SendAsync(new Box<Payment>(new Card("secret"))),
-        ["Value.Value.Total"] = () =>
-            SendAsync(new Box<Dictionary<string, Charged>>(new() { ["secret"] = new() { Total = 1 } })),
-        ["Value.Item2.Total"] = () => SendAsync(new Box<(int, Charged[])>((1, [new(), new() { Total = 1 }]))),
-        ["Box`1.Value"] = () => SendAsync(new Box<Stack<int>>(new([1, 2]))),
+        ["Value.Total"] = () => SendAsync(new Box<Dictionary<string, Charged>>([])),
+        ["Value.Item2.Total"] = () => SendAsync(new Box<(int, Charged[])>((1, []))),
+        ["Value (a stack, which is read in reverse)"] = () => SendAsync(new Box<Stack<int>>(new([1, 2]))),
         ["Page.Total"] = () => SendAsync(new Paged(new() { Total = 3 })),
-        ["Scaled.Cents"] = () => SendAsync(new Scaled(2)),
-        ["(reading it throws NotSupportedException)"] = () => SendAsync(new Box<IPayment>(new Card("secret"))),
+        ["Partial.Order.id"] = () => SendAsync(new Partial()),
     };
 
-    public static TheoryData<string> Members => [.. Losses.Keys];
-
-    [Theory, MemberData(nameof(Members))]
-    public async Task A_real_message_shows_the_member_that_is_lost(string member)
+    private static readonly Dictionary<string, object> LossesOfValues = new()
     {
-        await using var app = await Losses[member]();
-        Assert.Contains(member + Lost, Assert.Single(app.Log, line => line.Contains(Lost)));
-        Assert.False(app.Logged("secret"));
-        Assert.NotEmpty(app.Stored("payload"));
+        ["Scaled.Cents"] = new Scaled(2),
+        ["Value.Cents"] = new Box<List<Scaled>>([.. Enumerable.Repeat(new Scaled(0), 20_000), new(1)]),
+        ["Box`1.Value.Cents"] = new Box<Dictionary<string, Scaled>>(new() { ["secret"] = new(1) }),
+        ["Box`1.Value.Total"] = new Box<object>(new Charged { Total = 12 }),
+        ["Value (as a Cash)"] = new Box<Tender>(new Cash()),
+        ["Invoice.Total"] = new Invoice().Charge(12),
+        ["Invoice.Paid"] = new Invoice().Pay(12),
+        ["Invoice.Lines"] = new Invoice().AddLine("secret"),
+        ["Invoice.fee"] = new Invoice().WithFee(12),
+        ["Invoice.Cents"] = new Invoice { Local = 12 },
+        ["Invoice.IsOpen"] = new Invoice { IsOpen = false },
+        ["Stamped.Id"] = new Stamped(),
+        ["Box`1.Value"] = new Box<string>("secret \ud83d"),
+    };
+
+    public static TheoryData<string> Types => [.. LossesOfTypes.Keys];
+    public static TheoryData<string> Values => [.. LossesOfValues.Keys];
+
+    [Theory, MemberData(nameof(Types))]
+    public Task A_member_that_cannot_arrive_stops_the_start(string member) =>
+        LossesOfTypes[member]().IsRefused(member + Lost);
+
+    [Theory, MemberData(nameof(Values))]
+    public Task A_value_that_would_change_refuses_the_save(string member) =>
+        AssertRefusedAsync((dynamic)LossesOfValues[member], member);
+
+    [Theory, EveryCase]
+    public async Task A_rare_value_is_refused_with_its_row_however_many_came_before(Store store)
+    {
+        await using App app = new(store) { Purchasing = t => t.Message<Scaled>("a") };
+        await app.Get<TrilhaOutbox>().InstallAsync();
+        var db = app.Db();
+        for (var key = 0; key < 100; key++)
+            db.Enqueue(new Scaled(0), new AggregateKey("order", $"{key}"));
+        await db.SaveChangesAsync();
+        await db.Save(Order.With(new Scaled(1))).IsRefused("Scaled.Cents" + Lost);
+        Assert.Empty(app.Orders);
+        Assert.Equal(100, app.Stored("payload").Count);
     }
 
-    [Fact]
-    public async Task The_start_names_the_losses_that_a_type_shows()
+    [Theory, EveryCase]
+    public async Task Extreme_values_pass_the_database_and_the_relay_unchanged(Store store)
     {
-        await using App app = new(Store.Sqlite)
+        Extremes sent = new(
+            "\"\\ é 😀 \u2028",
+            [long.MinValue, long.MaxValue],
+            [decimal.MaxValue, 1e-28m, 12.50m],
+            [double.MaxValue, double.Epsilon, 0.1 + 0.2],
+            DateTimeOffset.MaxValue.ToOffset(TimeSpan.FromHours(-3)),
+            new Circle(1)
+        );
+        await using App app = new(store)
         {
-            Purchasing = t => t.Message<Charged>("a").Message<Box<OrderId>>("b").Message<Payment>("c"),
+            Purchasing = t => t.Message<Extremes>("a").Handle<Extremes, Scripted>(),
+            Register = services => services.AddTrilhaRelay(),
         };
+        await app.Get<TrilhaOutbox>().InstallAsync();
         await app.Host.StartAsync();
-        Assert.All(["Charged.Total", "Value.id", "Payment (as a Card)"], member =>
-            Assert.True(app.Logged(member + Lost))
+        await app.SendAsync(sent);
+        await app.UntilAsync(() => app.Calls.Count + app.Failures.Count > 0);
+        Assert.Empty(app.Failures);
+        Assert.Equal(
+            JsonSerializer.Serialize(sent),
+            JsonSerializer.Serialize(app.Calls.Single().Context.Read<Extremes>())
         );
     }
 
@@ -57,83 +99,109 @@ public class PayloadTests
         Assert.Equivalent(sent, Assert.Single(await app.Tester.GetMessagesAsync<Shipped>()), strict: true);
         JsonSerializerOptions plain = new(JsonSerializerDefaults.Web) { IncludeFields = true };
         Assert.Equal([JsonSerializer.Serialize(sent, plain)], app.Stored("payload"));
-        Assert.False(app.Logged(Lost));
+        Assert.False(app.Logged("differs"));
     }
 
     [Fact]
-    public async Task A_message_that_arrives_whole_gets_no_warning()
+    public async Task Caches_and_computed_members_are_sent_without_a_warning()
     {
-        await using var app = await SendAsync(new Whole("a"));
-        await app.Host.StartAsync();
-        Assert.DoesNotContain(app.Log, line => line.Contains(Lost));
+        Whole sent = new("a b");
+        _ = (sent.Describe(), sent.Initial, sent.Shouted);
+        await using var app = await SendAsync(sent);
+        await app.Tester.DeliverAsync();
+        Assert.DoesNotContain(app.Log, line => line.StartsWith("Warning"));
+        var read = Assert.Single(await app.Tester.GetMessagesAsync<Whole>());
+        Assert.Equal((2, "A B", 7), (read.Words, read.Shouted, read.Cost.Amount));
     }
 
-    [Theory, EveryCase]
-    public async Task A_get_only_property_beside_lost_state_is_refused_unless_the_application_sets_it(bool ownSetter)
+    [Fact]
+    public async Task A_private_field_that_may_be_a_cache_is_named_once()
+    {
+        Memo sent = new();
+        sent.Lookup("secret");
+        await using var app = await SendAsync(sent, sent);
+        Assert.Single(app.Log, line => line.Contains("Memo.lengths differs"));
+        Assert.False(app.Logged("secret"));
+        Assert.Equal(2, app.Stored("payload").Count);
+    }
+
+    [Fact]
+    public async Task A_computed_member_of_a_class_that_no_handler_reads_may_use_an_ignored_one()
+    {
+        await using App app = new(Store.Sqlite) { Purchasing = t => t.Message<Invoice>("a", to: "erp") };
+        await app.Get<TrilhaOutbox>().InstallAsync();
+        await app.SendAsync(new Invoice { Local = 12 });
+        Assert.Contains("\"cents\":1200", Assert.Single(app.Stored("payload")));
+    }
+
+    [Fact]
+    public async Task The_application_decides_what_its_converters_and_modifiers_keep()
     {
         await using App app = new(Store.Sqlite);
         app.Purchasing = t =>
             t.Message<Partial>("a")
                 .UseJson(json =>
+                {
+                    json.Converters.Add(new EmptyId());
                     json.TypeInfoResolver = json.TypeInfoResolver!.WithAddedModifier(type =>
                     {
-                        foreach (
-                            var property in type.Properties.Where(each =>
-                                ownSetter && each.DeclaringType == typeof(DomainEvent)
-                            )
-                        )
-                            property.Set ??= (_, _) => { };
-                    })
-                );
-        await (
-            ownSetter ? app.Host.StartAsync() : app.Host.StartAsync().IsRefused("Partial.Order.id may not be read back")
-        );
-        Assert.Equal(ownSetter, app.Logged("Partial.Order.id" + Lost));
-    }
-
-    [Fact]
-    public async Task Only_a_sample_of_the_messages_is_read_back()
-    {
-        var clock = Stopwatch.StartNew();
-        await using var app = await SendAsync([.. Enumerable.Repeat(new Counted(), 500)]);
-        Assert.InRange(Counted.Reads, 32, 33 + clock.Elapsed.TotalSeconds);
-    }
-
-    [Theory, EveryCase]
-    public async Task A_receiver_with_other_names_gets_a_warning(bool snakeCase)
-    {
-        await using App app = new(Store.Sqlite)
-        {
-            Purchasing = t =>
-                t.Message<Placed>("a", to: "budget")
-                    .UseJson(json => json.PropertyNamingPolicy = snakeCase ? JsonNamingPolicy.SnakeCaseLower : null),
-            Budget = t => t.Handle<Copy, Scripted>("a"),
-            Register = services => services.AddTrilhaTesting(),
-            Handle = call => Task.FromResult(call.Context.Read<Charged>()),
-        };
+                        if (type.Type == typeof(Partial))
+                            type.Properties.Remove(type.Properties.Single(each => each.Name == "id"));
+                    });
+                });
         await app.Get<TrilhaOutbox>().InstallAsync();
-        await app.SendAsync(new Placed("a", 7, 1, [new("b", 8, 1, [])]));
-        await app.Tester.DeliverAsync();
-        Assert.Equal(snakeCase, app.Logged("matches Copy.OrderId"));
-        Assert.Equal(snakeCase, app.Logged("matches Copy.Parts.OrderId"));
-        Assert.False(app.Logged("Copy.AddedLater"));
-        Assert.True(app.Logged("matches Charged.Order"));
+        await app.SendAsync(new Partial { Order = new(Guid.NewGuid()) });
+        Assert.Single(app.Stored("payload"));
+        Assert.DoesNotContain(app.Log, line => line.StartsWith("Warning"));
+    }
+
+    private static async Task AssertRefusedAsync<T>(T message, string member)
+        where T : notnull
+    {
+        await using var app = await StartAsync<T>();
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(() => app.SendAsync(message));
+        Assert.Contains(member + Lost, error.Message);
+        Assert.DoesNotContain("secret", error.Message);
+        Assert.Empty(app.Stored("payload"));
+    }
+
+    private static async Task<App> StartAsync<T>()
+        where T : notnull
+    {
+        App app = new(Store.Sqlite)
+        {
+            Purchasing = t => t.Message<T>("a").Handle<T, Reader<T>>(),
+            Register = services => services.AddTrilhaTesting(),
+        };
+        try
+        {
+            await app.Host.StartAsync();
+            await app.Get<TrilhaOutbox>().InstallAsync();
+            return app;
+        }
+        catch (InvalidOperationException error)
+        {
+            await app.DisposeAsync();
+            Assert.Contains("cannot be a message", error.Message);
+            throw;
+        }
     }
 
     private static async Task<App> SendAsync<T>(params T[] messages)
         where T : notnull
     {
-        App app = new(Store.Sqlite)
-        {
-            Purchasing = t => t.Message<T>("a"),
-            Register = services => services.AddTrilhaTesting(),
-        };
-        await app.Get<TrilhaOutbox>().InstallAsync();
+        var app = await StartAsync<T>();
         var db = app.Db();
         foreach (var (key, message) in messages.Index())
             db.Enqueue(message, new AggregateKey("order", $"{key}"));
         await db.SaveChangesAsync();
         return app;
+    }
+
+    private sealed class Reader<T> : IMessageHandler<T>
+    {
+        public Task HandleAsync(T message, MessageContext context, CancellationToken cancellationToken) =>
+            Task.CompletedTask;
     }
 
     private sealed record Box<T>(T Value);
@@ -155,12 +223,27 @@ public class PayloadTests
     }
 
     [JsonDerivedType(typeof(Card))]
-    private interface IPayment;
-
-    [JsonDerivedType(typeof(Card))]
     private record Payment;
 
-    private sealed record Card(string Number) : Payment, IPayment;
+    private sealed record Card(string Number) : Payment;
+
+    [JsonDerivedType(typeof(Circle), "circle")]
+    private abstract record Shape;
+
+    private sealed record Circle(int R) : Shape;
+
+    private sealed record Extremes(
+        string Note,
+        long[] Integers,
+        decimal[] Decimals,
+        double[] Doubles,
+        DateTimeOffset At,
+        Shape Shape
+    ) : INote;
+
+    private record Tender;
+
+    private sealed record Cash : Tender;
 
     private sealed record Paged(Page Page);
 
@@ -196,11 +279,100 @@ public class PayloadTests
         public OrderId Order { get; init; }
     }
 
+    private sealed class EmptyId : JsonConverter<OrderId>
+    {
+        public override OrderId Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            default;
+
+        public override void Write(Utf8JsonWriter writer, OrderId value, JsonSerializerOptions options) =>
+            writer.WriteStringValue(value.Value);
+    }
+
+    private sealed class Invoice
+    {
+        private readonly List<string> items = [];
+        private decimal received,
+            fee;
+
+        public int Order { get; init; }
+        public decimal Paid => received;
+        public decimal Cents => Local * 100;
+
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+        public bool IsOpen { get; init; } = true;
+
+        [JsonIgnore]
+        public decimal Local { get; init; }
+        internal decimal Total { get; private set; }
+        internal IReadOnlyList<string> Lines => items;
+
+        public Invoice Charge(decimal amount)
+        {
+            Total += amount;
+            return this;
+        }
+
+        public Invoice Pay(decimal amount)
+        {
+            received += amount;
+            return this;
+        }
+
+        public Invoice AddLine(string line)
+        {
+            items.Add(line);
+            return this;
+        }
+
+        public Invoice WithFee(decimal amount)
+        {
+            fee = amount;
+            return this;
+        }
+
+        public decimal GetFee() => fee;
+    }
+
+    private sealed class Stamped
+    {
+        public int Order { get; init; }
+        public Guid Id => field == Guid.Empty ? field = Guid.NewGuid() : field;
+    }
+
+    private sealed class Memo
+    {
+        private readonly Dictionary<string, int> lengths = [];
+
+        public int Order { get; init; }
+
+        public int Lookup(string word) =>
+            lengths.TryGetValue(word, out var known) ? known : lengths[word] = word.Length;
+    }
+
     private sealed record Whole(string Name)
     {
-        private int? cache;
+        private readonly Lazy<string> lower = new(Name.ToLowerInvariant);
+        private readonly Lock gate = new();
+        private int? words;
+        private string? description,
+            upper;
 
-        public int Words => cache ??= Name.Split(' ').Length;
+        public Guid Id { get; } = Guid.NewGuid();
+        public int Words => words ??= Name.Split(' ').Length;
+        public string Lower => lower.Value;
+        public string Initial => field ??= Name[..1];
+        public Guid Nonce => Name.Length > 0 ? Guid.NewGuid() : default;
+        public TimeSpan Age => DateTimeOffset.Now - At;
+        public decimal Amount
+        {
+            get => Cost.Amount;
+            init => Cost = new(value);
+        }
+        public HashSet<string> Tags { get; init; } = ["a", "b"];
+        public SortedSet<int> Falling { get; init; } = new(Comparer<int>.Create((a, b) => b - a)) { 1, 2 };
+        public IReadOnlyDictionary<int, Money?> Prices { get; init; } =
+            new Dictionary<int, Money?> { [1] = new(2), [2] = null };
+        public JsonElement Json { get; init; } = JsonElement.Parse("[1]");
         public object Anything { get; init; } = new { Number = 1 };
         public IEnumerable<int> Query { get; init; } = Enumerable.Range(1, 3).Where(number => number > 1);
         public IReadOnlyList<DayOfWeek> Days { get; init; } = [DayOfWeek.Friday];
@@ -219,20 +391,13 @@ public class PayloadTests
 
         [JsonIgnore]
         internal Guid Local { get; init; } = Guid.NewGuid();
-    }
+        internal Money Cost { get; init; } = new(7);
+        internal string Shouted => LazyInitializer.EnsureInitialized(ref upper, Name.ToUpperInvariant);
 
-    private sealed class Counted : IJsonOnDeserialized
-    {
-        public static int Reads { get; private set; }
-
-        public void OnDeserialized() => Reads++;
-    }
-
-    private sealed record Placed(string Note, int OrderId, int Unwanted, Placed[] Parts);
-
-    private sealed record Copy(string Note, Copy[] Parts) : INote
-    {
-        public int OrderId { get; init; }
-        public int AddedLater { get; init; }
+        public string Describe()
+        {
+            lock (gate)
+                return description ??= $"{Name}!";
+        }
     }
 }

@@ -73,6 +73,22 @@ public class ReadinessTests
     }
 
     [Fact]
+    public async Task A_login_that_cannot_check_its_routes_stores_nothing()
+    {
+        using var database = TestDatabase.Installed(Store.Postgres);
+        var role = $"producer_{Guid.NewGuid():N}";
+        database.Query(
+            $"CREATE ROLE {role} LOGIN PASSWORD 'p'; SELECT outbox_purchasing.outbox_grant('{role}', 'producer')::text; "
+                + $"REVOKE EXECUTE ON FUNCTION outbox_purchasing.outbox_route_states FROM {role}"
+        );
+        await using var app = WithNewRoute(database);
+        app.Settings = $";Username={role};Password=p";
+        var error = await Assert.ThrowsAsync<TrilhaException>(() => app.SendAsync(new Approved("a")));
+        Assert.Contains("lacks a right", error.Message);
+        Assert.Empty(app.Messages);
+    }
+
+    [Fact]
     public async Task The_check_of_a_route_takes_no_round_trip()
     {
         using PostgresProxy proxy = new(TestDatabase.Server);

@@ -9,7 +9,7 @@ public class SetupTests
 {
     private static readonly Dictionary<string, Action<App>> Mistakes = new()
     {
-        ["PrivateSetter.Tax may not be read back"] = app => app.Purchasing = t => t.Message<PrivateSetter>("a"),
+        ["PrivateSetter.Tax does not arrive"] = app => app.Purchasing = t => t.Message<PrivateSetter>("a"),
         ["Holder`1.Value.Items is written but"] = app =>
             app.Purchasing = t => t.Message<Holder<List<PrivateList>>>("a"),
         ["Started.Order is an entity"] = app => app.Purchasing = t => t.Message<Started>("a"),

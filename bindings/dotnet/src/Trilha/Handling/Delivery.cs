@@ -67,7 +67,6 @@ internal sealed class Delivery(
         );
         var producer = host.Modules.FirstOrDefault(module => module.Name == context.Origin) ?? Module;
         context.Json = producer.Json;
-        context.CheckRead = type => host.PayloadNames.Check(context, type);
         context.DeclaredType = producer
             .Messages.Values.FirstOrDefault(message =>
                 message.Name == context.Name && message.Major == MessageDefinition.MajorOf(context.Version)

@@ -1,6 +1,5 @@
 using System.Data.Common;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 
 namespace Trilha;
 
@@ -78,7 +77,6 @@ public sealed class MessageContext
     internal IServiceProvider? Scope { get; set; }
     internal DbTransaction? OpenTransaction { get; set; }
     internal JsonSerializerOptions Json { get; set; } = JsonSerializerOptions.Web;
-    internal Action<JsonTypeInfo>? CheckRead { get; set; }
     internal Type? DeclaredType { get; set; }
     internal string Source { get; init; } = "";
     internal long PreviousSequence { get; init; }
@@ -102,7 +100,7 @@ public sealed class MessageContext
     internal object Read(Type type, JsonSerializerOptions options)
     {
         var message = Deserialize(type, options);
-        CheckRead?.Invoke(options.GetTypeInfo(type));
+        PayloadNames.Check(Payload.Span, options.GetTypeInfo(type));
         return message;
     }
 

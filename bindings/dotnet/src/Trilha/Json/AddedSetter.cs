@@ -6,10 +6,8 @@ using System.Text.Json.Serialization.Metadata;
 namespace Trilha;
 
 /// <summary>Reads back a member that the serializer only writes: a get-only property, one with a non-public setter, or a read-only field.</summary>
-internal sealed class AddedSetter(Action<object, object?> set)
+internal static class AddedSetter
 {
-    public static bool IsOn(JsonPropertyInfo property) => property.Set?.Target is AddedSetter;
-
     private static Action<object, object?>? Find(JsonPropertyInfo property) =>
         property.AttributeProvider switch
         {
@@ -28,8 +26,6 @@ internal sealed class AddedSetter(Action<object, object?> set)
             ? property.DeclaringType!.GetField($"<{property.Name}>k__BackingField", StateField.Declared)
             : null;
 
-    private void Set(object target, object? value) => set(target, value);
-
     public sealed record Resolver(IJsonTypeInfoResolver Inner) : IJsonTypeInfoResolver
     {
         public JsonTypeInfo? GetTypeInfo(Type type, JsonSerializerOptions options)
@@ -38,7 +34,7 @@ internal sealed class AddedSetter(Action<object, object?> set)
             foreach (var property in info is { IsReadOnly: false } ? info.Properties : [])
             {
                 if (property is { Get: not null, Set: null, AssociatedParameter: null } && Find(property) is { } found)
-                    property.Set = new AddedSetter(found).Set;
+                    property.Set = found;
             }
             return info;
         }

@@ -10,8 +10,9 @@ namespace Trilha;
 /// <summary>The JSON of messages, and the refusal of types that cannot be read back.</summary>
 internal static class MessageJson
 {
-    public const string Advice =
-        "Make it a public property of a concrete type, mark it with [JsonInclude], or add a converter with UseJson. "
+    public const string LossAdvice =
+        "does not arrive as it was sent. Make it a public property of a concrete type that its constructor or setter stores unchanged, "
+        + "mark it with [JsonInclude], or add a converter with UseJson. "
         + "A subclass needs a discriminator in its [JsonDerivedType]. If handlers do not need the member, mark it with [JsonIgnore].";
 
     private static readonly ConditionalWeakTable<ModuleDefinition, object> Checked = [];
@@ -44,7 +45,7 @@ internal static class MessageJson
     /// <summary>Checks the module's message types, once.</summary>
     public static void Check(ModuleDefinition module, Func<Type, bool> isEntity)
     {
-        if (IsChecked(module))
+        if (Checked.TryGetValue(module, out _))
             return;
         module.Json.MakeReadOnly(populateMissingResolver: true);
         foreach (var type in module.MessageTypes)
@@ -53,31 +54,28 @@ internal static class MessageJson
                 module.Json.GetTypeInfo(type).Kind == JsonTypeInfoKind.Enumerable
                 || Type.GetTypeCode(type) != TypeCode.Object
                     ? "it is not a JSON object. Wrap it in a record."
-                    : FindFault(type, type.Name, module.Json, isEntity, []) ?? AddedSetterFault(new(type, module.Json));
+                    : FindFault(type, type.Name, module.Json, isEntity, []) ?? ShapeFault(type, module.Json);
             if (fault is not null)
                 throw new InvalidOperationException($"{type.Name} cannot be a message: {fault}");
         }
         Checked.TryAdd(module, module.Name);
     }
 
-    /// <summary>False at the start for a module whose context needs a tenant.</summary>
-    public static bool IsChecked(ModuleDefinition module) => Checked.TryGetValue(module, out _);
+    public static string NameOf(JsonPropertyInfo property) =>
+        (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
 
     public static bool IsRead(JsonTypeInfo owner, JsonPropertyInfo property) =>
         property.Set is not null || property.AssociatedParameter is not null || IsPopulated(owner, property);
 
-    public static bool IsPopulated(JsonTypeInfo owner, JsonPropertyInfo property) =>
+    private static bool IsPopulated(JsonTypeInfo owner, JsonPropertyInfo property) =>
         (
             property.ObjectCreationHandling
             ?? owner.PreferredPropertyObjectCreationHandling
             ?? owner.Options.PreferredObjectCreationHandling
         ) == JsonObjectCreationHandling.Populate;
 
-    // Other types only get a warning, because released applications may send them. None can send a type that needs an added setter.
-    private static string? AddedSetterFault(MessageShape shape) =>
-        shape.NeedsAddedSetter && shape.Lost.Concat(shape.Unproven).FirstOrDefault() is { } member
-            ? $"{member} may not be read back. {Advice}"
-            : null;
+    private static string? ShapeFault(Type type, JsonSerializerOptions options) =>
+        MessageShape.FindLoss(type, options) is { } path ? $"{type.Name}{path} {LossAdvice}" : null;
 
     // Without this, a renamed property would be read as 0 or null from the messages that still wait.
     private static void RequireParameters(JsonTypeInfo type)
@@ -163,7 +161,7 @@ internal static class MessageJson
 
         string? PropertyFault(JsonPropertyInfo property)
         {
-            var name = $"{path}.{(property.AttributeProvider as MemberInfo)?.Name ?? property.Name}";
+            var name = $"{path}.{NameOf(property)}";
             if (IsRead(info, property) || isEntity(property.PropertyType))
                 return property.CustomConverter is null
                     ? FindFault(property.PropertyType, name, options, isEntity, seen)
@@ -205,18 +203,27 @@ internal static class MessageJson
             : $"the constructor of {path} has the parameter {unbound.Name}. Give it a property of the same name and type.";
     }
 
-    // A computed property loses nothing when it is not read.
+    // A computed property loses nothing when it is not read, even if it keeps its result.
     private static bool HoldsState(ICustomAttributeProvider? member) =>
         member is not PropertyInfo { SetMethod: null, DeclaringType: { } owner } property
         || owner
             .GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
             .Any(field =>
                 field.Name.TrimStart('_', '<').Split('>')[0].Equals(property.Name, StringComparison.OrdinalIgnoreCase)
+                && !IsCacheOf(property, field)
             )
         || (
             property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable))
-            && PrivateFields(owner).Any(field => field.FieldType.IsAssignableTo(property.PropertyType))
+            && PrivateFields(owner)
+                .Any(field =>
+                    field.FieldType.IsAssignableTo(property.PropertyType)
+                    && property.GetMethod?.Uses(field) == true
+                    && !IsCacheOf(property, field)
+                )
         );
+
+    private static bool IsCacheOf(PropertyInfo property, FieldInfo field) =>
+        field.FieldType.Name == typeof(Lazy<>).Name || property.GetMethod?.Stores(field) == true;
 
     // Without those behind automatic properties.
     private static IEnumerable<FieldInfo> PrivateFields(Type type) =>

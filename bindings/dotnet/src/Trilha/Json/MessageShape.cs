@@ -1,69 +1,64 @@
-using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Trilha;
 
-/// <summary>What a message's type shows, without an instance, of the state that its JSON does not carry.</summary>
-internal sealed class MessageShape
+/// <summary>Finds, without an instance, a member whose value cannot arrive. <see cref="ReadBack"/> finds what only a real message shows.</summary>
+internal sealed class MessageShape(JsonSerializerOptions options)
 {
+    private static readonly ConditionalWeakTable<JsonTypeInfo, StrongBox<string?>> Known = [];
+
     private readonly HashSet<Type> seen = [];
-    private readonly JsonSerializerOptions options;
 
-    public MessageShape(Type message, JsonSerializerOptions options)
+    /// <summary>Returns the member's path below the type, such as <c>.Lines.Total</c>.</summary>
+    public static string? FindLoss(Type type, JsonSerializerOptions options) =>
+        Known
+            .GetValue(options.GetTypeInfo(type), static info =>
+                new(new MessageShape(info.Options).Visit(info.Type, ""))
+            )
+            .Value;
+
+    public static string Subtype(Type type) => $" (as a {type.Name})";
+
+    private string? Visit(Type declared, string path)
     {
-        this.options = options;
-        Visit(message, message.Name);
-    }
-
-    /// <summary>The members whose values cannot arrive.</summary>
-    public List<string> Lost { get; } = [];
-
-    /// <summary>The members that only a real message can show to arrive, as when a constructor computes them.</summary>
-    public List<string> Unproven { get; } = [];
-
-    public bool NeedsAddedSetter { get; private set; }
-
-    private void Visit(Type type, string path)
-    {
-        type = Nullable.GetUnderlyingType(type) ?? type;
-        if (!seen.Add(type))
-            return;
-        var info = options.GetTypeInfo(type);
-        if (type == typeof(object))
-            Unproven.Add(path);
-        if (info.Kind == JsonTypeInfoKind.None)
-            return;
+        if (
+            MemberMap.ContractOf(declared, options) is not { Kind: not JsonTypeInfoKind.None, Type: var type } info
+            || !seen.Add(type)
+        )
+            return null;
         if (info.ElementType is { } element)
         {
-            Lost.AddRange(
-                StateField.AllOf(type).Where(each => each.IsSetFromOutside).Select(each => $"{path}.{each.Name}")
-            );
-            Visit(element, path);
-            return;
+            if (StateField.IsFramework(type) && type.Name.Contains("Stack", StringComparison.Ordinal))
+                return $"{path} (a stack, which is read in reverse)";
+            return MemberMap.Of(type).Uncarried.FirstOrDefault(each => IsNeverRead(each, type)) is { } extra
+                ? $"{path}.{extra.Name}"
+                : Visit(element, path);
         }
         foreach (var derived in info.PolymorphismOptions?.DerivedTypes ?? [])
         {
             if (derived.TypeDiscriminator is null && derived.DerivedType != type)
-                Lost.Add(ReadBack.Subtype(path, derived.DerivedType));
-            Visit(derived.DerivedType, path);
+                return path + Subtype(derived.DerivedType);
+            if (Visit(derived.DerivedType, path) is { } loss)
+                return loss;
         }
-        if (!type.IsAbstract)
-            VisitMembers(info, path);
+        return type.IsAbstract ? null : VisitMembers(info, path);
     }
 
-    private void VisitMembers(JsonTypeInfo info, string path)
+    private string? VisitMembers(JsonTypeInfo info, string path)
     {
-        HashSet<string> carried = [];
-        foreach (var property in info.Properties.Where(each => each.Get is not null && MessageJson.IsRead(info, each)))
-        {
-            var name = (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
-            carried.Add(name);
-            NeedsAddedSetter |= AddedSetter.IsOn(property) && !MessageJson.IsPopulated(info, property);
-            if (property.CustomConverter is null)
-                Visit(property.PropertyType, $"{path}.{name}");
-        }
-        foreach (var state in StateField.AllOf(info.Type).Where(each => !carried.Contains(each.Name)))
-            (state.IsSetFromOutside || carried.Count == 0 ? Lost : Unproven).Add($"{path}.{state.Name}");
+        var members = MemberMap.Of(info);
+        var lost = members.Uncarried.FirstOrDefault(each =>
+            IsNeverRead(each, info.Type) || (members.CarriesNothing && each.Property is null)
+        );
+        return lost is null
+            ? members
+                .Carried.Select(each => Visit(each.Contract!.Type, $"{path}.{each.Name}"))
+                .FirstOrDefault(loss => loss is not null)
+            : $"{path}.{lost.Name}";
     }
+
+    private static bool IsNeverRead(StateField state, Type owner) =>
+        state.IsSetFromOutside && !state.IsSetWithin(owner);
 }

@@ -1,87 +1,204 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Trilha;
 
-/// <summary>Warns when a receiver's class expects other names than the payload has. A class may omit or add members, so a mere difference is no fault.</summary>
-internal sealed class PayloadNames(TrilhaHost host)
+/// <summary>Rejects a payload that has a member's value under a name that its class does not read. A class may omit or add members, so a mere difference is no fault.</summary>
+/// <remarks>An instance holds the names of one class. A payload is scanned once, and nothing is allocated for it.</remarks>
+internal sealed class PayloadNames
 {
-    private readonly Sampler<(string Message, Type Type)> sampler = new();
+    private const int NameBytesMax = 128;
+
+    private static readonly ConditionalWeakTable<JsonTypeInfo, PayloadNames> Known = [];
+
+    private readonly List<(string Name, JsonTypeInfo? Contract)> members = [];
+    private readonly Dictionary<string, int>.AlternateLookup<ReadOnlySpan<char>> byName,
+        byLetters;
+
+    // A member that no release can have added, because it is not nullable and has no default.
+    private readonly string? needed;
+
+    private PayloadNames(JsonTypeInfo type)
+    {
+        Dictionary<string, int> names =
+                new(
+                    type.Options.PropertyNameCaseInsensitive ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal
+                ),
+            letters = new(StringComparer.OrdinalIgnoreCase);
+        foreach (var property in type.Properties.Where(each => !each.IsExtensionData))
+        {
+            names[property.Name] = members.Count;
+            var isRead =
+                MessageJson.IsRead(type, property) && !StateField.IsIgnored(property.AttributeProvider as MemberInfo);
+            if (isRead)
+            {
+                letters[Letters(property.Name.ToCharArray()).ToString()] = members.Count;
+                needed ??= IsNeeded(type, property) ? MessageJson.NameOf(property) : null;
+            }
+            members.Add(
+                (
+                    MessageJson.NameOf(property),
+                    isRead && property.CustomConverter is null
+                        ? MemberMap.ContractOf(property.PropertyType, type.Options)
+                        : null
+                )
+            );
+        }
+        foreach (var state in MemberMap.Of(type).Uncarried.Where(each => each.IsSetFromOutside))
+        {
+            if (letters.TryAdd(Letters(state.Name.ToCharArray()).ToString(), members.Count))
+                members.Add((state.Name, null));
+        }
+        byName = names.GetAlternateLookup<ReadOnlySpan<char>>();
+        byLetters = letters.GetAlternateLookup<ReadOnlySpan<char>>();
+    }
+
+    private enum Given : byte
+    {
+        No,
+        UnderOtherName,
+        Yes,
+    }
 
     /// <summary>Call it after the payload has been read as that type.</summary>
-    public void Check(MessageContext message, JsonTypeInfo type)
+    public static void Check(ReadOnlySpan<byte> payload, JsonTypeInfo type)
     {
-        if (!sampler.Takes((message.Name, type.Type)))
-            return;
-        using var payload = JsonDocument.Parse(
-            message.Payload,
-            new()
+        Utf8JsonReader json = new(
+            payload,
+            new JsonReaderOptions
             {
                 MaxDepth = type.Options.MaxDepth,
                 AllowTrailingCommas = true,
                 CommentHandling = JsonCommentHandling.Skip,
             }
         );
-        foreach (var member in FindUnmatched(payload.RootElement, type, type.Type.Name))
+        json.Read();
+        if (FindUnmatched(ref json, type) is { } path)
         {
-            if (host.IsFirstReport((this, message.Name, member)))
-                host.Logger.MemberUnmatched(message.Name, member);
+            throw new MessageRejectedException(
+                $"{type.Type.Name}{path} would keep its default value, because no name in the payload is read into it. "
+                    + "Set the producer's naming policy with UseJson, or give the member [JsonPropertyName] and make it public. Then retry the dead letter."
+            )
+            {
+                Code = "MESSAGE_UNREADABLE",
+            };
         }
     }
 
-    private static IEnumerable<string> FindUnmatched(JsonElement json, JsonTypeInfo type, string path)
+    // Leaves the reader at the value's end, unless it finds a member.
+    private static string? FindUnmatched(ref Utf8JsonReader json, JsonTypeInfo? type)
     {
-        return (type.Kind, json.ValueKind) switch
+        switch (type?.Kind, json.TokenType)
         {
-            _ when Nullable.GetUnderlyingType(type.Type) is { } value && type.Kind != JsonTypeInfoKind.None =>
-                FindUnmatched(json, type.Options.GetTypeInfo(value), path),
-            (JsonTypeInfoKind.Object, JsonValueKind.Object) => FindInObject(json, type, path),
-            (JsonTypeInfoKind.Enumerable, JsonValueKind.Array) => json.EnumerateArray().SelectMany(FindInItem),
-            (JsonTypeInfoKind.Dictionary, JsonValueKind.Object) => json.EnumerateObject()
-                .SelectMany(entry => FindInItem(entry.Value)),
-            _ => [],
-        };
-
-        IEnumerable<string> FindInItem(JsonElement item) =>
-            FindUnmatched(item, type.Options.GetTypeInfo(type.ElementType!), path);
-    }
-
-    private static List<string> FindInObject(JsonElement json, JsonTypeInfo type, string path)
-    {
-        var comparer = type.Options.PropertyNameCaseInsensitive
-            ? StringComparer.OrdinalIgnoreCase
-            : StringComparer.Ordinal;
-        // Names such as $type and $ref are the serializer's own.
-        var given = json.EnumerateObject()
-            .Where(each => !each.Name.StartsWith('$'))
-            .ToLookup(each => each.Name, each => each.Value, comparer);
-        var unused = given
-            .Select(each => each.Key)
-            .Except(type.Properties.Select(each => each.Name), comparer)
-            .Select(Letters)
-            .ToList();
-        var usesNothing = given.Count > 0 && unused.Count == given.Count && type.PolymorphismOptions is null;
-
-        List<string> unmatched = [];
-        foreach (var property in type.Properties.Where(each => MessageJson.IsRead(type, each) && !each.IsExtensionData))
-        {
-            var name = $"{path}.{(property.AttributeProvider as MemberInfo)?.Name ?? property.Name}";
-            if (!given.Contains(property.Name))
-            {
-                if (usesNothing || unused.Contains(Letters(property.Name)))
-                    unmatched.Add(name);
-            }
-            else if (property.CustomConverter is null)
-            {
-                unmatched.AddRange(
-                    FindUnmatched(given[property.Name].Last(), type.Options.GetTypeInfo(property.PropertyType), name)
-                );
-            }
+            case (JsonTypeInfoKind.Object, JsonTokenType.StartObject):
+                return Known.GetValue(Subtype(json, type!), static each => new(each)).FindInObject(ref json);
+            case (JsonTypeInfoKind.Enumerable, JsonTokenType.StartArray):
+            case (JsonTypeInfoKind.Dictionary, JsonTokenType.StartObject):
+                return FindInItems(ref json, MemberMap.ContractOf(type!.ElementType!, type.Options));
+            case (JsonTypeInfoKind.Enumerable, JsonTokenType.StartObject):
+                return FindInItems(ref json, type); // {"$id": "1", "$values": […]}
+            default:
+                json.Skip();
+                return null;
         }
-        return unmatched;
     }
 
-    // What every naming policy keeps of a name.
-    private static string Letters(string name) => string.Concat(name.Where(char.IsLetterOrDigit)).ToUpperInvariant();
+    private static string? FindInItems(ref Utf8JsonReader json, JsonTypeInfo? item)
+    {
+        while (json.Read() && json.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject))
+        {
+            if (json.TokenType != JsonTokenType.PropertyName && FindUnmatched(ref json, item) is { } path)
+                return path;
+        }
+        return null;
+    }
+
+    private static JsonTypeInfo Subtype(Utf8JsonReader json, JsonTypeInfo type)
+    {
+        if (type.PolymorphismOptions is not { } subtypes)
+            return type;
+        while (json.Read() && json.TokenType == JsonTokenType.PropertyName)
+        {
+            var isDiscriminator = json.ValueTextEquals(subtypes.TypeDiscriminatorPropertyName);
+            json.Read();
+            if (isDiscriminator)
+            {
+                object? given = json.TokenType == JsonTokenType.Number ? json.GetInt32() : json.GetString();
+                var derived = subtypes.DerivedTypes.FirstOrDefault(each => Equals(each.TypeDiscriminator, given));
+                return type.Options.GetTypeInfo(derived.DerivedType ?? type.Type);
+            }
+            json.Skip();
+        }
+        return type;
+    }
+
+    private static bool IsNeeded(JsonTypeInfo type, JsonPropertyInfo property)
+    {
+        if (
+            property.AssociatedParameter is not null // the serializer requires those that are needed
+            || property is not { IsSetNullable: false, ShouldSerialize: null, Get: { } get }
+            || type.Options.DefaultIgnoreCondition == JsonIgnoreCondition.WhenWritingDefault
+            || type.CreateObject is null
+        )
+            return false;
+        var blank = property.PropertyType.IsValueType
+            ? RuntimeHelpers.GetUninitializedObject(property.PropertyType)
+            : null;
+        try
+        {
+            return Equals(get(type.CreateObject()), blank);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            return false; // the getter tells the handler that its value is missing
+        }
+    }
+
+    // What every naming policy keeps of a name. It overwrites its argument.
+    private static Span<char> Letters(Span<char> name)
+    {
+        var count = 0;
+        foreach (var character in name)
+        {
+            if (char.IsLetterOrDigit(character))
+                name[count++] = character;
+        }
+        return name[..count];
+    }
+
+    private string? FindInObject(ref Utf8JsonReader json)
+    {
+        Span<Given> given = stackalloc Given[members.Count];
+        Span<char> buffer = stackalloc char[NameBytesMax];
+        var hasUnknown = false;
+        while (json.Read() && json.TokenType == JsonTokenType.PropertyName)
+        {
+            var name =
+                json.ValueSpan.Length <= NameBytesMax
+                    ? buffer[..json.CopyString(buffer)]
+                    : json.GetString()!.ToCharArray();
+            json.Read();
+            if (byName.TryGetValue(name, out var index))
+            {
+                given[index] = Given.Yes;
+                if (FindUnmatched(ref json, members[index].Contract) is { } path)
+                    return $".{members[index].Name}{path}";
+                continue;
+            }
+            // Names such as $type and $ref are the serializer's own.
+            if (name is not ['$', ..])
+            {
+                hasUnknown = true;
+                if (byLetters.TryGetValue(Letters(name), out index) && given[index] == Given.No)
+                    given[index] = Given.UnderOtherName;
+            }
+            json.Skip();
+        }
+        if (given.IndexOf(Given.UnderOtherName) is >= 0 and var unmatched)
+            return $".{members[unmatched].Name}";
+        return hasUnknown && needed is not null && !given.Contains(Given.Yes) ? $".{needed}" : null;
+    }
 }

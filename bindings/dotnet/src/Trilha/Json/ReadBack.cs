@@ -2,122 +2,226 @@ using System.Collections;
 using System.Collections.Concurrent;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
 
 namespace Trilha;
 
-/// <summary>Compares a real message, field by field, with what a handler would read from its payload.</summary>
-internal sealed class ReadBack
+/// <summary>A member that differs between a message and its copy. The path holds no value, not even a dictionary's key.</summary>
+/// <param name="Path">Below the message, such as <c>.Lines.Total</c>.</param>
+/// <param name="IsLoss">False if the member may be a cache.</param>
+internal sealed record Difference(string Path, bool IsLoss = true)
 {
-    // A private field can lead to any number of objects.
-    private const int DepthMax = 64;
-    private const int ItemsMax = 100;
-    private const int ValuesMax = 10_000;
+    public static readonly Difference Here = new("");
 
-    private readonly HashSet<object> visited = new(ReferenceEqualityComparer.Instance);
-    private readonly HashSet<string> lost = [];
-    private readonly JsonSerializerOptions options;
-    private int values;
+    public Difference In(string member) => this with { Path = $".{member}{Path}" };
+}
 
-    private ReadBack(JsonSerializerOptions options) => this.options = options;
+/// <summary>Compares a real message with what a handler would read from its payload.</summary>
+/// <remarks>A value has a contract if it is written as JSON. A comparison returns the first loss, or else the first other difference.</remarks>
+internal sealed class ReadBack(bool comparesComputed)
+{
+    // A private field can lead to any number of objects. The payload's size limits the rest.
+    private const int UnwrittenValuesMax = 10_000;
+    private const int DepthMax = 128;
 
-    /// <summary>Names the members that differ. A name holds no value, not even a dictionary's key.</summary>
-    public static IReadOnlyCollection<string> FindLosses(
-        object message,
-        Type type,
-        string payload,
-        JsonSerializerOptions options
-    )
-    {
-        ReadBack comparison = new(options);
-        try
-        {
-            var copy = JsonSerializer.Deserialize(payload, type, options);
-            FillCaches(copy, type, options);
-            comparison.Compare(message, copy, type.Name, 0);
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            // The save goes on, because the receiver may read the payload with a class of its own.
-            comparison.lost.Add($"{type.Name} (reading it throws {error.GetType().Name})");
-        }
-        return comparison.lost;
-    }
+    private readonly List<object> ancestors = [];
+    private int unwrittenValues;
 
-    public static string Subtype(string path, Type type) => $"{path} (as a {type.Name})";
-
-    // Writing the original ran its getters, and those may have stored their results.
-    private static void FillCaches(object? copy, Type type, JsonSerializerOptions options)
+    /// <param name="message">The original.</param>
+    /// <param name="contract">That of its declared type.</param>
+    /// <param name="payload">Its JSON.</param>
+    /// <param name="isHandledHere">Whether a handler is known to read this class. Other receivers get a computed property as the payload has it.</param>
+    public static Difference? Find(object message, JsonTypeInfo contract, string payload, bool isHandledHere)
     {
         try
         {
-            JsonSerializer.Serialize(Stream.Null, copy, type, options);
+            var copy = JsonSerializer.Deserialize(payload, contract);
+            return new ReadBack(isHandledHere).Compare(message, copy, contract);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // A getter failed on lost state, which the comparison names.
+            // A handler of this class gets the same exception, and another receiver may have a class of its own.
+            return new($" (reading it throws {error.GetType().Name})", IsLoss: false);
         }
     }
+
+    private static Difference? Worse(Difference? first, Difference? second) =>
+        first is null || (!first.IsLoss && second is { IsLoss: true }) ? second : first;
 
     private static bool Implements(object value, Type generic) =>
         Array.Exists(value.GetType().GetInterfaces(), each =>
             each.IsGenericType && each.GetGenericTypeDefinition() == generic
         );
 
-    private void Compare(object? sent, object? read, string path, int depth)
-    {
-        // A member of the type object arrives as JSON.
-        if (ReferenceEquals(sent, read) || read is JsonElement or JsonNode || depth > DepthMax || ++values > ValuesMax)
-            return;
-        if (
-            sent is null
-            || read is null
-            || (sent is IComparable or Uri && StateField.AllOf(sent.GetType()).Count == 0)
-            || sent is Enum
-        )
+    private static bool? AreEqualScalars(object sent, object read) =>
+        (sent, read) switch
         {
-            if (!Equals(sent, read))
-                lost.Add(path);
-            return;
+            // A local time that the clock skips is read as the same instant.
+            (DateTime first, DateTime second) => first == second || first.ToUniversalTime() == second.ToUniversalTime(),
+            (Uri first, Uri second) => first.OriginalString == second.OriginalString,
+            (byte[] first, byte[] second) => first.AsSpan().SequenceEqual(second),
+            (string or Enum, _) => sent.Equals(read),
+            (IComparable, _) when StateField.AllOf(sent.GetType()).Count == 0 => sent.Equals(read),
+            _ => null,
+        };
+
+    private Difference? Compare(object? sent, object? read, JsonTypeInfo? contract)
+    {
+        if (ReferenceEquals(sent, read) || sent is JsonElement or JsonNode or JsonDocument)
+            return null;
+        if (contract?.Type == typeof(object) && sent is not null)
+        {
+            // It arrives as JSON, which only its class can show to be whole.
+            return MessageShape.FindLoss(sent.GetType(), contract.Options) is { } lost ? new(lost) : null;
         }
-        if (!visited.Add(sent))
-            return;
-        var isSameType =
-            sent.GetType() == read.GetType()
-            || (sent.GetType().Assembly.IsDynamic && read.GetType().IsInstanceOfType(sent));
-        if (sent is IEnumerable sentItems && read is IEnumerable readItems)
-            CompareItems(sentItems, readItems, path, depth + 1);
-        else if (!isSameType)
-            lost.Add(Subtype(path, sent.GetType()));
-        if (!isSameType)
-            return;
-        foreach (var state in StateField.AllOf(read.GetType()))
-            Compare(state.Field.GetValue(sent), state.Field.GetValue(read), $"{path}.{state.Name}", depth + 1);
+        if (sent is not null && read is not null && AreEqualScalars(sent, read) is { } equal)
+            return equal ? null : Difference.Here;
+        if (
+            IsAncestor(sent)
+            || ancestors.Count > DepthMax
+            || (contract is null && ++unwrittenValues > UnwrittenValuesMax)
+        )
+            return null;
+        if (sent is null || read is null)
+            return Difference.Here;
+        if (contract?.Kind == JsonTypeInfoKind.None)
+            return null;
+        ancestors.Add(sent);
+        var difference =
+            sent is IEnumerable sentItems && read is IEnumerable readItems
+                ? CompareCollections(sentItems, readItems, contract)
+                : CompareObjects(sent, read, contract);
+        ancestors.RemoveAt(ancestors.Count - 1);
+        return difference;
     }
 
-    private void CompareItems(IEnumerable sent, IEnumerable read, string path, int depth)
+    private bool IsAncestor(object? value)
     {
-        // Enumerating a query again would run it again.
-        if (sent is not ICollection && !Implements(sent, typeof(IReadOnlyCollection<>)))
-            return;
-        var isUnordered =
-            read is IDictionary
-            || Implements(read, typeof(ISet<>))
-            || read.GetType().Name == typeof(ConcurrentBag<>).Name;
-        var (before, after) = (ItemsOf(sent), ItemsOf(read));
-        if (before.Count != after.Count)
-            lost.Add(path);
-        foreach (var (first, second) in before.Zip(after).Take(ItemsMax))
-            Compare(first, second, path, depth);
-
-        List<object?> ItemsOf(IEnumerable collection)
+        foreach (var ancestor in ancestors)
         {
-            var items = collection.Cast<object?>();
-            return
-            [
-                .. isUnordered
-                    ? items.OrderBy(item => JsonSerializer.Serialize(item, options), StringComparer.Ordinal)
-                    : items.Take(ItemsMax),
-            ];
+            if (ReferenceEquals(ancestor, value))
+                return true;
         }
+        return false;
+    }
+
+    private Difference? CompareObjects(object sent, object read, JsonTypeInfo? contract)
+    {
+        var type = read.GetType();
+        if (sent.GetType() != type && !(sent.GetType().Assembly.IsDynamic && type.IsInstanceOfType(sent)))
+            return new(MessageShape.Subtype(sent.GetType()));
+        if (contract?.Kind != JsonTypeInfoKind.Object)
+            return CompareMembers(sent, read, MemberMap.Of(type));
+        return CompareMembers(
+            sent,
+            read,
+            MemberMap.Of(contract.Type == type ? contract : contract.Options.GetTypeInfo(type))
+        );
+    }
+
+    private Difference? CompareMembers(object sent, object read, MemberMap members)
+    {
+        var found = CompareGetters(sent, read, members.Carried);
+        var showsPrivateState = false;
+        foreach (var state in members.Uncarried)
+        {
+            if (Compare(state.Field.GetValue(sent), state.Field.GetValue(read), null) is not { } difference)
+                continue;
+            showsPrivateState = true;
+            if (state.Role != FieldRole.Backing)
+                found = Worse(
+                    found,
+                    difference.In(state.Name) with
+                    {
+                        IsLoss = difference.IsLoss && state.Role == FieldRole.Value,
+                    }
+                );
+        }
+        if (showsPrivateState || comparesComputed)
+            found = Worse(found, CompareGetters(sent, read, members.Computed, mayThrow: true));
+        return showsPrivateState ? Worse(found, CompareGetters(sent, read, members.Unwritten, mayThrow: true)) : found;
+    }
+
+    private Difference? CompareGetters(object sent, object read, Member[] members, bool mayThrow = false)
+    {
+        Difference? found = null;
+        foreach (var (name, get, contract) in members)
+        {
+            try
+            {
+                // A getter that reads the clock or makes an id differs from itself too.
+                var value = get(sent);
+                if (Compare(value, get(read), contract) is { } difference && IsSteady(value, get(sent), contract))
+                    found = Worse(found, difference.In(name));
+            }
+            catch (Exception error) when (mayThrow && error is not OutOfMemoryException)
+            {
+                // It gives a handler no wrong value either.
+            }
+        }
+        return found;
+    }
+
+    private bool IsSteady(object? first, object? second, JsonTypeInfo? contract) =>
+        contract?.Type == typeof(object) || Compare(first, second, contract) is not { IsLoss: true };
+
+    private Difference? CompareCollections(IEnumerable sent, IEnumerable read, JsonTypeInfo? contract)
+    {
+        var own =
+            sent.GetType() == read.GetType() && StateField.AllOf(read.GetType()).Count > 0 && contract is not null
+                ? CompareMembers(sent, read, MemberMap.Of(read.GetType()))
+                : null;
+        var item = contract?.ElementType is { } element ? MemberMap.ContractOf(element, contract.Options) : null;
+        // Enumerating a query again would run it again.
+        if (
+            (contract is not null && item is null)
+            || (sent is not ICollection && !Implements(sent, typeof(IReadOnlyCollection<>)))
+        )
+            return own;
+        if (sent is IDictionary sentEntries && read is IDictionary readEntries)
+            return Worse(own, CompareEntries(sentEntries, readEntries, contract, item));
+        if (contract?.Kind == JsonTypeInfoKind.Dictionary)
+            return own;
+        var found = CompareItems(sent, read, item);
+        if (
+            found is not null
+            && (Implements(read, typeof(ISet<>)) || read.GetType().Name == typeof(ConcurrentBag<>).Name)
+        )
+            found = CompareItems(Sorted(sent), Sorted(read), item);
+        return Worse(own, found);
+
+        IEnumerable Sorted(IEnumerable set) =>
+            set.Cast<object?>()
+                .OrderBy(
+                    each => item is null ? $"{each}" : JsonSerializer.Serialize(each, item),
+                    StringComparer.Ordinal
+                );
+    }
+
+    private Difference? CompareItems(IEnumerable sent, IEnumerable read, JsonTypeInfo? item)
+    {
+        Difference? found = null;
+        using var copies = read.Cast<object?>().GetEnumerator();
+        foreach (var original in sent)
+            found = Worse(found, copies.MoveNext() ? Compare(original, copies.Current, item) : Difference.Here);
+        return copies.MoveNext() ? Difference.Here : found;
+    }
+
+    private Difference? CompareEntries(IDictionary sent, IDictionary read, JsonTypeInfo? contract, JsonTypeInfo? item)
+    {
+        // The application's key policy or converter may change a key.
+        var keepsKeys =
+            contract is { KeyType: { } key, Options: { DictionaryKeyPolicy: null } options }
+            && key != typeof(object)
+            && MemberMap.ContractOf(key, options) is not null;
+        var found = sent.Count == read.Count ? null : Difference.Here;
+        foreach (DictionaryEntry entry in sent)
+        {
+            if (read.Contains(entry.Key))
+                found = Worse(found, Compare(entry.Value, read[entry.Key], item));
+            else if (keepsKeys)
+                return Difference.Here;
+        }
+        return found;
     }
 }

@@ -1,34 +1,73 @@
 using System.Collections.Concurrent;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization;
 
 namespace Trilha;
 
+/// <summary>What it means that a field differs between a message and the handler's copy.</summary>
+internal enum FieldRole
+{
+    /// <summary>A value is lost: the handler can read the field, or only callers give it its value.</summary>
+    Value,
+
+    /// <summary>A getter reads it or a method fills it on demand, so only the properties can show a loss.</summary>
+    Backing,
+
+    /// <summary>It may be a cache, or state that only methods reach.</summary>
+    Unknown,
+}
+
 /// <summary>A field of a message, with the property that exposes it, if any. Together they are the state that must arrive.</summary>
-internal sealed record StateField(FieldInfo Field, PropertyInfo? Property)
+internal sealed class StateField(FieldInfo info, PropertyInfo? property)
 {
     public const BindingFlags Declared =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     private static readonly ConcurrentDictionary<Type, List<StateField>> ByType = new();
 
-    public string Name => Property?.Name ?? SourceName(Field);
+    private FieldRole? role;
 
-    /// <summary>Whether other classes can set it, so that no constructor can be expected to compute it.</summary>
+    public FieldInfo Field => info;
+    public PropertyInfo? Property => property;
+    public string Name { get; } = property?.Name ?? SourceName(info);
+
+    /// <summary>Whether other classes can set it.</summary>
     public bool IsSetFromOutside =>
-        Field is { IsPrivate: false, IsFamily: false, IsInitOnly: false }
-        || Property?.SetMethod is { IsPrivate: false, IsFamily: false };
+        info is { IsPrivate: false, IsFamily: false, IsInitOnly: false } || IsVisible(property?.SetMethod);
+
+    public FieldRole Role => role ??= FindRole();
 
     /// <summary>The fields of a type and its base classes, except ignored ones, delegates and the internals of .NET.</summary>
     public static List<StateField> AllOf(Type type) => ByType.GetOrAdd(type, Find);
 
     public static bool IsFramework(Type type) => $"{type.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
 
+    public static bool IsIgnored(MemberInfo? member) =>
+        member?.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition
+            is JsonIgnoreCondition.Always
+                or JsonIgnoreCondition.WhenWriting
+                or JsonIgnoreCondition.WhenReading;
+
+    public static IEnumerable<PropertyInfo> VisibleProperties(Type type) =>
+        type.GetProperties(Declared & ~BindingFlags.DeclaredOnly)
+            .Where(each =>
+                IsVisible(each.GetMethod) && each.GetIndexParameters().Length == 0 && !IsFramework(each.DeclaringType!)
+            );
+
+    /// <summary>Whether code of that type or of its base classes sets it, as a constructor or another property's setter may while it is read.</summary>
+    public bool IsSetWithin(Type owner) =>
+        !IsFramework(owner)
+        && (
+            MethodsOf(owner).Any(method => !IsOwnSetter(method) && (Sets(method) || method.TakesAddress(info)))
+            || IsSetWithin(owner.BaseType!)
+        );
+
     private static List<StateField> Find(Type type)
     {
         // These only hold the application's values.
         var isTuple =
-            type.IsAssignableTo(typeof(System.Runtime.CompilerServices.ITuple))
+            type.IsAssignableTo(typeof(ITuple))
             || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(KeyValuePair<,>));
         if (type.IsInterface || (IsFramework(type) && !isTuple))
             return [];
@@ -47,9 +86,47 @@ internal sealed record StateField(FieldInfo Field, PropertyInfo? Property)
     // The compiler names a backing field <Total>k__BackingField, and a captured parameter <total>P.
     private static string SourceName(FieldInfo field) => field.Name.TrimStart('<').Split('>')[0];
 
-    private static bool IsIgnored(MemberInfo? member) =>
-        member?.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition
-            is JsonIgnoreCondition.Always
-                or JsonIgnoreCondition.WhenWriting
-                or JsonIgnoreCondition.WhenReading;
+    private static bool IsVisible(MethodBase? method) => method is { IsPrivate: false, IsFamily: false };
+
+    private static bool IsGenerated(MethodBase? method) =>
+        method?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
+
+    // Those that the source has, including lambdas and local functions.
+    private static IEnumerable<MethodBase> MethodsOf(Type type) =>
+        MethodCode.AllOf(type).Where(method => !IsGenerated(method) || method.Name.StartsWith('<'));
+
+    private bool IsOwnSetter(MethodBase method) => property?.SetMethod?.HasSameMetadataDefinitionAs(method) == true;
+
+    private bool Sets(MethodBase method) =>
+        method.Stores(info) || (property?.SetMethod is { } setter && method.Calls(setter));
+
+    private FieldRole FindRole()
+    {
+        var owner = info.DeclaringType!;
+        if (
+            IsGenerated(property?.GetMethod)
+                ? IsVisible(property!.GetMethod)
+                : info is { IsPrivate: false, IsFamily: false }
+        )
+            return FieldRole.Value;
+        var writers = MethodsOf(owner).Where(Sets).OfType<MethodInfo>().ToList();
+        if (
+            VisibleProperties(owner).Any(each => each.GetMethod!.Uses(info))
+            || writers.Exists(method => HasResult(method) && method.GetParameters().Length == 0)
+        )
+            return FieldRole.Backing;
+        // A read-only field's object can still be filled as a cache, and a subclass can write a protected field.
+        var isValue = info.IsInitOnly
+            ? info.FieldType.IsValueType || info.FieldType == typeof(string)
+            : info.IsPrivate && writers.Count > 0 && writers.TrueForAll(IsCommand);
+        return isValue ? FieldRole.Value : FieldRole.Unknown;
+
+        bool HasResult(MethodInfo method) => method.ReturnType != typeof(void) && method.ReturnType != owner;
+
+        // As Charge(amount) and WithTotal(total) are.
+        bool IsCommand(MethodInfo method) =>
+            method is { IsPrivate: false, IsSpecialName: false }
+            && method.GetParameters().Length > 0
+            && !HasResult(method);
+    }
 }

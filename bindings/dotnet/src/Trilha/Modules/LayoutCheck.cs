@@ -2,11 +2,13 @@ using System.Globalization;
 
 namespace Trilha;
 
-/// <summary>Warns of messages that a module wrote before it called <c>UseSharedSchema</c>, or under another name, and that still wait.</summary>
+/// <summary>Stops a relay's start while messages wait that a module wrote before it called <c>UseSharedSchema</c>, or under another name.</summary>
 /// <remarks>It needs a login that may read the outbox's tables, and sees only a database that is known outside a request.</remarks>
 internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
 {
-    private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(5);
+
+    private string? refusal;
 
     public async Task RunAsync(List<ModuleDefinition> producers, CancellationToken stopping)
     {
@@ -29,11 +31,16 @@ internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
                 // The relay and the health checks report a database that is down or not migrated.
                 host.Logger.LayoutChecked(modules.Key.Schema, error.Message);
             }
+            if (refusal is not null)
+                throw new InvalidOperationException(refusal);
         }
     }
 
     private async Task<bool> CheckAsync(Session session, List<ModuleDefinition> modules)
     {
+        // First, because the shared outbox may not be installed yet.
+        foreach (var module in modules)
+            await CheckFormerOutboxAsync(session, module).ConfigureAwait(false);
         var (schema, prefix) = (modules[0].Schema, session.Dialect.Prefix(modules[0].Schema));
         var neighbours = host.Modules.Where(module => module.Schema == schema).ToList();
         var prefixes = neighbours.Where(module => module.SharesSchema).Select(module => module.Qualify("")).ToList();
@@ -66,11 +73,17 @@ internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
             {
                 var table = type[(type.IndexOf('.', StringComparison.Ordinal) + 1)..];
                 if (type.Length == 0)
-                    host.Logger.DelayKeysRenamed(module.Name, schema);
+                {
+                    refusal ??=
+                        $"Delayed messages of the module \"{module.Name}\" wait in {schema} under keys from before UseSharedSchema, or from another name of the module, so it could neither cancel nor replace them. "
+                        + "Undo that change until they are due, or cancel them (see `dotnet trilha outbox cancel --help`) and enqueue them again.";
+                }
                 else if (host.SharedOutboxes.HasTable(module, table))
+                {
+                    // No refusal, because an AggregateKey may rightly have a table's name.
                     host.Logger.AggregatesRenamed(module.Name, schema, type, module.Qualify(table));
+                }
             }
-            await CheckFormerOutboxAsync(session, module).ConfigureAwait(false);
         }
         return true;
     }
@@ -96,6 +109,11 @@ internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
             )
             .ConfigureAwait(false);
         if (Convert.ToInt64(rows[0][0], CultureInfo.InvariantCulture) > 0)
-            host.Logger.FormerOutboxHasMessages(module.Name, former, module.Schema);
+        {
+            refusal ??=
+                $"The module \"{module.Name}\" now uses the outbox {module.Schema}, but undelivered or delayed messages remain in its former outbox {former}, which this process does not read. "
+                + "Let the earlier build deliver them first. Or add that schema with its Destinations to RelayOptions.Sources; they then arrive out of order with newer messages. "
+                + "Either needs its routes (see `dotnet trilha outbox route --help`).";
+        }
     }
 }

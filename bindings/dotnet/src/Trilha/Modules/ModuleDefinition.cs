@@ -25,9 +25,6 @@ internal enum RouteState
 
     /// <summary>It was never installed, so a save of its message is refused.</summary>
     Missing,
-
-    /// <summary>The login may not read the routes.</summary>
-    Unreadable,
 }
 
 internal sealed record Collector(Type Entity, Func<object, IEnumerable<object>?> Events, Action<object> Clear);

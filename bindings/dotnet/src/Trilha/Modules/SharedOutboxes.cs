@@ -3,7 +3,7 @@ using System.Data.Common;
 
 namespace Trilha;
 
-/// <summary>Warns of names that two modules of one outbox both use. It changes none, because stored messages have them.</summary>
+/// <summary>Finds names that two modules of one outbox both use. It changes none, because stored messages have them.</summary>
 internal sealed class SharedOutboxes(TrilhaHost host)
 {
     private readonly ILookup<string, ModuleDefinition> bySchema = host.Modules.ToLookup(module => module.Schema);
@@ -49,13 +49,12 @@ internal sealed class SharedOutboxes(TrilhaHost host)
             foreach (var module in routes.Select(each => each.Module).Distinct())
             {
                 if (routes.FirstOrDefault(each => !module.Routes.Contains(each.Route)) is ({ } other, { } route))
-                    host.Logger.MessageTakesOtherRoute(
-                        module.Name,
-                        route.Message,
-                        route.Destination,
-                        other.Name,
-                        module.Schema
+                {
+                    throw new InvalidOperationException(
+                        $"The module \"{module.Name}\" would also send {route}, because the module \"{other.Name}\" routes that name there, and they share the outbox {module.Schema}. "
+                            + "Give one of the messages another name, or declare that destination in both modules."
                     );
+                }
             }
         }
     }

@@ -14,7 +14,7 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
         var destinations = host.Destinations;
         foreach (var guard in services.GetServices<GuardDefinition>())
             host.Inbox(guard.Destination, "AddTrilhaInboxGuard");
-        ignored.Report(host);
+        await ignored.CheckAsync(host).ConfigureAwait(false);
         host.SharedOutboxes.CheckRoutes(addresses);
         var relay = services.GetService<IRelay>();
         var delivers =
@@ -23,6 +23,9 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
             host.Logger.NoRelay();
         foreach (var module in host.Modules)
         {
+            // An older version may be declared only for its backlog, so its enqueue is refused instead.
+            foreach (var versions in module.Messages.Values.GroupBy(message => message.Name))
+                module.Checks.RequireOwnRoutes(versions.MaxBy(each => (each.Major.Length, each.Major))!);
             var messages = module.Routes.Select(route => $"{route.Message} to {route.Destination}");
             var events = module.Listeners.Select(listener => listener.Event.Name);
             var handlers = module.Handlers.Select(each =>

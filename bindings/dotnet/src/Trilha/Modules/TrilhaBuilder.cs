@@ -201,7 +201,7 @@ public sealed class TrilhaBuilder<TContext>
     /// <summary>Changes how this module's messages are written and read. The defaults are those of ASP.NET Core, with public fields.</summary>
     /// <remarks>
     /// Public properties arrive, also get-only ones and those with a private or protected setter. Mark a member that handlers do not need with
-    /// <c>[JsonIgnore]</c>. The first 32 messages of each type, and then one a second, are read back and compared.
+    /// <c>[JsonIgnore]</c>. Every message is read back, and refused if a value would not arrive. What a converter of yours keeps is not checked.
     /// </remarks>
     public TrilhaBuilder<TContext> UseJson(Action<JsonSerializerOptions> configure)
     {

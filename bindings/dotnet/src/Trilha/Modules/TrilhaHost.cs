@@ -51,7 +51,9 @@ internal sealed class TrilhaHost
         ExternalInboxes = [.. guards?.Select(guard => guard.Destination) ?? []];
         Metrics = meters is null ? null : new(meters.Create("Trilha", OutboxSchema.CurrentRelease));
         destinations = new(() => Destination.AllOf(Modules));
-        PayloadNames = new(this);
+        HashSet<Type> handled = [.. Modules.SelectMany(module => module.Handlers, (_, handler) => handler.Message)];
+        foreach (var module in Modules)
+            module.Checks.HandledHere = handled;
         SharedOutboxes = new(this);
         addresses = new(CheckModulesAsync);
     }
@@ -64,7 +66,6 @@ internal sealed class TrilhaHost
     public ILogger Logger { get; }
     public MessageRecorder? Recorder { get; }
     public DeliveryMetrics? Metrics { get; }
-    public PayloadNames PayloadNames { get; }
     public SharedOutboxes SharedOutboxes { get; }
     public UsedDatabases UsedDatabases { get; } = new();
     public IRelay? Relay { get; set; }

@@ -73,8 +73,8 @@ internal sealed record OutgoingMessage(
 {
     private const int PayloadBytesMax = 1024 * 1024;
 
-    /// <summary>The members that the payload does not carry, if this message was sampled.</summary>
-    public IReadOnlyCollection<string> Losses { get; private init; } = [];
+    /// <summary>A member that differs when the payload is read back, but may be a cache.</summary>
+    public string? Doubt { get; private init; }
 
     /// <summary>The object itself if it is a message, followed by what the mappers make of it.</summary>
     public static IEnumerable<OutgoingMessage> From(
@@ -118,7 +118,7 @@ internal sealed record OutgoingMessage(
         return bytes <= PayloadBytesMax
             ? new(Guid.CreateVersion7(), definition, aggregate, headers, payload)
             {
-                Losses = module.Checks.FindLosses(message, definition.Type, payload),
+                Doubt = module.Checks.Check(message, definition, payload),
             }
             : throw new TrilhaException(
                 "PAYLOAD_TOO_LARGE",

@@ -90,8 +90,11 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
                     .ThenBy(message => message.Aggregate.Key, StringComparer.Ordinal),
             ];
         }
-        if (messages.Exists(message => message.Losses.Count > 0))
-            Module.Checks.ReportLosses(Host.Logger, messages.SelectMany(message => message.Losses));
+        foreach (var message in messages)
+        {
+            if (message.Doubt is { } member)
+                Module.Checks.ReportDoubt(Host.Logger, member);
+        }
         var routes = Module.Checks.RoutesToCheck(session.Connection, messages);
         return new(Module, routes, immediate, delayed, outgoing.Audit) { RootRows = outgoing.RootRows };
     }

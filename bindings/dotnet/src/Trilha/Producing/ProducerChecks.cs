@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Trilha;
 
-/// <summary>Decides when a module's messages and routes are checked, and logs each finding once.</summary>
+/// <summary>Checks a module's messages, decides when its routes are checked, and logs each finding once.</summary>
 /// <remarks>It belongs to the module, because a context without a container may have a host of its own.</remarks>
 internal sealed class ProducerChecks(ModuleDefinition module)
 {
@@ -14,17 +14,48 @@ internal sealed class ProducerChecks(ModuleDefinition module)
     // For so long after that, one save's check stands for the others. If it fails, every save checks again.
     private const int RecheckMs = 250;
 
-    private readonly Sampler<Type> sampler = new();
-    private readonly ConcurrentDictionary<string, bool> reportedLosses = new();
     private readonly ConcurrentDictionary<(string Database, Route Route), KnownRoute> routes = new();
+    private readonly ConcurrentDictionary<string, bool> reportedDoubts = new();
 
-    public IReadOnlyCollection<string> FindLosses(object message, Type declared, string payload) =>
-        sampler.Takes(message.GetType()) ? ReadBack.FindLosses(message, declared, payload, module.Json) : [];
+    /// <summary>The classes that the handlers of this process read.</summary>
+    public HashSet<Type> HandledHere { get; set; } = [];
 
-    public void ReportLosses(ILogger logger, IEnumerable<string> members)
+    /// <summary>Refuses a message that would not arrive as it is, and only where it is sent. Returns a member that differs, but may be a cache.</summary>
+    public string? Check(object message, MessageDefinition definition, string payload)
     {
-        foreach (var member in members.Where(member => reportedLosses.TryAdd(member, true)))
-            logger.MemberLost(module.Name, member);
+        RequireOwnRoutes(definition);
+        var type = definition.Type;
+        return MemberMap.ContractOf(type, module.Json) is { } contract
+            ? ReadBack.Find(message, contract, payload, HandledHere.Contains(type)) switch
+            {
+                null => null,
+                { IsLoss: false } doubt => type.Name + doubt.Path,
+                var loss => throw new InvalidOperationException(
+                    $"{type.Name} cannot be sent: {type.Name}{loss.Path} {MessageJson.LossAdvice}"
+                ),
+            }
+            : null;
+    }
+
+    /// <summary>A stored route takes every version of a name.</summary>
+    public void RequireOwnRoutes(MessageDefinition message)
+    {
+        foreach (var (name, destination) in module.Routes)
+        {
+            if (name == message.Name && !module.VersionedRoutes.Contains((message, destination)))
+            {
+                throw new InvalidOperationException(
+                    $"\"{destination}\" would also get {name} {message.Version}, because a route takes every version of a name. "
+                        + $"Give {message.Type.Name} a name of its own, or declare it for that destination too."
+                );
+            }
+        }
+    }
+
+    public void ReportDoubt(ILogger logger, string member)
+    {
+        if (reportedDoubts.TryAdd(member, true))
+            logger.MemberDiffers(module.Name, member);
     }
 
     /// <summary>The routes of these messages that have not been seen lately in this database.</summary>
@@ -53,8 +84,6 @@ internal sealed class ProducerChecks(ModuleDefinition module)
             routes[key] = new(state, Environment.TickCount64 + RouteIntervalMs);
             if (!isKnown && state == RouteState.Removed)
                 logger.RouteRemoved(module.Name, route.Message, route.Destination);
-            if (!isKnown && state == RouteState.Unreadable)
-                logger.RouteUnreadable(module.Name, route.Message, route.Destination);
         }
     }
 

@@ -139,16 +139,12 @@ internal sealed class PostgresDialect : Dialect
     // The server refuses, so that the rest of the batch does not run.
     public string CheckRoutesSql(string schema, List<Route> routes, bool refuse)
     {
-        var function = $"{Prefix(schema)}outbox_route_states()";
         return $"""
             DO $check$ DECLARE
-                states text[] := {ArrayOf(_ => $"'{RouteState.Unreadable}'")};
+                states text[] := (WITH known AS MATERIALIZED (SELECT * FROM {Prefix(schema)}outbox_route_states())
+                    SELECT {ArrayOf(route => RouteStateSql(route, "known"))});
                 missing text;
             BEGIN
-                IF pg_catalog.has_function_privilege('{function}', 'EXECUTE') THEN
-                    states := (WITH known AS MATERIALIZED (SELECT * FROM {function})
-                        SELECT {ArrayOf(route => RouteStateSql(route, "known"))});
-                END IF;
                 missing := ({ArrayOf(route =>
                 $"'{route}'"
             )})[pg_catalog.array_position(states, '{RouteState.Missing}')];

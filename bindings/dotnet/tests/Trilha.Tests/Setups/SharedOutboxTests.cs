@@ -114,14 +114,13 @@ public class SharedOutboxTests
     }
 
     [Theory, EveryCase]
-    public async Task A_message_name_with_other_routes_in_another_module_is_reported(bool sameRoute)
+    public async Task A_message_name_with_other_routes_in_another_module_stops_the_start(bool sameRoute)
     {
         using var database = TestDatabase.Missing(Store.Sqlite);
         await using var app = Shared(database, qualified: true);
         app.Budget += t => t.Message<Unrouted>("order.exported", to: sameRoute ? "erp" : "crm");
-        await app.Host.StartAsync();
-        Assert.Equal(!sameRoute, app.Logged("Module purchasing also sends order.exported to crm"));
-        Assert.Equal(!sameRoute, app.Logged("share the outbox"));
+        var start = app.Host.StartAsync();
+        await (sameRoute ? start : start.IsRefused("\"purchasing\" would also send order.exported to \"crm\""));
     }
 
     [Fact]
@@ -144,7 +143,7 @@ public class SharedOutboxTests
     }
 
     [Theory, EveryCase]
-    public async Task Messages_that_wait_under_their_plain_names_are_reported(Store store, bool wasQualified)
+    public async Task Messages_that_wait_under_their_plain_names_stop_the_start(Store store, bool wasQualified)
     {
         using var database = TestDatabase.Missing(store);
         await using (var old = Shared(database, wasQualified))
@@ -160,15 +159,14 @@ public class SharedOutboxTests
             );
         }
         await using var app = Shared(database, qualified: true);
-        await app.StartRelayAsync();
-        await app.UntilAsync(() => app.Logged("outbox_all ended: done"));
+        var start = app.StartRelayAsync();
+        await (wasQualified ? start : start.IsRefused("Delayed messages of the module \"purchasing\" wait"));
+        Assert.True(app.Logged("outbox_all ended: done"));
         Assert.Equal(!wasQualified, app.Logged("type orders, while its entities now write purchasing.orders"));
-        Assert.Equal(!wasQualified, app.Logged("Delayed messages of the module purchasing wait"));
-        Assert.Equal(wasQualified ? 0 : 2, app.Log.Count(line => line.Contains("wait in outbox_all under")));
     }
 
     [Theory, EveryCase]
-    public async Task Messages_that_stay_in_the_former_outbox_are_reported(Store store, bool hasBacklog)
+    public async Task Messages_that_stay_in_the_former_outbox_stop_the_start(Store store, bool hasBacklog)
     {
         await using App old = new(store);
         if (hasBacklog)
@@ -184,10 +182,9 @@ public class SharedOutboxTests
         );
 
         await app.Get<TrilhaOutbox>().InstallAsync();
-        await app.Host.StartAsync();
-        await app.UntilAsync(() => app.Logged("outbox_all ended: done"));
-        Assert.Equal(hasBacklog, app.Logged("remain in its former outbox outbox_purchasing"));
-        Assert.False(app.Logged("former outbox outbox_budget"));
+        var start = app.Host.StartAsync();
+        await (hasBacklog ? start.IsRefused("remain in its former outbox outbox_purchasing") : start);
+        Assert.Empty(app.Calls);
 
         await using var draining = Shared(old.Database, qualified: true);
         await draining.StartRelayAsync(options =>
@@ -196,7 +193,6 @@ public class SharedOutboxTests
         await draining.UntilAsync(() =>
             draining.Logged("outbox_all ended: done") && old.Reservations.Count == (hasBacklog ? 1 : 0)
         );
-        Assert.False(draining.Logged("former outbox"));
 
         static IRelationalModel ModelOf(App app) => app.Db().GetService<IDesignTimeModel>().Model.GetRelationalModel();
     }
