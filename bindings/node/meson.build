@@ -47,6 +47,7 @@ if get_option('tests')
     ['lifecycle', ['sqlite'], ['node', 'processes']],
     ['mistakes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['outbox', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['publishing', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['inbox', ['postgresql'], ['node', 'processes']],
     ['conflicts', ['postgresql'], ['node', 'processes']],
     ['messages', ['sqlite', 'postgresql'], ['node', 'processes']],

@@ -1,6 +1,7 @@
 // The guide's recipes for nestjs-cls and typeorm-transactional, and the mistakes beside them.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
 import { test } from 'node:test';
 import { ClsPluginTransactional, Propagation, TransactionHost, Transactional } from '@nestjs-cls/transactional';
 import { TransactionalAdapterPrisma } from '@nestjs-cls/transactional-adapter-prisma';
@@ -9,7 +10,7 @@ import { NestFactory } from '@nestjs/core';
 import { ClsModule } from 'nestjs-cls';
 import { openBus } from 'trilha';
 import { EventBusModule } from 'trilha/nestjs';
-import { Inbox, type TransactionRunner, afterCommit, transaction } from 'trilha/outbox';
+import { Inbox, type TransactionRunner, afterCommit, allowSeparateCommit, transaction } from 'trilha/outbox';
 import * as patching from 'typeorm-transactional';
 import { INBOX, STORES, Shop, faultsOf, ignore, keepsWorkTogether, message, received, undo } from './shop.ts';
 
@@ -154,29 +155,34 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
     assert.deepEqual(await faultsOf(shop.bus), [['transaction.not_joined'], ['transaction.not_ambient']]);
   });
 
-  test(`a subscriber leaves its publisher's transaction of ${name}, unless it asks for it`, async (t) => {
+  test(`a publish in a transaction of ${name} is refused, and the subscriber of an accepted one leaves it`, async (t) => {
     const shop = await Shop.open(t, 'postgresql');
     const { save, transactional } = await open(shop);
-    for (const [inheritContext, rows] of [
-      [true, 0],
-      [undefined, 1],
-      [false, 2],
-    ]) {
-      const bus = await openBus({ ...shop.options, inheritContext });
-      shop.atEnd(() => bus.close());
-      bus.subscribe('placed', 'c', () => save('subscriber'));
-      await assert.rejects(
-        transactional(() =>
-          bus
-            .publish(EVENT)
-            .then(() => bus.waitForDeliveries(60_000))
-            .then(undo),
-        ),
+    const { bus } = shop;
+    let late: Promise<unknown> | undefined;
+    await assert.rejects(
+      transactional(() => bus.publish(EVENT)),
+      { code: 'PUBLISH_IN_TRANSACTION' },
+    );
+    const committed = Promise.withResolvers();
+    await transactional(async () => void (late = committed.promise.then(() => bus.publish(EVENT))));
+    committed.resolve();
+    await late;
+
+    const saved = new EventEmitter();
+    bus.subscribe('placed', 'c', () => save('subscriber').then(() => saved.emit('row')));
+    const rollBackAround = (publish: () => unknown) =>
+      assert.rejects(
+        transactional(() => Promise.all([once(saved, 'row'), publish()]).then(undo)),
         /undone/,
       );
-      await shop.has('subscriber', rows, 0);
-      assert.deepEqual(await faultsOf(bus), [[], []]);
-    }
+    await rollBackAround(() => allowSeparateCommit(() => bus.publish(EVENT)));
+    const mail = ({ message_id }) => rollBackAround(() => bus.publish({ ...EVENT, event_id: message_id }));
+    await bus.installOutbox({ schema: 'shop', routes: { paid: 'mail' } });
+    await transaction(shop.pool, (tx) => shop.outbox.enqueue(tx, message('k', 'paid')));
+    await bus.startRelay({ schema: 'shop', handlers: { mail }, once: true }).done;
+    await shop.has('subscriber', 2, 0);
+    assert.equal((await bus.replay(0)).length, 3);
   });
 }
 

@@ -42,7 +42,7 @@ for (const [name, open] of Object.entries(CLIENTS)) {
       await write(tx, 'undone');
       await allowSeparateCommit(() => write(db, 'kept'));
       await allowSeparateCommit(() => own((second) => write(second, 'kept')));
-      await shop.bus.publish(EVENT);
+      await allowSeparateCommit(() => shop.bus.publish(EVENT));
       entered.resolve();
       await Promise.all([otherRequest, shop.bus.waitForDeliveries(60_000)]);
       undo();

@@ -14,7 +14,7 @@ NAMED = re.compile(rf'(?<!getenv\()"((?!TRILHA_|OTEL_){CODE}+)"')
 # In these, such literals are column headings or names of environment variables.
 OTHER_NAMES = ("src/program/cli/", "src/net/otlp/settings.c")
 IN_SQL = re.compile(rf"'({CODE}+)[:']")
-IN_TYPESCRIPT = re.compile(rf"(?:code: |code = |\[)'((?!TRILHA_){CODE}+)'")
+IN_TYPESCRIPT = re.compile(rf"(?:code: |code = |\[)'((?!TRILHA_|REQUIRES_NEW){CODE}+)'")  # the second is a mode of @Transactional()
 # The first advice for a new code, by its status.
 ADVICE = {
     "INVALID": "Correct the input as the message says.",

@@ -251,7 +251,8 @@ export class EventBus {
   /**
    * Validates, redacts and stores an event, and resolves when it is on disk. It does not wait for handlers.
    *
-   * Concurrent calls share a commit and get their sequence numbers in call order.
+   * Concurrent calls share a commit and get their sequence numbers in call order. It joins no transaction, so inside one
+   * it rejects with PUBLISH_IN_TRANSACTION, except in allowSeparateCommit(), or with an `event_id` in a handler.
    */
   publicar<T extends string, V extends string = '1.0.0'>(
     dto: PublicarEventoDto<T, V>,

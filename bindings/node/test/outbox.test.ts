@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import Database from 'libsql';
 import { Pool } from 'pg';
 import type { InstallOutboxOptions, TrilhaError } from 'trilha';
-import { Inbox, Outbox, type OutboxEvent, afterCommit, transaction } from 'trilha/outbox';
+import { Inbox, Outbox, type OutboxEvent, afterCommit, allowSeparateCommit, transaction } from 'trilha/outbox';
 import { waitForOutbox } from 'trilha/testing';
 import { PATIENCE_MS, freshBus, onPostgres, publish, settled, sql, until } from './fixture.js';
 
@@ -193,7 +193,7 @@ if (!onPostgres) {
     await run(async (tx) => {
       for (const call of [() => publish(bus, 'a', 1), () => bus.installOutbox(), () => bus.reprocessDeadLetters('c')])
         await assert.rejects(call, { code: 'TRANSACTION_DEADLOCK' });
-      await publish(other, 'a', 2);
+      await allowSeparateCommit(() => publish(other, 'a', 2));
       await afterCommit(tx, () => publish(bus, 'a', 3));
     });
     assert.deepEqual(

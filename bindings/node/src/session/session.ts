@@ -45,6 +45,8 @@ import {
   openArguments,
 } from '../options.js';
 import { inAmbientTransaction } from '../outbox/ambient.js';
+import { inTransaction } from '../outbox/scope.js';
+import { refusePublishInTransaction } from '../outbox/separate-publish.js';
 import { passwordOf } from './password.js';
 import { copyJson, snapshotPayload } from '../foundation/payload.js';
 import { PendingTable } from './pending.js';
@@ -115,7 +117,7 @@ interface Publishing {
   /** The publisher's asynchronous context, if the type has subscribers. */
   context: AsyncResource | undefined;
   /** Whether that context has an open transaction, whose rollback would undo a subscriber's writes. */
-  inTransaction: boolean;
+  hasTransaction: boolean;
   /** As it was at the call. The publisher gets this object back, and each handler a copy. */
   payload: unknown;
   event: EventoConsultado | undefined;
@@ -425,6 +427,11 @@ export class Session implements Acknowledger {
       const id = ++this.#lastToken;
       this.#writeLock?.beforePublish(id);
       const parent = deliveries.getStore() as RunningDelivery | undefined;
+      const ending = refusePublishInTransaction(eventId === dto.event_id);
+      if (ending !== undefined) {
+        const later = { ...dto, payload } as PublicarEventoDto;
+        return resolve(ending.then(() => this.publish(later)));
+      }
       const refused = this.#addon.publish(
         this.#opened(),
         id,
@@ -440,9 +447,9 @@ export class Session implements Acknowledger {
       check(refused);
       const depth = (parent?.depth ?? -1) + 1;
       const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
-      const inTransaction = context !== undefined && inAmbientTransaction();
+      const hasTransaction = context !== undefined && (inTransaction() || inAmbientTransaction());
       if (this.#publishedLater) this.#publishedLater.maxDepth = Math.max(this.#publishedLater.maxDepth, depth);
-      this.#publishing.add({ id, resolve, eventId, context, inTransaction, payload, event: undefined });
+      this.#publishing.add({ id, resolve, eventId, context, hasTransaction, payload, event: undefined });
     });
   }
 
@@ -562,7 +569,7 @@ export class Session implements Acknowledger {
         if (failedBefore) subject.failedBefore = true;
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
         const receiver = this.#receivers.get(token);
-        const inherits = receiver?.inheritsContext ?? !publishing?.inTransaction;
+        const inherits = receiver?.inheritsContext ?? !publishing?.hasTransaction;
         const publisher = inherits ? publishing?.context : undefined;
         return this.#dispatcher.add(delivery, token, queue, subject, running, publisher);
       }
