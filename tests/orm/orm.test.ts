@@ -20,6 +20,7 @@ import { describeFailedTransactions } from './failed-transactions.js';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
 import { QUERY_LIBRARIES } from './query-functions.js';
 import './joining.test.js';
+import './lost-updates.test.js';
 import './sqlite.test.js';
 
 const SECRET = 'cpf-529.982.247-25';

@@ -2,6 +2,7 @@
 import { invalidArgument } from '../foundation/errors.js';
 import type { Delivery } from '../handlers/delivery.js';
 import { checkMilliseconds } from '../options.js';
+import type { TransactionOptions } from '../outbox/database.js';
 import type { OutboxEnvelope } from '../relay/relay.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import { declaring } from './decorators.js';
@@ -16,6 +17,8 @@ export interface HandleOptions {
   retired?: boolean;
   /** The time limit of each call, and of its transaction on Prisma. Default: the relay's, which is 30,000. */
   timeoutMs?: number;
+  /** The isolation level of its transaction on PostgreSQL. Default: one at which it loses no update, chosen from its statements. */
+  isolationLevel?: TransactionOptions['isolationLevel'];
   /** The inbox's consumer, for a converted handler whose inbox has another name. Default: the handler's name. */
   consumer?: string;
   /** A handler of another name uses this consumer on purpose. Otherwise that is refused. Default: false. */
@@ -46,6 +49,7 @@ const OPTIONS: OptionNames<HandleOptions> = {
   transaction: true,
   retired: true,
   timeoutMs: true,
+  isolationLevel: true,
   consumer: true,
   sharedConsumer: true,
 };
@@ -64,6 +68,8 @@ function check(classes: Partial<MessageDeclaration['message']>[], name: unknown,
     throw invalidArgument(`the handler '${name}' needs a time limit, because its lease has one`);
   if (options.transaction === false && (options.consumer ?? options.sharedConsumer) !== undefined)
     throw invalidArgument('with transaction: false there is no inbox: remove consumer and sharedConsumer');
+  if (options.transaction === false && options.isolationLevel !== undefined)
+    throw invalidArgument('with transaction: false there is no transaction: remove isolationLevel');
 }
 
 /**

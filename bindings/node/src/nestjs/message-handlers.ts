@@ -147,7 +147,7 @@ export class MessageHandlers {
     const methods = this.all().filter(({ declaration }) => declaration.transaction !== false);
     if (methods.length === 0 || !this.settings.relays) return;
     this.client = this.findClient(methods[0]);
-    checkBegin(this.client, {});
+    for (const { declaration } of methods) checkBegin(this.client, { isolationLevel: declaration.isolationLevel });
   }
 
   /** A test may import only some feature modules. Their messages to the others would otherwise fail with NO_ROUTE. */
@@ -171,11 +171,11 @@ export class MessageHandlers {
   }
 
   private handlerOf({ declaration, handler, call }: Method): OutboxHandler {
-    const { message, destination, consumer = destination, sharedConsumer } = declaration;
+    const { message, destination, consumer = destination, sharedConsumer, isolationLevel } = declaration;
     const direct: OutboxHandler = (envelope, delivery) => call(delivery, message.from(envelope), delivery);
     const inTransaction = (client: object): OutboxHandler =>
-      new Inbox(client, { schema: this.settings.schema, consumer, sharedConsumer }).handler((tx, envelope, delivery) =>
-        call(delivery, message.from(envelope), tx, delivery),
+      new Inbox(client, { schema: this.settings.schema, consumer, sharedConsumer, isolationLevel }).handler(
+        (tx, envelope, delivery) => call(delivery, message.from(envelope), tx, delivery),
       );
     const result = declaration.transaction === false ? direct : inTransaction(this.client ?? {});
     return Object.defineProperty(result, 'name', { value: handler.name });

@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 import { type Shapes, dataSourceOf, isRunner, isTransaction } from './database.js';
 import { realConnection } from './pg-lease.js';
-import { frameOn, leaveTransactions } from './scope.js';
+import { frameOn, leaveTransactions, openScope } from './scope.js';
 import { wrapMethod } from './wrap-method.js';
 
 /** The propagation modes of both libraries that ask for a commit of their own. */
@@ -46,7 +46,10 @@ export function noteAmbientSource(value: unknown): void {
 
 /** A method that asks its library for a separate commit leaves Trilha's transaction too. */
 function keepSeparateModes(source: Source): void {
-  const leave = (call: () => unknown): unknown => leaveTransactions(call, rootOf(clientOf(source)));
+  const leave = (call: () => unknown): unknown => {
+    openScope()?.level?.noteSeparateCommit();
+    return leaveTransactions(call, rootOf(clientOf(source)));
+  };
   wrapMethod(source, 'withTransaction', (call, [mode]) => (SEPARATE_MODES.includes(mode) ? leave(call) : call()));
   wrapMethod(source, 'withoutTransaction', (call) => (isActive(source) ? leave(call) : call()));
   if (!('createQueryRunner' in source)) return;
@@ -107,5 +110,6 @@ function withoutAmbient(source: Source, work: () => Promise<unknown>): Promise<u
 export function allowSeparateCommit<R>(work: () => R | PromiseLike<R>): Promise<R> {
   const source = findSource(isActive);
   if (source !== undefined) return withoutAmbient(source, () => allowSeparateCommit(work)) as Promise<R>;
+  openScope()?.level?.noteSeparateCommit();
   return leaveTransactions(async () => await work());
 }

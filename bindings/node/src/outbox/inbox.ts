@@ -7,8 +7,9 @@ import { snapshotPayload } from '../foundation/payload.js';
 import { acceptProxies, markTarget } from '../foundation/proxies.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
-import { ConflictQueue } from './conflict-queue.js';
 import { type QueryFunction, type TransactionOf, type Values, noRows } from './database.js';
+import type { HandlerLevel } from './handler-level.js';
+import { HandlerTransactions, withoutData } from './handler-transaction.js';
 import { UUID, textValue } from './outbox.js';
 import { PgPipeline } from './pg-pipeline.js';
 import { withinPoolShare } from './pool-share.js';
@@ -21,7 +22,6 @@ import {
   runTransaction,
   runWork,
   statement,
-  withoutData,
 } from './transaction.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
@@ -135,6 +135,16 @@ function digestOf(message: InboxMessage): string {
   return digest;
 }
 
+/** By client, and then by schema and consumer. An application may create an Inbox for each request. */
+const processing = new WeakMap<object, Map<string, HandlerTransactions>>();
+
+function transactionsOf(db: object, name: string): HandlerTransactions {
+  const byName = processing.get(db) ?? new Map<string, HandlerTransactions>();
+  const transactions = byName.get(name) ?? new HandlerTransactions();
+  processing.set(db, byName.set(name, transactions));
+  return transactions;
+}
+
 /** Records each message in the transaction of its effect, so that the effect happens once. */
 export class Inbox<D extends object> {
   readonly #db: D;
@@ -164,18 +174,34 @@ export class Inbox<D extends object> {
     this.#sql = inboxStatements(schema, ordered);
   }
 
-  /** In a transaction(): accepts the message, runs the effect if it is new, and stores the result for duplicates. */
+  /**
+   * In a transaction(): accepts the message, runs the effect if it is new, and stores the result for duplicates.
+   * If the effect loses a race for a row, it runs again at once.
+   */
   async process<R>(
     message: InboxMessage,
     effect: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   ): Promise<InboxResult<R>> {
-    const pipeline = new PgPipeline();
-    const work = (tx: TransactionOf<D>): Promise<InboxResult<R>> =>
-      this.#accept(tx as object, message, () => {
+    const transactions = transactionsOf(this.#db, `${this.#schema}.${this.#consumer}`);
+    return await transactions.run(this.#db, this.#transaction, {}, (level) =>
+      this.#processOnce(message, effect, level),
+    );
+  }
+
+  #processOnce<R>(
+    message: InboxMessage,
+    effect: (tx: TransactionOf<D>) => R | PromiseLike<R>,
+    level: HandlerLevel | undefined,
+  ): Promise<InboxResult<R>> {
+    const pipeline = new PgPipeline(level);
+    const work = (tx: TransactionOf<D>): Promise<InboxResult<R>> => {
+      const written = (): R | PromiseLike<R> => {
         pipeline.noteWrite(); // the new message's row
         return completed(effect(tx));
-      });
-    return await runTransaction(this.#db, work, this.#transaction, pipeline);
+      };
+      return this.#accept(tx as object, message, written, level);
+    };
+    return runTransaction(this.#db, work, this.#transaction, pipeline, level);
   }
 
   /**
@@ -198,14 +224,25 @@ export class Inbox<D extends object> {
     });
   }
 
-  async #accept<R>(tx: object, message: InboxMessage, effect: () => R | PromiseLike<R>): Promise<InboxResult<R>> {
+  async #accept<R>(
+    tx: object,
+    message: InboxMessage,
+    effect: () => R | PromiseLike<R>,
+    level?: HandlerLevel,
+  ): Promise<InboxResult<R>> {
     const values = this.#values(message);
     if (!this.#sharedConsumer) refuseSharedConsumer(this.#db, this.#schema, this.#consumer, message.message_id);
-    const { outcome, result: stored, xid } = await statement('the inbox', tx, this.#sql.accept, { values });
+    const accept = level?.keepsLanes ? this.#sql.acceptKeepingLanes : this.#sql.accept;
+    const { outcome, result: stored, xid, level: defaultLevel } = await statement('the inbox', tx, accept, { values });
     if (!outcome) throw noRows();
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     if (xid) expectCommit(tx, xid);
+    level?.start(async (query) => {
+      const [again] = await query(accept.postgres, values);
+      if (again.outcome !== 'new') throw new Error('another call has accepted the message meanwhile');
+      expectCommit(tx, again.xid as string, true);
+    }, defaultLevel);
     const result = await runWork(this.#db, tx, effect);
     if (result !== undefined) {
       const { json } = snapshotPayload(result, () => "the effect's result", RESULT_OPTIONS);
@@ -216,25 +253,26 @@ export class Inbox<D extends object> {
 
   /**
    * Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried.
-   * After a serialization failure or a deadlock, the transaction is repeated at once: up to 50 times, or five times if
-   * those took over 5 s together. The inbox adds two round trips with `pg` itself, and four with an ORM.
+   * If it loses a race for a row, it runs again at once: up to 50 times, or five times if those took over 5 s together.
+   * The inbox adds two round trips with `pg` itself, and four with an ORM.
    *
    * Together, such handlers leave one connection of a `pg` pool to the rest of the application. Further calls wait
    * within their time limit, and the tenant with the fewest running calls goes first.
    */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
-    const conflicts = new ConflictQueue();
+    const transactions = new HandlerTransactions();
     const handler: OutboxHandler = async (envelope, delivery) => {
-      const tryOnce = (): Promise<InboxResult<void>> => {
+      const tryOnce = (level?: HandlerLevel): Promise<InboxResult<void>> => {
         // Reading the signal of a running delivery would discard its late result.
         if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
-        return this.process(
+        return this.#processOnce(
           envelope,
           async (tx) => void (await completionOf(effect(tx, envelope, delivery), delivery)),
+          level,
         );
       };
       const { outcome } = await withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () =>
-        withoutData(conflicts.run(delivery, tryOnce)),
+        withoutData(transactions.run(this.#db, this.#transaction, { delivery, type: envelope?.message_type }, tryOnce)),
       );
       if (outcome === 'held') {
         throw new TrilhaError({

@@ -34,7 +34,7 @@ import { within } from '../foundation/timers.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
 import { guardPool } from './pg-guard.js';
 import { isClient, warnIfUnreachable, warnOfOtherDatabase } from './reachability.js';
-import { withoutData } from './transaction.js';
+import { withoutData } from './handler-transaction.js';
 
 export * from './index.js';
 export { Handle, type HandleOptions } from '../nestjs/handle.js';

@@ -1,5 +1,6 @@
 // Saves two round trips of an inbox transaction on `pg`: BEGIN travels with the first statement, and COMMIT with the last.
 import type { Connection, Row, Values } from './database.js';
+import type { HandlerLevel } from './handler-level.js';
 import { withoutGuard } from './pg-guard.js';
 import { realConnection } from './pg-lease.js';
 import { markOwn } from './sql-text.js';
@@ -63,13 +64,15 @@ export class PgPipeline {
   #client!: PgClient;
   #begin = '';
 
+  constructor(private readonly level?: HandlerLevel) {}
+
   /** False if the client is instrumented, or only resembles that of `pg`, as pg-native's does: the caller sends BEGIN itself. */
   deferBegin(client: object, begin: string): boolean {
     const { constructor, connection, query } = realConnection(client) as PgClient;
     if (typeof constructor?.Query !== 'function' || typeof connection?.parse !== 'function') return false;
     if (!isUnwrapped(query)) return false;
     this.#client = client as PgClient;
-    this.#begin = begin;
+    this.#begin = this.level?.begin(begin) ?? begin;
     this.#state = 'deferred';
     return true;
   }

@@ -1,9 +1,9 @@
 // One transaction on a connection of `pg`, shared between `tx` and the application's client.
-import type { Row } from './database.js';
+import type { Row, Values } from './database.js';
 import { abortedError } from './database-errors.js';
 import { Guest, isBoundary, partsAround } from './guest.js';
+import type { PgStatement } from './handler-level.js';
 import { type PgCall, type PgConnection, type RunCall, isSubmittable } from './pg-lease.js';
-import { type PgStatement, type SendStatement, statementSender } from './pg-statements.js';
 import { type Channel, Savepoints } from './savepoints.js';
 import { type Scope, endedError, findFrame } from './scope.js';
 import { controlsIn, isOwn, onlyReads } from './sql-text.js';
@@ -11,10 +11,18 @@ import { controlsIn, isOwn, onlyReads } from './sql-text.js';
 const ignore = (): void => undefined;
 const emptyResult = (verb: string): object => ({ command: verb.toUpperCase(), rowCount: null, rows: [], fields: [] });
 
+function channelOf(query: (text: string, values?: Values) => Promise<unknown>): Channel {
+  return {
+    dialect: 'postgres',
+    execute: (statements) => query(statements.join('; ')),
+    query: async (sql, values) => ((await query(sql, values)) as { rows: Row[] }).rows,
+  };
+}
+
 /** @internal */
 export class PgTransaction {
   readonly #savepoints: Savepoints;
-  readonly #sendStatement: SendStatement;
+  readonly #direct: Channel;
   #released = false;
 
   constructor(
@@ -23,14 +31,10 @@ export class PgTransaction {
     /** The connection's own method. */
     private readonly query: (...given: unknown[]) => Promise<unknown>,
   ) {
-    const channel: Channel = {
-      dialect: 'postgres',
-      execute: (statements) => query(statements.join('; ')),
-      query: async (sql, values) => ((await query(sql, values)) as { rows: Row[] }).rows,
-    };
+    this.#direct = channelOf((text, values) => query(text, values));
+    const own = channelOf((text, values) => this.#send({ text, values, given: [text, values] }, 'trilha'));
     scope.owners.add(connection);
-    this.#savepoints = scope.savepoints = new Savepoints(scope, channel);
-    this.#sendStatement = statementSender(scope, channel);
+    this.#savepoints = scope.savepoints = new Savepoints(scope, own);
   }
 
   /** The connection may belong to another transaction from now on. */
@@ -87,10 +91,11 @@ export class PgTransaction {
   }
 
   #send({ text, values, given }: PgCall, sender: PgStatement['sender']): Promise<unknown> {
-    return this.#sendStatement({ text, values, sender }, async () => {
-      const result = this.query(...given);
+    const send = async (otherText?: string): Promise<unknown> => {
+      const result = otherText === undefined ? this.query(...given) : this.query(otherText);
       // `pg` itself keeps later statements behind a Submittable.
       return isSubmittable(given[0]) ? undefined : result;
-    });
+    };
+    return this.scope.level?.send({ text, values, sender }, send, this.scope, this.#direct) ?? send();
   }
 }

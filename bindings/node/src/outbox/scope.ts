@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import { TrilhaError } from '../foundation/errors.js';
 import { now } from '../foundation/timers.js';
+import type { HandlerLevel } from './handler-level.js';
 import type { Part, Savepoints } from './savepoints.js';
 
 /** A timer or socket keeps the context of its creator for ever, so the refusals after a rollback must end. */
@@ -28,6 +29,8 @@ export class Scope {
   tx!: object;
   /** Absent if the client's other statements cannot join. */
   savepoints: Savepoints | undefined;
+  /** Only in a handler's transaction whose level the application has not chosen. */
+  level: HandlerLevel | undefined;
   /** The client, and the objects below it through which its statements pass. */
   readonly owners = new Set<unknown>();
   readonly delivery: Delivery | undefined = currentDelivery();

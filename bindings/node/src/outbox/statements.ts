@@ -25,6 +25,9 @@ export interface Statement {
 /** @internal */
 export const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
 
+/** @internal A column with the isolation level of the database or the role. */
+export const DEFAULT_LEVEL = "pg_catalog.current_setting('default_transaction_isolation') AS level";
+
 const standbyOf = (schema: string): StandbyFunction => ({ schema, name: 'outbox_require_standby' });
 
 function checkSchema(schema: unknown): void {
@@ -73,7 +76,10 @@ export function outboxStatements(
 }
 
 /** @internal */
-export function inboxStatements(schema: string, ordered: boolean): Record<'accept' | 'finish', Statement> {
+export function inboxStatements(
+  schema: string,
+  ordered: boolean,
+): Record<'accept' | 'acceptKeepingLanes' | 'finish', Statement> {
   checkSchema(schema);
   const key = '$1::text, $2::text, $3::text::uuid, $4::text';
   const [postgres, sqlite] = ordered
@@ -84,13 +90,17 @@ export function inboxStatements(schema: string, ordered: boolean): Record<'accep
       ]
     : [`inbox_accept(${key})`, 'inbox_accept VALUES (?, ?, ?, ?)'];
   const answer = `${schema}_inbox_answer`;
+  const accept = (call: string): Statement => ({
+    standby: standbyOf(schema),
+    postgres: `SELECT a.outcome, a.result, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid, ${DEFAULT_LEVEL} FROM "${schema}".${call} a`,
+    sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,
+    sqliteCleanup: `DELETE FROM ${answer} RETURNING outcome`,
+  });
+  // Inside an argument, the setting is made before the call.
+  const keepingLanes = "CASE WHEN pg_catalog.set_config('trilha.keep_lanes', 'on', true) = 'on' THEN $& END";
   return {
-    accept: {
-      standby: standbyOf(schema),
-      postgres: `SELECT a.outcome, a.result, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid FROM "${schema}".${postgres} a`,
-      sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,
-      sqliteCleanup: `DELETE FROM ${answer} RETURNING outcome`,
-    },
+    accept: accept(postgres),
+    acceptKeepingLanes: accept(postgres.replace('$1::text', keepingLanes)),
     finish: {
       standby: standbyOf(schema),
       // Prisma cannot read a column of type void.

@@ -1,16 +1,11 @@
 // Transactions that Trilha watches: they never report a commit that did not happen, and they run callbacks after it.
-import { withCauseOf } from '../handlers/cause.js';
 import { completeQueries, completionOf } from '../handlers/completion.js';
-import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import { observeDrizzleQueries } from '../handlers/drizzle-queries.js';
-import { DeliveryError } from '../handlers/delivery-error.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type HostFault, reportToAll } from '../health/host-faults.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
-import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { ambientTransaction, noteAmbientSource, rootOf } from './ambient.js';
 import { refuseBypassedWrites } from './bypassed-writes.js';
-import { ConflictQueue } from './conflict-queue.js';
 import {
   type Connection,
   type PrismaEngine,
@@ -33,6 +28,7 @@ import { databaseError, isDatabaseError } from './database-errors.js';
 import { type Call, LAST_STATEMENT, inDialect, refuseRolledBack } from './dialects.js';
 import { guardConnection, guardDrivers, guardPool } from './pg-guard.js';
 import type { PgPipeline } from './pg-pipeline.js';
+import type { HandlerLevel } from './handler-level.js';
 import { requireLevel } from './isolation.js';
 import { hasOneConnection, joinBeforeBegin, joinForeign, visiblePoolOf } from './join.js';
 import { inSavepoint } from './nested.js';
@@ -41,7 +37,7 @@ import { Scope, endedError, enter, findFrame, frameOn, openScope } from './scope
 import { refuseSplitting } from './prisma-extensions.js';
 import { withHandlerLimit } from './prisma-timeout.js';
 import { beginOnSqlite } from './sqlite-transaction.js';
-import { STANDBY_SETTINGS, type StandbyFunction, StandbyWait } from './standby.js';
+import { STANDBY_SETTINGS, StandbyWait } from './standby.js';
 import type { Statement } from './statements.js';
 
 export interface WatchedTransactionOptions extends TransactionOptions {
@@ -70,8 +66,6 @@ const OPTIONS: OptionNames<WatchedTransactionOptions> = {
   maxWaitMs: true,
   onAfterCommitError: true,
 };
-
-const LOG_STANDBY: StandbyFunction = { schema: 'core', name: 'require_standby' };
 
 const SHARED: HostFault = {
   level: 'warn',
@@ -324,10 +318,10 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
   });
 }
 
-/** @internal Makes a transaction of inbox.process() fail if `xid` is rolled back before its end. */
-export function expectCommit(tx: object, xid: string): void {
+/** @internal Makes a transaction of inbox.process() fail if `xid` is rolled back before its end. It may replace another. */
+export function expectCommit(tx: object, xid: string, replaces = false): void {
   const watch = watches.get(connectionOf(tx).key);
-  if (watch?.pipeline) watch.xid ??= xid;
+  if (watch?.pipeline && (replaces || watch.xid === undefined)) watch.xid = xid;
 }
 
 /** Adds the failure that aborted the transaction. */
@@ -459,6 +453,7 @@ export async function runTransaction<D extends object, R>(
   typedWork: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions,
   pipeline?: PgPipeline,
+  level?: HandlerLevel,
 ): Promise<R> {
   refuseUnknownOptions('transaction', options, OPTIONS);
   checkBegin(db, options);
@@ -470,11 +465,11 @@ export async function runTransaction<D extends object, R>(
     await scope.ended;
     // The slow branch of a failed transaction begins no other.
     if (scope.matters) throw endedError();
-    return await runTransaction(db, typedWork, options, pipeline);
+    return await runTransaction(db, typedWork, options, pipeline, level);
   }
   const ambient = isTransaction(client) ? client : ambientTransaction(rootOf(client));
   const open = ambient ?? scope?.tx;
-  if (open === undefined) return await runOutermost(db, work, options, pipeline);
+  if (open === undefined) return await runOutermost(db, work, options, pipeline, level);
   const atLevel = async (tx: object): Promise<R> => {
     if (options.isolationLevel) await requireLevel(scope, connectionOf(tx), options.isolationLevel);
     return await work(tx);
@@ -491,11 +486,13 @@ async function runOutermost<R>(
   work: (tx: object) => R | PromiseLike<R>,
   options: WatchedTransactionOptions,
   pipeline?: PgPipeline,
+  level?: HandlerLevel,
 ): Promise<R> {
   const client = isRunner(db) ? db.tx : db;
   guardPool(client);
   if (hasOneConnection(client)) await awaitEndOfLeft(rootOf(client));
   const scope = new Scope(rootOf(client));
+  scope.level = level;
   const standby = new StandbyWait();
   const watch: Watch = { ...newWatch(), standby, pipeline };
   scopeWatches.set(scope, watch);
@@ -536,50 +533,4 @@ async function runOutermost<R>(
     }
   }
   return committed as R;
-}
-
-/** @internal A handler's error is stored, so one of an ORM is replaced. onHandlerError gets the original. */
-export async function withoutData<R>(running: Promise<R>): Promise<R> {
-  try {
-    return await running;
-  } catch (error) {
-    if (!isDatabaseError(error)) throw error;
-    (currentDelivery() as RunningDelivery | undefined)?.reportFailure(error);
-    const safe = withCauseOf(databaseError("the handler's transaction", error), error);
-    if (error instanceof DeliveryError)
-      throw withCauseOf(
-        new DeliveryError(safe.message, { outcome: error.outcome, retryAfterMs: error.retryAfterMs }),
-        error,
-      );
-    throw (error as { permanent?: unknown }).permanent === true ? Object.assign(safe, { permanent: true }) : safe;
-  }
-}
-
-/**
- * Returns a durable consumer's `handler` or `batchHandler` that commits the effect and the cursor in one transaction.
- *
- * `db` must be connected to the bus's PostgreSQL database. Start the consumer with `guarantee: 'atomic'`.
- * After a serialization failure or a deadlock, the transaction is repeated at once.
- */
-export function atomicHandler<D extends object, E>(
-  db: D,
-  effect: (tx: TransactionOf<D>, evento: E, delivery: Delivery) => unknown,
-  options?: WatchedTransactionOptions,
-): (evento: E, delivery: Delivery) => Promise<void> {
-  const conflicts = new ConflictQueue();
-  const handler = async (evento: E, delivery: Delivery): Promise<void> => {
-    const work = async (tx: TransactionOf<D>): Promise<void> => {
-      await completionOf(effect(tx, evento, delivery), delivery);
-      await delivery.confirm((sql, values) =>
-        statement('moving the cursor', tx as object, { postgres: sql, standby: LOG_STANDBY }, { values }),
-      );
-    };
-    const tryOnce = (): Promise<void> => transaction(db, work, options);
-    // Only its owner can repeat an ambient transaction.
-    const joins = isRunner(db)
-      ? isTransaction(db.tx)
-      : (outerScope(db) ?? ambientTransaction(rootOf(db))) !== undefined;
-    await withoutData(joins ? tryOnce() : conflicts.run(delivery, tryOnce));
-  };
-  return Object.defineProperty(handler, 'name', { value: effect.name });
 }

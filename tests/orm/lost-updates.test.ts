@@ -1,0 +1,242 @@
+// Handlers with default settings on PostgreSQL: their results under contention, and how often they are called.
+import assert from 'node:assert/strict';
+import { randomBytes, randomUUID } from 'node:crypto';
+import { after, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Pool } from 'pg';
+import { type EventBus, openBus } from 'trilha';
+import { Inbox, Outbox, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
+import { gate, ignore } from './joining.js';
+import { LIBRARIES, type Library, quietPool } from './libraries.js';
+
+const SETUP = `CREATE TABLE effect (note text, n integer);
+  CREATE TABLE customer (id text PRIMARY KEY, points integer NOT NULL DEFAULT 0);
+  CREATE FUNCTION take_lock(key text) RETURNS integer LANGUAGE sql AS 'SELECT 1 FROM pg_advisory_xact_lock(hashtext(key))';
+  CREATE FUNCTION lock_through(key text) RETURNS integer LANGUAGE plpgsql AS 'BEGIN RETURN take_lock(key); END';
+  CREATE FUNCTION next_number(key text) RETURNS integer LANGUAGE plpgsql AS $$ DECLARE n integer; BEGIN
+    SELECT points + 1 INTO n FROM customer WHERE id = key FOR UPDATE; UPDATE customer SET points = n WHERE id = key; RETURN n; END $$;
+  CREATE FUNCTION set_points(key text, n integer) RETURNS integer LANGUAGE sql AS 'UPDATE customer SET points = n WHERE id = key RETURNING n'`;
+
+const LOCKS: Record<string, (key: string) => string> = {
+  'a row lock': (key) => `SELECT 1 AS value FROM customer WHERE id = '${key}' FOR UPDATE`,
+  'an advisory lock': (key) => `SELECT 1 AS value FROM pg_advisory_xact_lock(hashtext('${key}'))`,
+  'a lock in a routine': (key) => `SELECT lock_through('${key}') AS value`,
+};
+
+const outbox = new Outbox({ schema: 'shop', origin: 'shop' });
+const range = (count: number): number[] => [...Array(count).keys()];
+
+for (const [name, open] of Object.entries(LIBRARIES))
+  describe(`handlers of ${name} under contention`, { timeout: 300_000 }, () => {
+    const server = process.env.TRILHA_TEST_POSTGRES_URL as string;
+    const database = `races_${randomBytes(8).toString('hex')}`;
+    const url = Object.assign(new URL(server), { pathname: database }).href;
+    let admin: Pool, other: Pool, bus: EventBus, library: Library, db: object;
+
+    before(async () => {
+      admin = quietPool(server);
+      await admin.query(`CREATE DATABASE ${database} TEMPLATE template0`);
+      const types = [{ tipo: 'earned', versao: '1.0.0', schema: { type: 'object', 'x-redacao': 'manter' } }];
+      bus = await openBus({ store: url, migrate: true, types, logger: ignore });
+      await bus.installOutbox({ schema: 'shop', routes: { placed: ['billing', 'mail'], billed: 'nobody' } });
+      other = quietPool(url);
+      await other.query(SETUP);
+      ({ db } = library = await open(url));
+    });
+
+    after(async () => {
+      await Promise.all([bus.close(), library.close(), other.end()]);
+      await admin.query(`DROP DATABASE ${database} WITH (FORCE)`).finally(() => admin.end());
+    });
+
+    const value = async (query: string, on = db): Promise<number> => Number(await library.value(on, query));
+    const read = (key: string, on = db) => value(`SELECT points AS value FROM customer WHERE id = '${key}'`, on);
+    const write = (key: string, points: number | string, on = db) =>
+      library.value(on, `UPDATE customer SET points = ${points} WHERE id = '${key}' RETURNING 1 AS value`);
+    const addPoint = async (key: string, on = db) => await write(key, (await read(key, on)) + 1, on);
+    const levelIs = async (level: string) =>
+      assert.equal(await library.value(db, "SELECT current_setting('transaction_isolation') AS value"), level);
+    const distinctNumbers = (key: string) =>
+      value(`SELECT count(DISTINCT n)::int AS value FROM effect WHERE note = '${key}'`);
+    const addNumber = async (key: string) =>
+      library.insert(
+        db,
+        key,
+        `${await value(`SELECT coalesce(max(n), 0) + 1 AS value FROM effect WHERE note = '${key}'`)}`,
+      );
+
+    async function customer(): Promise<string> {
+      const key = randomUUID();
+      await other.query('INSERT INTO customer VALUES ($1)', [key]);
+      return key;
+    }
+
+    /** Delivers `count` messages, eight at a time or one by one, and returns the number of calls. */
+    async function deliver(count: number, effect: (tx: object) => Promise<unknown>, atOnce = 8): Promise<number> {
+      let [calls, left] = [0, count];
+      const handler = new Inbox(db, { schema: 'shop', consumer: randomUUID() }).handler((tx) => (calls++, effect(tx)));
+      async function work(): Promise<void> {
+        while (left-- > 0) await handler({ message_id: randomUUID(), body: '' } as never, {} as never);
+      }
+      await Promise.all(range(atOnce).map(work));
+      return calls;
+    }
+
+    const REWRITES: Record<string, (key: string, tx: object) => Promise<unknown>> = {
+      'through the client': (key) => addPoint(key),
+      'through tx': (key, tx) => addPoint(key, tx),
+      "in a service's own transaction": (key) => library.own((tx) => addPoint(key, tx)),
+      'after an insert': (key) => library.insert(db, key).then(() => addPoint(key)),
+      'after a wait': (key) => sleep(1).then(() => addPoint(key)),
+      'after a separate commit': (key) => allowSeparateCommit(() => library.insert(db, key)).then(() => addPoint(key)),
+      'in a routine': async (key) => await value(`SELECT set_points('${key}', ${(await read(key)) + 1}) AS value`),
+      'and swallows errors': (key) => addPoint(key).catch(ignore),
+      'and replaces errors': (key) => addPoint(key).catch(() => assert.fail('could not save')),
+    };
+    for (const [how, rewrite] of Object.entries(REWRITES))
+      test(`no update is lost by a handler that adds a point ${how}`, async () => {
+        const key = await customer();
+        await deliver(40, (tx) => rewrite(key, tx), 4);
+        assert.equal(await read(key), 40);
+        assert.equal(await deliver(3, (tx) => rewrite(key, tx), 1), 3);
+      });
+
+    test('no update is lost before a routine that locks its counter', async () => {
+      const [key, counter] = [await customer(), await customer()];
+      await deliver(40, async () => {
+        await addPoint(key);
+        await library.insert(db, key, `${await value(`SELECT next_number('${counter}') AS value`)}`);
+      });
+      assert.deepEqual([await read(key), await distinctNumbers(key)], [40, 40]);
+    });
+
+    test('no update is lost by inbox.process() or an atomic consumer', async () => {
+      const key = await customer();
+      const inbox = new Inbox(db, { schema: 'shop', consumer: 'receiver' });
+      await Promise.all(range(8).map(() => inbox.process({ message_id: randomUUID(), body: '' }, () => addPoint(key))));
+      for (const _ of range(20))
+        await bus.publish({
+          tipo: 'earned',
+          versao_schema: '1.0.0',
+          origem: 'shop',
+          correlacao_id: randomUUID(),
+          payload: {},
+        });
+      const options = { colonia: 'points', tipos: ['earned'], from: 'start', guarantee: 'atomic', once: true } as const;
+      const handler = atomicHandler(db, () => addPoint(key));
+      await (
+        await bus.consume({ ...options, tipos: ['earned'], concurrency: 4, orderBy: 'none', handler })
+      ).done;
+      assert.equal(await read(key), 28);
+    });
+
+    for (const [kind, lock] of Object.entries(LOCKS)) {
+      const number = (key: string) => value(lock(key)).then(() => addNumber(key));
+
+      test(`${kind} keeps numbers distinct beside requests, with one call each`, async () => {
+        const key = await customer();
+        const requests = range(20).map(() => transaction(db, () => number(key)));
+        const calls = [
+          await deliver(20, () => number(key)),
+          await deliver(10, () => read(key).then(() => library.own(() => number(key)))),
+        ];
+        await Promise.all(requests);
+        assert.deepEqual([await distinctNumbers(key), calls], [50, [20, 10]]);
+      });
+
+      test(`${kind} after a write keeps numbers distinct, and repeats only the first calls`, async () => {
+        for (const first of [() => library.insert(db, 'first'), async () => addPoint(await customer())]) {
+          const key = await customer();
+          const calls = await deliver(24, () => first().then(() => number(key)), 4);
+          assert.equal(await distinctNumbers(key), 24);
+          assert.ok(calls <= 28, `${calls} calls`);
+        }
+      });
+    }
+
+    test('a lock keeps the settings, savepoints and inbox row of the transaction', async () => {
+      const [key, message] = [await customer(), { message_id: randomUUID(), body: '' }];
+      const inbox = new Inbox(db, { schema: 'shop', consumer: 'receiver' });
+      const effect = async (tx: object): Promise<void> => {
+        await value("SELECT set_config('app.tenant', '7', true) AS value", tx);
+        const locking = async (inner: object) =>
+          await value(LOCKS['a row lock'](key), inner)
+            .then(() => write(key, 5, inner))
+            .then(() => assert.fail('undone'));
+        await assert.rejects(library.nested(tx, locking), /undone/);
+        await write(key, "points + current_setting('app.tenant')::int", tx);
+      };
+      const outcomes = [(await inbox.process(message, effect)).outcome, (await inbox.process(message, effect)).outcome];
+      assert.deepEqual([outcomes, await read(key)], [['new', 'duplicate'], 7]);
+    });
+
+    test('a handler that only increments is repeated only in its first race', async () => {
+      const key = await customer();
+      const calls = await deliver(60, () => write(key, 'points + 1'), 4);
+      assert.equal(await read(key), 60);
+      assert.ok(calls <= 64, `${calls} calls`);
+    });
+
+    test('a handler that has only incremented loses no update when it reads too', async () => {
+      const key = await customer();
+      let calls = 0;
+      await deliver(60, () => (++calls <= 20 ? write(key, 'points + 1') : addPoint(key)), 4);
+      assert.equal(await read(key), 60);
+    });
+
+    test('a handler sees what it had another connection commit', async () => {
+      const key = await customer();
+      const elsewhere = () => other.query('UPDATE customer SET points = points + 1 WHERE id = $1', [key]);
+      const calls = [
+        await deliver(2, () => elsewhere().then(() => addPoint(key)), 1),
+        await deliver(
+          2,
+          () =>
+            read(key)
+              .then(() => allowSeparateCommit(() => write(key, 'points + 1')))
+              .then(() => addPoint(key)),
+          1,
+        ),
+      ];
+      assert.deepEqual([await read(key), calls], [8, [2, 2]]);
+    });
+
+    test("a nested transaction's level becomes the handler's", async () => {
+      const nested = () => transaction(db, () => levelIs('serializable'), { isolationLevel: 'serializable' });
+      assert.equal(await deliver(3, nested, 1), 3);
+      assert.equal(await deliver(3, () => library.insert(db, 'first').then(nested), 1), 4);
+    });
+
+    test("the database's stricter level stays, and so does a chosen one", async () => {
+      const key = await customer();
+      const chosen = new Inbox(db, { schema: 'shop', consumer: 'chosen', isolationLevel: 'read committed' });
+      await chosen.process({ message_id: randomUUID(), body: '' }, () =>
+        addPoint(key).then(() => levelIs('read committed')),
+      );
+      const strict = await open(`${url}?options=-c%20default_transaction_isolation%3Dserializable`);
+      const level = "SELECT current_setting('transaction_isolation') AS value FROM customer LIMIT 1 FOR UPDATE";
+      const inbox = new Inbox(strict.db, { schema: 'shop', consumer: 'strict' });
+      const results = [];
+      for (const _ of range(2))
+        results.push(await inbox.process({ message_id: randomUUID(), body: '' }, (tx) => strict.value(tx, level)));
+      await strict.close();
+      assert.deepEqual(results, Array(2).fill({ outcome: 'new', result: 'serializable' }));
+    });
+
+    test("another destination's settlement does not repeat a handler that enqueues for its aggregate", async () => {
+      const key = await customer();
+      const order = { aggregate_type: 'order', aggregate_key: key, payload: {} };
+      await transaction(db, () => outbox.enqueue({ ...order, message_type: 'placed' }));
+      const begun = gate();
+      let calls = 0;
+      const billing = new Inbox(db, { schema: 'shop', consumer: 'billing' }).handler(async () => {
+        calls++;
+        await addPoint(key);
+        begun.open();
+        while ((await other.query('SELECT FROM shop.outbox_delivery')).rowCount === 0) await sleep(5);
+        await outbox.enqueue({ ...order, message_type: 'billed' });
+      });
+      await outbox.startRelay(bus, { handlers: { billing, mail: () => begun.wait() }, once: true }).done;
+      assert.deepEqual([calls, await read(key)], [1, 1]);
+    });
+  });
