@@ -195,17 +195,23 @@ test('a deleted cursor stops its consumer, and is not created again behind unsee
   assert.deepEqual(warnings('consumer.cursor_reseeded'), []);
 });
 
-test('a decorator in a lazily loaded module is reported', async (t) => {
+test('a lazily loaded module is refused if it has a handler', async (t) => {
   class Late {
     @Consume('a', 'billing')
     bill() {}
   }
   @Module({ providers: [Late] })
   class LazyModule {}
-  const { app, warnings } = await start(t, {});
-  await app.get(LazyModuleLoader).load(() => LazyModule);
-  await until(() => warnings('handler.unreachable').length > 0);
-  assert.match(warnings('handler.unreachable')[0], /^Late.bill is never called: .* lazily/);
+  @Module({})
+  class PlainModule {}
+  const loader = (await start(t, {})).app.get(LazyModuleLoader);
+  for (let i = 0; i < 2; i++) {
+    await assert.rejects(
+      loader.load(() => LazyModule),
+      /Late.bill would never be called: .* lazily/,
+    );
+    await loader.load(() => PlainModule);
+  }
 });
 
 test("requests in flight at a shutdown are delivered before a global module's pool closes", async (t) => {

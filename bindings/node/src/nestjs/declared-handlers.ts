@@ -21,8 +21,8 @@ import {
   ofKind,
   providersOf,
 } from './discovery.js';
+import { refuseLazyHandlers } from './lazy-modules.js';
 
-const LAZY_MODULES_POLL_MS = 500;
 /** How long after the bus has opened the application may still be starting, before that is logged. */
 const START_WAIT_MS = 10_000;
 /** The root of every Test.createTestingModule(). */
@@ -108,7 +108,6 @@ export class DeclaredHandlers {
   /** Until the application has started. Subscribers' deliveries wait for it. */
   #starting: Promise<void> | undefined;
   #hasValues = false;
-  #lazyModulesTimer: NodeJS.Timeout | undefined;
   #started!: () => void;
   #failed!: (error: Error) => void;
 
@@ -156,7 +155,10 @@ export class DeclaredHandlers {
 
   /** Call it when all providers exist. */
   addValues(): void {
-    if (!this.#hasValues) this.#add(handlersOfValues(this.#modules));
+    if (!this.#hasValues) {
+      this.#add(handlersOfValues(this.#modules));
+      refuseLazyHandlers(this.#modules, this.all);
+    }
     this.#hasValues = true;
     for (const { instance } of providersOf(this.#modules)) {
       noteAmbientSource(instance);
@@ -202,7 +204,6 @@ export class DeclaredHandlers {
     this.#refuseMistakes();
     this.#refuseInheritedConcurrency(consumers);
     this.#warnOfIdleHandlers();
-    this.#watchLazyModules();
     this.#started();
     this.#starting = undefined;
     return consumers;
@@ -211,25 +212,7 @@ export class DeclaredHandlers {
   /** After a failed start, the waiting deliveries become dead letters at once. */
   stop(): void {
     clearInterval(this.#startTimer);
-    clearInterval(this.#lazyModulesTimer);
     this.#failed(Object.assign(new Error('the application closed before it had started'), { permanent: true }));
-  }
-
-  /** Nest calls no hook for a module that is loaded after the start, and has no event for it. */
-  #watchLazyModules(): void {
-    const { session } = this.#bus;
-    const known = new Set(this.#modules.keys());
-    this.#lazyModulesTimer = setInterval(() => {
-      if (session.closing) clearInterval(this.#lazyModulesTimer);
-      if (this.#modules.size === known.size) return;
-      const added = new Map([...this.#modules].filter(([id]) => !known.has(id)));
-      for (const id of added.keys()) known.add(id);
-      for (const { declaration, handler } of handlersOfClasses(added as ModulesContainer)) {
-        if (this.all.some((other) => other.declaration === declaration)) continue;
-        const message = `${handler.name} is never called: its module was loaded lazily, so import that module at the start`;
-        this.#reportUnreachable(message);
-      }
-    }, LAZY_MODULES_POLL_MS).unref();
   }
 
   /** A method that did not ask for concurrency may rely on the order of the log. */
