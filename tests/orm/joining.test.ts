@@ -7,7 +7,7 @@ import { after, before, describe, test } from 'node:test';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { Client, type Pool } from 'pg';
 import { openBus } from 'trilha';
-import { Outbox, allowSeparateCommit, sqlStateOf, transaction } from 'trilha/outbox';
+import { Inbox, Outbox, allowSeparateCommit, sqlStateOf, transaction } from 'trilha/outbox';
 import type { PrismaClient } from '../generated/client.js';
 import { type Site, failure, gate, ignore, message, testJoining, undo } from './joining.js';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
@@ -207,6 +207,13 @@ describe('joining on PostgreSQL', () => {
           },
           { empty: 3, tx: 6, enqueue: 6, read: 6, write: 9, own: 9, nested: 9 },
         );
+        const handler = new Inbox(counted.db, { schema: 'shop', consumer: 'counted' }).handler(async (tx) => {
+          await counted.value(tx, 'SELECT count(*) AS value FROM effect');
+          await counted.insert(tx, 'counted');
+        });
+        const deliver = async (): Promise<unknown> =>
+          await handler({ message_id: randomUUID(), body: '' } as never, {} as never);
+        assert.equal(await proxy.count(deliver), name === 'pg' ? 4 : 6);
       });
     });
 

@@ -7,12 +7,14 @@ import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { ambientTransaction, rootOf } from './ambient.js';
 import { ConflictQueue } from './conflict-queue.js';
 import { type TransactionOf, isRunner, isTransaction } from './database.js';
-import { databaseError, isDatabaseError } from './database-errors.js';
+import { databaseError, isDatabaseError, isProvenRace } from './database-errors.js';
 import { HandlerHabit, type HandlerLevel } from './handler-level.js';
 import type { StandbyFunction } from './standby.js';
 import { type WatchedTransactionOptions, outerScope, runTransaction, statement } from './transaction.js';
 
 const LOG_STANDBY: StandbyFunction = { schema: 'core', name: 'require_standby' };
+const ALWAYS_LOSES =
+  "; if a row changes during every call, lock it first, or give the handler isolationLevel: 'read committed' if it has that row changed itself";
 
 /** @internal The transactions of one handler. */
 export class HandlerTransactions {
@@ -46,6 +48,7 @@ export async function withoutData<R>(running: Promise<R>): Promise<R> {
     if (!isDatabaseError(error)) throw error;
     (currentDelivery() as RunningDelivery | undefined)?.reportFailure(error);
     const safe = withCauseOf(databaseError("the handler's transaction", error), error);
+    if (safe.sqlstate === '40001' && isProvenRace(error)) safe.message += ALWAYS_LOSES;
     if (error instanceof DeliveryError)
       throw withCauseOf(
         new DeliveryError(safe.message, { outcome: error.outcome, retryAfterMs: error.retryAfterMs }),
