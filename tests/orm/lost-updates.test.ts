@@ -114,7 +114,7 @@ for (const [name, open] of Object.entries(LIBRARIES))
       const key = await customer();
       const inbox = new Inbox(db, { schema: 'shop', consumer: 'receiver' });
       await Promise.all(range(8).map(() => inbox.process({ message_id: randomUUID(), body: '' }, () => addPoint(key))));
-      for (const _ of range(20))
+      for (let i = 0; i < 20; i++)
         await bus.publish({
           tipo: 'earned',
           versao_schema: '1.0.0',
@@ -217,7 +217,7 @@ for (const [name, open] of Object.entries(LIBRARIES))
       const level = "SELECT current_setting('transaction_isolation') AS value FROM customer LIMIT 1 FOR UPDATE";
       const inbox = new Inbox(strict.db, { schema: 'shop', consumer: 'strict' });
       const results = [];
-      for (const _ of range(2))
+      for (let i = 0; i < 2; i++)
         results.push(await inbox.process({ message_id: randomUUID(), body: '' }, (tx) => strict.value(tx, level)));
       await strict.close();
       assert.deepEqual(results, Array(2).fill({ outcome: 'new', result: 'serializable' }));
