@@ -19,6 +19,7 @@ public class PayloadTests
         ["Value.Item2.Total"] = () => SendAsync(new Box<(int, Charged[])>((1, []))),
         ["Value (a stack, which is read in reverse)"] = () => SendAsync(new Box<Stack<int>>(new([1, 2]))),
         ["Page.Total"] = () => SendAsync(new Paged(new() { Total = 3 })),
+        ["IHasUser.User"] = () => SendAsync(new Signed()),
         ["Partial.Order.id"] = () => SendAsync(new Partial()),
     };
 
@@ -28,6 +29,11 @@ public class PayloadTests
         ["Value.Cents"] = new Box<List<Scaled>>([.. Enumerable.Repeat(new Scaled(0), 20_000), new(1)]),
         ["Box`1.Value.Cents"] = new Box<Dictionary<string, Scaled>>(new() { ["secret"] = new(1) }),
         ["Box`1.Value.Total"] = new Box<object>(new Charged { Total = 12 }),
+        [".Value.Total"] = new Box<object>(
+            new Dictionary<string, object> { ["secret"] = new object[] { new Charged() } }
+        ),
+        ["Draft.Text"] = new Draft(new("secret")),
+        ["Taxed.Tax"] = new Taxed(1, 12),
         ["Value (as a Cash)"] = new Box<Tender>(new Cash()),
         ["Invoice.Total"] = new Invoice().Charge(12),
         ["Invoice.Paid"] = new Invoice().Pay(12),
@@ -132,6 +138,19 @@ public class PayloadTests
         await app.Get<TrilhaOutbox>().InstallAsync();
         await app.SendAsync(new Invoice { Local = 12 });
         Assert.Contains("\"cents\":1200", Assert.Single(app.Stored("payload")));
+    }
+
+    [Fact]
+    public async Task A_generated_contract_is_checked_like_any_other()
+    {
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t => t.Message<Parcel>("a").UseJson(json => json.TypeInfoResolver = ParcelJson.Default),
+        };
+        await app.Get<TrilhaOutbox>().InstallAsync();
+        await app.SendAsync(new Parcel(new(7)));
+        Assert.Equal(["{\"id\":{\"value\":7}}"], app.Stored("payload"));
+        Assert.False(app.Logged("differs"));
     }
 
     [Fact]
@@ -240,6 +259,31 @@ public class PayloadTests
         DateTimeOffset At,
         Shape Shape
     ) : INote;
+
+    private interface IHasUser
+    {
+        string? User { get; set; }
+    }
+
+    private sealed class Signed : IHasUser
+    {
+        public int Order { get; init; }
+        string? IHasUser.User { get; set; }
+    }
+
+    private sealed record Draft(System.Text.StringBuilder Text);
+
+    [method: JsonConstructor]
+    private sealed class Taxed(int order)
+    {
+        public Taxed(int order, decimal tax)
+            : this(order) => Tax = tax;
+
+        public int Order => order;
+        private decimal Tax { get; set; }
+
+        public decimal Gross(decimal net) => net + Tax;
+    }
 
     private record Tender;
 
@@ -401,3 +445,15 @@ public class PayloadTests
         }
     }
 }
+
+internal readonly record struct ParcelId(int Value);
+
+internal sealed record Parcel(ParcelId Id);
+
+[
+    JsonSerializable(typeof(Parcel)),
+    JsonSerializable(typeof(Approved)),
+    JsonSerializable(typeof(Announced)),
+    JsonSerializable(typeof(Exported))
+]
+internal sealed partial class ParcelJson : JsonSerializerContext;

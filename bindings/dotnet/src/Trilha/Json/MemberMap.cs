@@ -20,6 +20,7 @@ internal sealed class MemberMap
         var read = written.FindAll(each => MessageJson.IsRead(contract!, each));
         Carried = MembersOf(read);
         Computed = MembersOf(written.Except(read));
+        IsOpaque = contract is not null && StateField.IsFramework(type) && StateField.AllOf(type).Count == 0;
         CarriesNothing = read.Count == 0;
         Uncarried =
         [
@@ -54,6 +55,8 @@ internal sealed class MemberMap
     /// <summary>The fields that the serializer does not set. A constructor or a setter still may.</summary>
     public StateField[] Uncarried { get; }
 
+    /// <summary>A class of .NET that is written by its properties, which need not hold its value. <c>StringBuilder</c> is one.</summary>
+    public bool IsOpaque { get; }
     public bool CarriesNothing { get; }
 
     public static MemberMap Of(JsonTypeInfo contract) =>

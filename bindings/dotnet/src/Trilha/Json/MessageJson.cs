@@ -187,7 +187,8 @@ internal static class MessageJson
 
     private static string? ConstructorFault(JsonTypeInfo info, string path)
     {
-        if (info.CreateObject is not null)
+        // A generated contract names no constructor for a struct that it fills by an initializer.
+        if (info.CreateObject is not null || info is { Type.IsValueType: true, ConstructorAttributeProvider: null })
             return null;
         if (info.Type.IsAbstract || info.ConstructorAttributeProvider is not ConstructorInfo constructor)
         {

@@ -60,20 +60,32 @@ internal sealed class ReadBack(bool comparesComputed)
             (DateTime first, DateTime second) => first == second || first.ToUniversalTime() == second.ToUniversalTime(),
             (Uri first, Uri second) => first.OriginalString == second.OriginalString,
             (byte[] first, byte[] second) => first.AsSpan().SequenceEqual(second),
+            (string, not string) => null,
             (string or Enum, _) => sent.Equals(read),
             (IComparable, _) when StateField.AllOf(sent.GetType()).Count == 0 => sent.Equals(read),
             _ => null,
         };
+
+    // A member of the type object arrives as JSON, which only its value's class can show to be whole.
+    private static Difference? FindInUntyped(object value, JsonSerializerOptions options, int depth = 0)
+    {
+        if (MessageShape.FindLoss(value.GetType(), options) is { } lost)
+            return new(lost);
+        var items = value is IDictionary entries ? entries.Values : value as ICollection;
+        if (items is null || depth > DepthMax || options.GetTypeInfo(value.GetType()).ElementType != typeof(object))
+            return null;
+        return items
+            .OfType<object>()
+            .Select(item => FindInUntyped(item, options, depth + 1))
+            .FirstOrDefault(found => found is not null);
+    }
 
     private Difference? Compare(object? sent, object? read, JsonTypeInfo? contract)
     {
         if (ReferenceEquals(sent, read) || sent is JsonElement or JsonNode or JsonDocument)
             return null;
         if (contract?.Type == typeof(object) && sent is not null)
-        {
-            // It arrives as JSON, which only its class can show to be whole.
-            return MessageShape.FindLoss(sent.GetType(), contract.Options) is { } lost ? new(lost) : null;
-        }
+            return FindInUntyped(sent, contract.Options);
         if (sent is not null && read is not null && AreEqualScalars(sent, read) is { } equal)
             return equal ? null : Difference.Here;
         if (
@@ -121,6 +133,8 @@ internal sealed class ReadBack(bool comparesComputed)
 
     private Difference? CompareMembers(object sent, object read, MemberMap members)
     {
+        if (members.IsOpaque && sent.ToString() != read.ToString())
+            return Difference.Here;
         var found = CompareGetters(sent, read, members.Carried);
         var showsPrivateState = false;
         foreach (var state in members.Uncarried)

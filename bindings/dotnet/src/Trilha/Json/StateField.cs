@@ -86,7 +86,9 @@ internal sealed class StateField(FieldInfo info, PropertyInfo? property)
     // The compiler names a backing field <Total>k__BackingField, and a captured parameter <total>P.
     private static string SourceName(FieldInfo field) => field.Name.TrimStart('<').Split('>')[0];
 
-    private static bool IsVisible(MethodBase? method) => method is { IsPrivate: false, IsFamily: false };
+    // The explicit implementation of an interface is private and virtual.
+    private static bool IsVisible(MethodBase? method) =>
+        method is { IsPrivate: false, IsFamily: false } or { IsPrivate: true, IsVirtual: true };
 
     private static bool IsGenerated(MethodBase? method) =>
         method?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
@@ -115,10 +117,18 @@ internal sealed class StateField(FieldInfo info, PropertyInfo? property)
             || writers.Exists(method => HasResult(method) && method.GetParameters().Length == 0)
         )
             return FieldRole.Backing;
-        // A read-only field's object can still be filled as a cache, and a subclass can write a protected field.
-        var isValue = info.IsInitOnly
-            ? info.FieldType.IsValueType || info.FieldType == typeof(string)
-            : info.IsPrivate && writers.Count > 0 && writers.TrueForAll(IsCommand);
+        // The object that a constructor has made can still be filled as a cache, and a subclass can write a protected field.
+        var isValue =
+            writers.Count > 0
+                ? info.IsPrivate && writers.TrueForAll(IsCommand)
+                : (info.FieldType.IsValueType || info.FieldType == typeof(string))
+                    && (
+                        info.IsInitOnly
+                        || (
+                            info.IsPrivate
+                            && MethodsOf(owner).Any(method => method.GetParameters().Length > 0 && Sets(method))
+                        )
+                    );
         return isValue ? FieldRole.Value : FieldRole.Unknown;
 
         bool HasResult(MethodInfo method) => method.ReturnType != typeof(void) && method.ReturnType != owner;
