@@ -6,14 +6,6 @@ namespace Trilha;
 internal static partial class Log
 {
     [LoggerMessage(
-        100,
-        LogLevel.Warning,
-        "Messages of type {MessageTypes} are stored, although the change that they describe may have been undone or repeated. "
-            + "After a failed save, a rollback or a reload, call ChangeTracker.Clear() and load the entities again."
-    )]
-    public static partial void MessagesInDoubt(this ILogger logger, IEnumerable<string> messageTypes);
-
-    [LoggerMessage(
         101,
         LogLevel.Warning,
         "Messages of type {MessageTypes} are dropped, because their change was reloaded, detached or rolled back. "
@@ -36,14 +28,6 @@ internal static partial class Log
             + "Replace the dispatcher that clears them with AfterCommit; or remove CollectFrom, and call Enqueue from its handlers."
     )]
     public static partial void EventsCleared(this ILogger logger, IEnumerable<string> eventTypes);
-
-    [LoggerMessage(
-        104,
-        LogLevel.Warning,
-        "An entity of type {EntityType} is saved again without its {MessageType}, which was rolled back to a savepoint. "
-            + "After that rollback, call ChangeTracker.Clear() and load the entities again."
-    )]
-    public static partial void SavedWithoutMessage(this ILogger logger, string entityType, string messageType);
 
     [LoggerMessage(
         105,

@@ -107,7 +107,7 @@ public class AuditTests
         db.Audit(Entry("next"));
         await db.Save(new Order()).FailsWith("TRANSACTION_NOT_REPEATABLE");
         db.ChangeTracker.Clear();
-        await db.Save(new Order());
+        await db.Save(new Order { Name = "other" });
         Assert.Empty(await Query(app));
     }
 
@@ -276,7 +276,7 @@ public class AuditTests
 
     private static AuditEntry Entry(string id) => AuditEntry.Builder("Order", id).WithAction(Granted).Build();
 
-    private static async Task<IReadOnlyList<AuditRecord>> Query(App app, string tenant = "default") =>
+    internal static async Task<IReadOnlyList<AuditRecord>> Query(App app, string tenant = "default") =>
         (await app.Get<TrilhaAudit>().QueryAsync(tenant, new())).Items;
 
     public static class NexioAuditActions

@@ -4,7 +4,7 @@ namespace Trilha.Tests;
 public class EventStateTests
 {
     internal const string Dropped = "Warning: Messages of type Approved are dropped";
-    internal const string InDoubt = "Warning: Messages of type Approved are stored, although";
+    internal const string NotRepeatable = "TRANSACTION_NOT_REPEATABLE";
     private const string NotSaved = "Warning: Events of type Approved were raised but not saved";
 
     public enum Detour
@@ -38,7 +38,7 @@ public class EventStateTests
         Assert.Equal(["failed"], app.Orders);
         Assert.Empty(app.Messages);
         Assert.Empty(app.Events);
-        Assert.True(app.Logged(Dropped));
+        Assert.False(app.Logged("Warning"));
     }
 
     [Fact]
@@ -55,7 +55,7 @@ public class EventStateTests
     }
 
     [Theory, EveryCase]
-    public async Task A_reload_drops_the_event_unless_the_change_may_be_stored(Store store, bool stored)
+    public async Task A_reload_drops_the_event_unless_the_change_is_stored(Store store, bool stored)
     {
         await using App app = new(store);
         var (db, order) = await StoredOrder(app);
@@ -65,7 +65,7 @@ public class EventStateTests
         db.Entry(order).Reload();
         await db.SaveChangesAsync();
         Assert.Equal(stored ? ["approved"] : [], app.Messages);
-        Assert.True(app.Logged(stored ? InDoubt : Dropped));
+        Assert.False(app.Logged("Warning"));
     }
 
     [Theory, EveryCase]
@@ -81,20 +81,21 @@ public class EventStateTests
         Assert.False(app.Logged("Warning: Messages"));
     }
 
-    [Fact]
-    public async Task A_conflict_loop_that_enqueues_by_key_gets_a_warning()
+    [Theory, EveryCase]
+    public async Task A_conflict_loop_that_enqueues_by_key_stores_one_message(bool namesRow)
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
-        db.Enqueue(new Approved(order.Name = "a"), new AggregateKey("orders", "1"));
+        AggregateKey key = new(namesRow ? "orders" : "case", "1");
+        db.Enqueue(new Approved(order.Name = "a"), key);
         await LoseConflict(app, db, order);
-        db.Enqueue(new Approved(order.Name = "a"), new AggregateKey("orders", "1"));
+        db.Enqueue(new Approved(order.Name = "b"), key);
         await db.SaveChangesAsync();
-        Assert.True(app.Logged(InDoubt));
+        Assert.Equal(["b"], app.Messages);
     }
 
     [Theory, EveryCase]
-    public async Task A_soft_delete_after_a_failed_save_keeps_its_event(bool removedBefore)
+    public async Task A_soft_delete_after_a_failed_save_keeps_its_event_unless_its_removal_failed(bool removedBefore)
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
@@ -108,14 +109,13 @@ public class EventStateTests
             db.Remove(other).Entity.Raise(new Approved("removed"));
         db.Entry(other).State = EntityState.Unchanged;
         other.Name = "removed";
-        await db.SaveChangesAsync();
-        Assert.Equal(["removed"], app.Messages);
         // A removal that was part of the failed save may also have been given up.
-        Assert.Equal(removedBefore, app.Logged("Warning: Messages"));
+        await SaveOrRefuse(db, isRefused: removedBefore);
+        Assert.Equal(removedBefore ? [] : ["removed"], app.Messages);
     }
 
     [Theory, EveryCase]
-    public async Task A_failed_removal_that_becomes_an_update_gets_a_warning(bool byUpdate, bool ofChild)
+    public async Task A_failed_removal_that_becomes_an_update_is_refused(bool byUpdate, bool ofChild)
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = (app.Db(), new Order { Lines = { new() } });
@@ -127,13 +127,15 @@ public class EventStateTests
         foreach (var entry in db.ChangeTracker.Entries().Where(entry => entry.State == EntityState.Deleted).ToList())
             entry.State = byUpdate ? EntityState.Modified : EntityState.Unchanged;
         order.Name = "archived";
-        await db.SaveChangesAsync();
-        Assert.Equal(["archived"], app.Orders);
-        Assert.True(app.Logged(InDoubt));
+        // Nothing is left of a child's removal once that child is unchanged.
+        var isDropped = ofChild && !byUpdate;
+        await SaveOrRefuse(db, isRefused: !isDropped);
+        Assert.Equal([isDropped ? "archived" : ""], app.Orders);
+        Assert.Empty(app.Messages);
     }
 
     [Theory, EveryCase]
-    public async Task A_conflict_that_is_resolved_with_SetValues_warns_if_the_change_is_stored_already(
+    public async Task A_conflict_that_is_resolved_with_SetValues_stores_the_event_only_with_its_own_change(
         bool isSame,
         bool storeWins
     )
@@ -148,7 +150,8 @@ public class EventStateTests
         if (storeWins)
             db.Entry(order).CurrentValues.SetValues(stored);
         await db.SaveChangesAsync();
-        Assert.Equal(isSame || storeWins, app.Logged("Warning: Messages of type Approved"));
+        Assert.Equal(isSame || storeWins ? [] : ["approved"], app.Messages);
+        Assert.False(app.Logged("Warning"));
     }
 
     [Theory, EveryCase]
@@ -206,7 +209,7 @@ public class EventStateTests
             db.Entry(order).State = EntityState.Unchanged;
         await db.SaveChangesAsync();
         Assert.Empty(app.Messages);
-        Assert.True(app.Logged(Dropped));
+        Assert.False(app.Logged("Warning"));
     }
 
     [Fact]
@@ -255,7 +258,7 @@ public class EventStateTests
     }
 
     [Theory, EveryCase]
-    public async Task An_override_that_clears_events_is_reported_unless_it_enqueues_them(bool changesRow, bool enqueues)
+    public async Task An_override_that_clears_events_is_refused_unless_it_enqueues_them(bool changesRow, bool enqueues)
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
@@ -267,9 +270,10 @@ public class EventStateTests
             events.Clear();
         };
         order.Raise(new Approved(changesRow ? order.Name = "a" : "a"));
-        await db.SaveChangesAsync();
+        for (var save = 0; save < (enqueues ? 1 : 2); save++)
+            await (enqueues ? db.SaveChangesAsync() : db.SaveChangesAsync().IsRefused("Replace that dispatcher"));
         Assert.Equal(enqueues ? ["a"] : [], app.Messages);
-        Assert.Equal(!enqueues, app.Logged("Warning: Events of type Approved were cleared"));
+        Assert.Equal([enqueues && changesRow ? "a" : ""], app.Orders);
     }
 
     [Fact]
@@ -294,23 +298,32 @@ public class EventStateTests
     }
 
     [Theory, EveryCase]
-    public async Task A_change_that_the_application_stores_with_its_own_SQL_keeps_its_event(bool isSoftDelete)
+    public async Task A_change_that_the_application_stores_with_its_own_SQL_keeps_its_event(
+        Store store,
+        bool isSoftDelete,
+        bool async
+    )
     {
-        await using App app = new(Store.Sqlite);
+        await using App app = new(store);
         var (db, order) = await StoredOrder(app);
         Approve(order);
-        app.Database.Query("UPDATE orders SET name = 'approved'");
         if (isSoftDelete)
+        {
+            db.Orders.ExecuteUpdate(set => set.SetProperty(each => each.Name, "approved"));
             db.Remove(order).Reload();
+        }
         else
+        {
+            app.Database.Query("UPDATE orders SET name = 'approved'");
             db.Entry(order).State = EntityState.Unchanged;
-        await db.SaveChangesAsync();
+        }
+        await db.Save(async);
         app.AssertSaved("approved");
-        Assert.True(app.Logged(InDoubt));
+        Assert.False(app.Logged("Warning"));
     }
 
     [Theory, EveryCase]
-    public async Task Failed_work_that_is_stored_in_another_way_reports_its_event(Detour detour)
+    public async Task Failed_work_that_is_stored_in_another_way_does_not_lose_its_event(Detour detour)
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
@@ -325,9 +338,9 @@ public class EventStateTests
             db.Entry(order).State = EntityState.Detached;
             db.Orders.Single().Name = "approved";
         }
-        await db.SaveChangesAsync();
-        Assert.Empty(app.Messages);
-        Assert.True(app.Logged(Dropped));
+        await SaveOrRefuse(db, isRefused: detour == Detour.FreshCopy);
+        Assert.Equal(app.Orders.FindAll(name => name == "approved"), app.Messages);
+        Assert.Equal(detour == Detour.BulkUpdate, app.Orders.Contains("approved"));
     }
 
     [Theory, EveryCase]
@@ -352,7 +365,7 @@ public class EventStateTests
         await (inAnotherContext ? app.Db() : db).Update(order).Context.SaveChangesAsync();
         db.Dispose();
         app.AssertSaved("approved");
-        Assert.False(app.Logged("of type Approved are stored") || app.Logged(NotSaved));
+        Assert.False(app.Logged("Warning"));
     }
 
     [Fact]
@@ -402,7 +415,9 @@ public class EventStateTests
     }
 
     [Theory, EveryCase]
-    public async Task An_event_that_outlives_the_rollback_of_a_TransactionScope_gets_a_warning(bool completes)
+    public async Task An_event_that_outlives_the_rollback_of_a_TransactionScope_is_stored_with_its_change(
+        bool completes
+    )
     {
         await using App app = new(Store.Postgres);
         var (db, _) = await StoredOrder(app);
@@ -414,7 +429,7 @@ public class EventStateTests
         }
         await db.SaveChangesAsync();
         app.AssertSaved("approved");
-        Assert.Equal(!completes, app.Logged(InDoubt));
+        Assert.False(app.Logged("Warning"));
     }
 
     private static Action<TrilhaBuilder<PurchasingDb>> OnRead(Action<Order> notice)
@@ -427,6 +442,9 @@ public class EventStateTests
             return [];
         }
     }
+
+    internal static Task SaveOrRefuse(DbContext db, bool isRefused) =>
+        isRefused ? db.SaveChangesAsync().FailsWith(NotRepeatable) : db.SaveChangesAsync();
 
     internal static void Approve(Order order) => order.Raise(new Approved(order.Name = "approved"));
 

@@ -2,11 +2,14 @@ using static Trilha.Tests.EventStateTests;
 
 namespace Trilha.Tests;
 
-/// <summary>The warning for a change that is stored without its message after a failed save.</summary>
+/// <summary>A retry that leaves out its message is refused, or gets a warning if it writes in bulk.</summary>
 public class FailedWorkTests
 {
     [Theory, EveryCase]
-    public async Task A_change_that_is_repeated_after_Clear_reports_its_missing_message(bool isSame, bool enqueuesAgain)
+    public async Task A_change_that_is_repeated_after_Clear_is_refused_without_its_message(
+        bool isSame,
+        bool enqueuesAgain
+    )
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
@@ -17,12 +20,13 @@ public class FailedWorkTests
         order.Name = isSame ? "approved" : "failed";
         if (enqueuesAgain)
             db.Enqueue(new Approved(order.Name), order);
-        await db.SaveChangesAsync();
-        Assert.Equal(isSame && !enqueuesAgain, app.Logged(Dropped));
+        await SaveOrRefuse(db, isRefused: isSame && !enqueuesAgain);
+        Assert.Equal(enqueuesAgain ? [order.Name] : [], app.Messages);
+        Assert.False(app.Logged(Dropped));
     }
 
     [Theory, EveryCase]
-    public async Task A_retry_after_Clear_reports_what_was_enqueued_before_it(bool byKey, bool enqueuesAgain)
+    public async Task A_retry_after_Clear_is_refused_without_what_was_enqueued_before_it(bool byKey, bool enqueuesAgain)
     {
         await using App app = new(Store.Sqlite);
         var (db, stale) = await StoredOrder(app);
@@ -30,10 +34,11 @@ public class FailedWorkTests
         AddOrder(enqueues: true);
         await LoseConflict(app, db, stale);
         db.ChangeTracker.Clear();
+        db.Orders.Single().Name = "changed";
         AddOrder(enqueuesAgain);
-        await db.SaveChangesAsync();
+        await SaveOrRefuse(db, isRefused: !enqueuesAgain);
         Assert.Equal(enqueuesAgain ? ["new"] : [], app.Messages);
-        Assert.Equal(!enqueuesAgain, app.Logged(Dropped));
+        Assert.False(app.Logged(Dropped));
 
         void AddOrder(bool enqueues)
         {
@@ -71,7 +76,10 @@ public class FailedWorkTests
     }
 
     [Theory, EveryCase]
-    public async Task An_increment_after_Clear_reports_its_message_and_another_table_does_not(bool byKey, bool retries)
+    public async Task An_increment_after_Clear_is_refused_without_its_message_and_another_table_is_not(
+        bool byKey,
+        bool retries
+    )
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
@@ -84,8 +92,8 @@ public class FailedWorkTests
             order.Name += "+";
         else
             order.Lines.Add(new());
-        await db.SaveChangesAsync();
-        Assert.Equal(retries, app.Logged(Dropped));
+        await SaveOrRefuse(db, isRefused: retries);
+        Assert.False(app.Logged(Dropped));
     }
 
     [Theory, EveryCase]
@@ -102,7 +110,7 @@ public class FailedWorkTests
     }
 
     [Fact]
-    public async Task A_message_that_a_save_has_dropped_is_reported_by_a_later_retry()
+    public async Task A_message_that_a_save_has_dropped_is_missed_by_a_later_retry()
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
@@ -111,8 +119,7 @@ public class FailedWorkTests
         await db.SaveChangesAsync();
         Assert.False(app.Logged(Dropped));
         order.Name = "approved";
-        await db.SaveChangesAsync();
-        AssertLossReported(app);
+        await db.SaveChangesAsync().FailsWith(NotRepeatable);
     }
 
     [Theory, EveryCase]
@@ -183,7 +190,7 @@ public class FailedWorkTests
     }
 
     [Theory, EveryCase]
-    public async Task A_retry_after_a_rollback_and_Clear_warns_only_without_its_Enqueue(bool enqueuesAgain)
+    public async Task A_retry_after_a_rollback_and_Clear_is_refused_only_without_its_Enqueue(bool enqueuesAgain)
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
@@ -194,8 +201,8 @@ public class FailedWorkTests
         order.Name = "approved";
         if (enqueuesAgain)
             db.Enqueue(new Approved("approved"), order);
-        await db.SaveChangesAsync();
-        Assert.Equal(!enqueuesAgain, app.Logged("Warning"));
+        await SaveOrRefuse(db, isRefused: !enqueuesAgain);
+        Assert.False(app.Logged("Warning"));
     }
 
     [Fact]
@@ -226,9 +233,10 @@ public class FailedWorkTests
             RenameInBulk(db);
         else
             order.Name = "approved";
-        await db.SaveChangesAsync();
+        await SaveOrRefuse(db, isRefused: !inBulk);
         db.Dispose();
-        AssertLossReported(app);
+        if (inBulk)
+            AssertLossReported(app);
     }
 
     [Fact]

@@ -32,7 +32,7 @@ public class RawSavepointTests
         await db.SaveChangesAsync();
         await transaction.CommitAsync();
         Assert.Equal(undoes ? [] : ["approved"], app.Messages);
-        Assert.Equal(undoes, app.Logged(Dropped));
+        Assert.False(app.Logged("Warning"));
     }
 
     [Theory, EveryCase]
@@ -129,7 +129,7 @@ public class RawSavepointTests
             await db.Database.ExecuteSqlRawAsync("SAVEPOINT a; SELECT 1; ROLLBACK TO a; RELEASE a", token);
         });
         app.AssertSaved("approved");
-        Assert.False(app.Logged(InDoubt) || app.Logged(Dropped));
+        Assert.False(app.Logged("Warning"));
     }
 
     private sealed class CancelsAfterRunning : DbCommandInterceptor

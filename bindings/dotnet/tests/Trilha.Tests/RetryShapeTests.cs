@@ -11,26 +11,28 @@ public class RetryShapeTests
     {
         Update,
         UpdateInNewContext,
+        UpdateInRebuiltModel,
         RaiseAgain,
         AttachAndFail,
         UpdateAndFail,
     }
 
     [Theory, EveryCase]
-    public async Task An_object_that_returns_after_a_failure_warns_unless_its_change_is_saved_once(Return how)
+    public async Task An_object_that_returns_after_a_failure_stores_its_event_once_with_its_change(Return how)
     {
         await using App app = new(Store.Sqlite);
         var (db, order) = await StoredOrder(app);
         Approve(order);
         app.Database.Query("UPDATE orders SET version = 5");
         await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
-        if (how == Return.UpdateInNewContext)
+        if (how is Return.UpdateInNewContext or Return.UpdateInRebuiltModel)
         {
-            // Another test may make EF Core build the shared model again, and a change is compared only within one model.
             var model = db.Model;
-            app.Options = options => options.UseModel(model);
+            if (how == Return.UpdateInRebuiltModel)
+                app.Options = options => options.ReplaceService<IModelCustomizer, WithCustomer>();
             db.Dispose();
             db = app.Db();
+            Assert.True(how == Return.UpdateInNewContext || db.Model != model);
         }
         db.ChangeTracker.Clear();
         order.Version = 5;
@@ -42,11 +44,11 @@ public class RetryShapeTests
             db.Attach(order).Entity.Version++;
         else
             db.Update(order);
-        await db.SaveChangesAsync();
-        var isRight = how is Return.Update or Return.UpdateInNewContext;
-        Assert.Equal(!isRight, app.Logged(InDoubt));
-        if (isRight)
-            app.AssertSaved("approved");
+        await SaveOrRefuse(db, isRefused: how == Return.UpdateAndFail);
+        var isStored = how is not (Return.AttachAndFail or Return.UpdateAndFail);
+        Assert.Equal([isStored ? "approved" : ""], app.Orders);
+        Assert.Equal(isStored ? ["approved"] : [], app.Messages);
+        Assert.False(app.Logged("Warning: Messages"));
     }
 
     [Theory, EveryCase]
@@ -62,12 +64,12 @@ public class RetryShapeTests
         customer.Address.City = "Recife";
         if (repeats)
             customer.Stamp = "approved";
-        await db.SaveChangesAsync();
-        Assert.Equal(repeats, app.Logged(Dropped));
+        await SaveOrRefuse(db, isRefused: repeats);
+        Assert.False(app.Logged(Dropped));
     }
 
     [Theory, EveryCase]
-    public async Task A_retry_with_a_new_stamp_on_its_root_reports_its_missing_Enqueue(bool repeats)
+    public async Task A_retry_with_a_new_stamp_on_its_root_is_refused_without_its_Enqueue(bool repeats)
     {
         await using var app = AppWithCustomer();
         var db = app.Db();
@@ -75,8 +77,8 @@ public class RetryShapeTests
         await FailOnceAsync(app, db);
         db.ChangeTracker.Clear();
         Touch("second", moves: repeats);
-        await db.SaveChangesAsync();
-        Assert.Equal(repeats, app.Logged(Dropped));
+        await SaveOrRefuse(db, isRefused: repeats);
+        Assert.False(app.Logged(Dropped));
 
         Customer Touch(string stamp, bool moves)
         {
@@ -89,7 +91,7 @@ public class RetryShapeTests
     }
 
     [Fact]
-    public async Task A_conflict_on_a_status_token_warns_if_the_other_writer_stored_the_same()
+    public async Task A_conflict_on_a_status_token_drops_the_event_if_the_other_writer_stored_the_same()
     {
         await using var app = AppWithCustomer();
         var db = app.Db();
@@ -99,7 +101,7 @@ public class RetryShapeTests
         await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
         db.Entry(customer).OriginalValues.SetValues(db.Entry(customer).GetDatabaseValues()!);
         await db.SaveChangesAsync();
-        Assert.True(app.Logged(InDoubt));
+        Assert.Empty(app.Messages);
     }
 
     [Theory, EveryCase]

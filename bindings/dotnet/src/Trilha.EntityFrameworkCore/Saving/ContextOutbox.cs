@@ -71,16 +71,18 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     )
     {
         CheckWrite();
+        SaveBatch? batch = null;
         try
         {
-            var batch = Pending.Collect(entries);
+            await Pending.Undo.ReadResetRowsAsync(async, cancellationToken).ConfigureAwait(false);
+            batch = Pending.Collect(entries);
             Pending.Tracker.IsSaving = true;
             return await SaveBatchAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error)
         {
             Pending.Tracker.IsSaving = false;
-            Pending.Tracker.SaveFailed();
+            Pending.Tracker.SaveFailed(wasRefused: batch is null);
             if (SqliteLockAdvice.AddTo(error) is { } advised)
                 throw advised;
             throw;
@@ -426,7 +428,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         TransactionSpan span = new();
         ambient.TransactionCompleted += (_, ended) =>
         {
-            if (ended.Transaction!.TransactionInformation.Status == System.Transactions.TransactionStatus.Aborted)
+            if (ended.Transaction!.TransactionInformation.Status != System.Transactions.TransactionStatus.Committed)
                 span.Outcome = SpanOutcome.RolledBack;
         };
         return span;

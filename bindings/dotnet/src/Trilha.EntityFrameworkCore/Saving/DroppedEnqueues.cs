@@ -49,6 +49,27 @@ internal sealed class DroppedEnqueues(TrackedEntities entities)
         }
     }
 
+    /// <summary>Finds one whose change these rows store: the same rows get the same values again.</summary>
+    public PendingMessage? FindRepeatedIn(SavedRows rows)
+    {
+        if (dropped.Count == 0 || rows.All.Count == 0)
+            return null;
+        return dropped
+            .Select(each => each.Message)
+            .DistinctBy(message => message.Work?.Rows)
+            .FirstOrDefault(IsRepeated);
+
+        // A message that names no row may belong to any of its rows, and a retry may leave that one out.
+        bool IsRepeated(PendingMessage message) =>
+            message.Work is { } work
+            && work.Rows.FindAll(row => !row.Change.IsOnlyStamps) is { Count: > 0 } data
+            && (
+                work.Anchor is null
+                    ? data.TrueForAll(row => Repeats(rows, row))
+                    : data.Exists(row => Repeats(rows, row))
+            );
+    }
+
     /// <summary>Returns and forgets those whose change these rows or a bulk write may store.</summary>
     public List<PendingMessage> TakeMissingFrom(IList<IUpdateEntry> rows)
     {
@@ -69,6 +90,26 @@ internal sealed class DroppedEnqueues(TrackedEntities entities)
         ReplaceWith(batch.Actions.Keys.Where(batch.Stores));
     }
 
+    private static bool Repeats(SavedRows rows, WorkRow row)
+    {
+        if (rows.FindWritten(row) is { } copy)
+        {
+            var hasKeptValues =
+                TrackedEntities.IsSameEntity(copy, row.Entry) && !row.IsUndone && (row.WasReset || copy != row.Entry);
+            return row.Change.IsRepeatedIn(copy, hasKeptValues);
+        }
+        return row.Change.Kind == EntityState.Added && rows.All.Any(other => IsSameNewRow(other, row.Entry));
+    }
+
+    // A retry may give a new entity another key and other times.
+    private static bool IsSameNewRow(IUpdateEntry row, IUpdateEntry earlier) =>
+        row.EntityState == EntityState.Added
+        && row.EntityType == earlier.EntityType
+        && row.EntityType.GetFlattenedProperties()
+            .Where(property => !row.HasTemporaryValue(property) && !row.IsStoreGenerated(property))
+            .Select(property => new PropertyChange(property, null, earlier.GetCurrentValue(property)))
+            .All(each => each.IsHeldBy(row) || each.IsStamp || (each.After is Guid && each.Property.IsPrimaryKey()));
+
     private static AggregateKey? RowOf(PendingMessage message) =>
         message.Source is { } source ? EntityKeys.Of(source.Entry) : null;
 
@@ -82,7 +123,7 @@ internal sealed class DroppedEnqueues(TrackedEntities entities)
             // An owned entity in the same table has the same key.
             return byKey[each.Row!]
                 .Where(row => row.EntityType == each.Message.Source!.Entry.EntityType)
-                .Any(row => MayRepeat(row, each) && (!mayFollow || change!.ExtentIn(row) == ChangeExtent.Whole));
+                .Any(row => MayRepeat(row, each) && (!mayFollow || change!.IsRepeatedIn(row, isSameObject: false)));
         }
         if (mayFollow)
             return false;
@@ -98,9 +139,7 @@ internal sealed class DroppedEnqueues(TrackedEntities entities)
         each.Message.Change!.MayBeRepeatedIn(copy)
         || (
             each.Message.Change.IsTouchedIn(copy)
-            && entities
-                .ChangedDependentsOf(copy, onlyHeld: true)
-                .Exists(row => each.ChangedTypes.Contains(row.EntityType))
+            && entities.ChangedDependentsOf(copy).Exists(row => each.ChangedTypes.Contains(row.EntityType))
         );
 
     private bool MayBeWrittenInBulk(Dropped each) =>

@@ -1,28 +1,42 @@
 using System.Runtime.CompilerServices;
-using Microsoft.EntityFrameworkCore.Metadata;
-using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
-/// <summary>The failed work of an event that stays in its entity after Clear() or Dispose(), and returns if that object is tracked again.</summary>
-internal sealed class EarlierFailure(object entity, IEntityType type, EntityChange? change)
+/// <summary>The unsaved work of an event that stays in its entity after Clear() or Dispose(), and returns if that object is tracked again.</summary>
+/// <param name="Entity">The event's entity.</param>
+/// <param name="Change">That entity's own change, if it had one.</param>
+/// <param name="IsGivenUp">Whether the work had failed or was undone.</param>
+/// <param name="HasEnded">Whether a repetition had taken the event's place.</param>
+/// <param name="CountAfter">How many events of the same attempt follow it.</param>
+internal sealed record EarlierFailure(
+    object Entity,
+    EntityChange? Change,
+    bool IsGivenUp,
+    bool HasEnded,
+    int CountAfter
+)
 {
     // By event, because a retry may give its entity to a new context.
     private static readonly ConditionalWeakTable<object, EarlierFailure> ByEvent = [];
-
-    private object Entity => entity;
 
     public static void Remember(IEnumerable<MessageSource> sources)
     {
         foreach (var source in sources)
         {
-            foreach (var message in source.Events.Where(each => each.IsGivenUp || each.Earlier is not null))
+            foreach (var message in source.Events)
             {
-                var change = message.HasEnded ? null : message.Change;
-                ByEvent.AddOrUpdate(
-                    message.Value,
-                    message.Earlier ?? new(source.Entity, source.Entry.EntityType, change)
-                );
+                var change = message.Work is { } work ? work.Own?.Change : message.Change;
+                if (message.IsGivenUp || change is not null)
+                    ByEvent.AddOrUpdate(
+                        message.Value,
+                        new(
+                            source.Entity,
+                            change,
+                            message.IsGivenUp,
+                            message.HasEnded,
+                            source.Events.Count - message.Position - 1
+                        )
+                    );
             }
         }
     }
@@ -34,10 +48,4 @@ internal sealed class EarlierFailure(object entity, IEntityType type, EntityChan
         ByEvent.Remove(raised);
         return failure;
     }
-
-    /// <summary>The entity has lost its original values, so only a write of the whole row is known to store the change.</summary>
-    public bool IsRepeatedBy(IUpdateEntry entry) =>
-        entry.EntityType == type
-        && change?.ExtentIn(entry) is ChangeExtent.Whole or ChangeExtent.Unknown
-        && EntityChange.WritesWholeRow(entry);
 }

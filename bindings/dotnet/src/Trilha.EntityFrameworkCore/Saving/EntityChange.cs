@@ -11,8 +11,21 @@ internal enum ChangeExtent
     Part,
     Whole,
 
-    /// <summary>The row is written, but the change has no values to compare, as after Update().</summary>
-    Unknown,
+    /// <summary>The change has only stamps, and they are written with other values.</summary>
+    Restamped,
+}
+
+/// <summary>What it means that a changed property has a third value, neither its old one nor that of the change.</summary>
+internal enum Overwriting
+{
+    /// <summary>Nothing has failed, so the work went on.</summary>
+    Continues,
+
+    /// <summary>The change was given up, and the value belongs to later work.</summary>
+    Undoes,
+
+    /// <summary>The value may correct the change or take it back.</summary>
+    IsUnclear,
 }
 
 /// <summary>A copy of an entity's unsaved change, by which Trilha later tells whether that change still exists.</summary>
@@ -20,18 +33,27 @@ internal sealed class EntityChange
 {
     private readonly List<PropertyChange> changed = [];
     private readonly List<(IProperty Property, object? Value)> originalRow = [];
+    private readonly IEntityType type;
+    private bool writesCollection;
 
-    private EntityChange(EntityState kind) => Kind = kind;
+    private EntityChange(IEntityType type, EntityState kind) => (this.type, Kind) = (type, kind);
 
     /// <summary>Added, Modified or Deleted.</summary>
     public EntityState Kind { get; }
+
+    /// <summary>Whether its properties were only marked as modified, as by Update(), so that their old values are unknown.</summary>
+    public bool IsOnlyMarked { get; private set; }
+
+    /// <summary>Whether it only raises a version or notes a time, as a root does whose children hold the work.</summary>
+    public bool IsOnlyStamps =>
+        Kind == EntityState.Modified && !writesCollection && changed.TrueForAll(each => each.IsStamp);
 
     /// <summary>Returns null if there is no change. It also finds new values that EF Core has not detected yet.</summary>
     public static EntityChange? Of(IUpdateEntry entry)
     {
         if (!Exists(entry))
             return null;
-        EntityChange change = new(KindOf(entry));
+        EntityChange change = new(entry.EntityType, KindOf(entry));
         if (change.Kind == EntityState.Added)
             return change;
 
@@ -39,12 +61,33 @@ internal sealed class EntityChange
         {
             var original = entry.GetOriginalValue(property);
             change.originalRow.Add((property, original));
-            if (change.Kind == EntityState.Modified && !Holds(entry, property, original))
+            if (change.Kind == EntityState.Modified && !Holds(entry, property, original) && IsSetByCode(property))
                 change.changed.Add(new(property, original, Copy(entry, property)));
         }
-        // Every change raises the version, so the version does not identify this one.
-        if (change.changed.Exists(each => !each.Property.IsConcurrencyToken))
-            change.changed.RemoveAll(each => each.Property.IsConcurrencyToken);
+        if (change.Kind == EntityState.Deleted)
+            return change;
+        change.writesCollection = entry
+            .EntityType.GetFlattenedComplexProperties()
+            .Any(complex => complex.IsCollection && entry.IsModified(complex));
+        if (change.changed.TrueForAll(each => each.IsStamp))
+            change.AddMarked(entry);
+        // Every change has a new stamp, so a stamp does not identify this one.
+        if (change.changed.Exists(each => !each.IsStamp))
+            change.changed.RemoveAll(each => each.IsStamp);
+        return change;
+    }
+
+    /// <summary>Stands for an unknown change of an entity that has lost its original values.</summary>
+    public static EntityChange WholeRowOf(IUpdateEntry entry)
+    {
+        EntityChange change = new(entry.EntityType, EntityState.Modified) { IsOnlyMarked = true };
+        change.changed.AddRange(
+            entry
+                .EntityType.GetFlattenedProperties()
+                .Where(property => IsSetByCode(property) && !property.IsConcurrencyToken)
+                .Select(property => new PropertyChange(property, null, Copy(entry, property)))
+                .Where(each => !each.IsStamp)
+        );
         return change;
     }
 
@@ -71,55 +114,161 @@ internal sealed class EntityChange
     public static bool HasNewValues(IUpdateEntry entry) =>
         entry.EntityType.GetFlattenedProperties().Any(property => HasNewValue(entry, property));
 
-    /// <summary>Takes the present values of the same properties, which later steps of the same work may have set.</summary>
-    public EntityChange UpdatedFrom(IUpdateEntry entry)
+    public static bool HasNewValue(IUpdateEntry entry, IProperty property) =>
+        entry.CanHaveOriginalValue(property) && !Holds(entry, property, entry.GetOriginalValue(property));
+
+    public static bool Holds(IUpdateEntry entry, IProperty property, object? value) =>
+        property.GetValueComparer().Equals(entry.GetCurrentValue(property), value);
+
+    /// <summary>Returns this change in terms of that entity's model, which EF Core may have built again. Null if it does not fit.</summary>
+    public EntityChange? For(IUpdateEntry entry)
     {
-        if (KindOf(entry) != Kind)
-            return Of(entry) ?? this;
-        return Rewritten(each =>
+        if (entry.EntityType == type)
+            return this;
+        var properties = entry.EntityType.GetFlattenedProperties().ToDictionary(NameOf);
+        if (
+            entry.EntityType.Name != type.Name
+            || originalRow.Exists(each => Find(each.Property) is null)
+            || changed.Exists(each => Find(each.Property) is null)
+        )
+            return null;
+        EntityChange copy = new(entry.EntityType, Kind)
+        {
+            IsOnlyMarked = IsOnlyMarked,
+            writesCollection = writesCollection,
+        };
+        copy.originalRow.AddRange(originalRow.Select(each => (Find(each.Property)!, each.Value)));
+        copy.changed.AddRange(changed.Select(each => each with { Property = Find(each.Property)! }));
+        return copy;
+
+        IProperty? Find(IProperty property) =>
+            properties.GetValueOrDefault(NameOf(property)) is { } found && found.ClrType == property.ClrType
+                ? found
+                : null;
+
+        static (string, string) NameOf(IProperty property) => (property.DeclaringType.Name, property.Name);
+    }
+
+    /// <summary>Takes the present values of the same properties, which later steps of the same work may have set.</summary>
+    /// <param name="entry">The entity.</param>
+    /// <param name="isReset">Whether the entity is being reset, so that an old value means a lost change.</param>
+    public EntityChange? UpdatedFrom(IUpdateEntry entry, bool isReset)
+    {
+        if (isReset && !Exists(entry))
+            return this;
+        if (!Exists(entry) || KindOf(entry) != Kind || IsOnlyMarked || IsOnlyStamps)
+            return Of(entry);
+        var copy = Rewritten(each =>
             Holds(entry, each.Property, each.Before) ? each : each with { After = Copy(entry, each.Property) }
         );
+        if (!isReset)
+            copy.changed.RemoveAll(each => Holds(entry, each.Property, each.Before));
+        return copy.changed.Count > 0 ? copy : Of(entry);
+    }
+
+    /// <summary>Adds the properties that the entity has changed since, any of which may belong to a message that was enqueued first.</summary>
+    public EntityChange WithLaterProperties(IUpdateEntry entry)
+    {
+        if (Kind != EntityState.Modified || Of(entry) is not { IsOnlyMarked: false } present)
+            return this;
+        var copy = Rewritten(each => each);
+        copy.changed.AddRange(
+            present.changed.Where(each => !each.IsStamp && !changed.Exists(known => known.Property == each.Property))
+        );
+        return copy;
     }
 
     /// <summary>Starts from the reloaded row, so that a value that someone else stored does not count as this change.</summary>
     public EntityChange RebasedOn(IUpdateEntry entry) =>
-        Rewritten(each => each with { Before = Copy(entry, each.Property) });
+        Rewritten(each => each with { Base = Copy(entry, each.Property) });
 
-    public ChangeExtent ExtentIn(IUpdateEntry entry)
+    /// <param name="entry">The entity, or another object for the same row.</param>
+    /// <param name="overwriting">How to read a third value.</param>
+    /// <param name="wasReset">Whether its original values may come from the entity itself, as after Attach(), and so say nothing of the row.</param>
+    public ChangeExtent ExtentIn(IUpdateEntry entry, Overwriting overwriting, bool wasReset)
     {
         if (!IsWritten(entry))
             return ChangeExtent.Nothing;
-        if (Kind == EntityState.Deleted)
-            return entry.EntityState == Kind ? ChangeExtent.Whole : ChangeExtent.Nothing;
-        if (Kind == EntityState.Added && entry.EntityState == Kind)
-            return ChangeExtent.Whole;
+        // A soft delete turns a removal into an update, and an upsert an insert. After a failure, so does a catch block.
+        if (entry.EntityState != Kind && (Kind, entry.EntityState) != (EntityState.Modified, EntityState.Added))
+            return overwriting == Overwriting.Continues ? ChangeExtent.Whole : Extent(overwriting);
         if (changed.Count == 0)
-            return ChangeExtent.Unknown;
+            return ChangeExtent.Whole;
+        if (IsOnlyMarked)
+            return MarkedExtentIn(entry, overwriting, wasReset);
 
-        var kept = changed.Count(each =>
-            Holds(entry, each.Property, each.After) && !Holds(entry, each.Property, each.Before)
-        );
-        if (kept == 0)
-            return ChangeExtent.Nothing;
-        return kept == changed.Count ? ChangeExtent.Whole : ChangeExtent.Part;
+        ChangeExtent? extent = null;
+        foreach (var each in changed)
+        {
+            if (each.ExtentIn(entry, overwriting, wasReset) is { } next)
+                extent = Combine(extent ?? next, next);
+        }
+        return extent ?? ChangeExtent.Nothing;
+
+        static ChangeExtent Extent(Overwriting overwriting) =>
+            overwriting == Overwriting.Undoes ? ChangeExtent.Nothing : ChangeExtent.Part;
+
+        static ChangeExtent Combine(ChangeExtent first, ChangeExtent second) =>
+            first == second ? first
+            : first >= ChangeExtent.Whole && second >= ChangeExtent.Whole ? ChangeExtent.Restamped
+            : ChangeExtent.Part;
     }
 
-    /// <summary>Whether any of its properties has a new value, whichever that is.</summary>
-    public bool Overlaps(IUpdateEntry entry) => changed.Exists(each => !Holds(entry, each.Property, each.Before));
+    /// <summary>How much of it the row has in the database, where the application may have stored it with its own SQL.</summary>
+    /// <param name="stored">Reads the row, or is null if there is none.</param>
+    /// <param name="hasBulkWrite">Whether ExecuteUpdate has run, which may have computed another number.</param>
+    public ChangeExtent ExtentInRow(Func<IProperty, object?>? stored, bool hasBulkWrite)
+    {
+        if (stored is null)
+            return Kind == EntityState.Deleted ? ChangeExtent.Whole : ChangeExtent.Nothing;
+        if (Kind == EntityState.Deleted || changed.Count == 0)
+        {
+            return originalRow.TrueForAll(each => Has(each.Property, each.Value)) ? ChangeExtent.Nothing
+                : hasBulkWrite ? ChangeExtent.Whole
+                : ChangeExtent.Part;
+        }
+        if (changed.TrueForAll(IsStored))
+            return ChangeExtent.Whole;
+        return changed.TrueForAll(each => Has(each.Property, each.Before)) ? ChangeExtent.Nothing : ChangeExtent.Part;
 
-    /// <summary>Whether the entity still has this kind of change, with values that its row lacks.</summary>
-    public bool IsPendingIn(IUpdateEntry entry) =>
-        entry.EntityState == Kind
-        && changed.TrueForAll(each =>
-            HasNewValue(entry, each.Property) || each.Property.ValueGenerated.HasFlag(ValueGenerated.OnUpdate)
+        bool Has(IProperty property, object? value) => property.GetValueComparer().Equals(stored(property), value);
+
+        bool IsStored(PropertyChange each) =>
+            Has(each.Property, each.After)
+            || (hasBulkWrite && (each.IsNumber || each.IsStamp) && !Has(each.Property, each.Before));
+    }
+
+    /// <summary>Whether the row is written with the same values again, or with the same increments.</summary>
+    public bool IsRepeatedIn(IUpdateEntry copy, bool isSameObject) =>
+        copy.EntityState == Kind
+        && !IsOnlyStamps
+        && (
+            Kind != EntityState.Modified
+            || (
+                changed.TrueForAll(each => each.IsHeldBy(copy) || each.IsRecomputedIn(copy))
+                && changed.Exists(each =>
+                    isSameObject || IsOnlyMarked ? copy.IsModified(each.Property) : HasNewValue(copy, each.Property)
+                )
+            )
         );
 
-    /// <summary>Whether a fresh copy writes one of its values again, or recomputes one that someone else has changed, as an increment does.</summary>
+    /// <summary>Whether the same object writes any value that it still has from this change.</summary>
+    public bool IsLeftIn(IUpdateEntry entry) =>
+        Kind == EntityState.Deleted ? entry.EntityState == Kind
+        : entry.EntityState == EntityState.Deleted ? false
+        : IsOnlyStamps || changed.Count == 0 ? WritesWholeRow(entry)
+        : changed.Exists(each => each.IsHeldBy(entry) && each.IsWrittenBy(entry));
+
+    /// <summary>Whether the entity writes each of its properties, with whatever value.</summary>
+    public bool IsRewrittenBy(IUpdateEntry entry) =>
+        IsWritten(entry) && changed.TrueForAll(each => each.IsWrittenBy(entry));
+
+    /// <summary>Whether a fresh copy writes one of its values again, or recomputes one that someone else has changed.</summary>
     public bool MayBeRepeatedIn(IUpdateEntry copy) =>
-        changed.Count == 0
-            ? ExtentIn(copy) != ChangeExtent.Nothing
+        changed.Count == 0 || IsOnlyMarked
+            ? copy.EntityState == Kind
             : changed.Exists(each =>
-                Holds(copy, each.Property, each.After)
+                each.IsHeldBy(copy)
                     ? copy.IsModified(each.Property)
                     : HasNewValue(copy, each.Property)
                         && !each.Property.GetValueComparer().Equals(copy.GetOriginalValue(each.Property), each.Before)
@@ -128,37 +277,70 @@ internal sealed class EntityChange
     /// <summary>Whether a fresh copy gives one of its properties any new value.</summary>
     public bool IsTouchedIn(IUpdateEntry copy) => changed.Exists(each => HasNewValue(copy, each.Property));
 
-    /// <summary>Whether the row of an entity that is unchanged again proves that nobody has stored this change.</summary>
-    public bool IsRevertedIn(IUpdateEntry entry) =>
-        (Kind == EntityState.Deleted || changed.Count > 0)
-        && originalRow.TrueForAll(each => Holds(entry, each.Property, each.Value));
+    /// <summary>Whether the entity has any of its values.</summary>
+    public bool IsHeldBy(IUpdateEntry entry) => changed.Exists(each => each.IsHeldBy(entry));
+
+    /// <summary>Whether the entity takes one of its values for original, as after Attach().</summary>
+    public bool IsAcceptedBy(IUpdateEntry entry) =>
+        !IsOnlyMarked && changed.Exists(each => each.IsHeldBy(entry) && !HasNewValue(entry, each.Property));
+
+    /// <summary>Whether the entity has got other original values, as after a conflict, and changes no further property.</summary>
+    public bool IsRefreshedIn(IUpdateEntry entry) =>
+        originalRow.Exists(each =>
+            !each.Property.GetValueComparer().Equals(entry.GetOriginalValue(each.Property), each.Value)
+        )
+        && Of(entry)?.changed.Exists(each => !each.IsStamp && !changed.Exists(own => own.Property == each.Property))
+            != true;
 
     /// <summary>Whether the entity has this change and no other.</summary>
     public bool IsAllOf(IUpdateEntry entry) =>
         Of(entry) is { } present
         && present.Kind == Kind
         && present.changed.Count == changed.Count
-        && changed.TrueForAll(each => Holds(entry, each.Property, each.After));
+        && changed.TrueForAll(each => each.IsHeldBy(entry));
 
     private static EntityState KindOf(IUpdateEntry entry) =>
         IsWritten(entry) ? entry.EntityState : EntityState.Modified;
 
-    public static bool HasNewValue(IUpdateEntry entry, IProperty property) =>
-        entry.CanHaveOriginalValue(property) && !Holds(entry, property, entry.GetOriginalValue(property));
-
-    private static bool Holds(IUpdateEntry entry, IProperty property, object? value) =>
-        property.GetValueComparer().Equals(entry.GetCurrentValue(property), value);
+    private static bool IsSetByCode(IProperty property) => property.GetAfterSaveBehavior() == PropertySaveBehavior.Save;
 
     private static object? Copy(IUpdateEntry entry, IProperty property) =>
         property.GetValueComparer().Snapshot(entry.GetCurrentValue(property));
 
+    private void AddMarked(IUpdateEntry entry)
+    {
+        foreach (var (property, original) in originalRow)
+        {
+            if (property.IsConcurrencyToken || !entry.IsModified(property) || !IsSetByCode(property))
+                continue;
+            if (new PropertyChange(property, original, Copy(entry, property)) is { IsStamp: false } marked)
+            {
+                changed.Add(marked);
+                IsOnlyMarked = true;
+            }
+        }
+    }
+
+    // Any of the marked values may be the change, so it is whole only with all of them.
+    private ChangeExtent MarkedExtentIn(IUpdateEntry entry, Overwriting overwriting, bool wasReset)
+    {
+        if (
+            overwriting == Overwriting.Continues
+            || changed.TrueForAll(each => each.IsHeldBy(entry) && each.IsWrittenBy(entry))
+        )
+            return ChangeExtent.Whole;
+        var isUndone = overwriting == Overwriting.Undoes;
+        var mayRemain =
+            (wasReset && !isUndone)
+            || changed.Exists(each => HasNewValue(entry, each.Property) && (!isUndone || each.IsHeldBy(entry)));
+        return mayRemain ? ChangeExtent.Part : ChangeExtent.Nothing;
+    }
+
     private EntityChange Rewritten(Func<PropertyChange, PropertyChange> rewrite)
     {
-        EntityChange copy = new(Kind);
+        EntityChange copy = new(type, Kind) { IsOnlyMarked = IsOnlyMarked, writesCollection = writesCollection };
         copy.originalRow.AddRange(originalRow);
         copy.changed.AddRange(changed.Select(rewrite));
         return copy;
     }
-
-    private sealed record PropertyChange(IProperty Property, object? Before, object? After);
 }

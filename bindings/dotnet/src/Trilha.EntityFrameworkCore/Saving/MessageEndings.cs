@@ -17,7 +17,7 @@ internal sealed class MessageEndings(Producer producer)
                 messages,
                 messages.Key switch
                 {
-                    SaveAction.StoreAndWarn => Logger.MessagesInDoubt,
+                    SaveAction.ReportUnsaved => Logger.EventsNotSaved,
                     SaveAction.Drop => Logger.MessagesDiscarded,
                     SaveAction.DropAndWarn => Logger.MessagesDropped,
                     SaveAction.ReportCleared => Logger.EventsCleared,

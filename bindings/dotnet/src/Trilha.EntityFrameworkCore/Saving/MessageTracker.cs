@@ -12,7 +12,15 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
 {
     private readonly Dictionary<object, MessageSource> sources = new(ReferenceEqualityComparer.Instance);
     private readonly List<PendingMessage> messages = [];
+    private readonly Dictionary<IUpdateEntry, HashSet<WorkRow>> workRows = [];
+
+    // The changes that were reset while a message without a change of its own waited, each with the number of the next message then.
+    private readonly List<(WorkRow Row, List<IUpdateEntry> Holders, long Before)> resets = [];
     private TransactionRecord? transaction;
+    private bool hasUnlinked;
+
+    /// <summary>Raised at the first sight of an event.</summary>
+    public event Action<PendingMessage>? Noticed;
 
     /// <summary>The number that the next message gets.</summary>
     public long NextNumber { get; private set; }
@@ -29,13 +37,15 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
 
     public IEnumerable<MessageSource> Sources => sources.Values;
 
-    /// <summary>The changes that were unsaved when a save of the present messages failed.</summary>
-    public Dictionary<IUpdateEntry, EntityChange> FailedRows { get; } = [];
+    public IEnumerable<WorkRow> WorkRows => workRows.Values.SelectMany(rows => rows);
+
+    public IEnumerable<WorkRow> RowsOf(IUpdateEntry entry) => workRows.GetValueOrDefault(entry) ?? [];
 
     public void Add(PendingMessage message)
     {
         message.Number = NextNumber++;
         messages.Add(message);
+        hasUnlinked |= message is { Origin: not MessageOrigin.Collected, Change: null };
         if (message.Origin == MessageOrigin.Enqueued)
             message.Source?.Enqueued.Add(message);
     }
@@ -89,23 +99,111 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
         transaction = null;
     }
 
-    public void SaveFailed()
+    public void SetWork(PendingMessage message, MessageWork work)
     {
-        foreach (var message in Messages)
-        {
-            UpdateChange(message);
-            message.HasFailed = true;
-        }
-        foreach (var row in IsEmpty ? [] : entities.All.Where(EntityChange.IsWritten))
-            FailedRows.TryAdd(row, EntityChange.Of(row)!);
+        message.Work = work;
+        // Rows that many messages share are noted once.
+        if (work is { Anchor: null, Rows: [var first, .., var last] } && IsNoted(first) && IsNoted(last))
+            return;
+        foreach (var row in work.Rows)
+            Note(row);
+
+        bool IsNoted(WorkRow row) => RowsOf(row.Entry).Contains(row);
     }
+
+    public void AddReset(WorkRow row, List<IUpdateEntry> holders)
+    {
+        if (!hasUnlinked)
+            return;
+        resets.Add((row, holders, NextNumber));
+        Note(row);
+    }
+
+    /// <summary>Gives the changes that were reset to the messages without a change of their own. Any that was reset after such a message may be its change.</summary>
+    public void ApplyResets()
+    {
+        resets.RemoveAll(reset => reset.Row.IsTakenUp);
+        if (resets.Count == 0)
+            return;
+        WorkFinder finder = new(entities, NextNumber);
+        foreach (var message in Enqueued.Where(each => each.Work is null && each.Number < resets[^1].Before))
+        {
+            var later = resets.FindAll(reset => reset.Before > message.Number);
+            var anchor = finder.AnchorOf(message)
+                ?? later
+                    .Select(reset => reset.Row.Entry)
+                    .FirstOrDefault(entry => message.Key is { } key && WorkFinder.Names(key, entry));
+            var own = later.FindAll(reset => reset.Row.Entry == anchor || reset.Holders.Contains(anchor!));
+            var present = anchor is null ? null : finder.Of(anchor, EntityChange.Of(anchor));
+            if (own.Count > 0)
+            {
+                var rows = own.ConvertAll(reset => reset.Row);
+                rows.AddRange(present?.Rows.FindAll(row => !rows.Exists(reset => reset.Entry == row.Entry)) ?? []);
+                SetWork(message, new(rows, anchor, own[0].Before));
+            }
+            else if (present is null)
+            {
+                SetWork(message, new(later.ConvertAll(reset => reset.Row), null, later[0].Before));
+            }
+        }
+        resets.Clear();
+    }
+
+    /// <summary>Notes the work of these messages, unless an earlier failure or a reset has.</summary>
+    public void NoteWork(IEnumerable<PendingMessage> concerned)
+    {
+        List<PendingMessage> lacking = [.. concerned];
+        if (lacking.Count == 0)
+            return;
+        ApplyResets();
+        WorkFinder finder = new(entities, NextNumber);
+        foreach (var message in lacking.Where(LacksWork))
+        {
+            var anchor = finder.AnchorOf(message);
+            if (anchor is { EntityState: not EntityState.Detached })
+                message.Change = message.Source is null ? null : OwnChangeOf(message, anchor);
+            var work = anchor is null ? null : finder.Of(anchor, message.Change ?? EntityChange.Of(anchor));
+            SetWork(message, work ?? finder.Everything);
+        }
+
+        // After Attach() and Update(), or a soft delete, the work has gone on.
+        static bool LacksWork(PendingMessage message) =>
+            message.Work is not { } work
+            || (!message.HasFailedOrRolledBack && (work.Own?.IsTakenUp ?? work.Rows.TrueForAll(row => row.IsTakenUp)));
+    }
+
+    /// <param name="wasRefused">Whether Trilha refused the save. A message that had a setback must then get the same answer from the next.</param>
+    public void SaveFailed(bool wasRefused) =>
+        Fail([.. Messages.Where(message => !wasRefused || message.Work is null)], message => message.HasFailed = true);
 
     /// <summary>A handler or the work of ExecuteInTransactionAsync has failed.</summary>
     public void ManagedWorkFailed()
     {
         Observe();
-        SaveFailed();
         RollBack(message => message.Span?.Outcome == SpanOutcome.Intact ? MessageState.Abandoned : message.State);
+        Fail([.. Messages.Where(message => message.Span is null)], message => message.HasFailed = true);
+    }
+
+    /// <summary>A TransactionScope has rolled back at an unknown moment, so an event has only the change with which it was first seen.</summary>
+    public void ScopeRolledBack()
+    {
+        WorkFinder finder = new(entities, NextNumber);
+        foreach (var message in Messages.Where(each => each is { Origin: MessageOrigin.Collected, Work: null }))
+        {
+            if (message.Change is null)
+                continue;
+            var before = message.Source!.Events.Find(other =>
+                other.Number > message.Number && other.Change != message.Change
+            );
+            SetWork(
+                message,
+                finder.Of(message.Source.Entry, message.Change)! with
+                {
+                    Before = before?.Number ?? NextNumber,
+                }
+            );
+            message.HasFailed = true;
+        }
     }
 
     /// <summary>Moves on the messages whose span has rolled back. A TransactionScope may end on any thread, so a save calls this too.</summary>
@@ -126,19 +224,32 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
             throw new System.Diagnostics.UnreachableException($"{left.Value.GetType().Name} is still {left.State}.");
         messages.Clear();
         sources.Clear();
-        FailedRows.Clear();
+        workRows.Clear();
+        resets.Clear();
+        hasUnlinked = false;
     }
 
-    private static void UpdateChange(PendingMessage message)
+    private static EntityChange? OwnChangeOf(PendingMessage message, IUpdateEntry entry)
     {
-        if (
-            message
-            is not { State: MessageState.Waiting, Source.Entry: { EntityState: not EntityState.Detached } entry }
-        )
-            return;
-        if (!message.HasFailed)
-            message.Change = message.Change?.UpdatedFrom(entry);
-        message.Change ??= EntityChange.Of(entry);
+        var change = message.Change?.UpdatedFrom(entry, isReset: false);
+        if (change is not null && message.Origin == MessageOrigin.Enqueued)
+            return change.WithLaterProperties(entry);
+        return change ?? EntityChange.Of(entry);
+    }
+
+    private void Note(WorkRow row)
+    {
+        if (!workRows.TryGetValue(row.Entry, out var rows))
+            workRows[row.Entry] = rows = [];
+        rows.Add(row);
+    }
+
+    private void Fail(List<PendingMessage> failed, Action<PendingMessage> mark)
+    {
+        NoteWork(failed);
+        failed.ForEach(mark);
+        foreach (var row in failed.Select(message => message.Work!.Rows).Distinct().SelectMany(rows => rows))
+            row.HasFailed = true;
     }
 
     private void OnSpanEnding()
@@ -149,18 +260,33 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
 
     private void RollBack(Func<PendingMessage, MessageState> stateOf)
     {
-        List<IUpdateEntry>? changedRows = null;
-        foreach (var message in Messages)
+        if (!messages.Exists(IsConcerned))
+            return;
+        entities.TrackNewChildren();
+        var concerned = messages.FindAll(IsConcerned);
+        Fail(concerned, message => message.MoveTo(stateOf(message)));
+        // The application's own SQL has rolled back too.
+        foreach (var row in concerned.Select(message => message.Work!.Rows).Distinct().SelectMany(rows => rows))
+            row.Stored = null;
+
+        bool IsConcerned(PendingMessage message) => stateOf(message) > message.State;
+    }
+
+    // The entity has lost its original values, so the event's change is the one that it had before.
+    private void Resume(PendingMessage message, EarlierFailure earlier)
+    {
+        var entry = message.Source!.Entry;
+        if (earlier.HasEnded)
         {
-            var next = stateOf(message);
-            if (next <= message.State)
-                continue;
-            UpdateChange(message);
-            // Without a change of its own entity, it may describe any other.
-            if (message.Change is null)
-                message.LeftoverRows = changedRows ??= [.. entities.All.Where(EntityChange.Exists)];
-            message.MoveTo(next);
+            message.MoveTo(MessageState.Ended);
+            return;
         }
+        if (earlier is { IsGivenUp: false, Change.Kind: EntityState.Added })
+            return;
+        message.Change = earlier.Change?.For(entry) ?? EntityChange.WholeRowOf(entry);
+        message.HasFailed = earlier.IsGivenUp;
+        WorkRow row = new(entry, message.Change) { WasReset = true, HasFailed = earlier.IsGivenUp };
+        SetWork(message, new([row], entry, earlier.CountAfter + NextNumber));
     }
 
     private MessageSource AddSource(IUpdateEntry entry)
@@ -175,6 +301,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
         List<PendingMessage?> unmatched = [.. source.Events];
         IReadOnlyList<object>? readAgain = null;
         EntityChange? change = null;
+        List<PendingMessage>? noticed = null;
         source.Events = new(raised.Count);
         foreach (var (position, value) in raised.Index())
         {
@@ -186,14 +313,18 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
                     Source = source,
                     Span = transaction?.Span,
                     Change = change ??= EntityChange.Of(source.Entry),
-                    Earlier = EarlierFailure.Take(value, source.Entity),
                 };
                 Add(message);
+                if (EarlierFailure.Take(value, source.Entity) is { } earlier)
+                    Resume(message, earlier);
+                (noticed ??= []).Add(message);
             }
             message.Value = value;
             message.Position = position;
             source.Events.Add(message);
         }
+        if (Noticed is not null)
+            noticed?.ForEach(Noticed);
 
         PendingMessage? TakeKnown(int position, object value)
         {

@@ -62,7 +62,7 @@ internal sealed class OutboxChangeTracker(
         foreach (var entry in entries.ToList())
         {
             if (link.UsedPending?.Tracker is { IsSaving: false } tracker)
-                tracker.Observe(entry.GetInfrastructure());
+                tracker.Observe(entry.GetInfrastructure())?.Events.ForEach(message => message.WasListed = true);
             yield return entry;
         }
     }

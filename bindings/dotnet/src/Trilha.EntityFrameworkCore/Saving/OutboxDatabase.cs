@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Linq.Expressions;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
@@ -49,15 +50,17 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
         )
             compiled = WatchBulkWrite(compiled, write.Method.GetGenericArguments().FirstOrDefault(typeof(object)));
         var reload = ReloadQuery.Match(query);
+        var queried = RootOf(query);
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
-            if (Delivery.Current is not null)
-                running.Context.GetService<ContextLink>().NoteUse();
-            if (reload is not null && running.Context.GetService<ContextLink>().UsedPending is { } pending)
+            var own = running.Context.GetService<ContextLink>().NoteUse();
+            if (own.Module is { Tenant: not null } or { Company: not null })
+                own.Pending!.Querying(queried);
+            if (reload is not null && own.UsedPending is { } pending)
                 pending.Undo.ReadingDatabaseValues(pending.Entities.Find(reload.Key, [.. running.Parameters.Values]));
             if (ScopeWatcher.Current is { } scope)
-                running.Context.GetService<ContextLink>().Pending?.Undo.Scopes.Watch(scope);
+                own.Pending?.Undo.Scopes.Watch(scope);
             return compiled(running);
         };
     }
@@ -65,6 +68,11 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
     [Experimental("EF9100")]
     public Expression<Func<QueryContext, TResult>> CompileQueryExpression<TResult>(Expression query, bool async) =>
         inner.CompileQueryExpression<TResult>(query, async);
+
+    private static IEntityType? RootOf(Expression query) =>
+        query is MethodCallExpression { Arguments: [var source, ..] }
+            ? RootOf(source)
+            : (query as EntityQueryRootExpression)?.EntityType;
 
     private static Func<QueryContext, TResult> WatchBulkWrite<TResult>(Func<QueryContext, TResult> write, Type element)
     {

@@ -3,27 +3,18 @@ using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
-/// <summary>What has happened to the work that a message describes.</summary>
-/// <remarks>
-/// A message only moves down this list. <see cref="MessageTracker"/> and
-/// <see cref="UndoDetector"/> move it while it waits, and <see cref="SaveRules"/> says how a save ends it.
-/// </remarks>
+/// <summary>What has happened to a message's transaction.</summary>
+/// <remarks>A message only moves down this list. <see cref="MessageTracker"/> moves it while it waits, and <see cref="SaveRules"/> says how a save ends it.</remarks>
 internal enum MessageState
 {
-    /// <summary>Nothing has been undone since Trilha first saw it.</summary>
+    /// <summary>It has none, or that is intact.</summary>
     Waiting,
-
-    /// <summary>The application gave up a change that the message may describe.</summary>
-    Doubted,
 
     /// <summary>Its transaction or savepoint rolled back. The change is still in memory, and may be saved.</summary>
     RolledBack,
 
     /// <summary>Its managed transaction failed, or the transaction in which it was enqueued rolled back.</summary>
     Abandoned,
-
-    /// <summary>Its entity was reloaded or reset, and the change was never stored.</summary>
-    Undone,
 
     /// <summary>It was stored, or discarded.</summary>
     Ended,
@@ -72,16 +63,25 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     /// <summary>The unsaved change that its entity had when it was first seen, or else when its work failed.</summary>
     public EntityChange? Change { get; set; }
 
-    /// <summary>Other rows that may belong to its work, and were still changed when that work was undone.</summary>
-    public IReadOnlyList<IUpdateEntry> LeftoverRows { get; set; } = [];
+    /// <summary>Null until a failure, a rollback or a reset concerns it.</summary>
+    public MessageWork? Work { get; set; }
 
-    /// <summary>Whether the application got an exception from the save or transaction that should store it.</summary>
+    /// <summary>Whether the application got an exception from the save that should store it.</summary>
     public bool HasFailed { get; set; }
 
-    /// <summary>Set if it is an event of work that failed before its entity was tracked again.</summary>
-    public EarlierFailure? Earlier { get; init; }
+    /// <summary>Whether its event was first seen after the application's interceptors, which may raise it again in each save.</summary>
+    public bool IsFromInterceptor { get; set; }
 
-    public bool IsGivenUp => HasFailed || State > MessageState.Doubted;
+    /// <summary>Whether its entity came from ChangeTracker.Entries(), where a dispatcher finds it.</summary>
+    public bool WasListed { get; set; }
+
+    /// <summary>The options with which it was enqueued.</summary>
+    public EnqueueOptions? Options { get; init; }
+
+    public bool HasFailedOrRolledBack => HasFailed || State != MessageState.Waiting;
+
+    public bool IsGivenUp =>
+        HasFailedOrRolledBack || Work?.Own is { IsUndone: true, Stored: null or ChangeExtent.Nothing };
 
     /// <summary>Whether it is an event that has left its entity's list.</summary>
     public bool IsCleared => origin == MessageOrigin.Collected && Source!.Events.ElementAtOrDefault(Position) != this;
@@ -93,11 +93,13 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
         State = next;
     }
 
-    public void Doubt()
-    {
-        if (State == MessageState.Waiting)
-            MoveTo(MessageState.Doubted);
-    }
+    /// <summary>Whether it says the same as an earlier message of its subject.</summary>
+    public bool Repeats(PendingMessage earlier) =>
+        (
+            origin == MessageOrigin.Audit
+            || Value.Equals(earlier.Value)
+            || (IsFromInterceptor && earlier.IsFromInterceptor)
+        ) && (origin == MessageOrigin.Collected || Headers!.TenantId == earlier.Headers?.TenantId);
 }
 
 /// <summary>An entity that has pending messages.</summary>

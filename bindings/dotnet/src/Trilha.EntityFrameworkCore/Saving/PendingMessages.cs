@@ -1,5 +1,6 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.ChangeTracking;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
@@ -11,8 +12,12 @@ internal sealed class PendingMessages
     private readonly ClearedEventCheck cleared = new();
     private readonly StaleRows staleRows = new();
     private readonly MessageEndings endings;
-    private (SaveBatch Batch, TransactionRecord? Record)? lastSave;
-    private (SaveBatch Batch, TransactionRecord? Record)? unacceptedSave;
+    private readonly UnacceptedSaves unaccepted = new();
+    private readonly OwnerWatch? tenants;
+    private readonly OwnerWatch? companies;
+
+    // The number of the next message when the application's interceptors began, during a save that has some.
+    private long? interceptedFrom;
     private bool hasSaved;
 
     public PendingMessages(DbContext context, Producer producer)
@@ -25,6 +30,22 @@ internal sealed class PendingMessages
         Events = new(producer.Module.Collectors);
         Tracker = new(Entities, Events);
         Undo = new(context, Entities, Tracker);
+        Undo.Reloaded += entry =>
+        {
+            RolledBackMessages.Restored(TrackedEntities.EntityOf(entry));
+            staleRows.Reloaded(entry);
+        };
+        if (Module.Tenant is not null)
+            tenants = Watch(OwnerWatch.Tenant, () => MessageHeaders.FindTenant(Module, context));
+        if (Module.Company is { } company)
+            companies = Watch(OwnerWatch.Company, () => company(context));
+
+        OwnerWatch Watch(string word, Func<string?> read)
+        {
+            OwnerWatch watch = new(word, read, Entities, Events);
+            Tracker.Noticed += watch.Noticed;
+            return watch;
+        }
     }
 
     public Producer Producer { get; }
@@ -41,6 +62,25 @@ internal sealed class PendingMessages
 
     /// <summary>Lists the tracked entities without detecting changes again.</summary>
     public List<EntityEntry> Entries() => [.. Entities.All.Select(entry => entry.ToEntityEntry())];
+
+    public void Querying(IEntityType? type)
+    {
+        if (!Events.HasCollectors)
+            return;
+        tenants?.Querying(type);
+        companies?.Querying(type);
+    }
+
+    /// <summary>The state of an entity has changed, other than by a query.</summary>
+    public void StateChanged(IUpdateEntry entry, EntityState oldState)
+    {
+        if (oldState == EntityState.Detached && Events.HasCollectors)
+        {
+            tenants?.Tracking(entry);
+            companies?.Tracking(entry);
+        }
+        Undo.StateChanged(entry);
+    }
 
     public PendingMessage Describe(object message, object aggregate, EnqueueOptions? options)
     {
@@ -63,6 +103,7 @@ internal sealed class PendingMessages
         {
             Source = source,
             Headers = headers,
+            Options = options,
             Position = source.Events.Count,
             Change = EntityChange.Of(source.Entry),
         };
@@ -102,7 +143,7 @@ internal sealed class PendingMessages
     public bool HasWork() =>
         Tracker.Enqueued.Any()
         || cleared.ExpectsAny
-        || Repeated() is not null
+        || unaccepted.HasAnyToRepeat
         || Tracker.Observe().Count > 0
         || Events.HasLostEvents;
 
@@ -129,12 +170,14 @@ internal sealed class PendingMessages
         if (Tracker.IsEmpty && !Array.Exists(Entities.All.ToArray(), MayLeadToEvents))
         {
             cleared.Expect([]);
+            interceptedFrom = Tracker.NextNumber;
             return;
         }
         if (context.ChangeTracker.AutoDetectChangesEnabled)
             context.ChangeTracker.DetectChanges();
         var events = Tracker.Observe().SelectMany(source => source.Events);
         cleared.Expect(events.Where(message => Module.IsDurable(message.Value)));
+        interceptedFrom = Tracker.NextNumber;
     }
 
     /// <summary>Gathers the next save's work, which stays pending until that save succeeds.</summary>
@@ -144,24 +187,21 @@ internal sealed class PendingMessages
         Undo.Scopes.Watch(ScopeWatcher.Current);
         Events.RequireRepeatableReads();
         cleared.Require(batch.Sources.SelectMany(source => source.Events).Concat(Tracker.Enqueued));
-        AddRepeated(batch);
+        SavedRows saved = new(rows);
         if (!Tracker.IsEmpty)
         {
-            Decide(batch);
+            Decide(batch, saved);
             AddPending(batch);
         }
+        if (unaccepted.AddTo(batch) is var (unclear, action))
+            throw SaveRefusals.For(unclear, action);
 
         Dropped.ReplaceWith(batch.Actions.Keys.Where(batch.Stores));
+        if (Dropped.FindRepeatedIn(saved) is { } left)
+            throw SaveRefusals.RetryWithout(left);
+        if (RolledBackMessages.FindMissingFrom(batch, Entities) is var (row, missing))
+            throw SaveRefusals.SavedAgainWithout(row, missing);
         endings.Log(Dropped.TakeMissingFrom(rows), Producer.Host.Logger.MessagesDropped);
-        foreach (var (row, message, outcome) in RolledBackMessages.MissingFrom(batch))
-        {
-            var entity = row.EntityType.ClrType.Name;
-            if (outcome == SpanOutcome.RolledBack)
-                throw Refusal(
-                    $"This {entity} is saved again without its {message.Name}, which rolled back with an earlier save."
-                );
-            Producer.Host.Logger.SavedWithoutMessage(entity, message.Name);
-        }
         return batch;
     }
 
@@ -170,23 +210,30 @@ internal sealed class PendingMessages
         hasSaved = true;
         endings.Saved(batch);
         Dropped.Saved(batch);
+        foreach (var (message, action) in batch.Actions)
+        {
+            if (action == SaveAction.Drop && Module.IsDurable(message.Value))
+                RolledBackMessages.Dropped(message);
+        }
         // Only a mapper or a command's interceptor can have added these, too late for this save.
         endings.Unsaved(Tracker.Messages, isExpected: _ => false);
         Reset();
+        tenants?.Saved(batch);
+        companies?.Saved(batch);
         foreach (var source in batch.Sources)
             Events.Clear(source.Entity);
+        unaccepted.Saved(batch, record, span);
         if (batch.IsEmpty)
             return;
-        RolledBackMessages.Saved(batch, span);
+        RolledBackMessages.Saved(batch, span, Entities);
         staleRows.Saved(batch, record, span);
-        lastSave = (batch, record);
-        context.SavedChanges -= KeepUnlessAccepted;
-        context.SavedChanges += KeepUnlessAccepted;
+        context.SavedChanges -= unaccepted.Ended;
+        context.SavedChanges += unaccepted.Ended;
     }
 
     public void Accept()
     {
-        lastSave = unacceptedSave = null;
+        unaccepted.Accept();
         AwaitsAcceptance = false;
     }
 
@@ -195,6 +242,7 @@ internal sealed class PendingMessages
     {
         Tracker.Observe();
         Tracker.ApplyRollbacks();
+        Tracker.NoteWork(Tracker.Enqueued);
         Dropped.Remember(Tracker.Messages);
         EarlierFailure.Remember(Tracker.Sources);
         var isRoutine = MayEndRoutinely();
@@ -249,21 +297,18 @@ internal sealed class PendingMessages
         endings.Unsaved(Tracker.Messages, isExpected);
         staleRows.Reset();
         Undo.Scopes.Unwatch();
+        tenants?.Reset(isCleared: true);
+        companies?.Reset(isCleared: true);
         Reset();
+        Accept();
 
         static bool IsVoid(PendingMessage message) =>
             message.HasEnded
             || (
-                message is { State: MessageState.Undone, LeftoverRows: [] }
+                message.Work?.Rows is [{ IsUndone: true, Stored: null or ChangeExtent.Nothing }]
                 && !EntityChange.Exists(message.Source!.Entry)
             );
     }
-
-    private static TrilhaException Refusal(string cause) =>
-        new(
-            "TRANSACTION_NOT_REPEATABLE",
-            $"{cause} Call ChangeTracker.Clear() before you go on, and load or create the entities again in each attempt."
-        );
 
     private bool MayLeadToEvents(IUpdateEntry entry) =>
         Events.Read(TrackedEntities.EntityOf(entry)).Count > 0
@@ -280,30 +325,35 @@ internal sealed class PendingMessages
         Tracker.Reset();
         Undo.Reset();
         cleared.Reset();
-        Accept();
+        interceptedFrom = null;
+        AwaitsAcceptance = false;
     }
 
-    private void Decide(SaveBatch batch)
+    private void Decide(SaveBatch batch, SavedRows rows)
     {
         Tracker.ApplyRollbacks();
-        Undo.BeforeSave();
+        Tracker.ApplyResets();
+        if (Undo.Scopes.HasRolledBack)
+            Tracker.ScopeRolledBack();
+        Undo.Scopes.Reset();
         List<PendingMessage> messages = [.. Tracker.Messages];
-        SaveRules rules = new(messages, Tracker.FailedRows, Entities, staleRows, batch.Rows, Undo.HasBulkWrite);
+        foreach (var message in messages)
+            message.IsFromInterceptor |= message.Number >= interceptedFrom && message.Origin == MessageOrigin.Collected;
+        SaveRules rules = new(messages, Entities, staleRows, rows);
         foreach (var message in messages)
         {
             var action = rules.ActionFor(message);
-            if (
-                action == SaveAction.Refuse
-                && (message.Origin == MessageOrigin.Audit || Module.IsDurable(message.Value))
-            )
+            if (action >= SaveAction.RefusePart)
             {
-                throw Refusal(
-                    $"{message.Value.GetType().Name} belongs to work that was rolled back, reloaded or detached, and this save may hold a part of that work."
-                );
+                if (message.Origin == MessageOrigin.Audit || Module.IsDurable(message.Value))
+                    throw SaveRefusals.For(message, action);
+                // An event for AfterCommit may be lost anyway, so it stops no save.
+                action = action == SaveAction.RefuseCleared ? SaveAction.ReportCleared : SaveAction.DropAndWarn;
             }
-            // An event for AfterCommit may be lost anyway, so it stops no save.
-            batch.Actions[message] = action == SaveAction.Refuse ? SaveAction.DropAndWarn : action;
+            batch.Actions[message] = action;
         }
+        if (tenants is not null || companies is not null)
+            RequireOneOwner(messages.FindAll(message => batch.Stores(message) && message.Source is not null));
         // These end even if the save fails, because their successors then wait in their place.
         foreach (var message in messages.Where(message => batch.Actions[message] == SaveAction.Replace))
             message.MoveTo(MessageState.Ended);
@@ -331,28 +381,20 @@ internal sealed class PendingMessages
         batch.AddInRaisedOrder(Tracker.Enqueued.Where(batch.Stores), durable);
     }
 
-    private void AddRepeated(SaveBatch batch)
+    private void RequireOneOwner(List<PendingMessage> stored)
     {
-        if (Repeated() is not { } earlier)
-            return;
-        batch.Durable.AddRange(earlier.Durable);
-        batch.Events.AddRange(earlier.Events);
-        var isStillStored = unacceptedSave?.Record?.IsActive == true;
-        endings.Log(
-            earlier.Durable.Where(message =>
-                isStillStored || (message.Change is not null && !EntityChange.IsWritten(message.Source!.Entry))
+        var raised = stored.FindAll(each => each.Origin == MessageOrigin.Collected);
+        var enqueued = stored.Where(each => each.Origin == MessageOrigin.Enqueued && each.Options?.TenantId is null);
+        tenants?.Require(
+            raised.FindAll(each =>
+                Module.IsDurable(each.Value)
+                || Module.Listeners.Exists(other => other.Event.IsInstanceOfType(each.Value))
             ),
-            Producer.Host.Logger.MessagesInDoubt
+            enqueued.Select(each => (each, (string?)each.Headers!.TenantId))
         );
-    }
-
-    // SaveChanges(acceptAllChangesOnSuccess: false) writes its rows again in a retry, so their messages must come again too.
-    private SaveBatch? Repeated() =>
-        unacceptedSave is { } save && save.Record?.Status != TransactionStatus.Committed ? save.Batch : null;
-
-    private void KeepUnlessAccepted(object? sender, SavedChangesEventArgs save)
-    {
-        unacceptedSave = save.AcceptAllChangesOnSuccess ? null : lastSave;
-        lastSave = null;
+        companies?.Require(
+            raised.FindAll(each => Module.IsDurable(each.Value)),
+            enqueued.Where(each => each.Options?.CompanyId is null).Select(each => (each, each.Headers!.CompanyId))
+        );
     }
 }

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
@@ -6,17 +7,45 @@ namespace Trilha;
 /// <summary>Remembers the messages that were stored in a transaction. If that rolls back, their entities keep the change and have lost the events.</summary>
 internal static class RolledBackMessages
 {
+    private static readonly TransactionSpan NeverStored = new() { Outcome = SpanOutcome.RolledBack };
+
     // By entity, because a retry may give it to a new context.
-    private static readonly ConditionalWeakTable<object, Dictionary<Type, TransactionSpan>> Stored = [];
+    private static readonly ConditionalWeakTable<
+        object,
+        Dictionary<Type, (TransactionSpan Span, EntityChange? Change)>
+    > Stored = [];
 
     /// <summary>Notes the messages that a save has taken. A save that committed by itself has no span.</summary>
-    public static void Saved(SaveBatch batch, TransactionSpan? span)
+    public static void Saved(SaveBatch batch, TransactionSpan? span, TrackedEntities entities)
     {
-        foreach (var (entity, message) in TakenBy(batch))
+        if (span is null && !batch.Rows.Any(row => Stored.TryGetValue(TrackedEntities.EntityOf(row), out _)))
+            return;
+        foreach (var (row, message, change) in TakenBy(batch, entities))
         {
-            Restored(entity);
+            var entity = TrackedEntities.EntityOf(row);
             if (span is not null)
-                Stored.GetOrCreateValue(entity)[message] = span;
+                Stored.GetOrCreateValue(entity)[message] = (span, change ?? EntityChange.Of(row));
+            else if (Stored.TryGetValue(entity, out var earlier))
+                earlier.Remove(message);
+        }
+    }
+
+    /// <summary>Notes a dropped message whose entity still has the values, as after Attach(), so that a later Update() would store them.</summary>
+    public static void Dropped(PendingMessage message)
+    {
+        foreach (var row in message.Work?.Rows ?? [])
+        {
+            if (
+                row is { WasReset: true, IsUndone: false, Change.IsOnlyStamps: false }
+                && row.Change.IsHeldBy(row.Entry)
+            )
+            {
+                if (row.Entry.EntityState != EntityState.Detached)
+                    Stored.GetOrCreateValue(TrackedEntities.EntityOf(row.Entry))[message.Value.GetType()] = (
+                        NeverStored,
+                        row.Change
+                    );
+            }
         }
     }
 
@@ -25,47 +54,57 @@ internal static class RolledBackMessages
     {
         if (!Stored.TryGetValue(entity, out var earlier))
             return;
-        foreach (var (message, span) in earlier)
+        foreach (var (message, (span, _)) in earlier)
         {
             if (span.Outcome != SpanOutcome.Intact)
                 earlier.Remove(message);
         }
     }
 
-    /// <summary>Finds the messages that rolled back with an entity that this save writes again as a whole.</summary>
-    public static IEnumerable<(IUpdateEntry Row, Type Message, SpanOutcome Outcome)> MissingFrom(SaveBatch batch)
+    /// <summary>Finds a message that rolled back with a change that this save writes again.</summary>
+    public static (IUpdateEntry Row, Type Message)? FindMissingFrom(SaveBatch batch, TrackedEntities entities)
     {
-        ILookup<object, Type>? taken = null;
+        HashSet<(IUpdateEntry, Type)>? taken = null;
         foreach (var row in batch.Rows)
         {
-            var entity = TrackedEntities.EntityOf(row);
-            if (!Stored.TryGetValue(entity, out var earlier) || !EntityChange.WritesWholeRow(row))
+            if (!Stored.TryGetValue(TrackedEntities.EntityOf(row), out var earlier))
                 continue;
-            taken ??= TakenBy(batch)
-                .ToLookup(
-                    each => each.Entity,
-                    each => each.Message,
-                    (IEqualityComparer<object>)ReferenceEqualityComparer.Instance
-                );
-            foreach (var (message, span) in earlier)
+            foreach (var (message, (span, change)) in earlier)
             {
-                if (span.Outcome != SpanOutcome.Intact && !taken[entity].Contains(message))
-                    yield return (row, message, span.Outcome);
+                if (span.Outcome == SpanOutcome.Intact)
+                    continue;
+                taken ??= [.. TakenBy(batch, entities).Select(each => (each.Row, each.Message))];
+                if (
+                    !taken.Contains((row, message))
+                    && (change?.For(row)?.IsLeftIn(row) ?? EntityChange.WritesWholeRow(row))
+                )
+                    return (row, message);
             }
         }
+        return null;
     }
 
-    private static IEnumerable<(object Entity, Type Message)> TakenBy(SaveBatch batch)
+    private static IEnumerable<(IUpdateEntry Row, Type Message, EntityChange? Change)> TakenBy(
+        SaveBatch batch,
+        TrackedEntities entities
+    )
     {
+        HashSet<(IUpdateEntry?, Type)> seen = [];
         foreach (var message in batch.Durable)
         {
-            if (message.Source is { } source)
-                yield return (source.Entity, message.Value.GetType());
+            var (own, type) = (message.Source?.Entry, message.Value.GetType());
+            if (!seen.Add((own, type)))
+                continue;
+            if (own is not null)
+                yield return (own, type, message.Change?.UpdatedFrom(own, isReset: false));
+            if (own is not null && batch.Rows.Count == 1 && batch.Rows[0] == own)
+                continue;
+            // An audit entry or a plain key names its entity only by text, so it counts for every row.
+            foreach (var row in own is null ? batch.Rows : entities.DependentsOf(own))
+            {
+                if (EntityChange.IsWritten(row))
+                    yield return (row, type, null);
+            }
         }
-        // An audit entry names its entity only by text, so it counts for every row.
-        if (!batch.Durable.Exists(message => message.Origin == MessageOrigin.Audit))
-            yield break;
-        foreach (var row in batch.Rows)
-            yield return (TrackedEntities.EntityOf(row), typeof(AuditEntry));
     }
 }

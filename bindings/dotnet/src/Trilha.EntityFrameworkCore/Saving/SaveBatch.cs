@@ -22,7 +22,7 @@ internal sealed class SaveBatch
     public bool IsEmpty => Durable.Count + Events.Count == 0;
 
     public bool Stores(PendingMessage message) =>
-        Actions.TryGetValue(message, out var action) && action is SaveAction.Store or SaveAction.StoreAndWarn;
+        Actions.TryGetValue(message, out var action) && action == SaveAction.Store;
 
     /// <summary>Enqueued messages keep their order, and each follows the events that its entity had raised by then.</summary>
     public void AddInRaisedOrder(IEnumerable<PendingMessage> enqueued, List<PendingMessage> collected)

@@ -1,6 +1,4 @@
-using System.Diagnostics;
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
@@ -8,79 +6,213 @@ namespace Trilha;
 internal enum SaveAction
 {
     Store,
-    StoreAndWarn,
 
     /// <summary>The same message was raised again, and takes its place.</summary>
     Replace,
+
+    /// <summary>Nothing is left of its change.</summary>
     Drop,
+
+    /// <summary>It is an event for AfterCommit that a save would refuse. Such an event may be lost anyway.</summary>
     DropAndWarn,
+
+    /// <summary>It is an event without a change, and its entity has left the context.</summary>
+    ReportUnsaved,
 
     /// <summary>The application removed the event from its entity, and kept the change.</summary>
     ReportCleared,
 
-    /// <summary>The save may hold a part of failed work, so both storing and dropping could be wrong.</summary>
-    Refuse,
+    /// <summary>The save may hold a part of its change, so both storing and dropping could be wrong.</summary>
+    RefusePart,
+
+    /// <summary>Another message of its class was raised since, which may repeat it or describe other work.</summary>
+    RefuseRepeated,
+
+    /// <summary>Its change was saved and rolled back, and the context has nothing to write for it.</summary>
+    RefuseStale,
+
+    /// <summary>A dispatcher has taken the event, and the change would be stored without it.</summary>
+    RefuseCleared,
 }
 
-/// <summary>Chooses each message's action from its state and from the rows of one save. It changes nothing.</summary>
+/// <summary>Chooses each message's action from its work and from the rows of one save. Ask in the order of the messages.</summary>
 /// <remarks>
-/// An event does not name its change, so no rule is always right. The tracking promises this much, and no more:
-/// <list type="number">
-/// <item>Code that calls Clear() after a failed save, and raises or enqueues again in its retry, gets the right messages and no warning.</item>
-/// <item>A retry that stores its change without its dropped Enqueue gets a warning (<see cref="DroppedEnqueues"/>).</item>
-/// <item>Code that goes on with the same objects gets the right messages, a warning or a refusal (this class).</item>
-/// <item>Messages that end together with their unsaved rows warn at most once for each class (<see cref="PendingMessages"/>).</item>
-/// </list>
-/// SQL that bypasses the context is not seen. Where two programs make the same calls, warn, and add no case for either.
+/// After a failure, a rollback or a reset, a message is stored only with the whole of its change, and dropped only with all
+/// of it. Anything else is refused. Where a right and a wrong program make the same calls, refuse both.
 /// </remarks>
 internal sealed class SaveRules(
     List<PendingMessage> messages,
-    Dictionary<IUpdateEntry, EntityChange> failedRows,
     TrackedEntities entities,
     StaleRows staleRows,
-    IList<IUpdateEntry> rows,
-    bool hasBulkWrite
+    SavedRows rows
 )
 {
-    private ILookup<object, PendingMessage> BySubject => field ??= messages.ToLookup(message => message.Subject);
+    // Each successor stands for one earlier message.
+    private readonly HashSet<PendingMessage> successors = [];
+    private readonly Dictionary<(List<WorkRow>, Overwriting, bool), ChangeExtent?> extents = [];
 
-    private HashSet<Type> TypesSinceFailure =>
-        field ??= [.. messages.Where(message => !message.HasFailed).Select(message => message.Value.GetType())];
-
-    private List<IUpdateEntry> RowsWithoutMessage =>
-        field ??= [.. rows.Except(messages.Select(message => message.Source?.Entry).OfType<IUpdateEntry>())];
-
-    // The rows of a failed save that this one does not repeat, and the entities that hold them.
-    private HashSet<IUpdateEntry> AlteredRows =>
-        field ??= [
-            .. failedRows
-                .Where(row => !row.Value.IsPendingIn(row.Key))
-                .SelectMany(row => entities.HoldersOf(row.Key).Append(row.Key)),
-        ];
+    private ILookup<object, PendingMessage> BySubject =>
+        field ??= messages.Where(message => !message.IsCleared).ToLookup(SubjectOf);
 
     public SaveAction ActionFor(PendingMessage message)
     {
-        var isCollected = message.Origin == MessageOrigin.Collected;
-        if (message.Source?.Entry.EntityState == EntityState.Detached && (isCollected || message.Change is not null))
-            return message.HasFailed ? DropFailed(message) : SaveAction.DropAndWarn;
         if (message.IsCleared)
             return ForCleared(message);
+        var isLeft = message is { Origin: MessageOrigin.Collected, Source.Entry.EntityState: EntityState.Detached };
+        var action =
+            message.Work is { } work ? ForSetback(message, work)
+            : isLeft ? SaveAction.ReportUnsaved
+            : SaveAction.Store;
+        if (action != SaveAction.Store)
+            return action;
+        // Only a tracked entity's events can be stored, and something else has this one's change.
+        if (isLeft)
+            return SaveAction.RefusePart;
+        return staleRows.HidesChangeOf(message, entities, rows) ? SaveAction.RefuseStale : SaveAction.Store;
+    }
 
-        return message.State switch
+    // By key, so that the message of a fresh copy repeats that of the detached entity.
+    private static object SubjectOf(PendingMessage message) =>
+        message.Origin == MessageOrigin.Audit
+            ? (message.Subject, message.Headers!.TenantId)
+            : (message.Value.GetType(), message.Source is { } source ? EntityKeys.Of(source.Entry) : message.Key);
+
+    private SaveAction ForSetback(PendingMessage message, MessageWork work)
+    {
+        var extent = ExtentOf(message, work);
+        var isUndone = work.Rows.Exists(IsUndone);
+        if (!message.HasFailedOrRolledBack && !isUndone && extent == ChangeExtent.Whole)
+            return SaveAction.Store;
+
+        List<PendingMessage> later =
+        [
+            .. messages[^1].Number < work.Before
+                ? []
+                : BySubject[SubjectOf(message)].Where(other => other.Number >= work.Before),
+        ];
+        if (later.Count > 0 && ForRepeated(message, work, extent, later) is { } action)
+            return action;
+        if (work.Anchor is not null)
         {
-            MessageState.Waiting => ForWaiting(message),
-            MessageState.Doubted when message is { Origin: MessageOrigin.Audit, HasFailed: true } => ForAudit(message),
-            MessageState.Doubted => SaveAction.StoreAndWarn,
-            MessageState.Abandoned when !isCollected => ForAbandonedEnqueue(message),
-            MessageState.RolledBack or MessageState.Abandoned => ForRolledBack(message),
-            MessageState.Undone => ForUndone(message),
-            _ => throw new UnreachableException($"A save met a message that is {message.State}."),
+            return extent switch
+            {
+                ChangeExtent.Nothing => SaveAction.Drop,
+                ChangeExtent.Part => SaveAction.RefusePart,
+                _ => SaveAction.Store,
+            };
+        }
+
+        // The message names no changed row. Its change may also be one that was saved before the rollback.
+        var isRolledBack = message.State != MessageState.Waiting;
+        return extent switch
+        {
+            ChangeExtent.Whole or ChangeExtent.Restamped or null when !isRolledBack => SaveAction.Store,
+            null when message.Origin == MessageOrigin.Collected && !message.HasFailed => SaveAction.Drop,
+            null when message.State == MessageState.Abandoned && rows.All.Count == 0 => SaveAction.Drop,
+            // An audit entry may record the attempt itself, and the trail cannot be corrected.
+            ChangeExtent.Nothing when message.HasFailedOrRolledBack && message.Origin != MessageOrigin.Audit =>
+                SaveAction.Drop,
+            _ => SaveAction.RefusePart,
         };
     }
 
-    private static ChangeExtent? ExtentOf(PendingMessage message) => message.Change?.ExtentIn(message.Source!.Entry);
+    // Returns null if the later messages say nothing about this one.
+    private SaveAction? ForRepeated(
+        PendingMessage message,
+        MessageWork work,
+        ChangeExtent? extent,
+        List<PendingMessage> later
+    )
+    {
+        var isRedone =
+            work.Rows.Exists(IsUndone)
+            || (work.Anchor is null && message.State != MessageState.Waiting)
+            || work.Rows.Exists(IsRefreshed);
+        if (extent == ChangeExtent.Nothing && (work.Anchor is not null || message.HasFailedOrRolledBack))
+            isRedone = true;
+        else if (HasWorkTwice(work))
+            return SaveAction.RefuseRepeated;
+        // All of an entity's change is undone together, so whatever is left belongs to the later messages.
+        if (isRedone && work.Anchor is not null)
+            return SaveAction.Replace;
 
-    private static SaveAction ForCleared(PendingMessage message)
+        var isUnrelated = !message.HasFailedOrRolledBack && extent != ChangeExtent.Whole;
+        var successor = later.Find(other =>
+            !successors.Contains(other)
+            && (other.Repeats(message) ? isRedone || extent is ChangeExtent.Whole or null : isRedone && !isUnrelated)
+        );
+        if (successor is not null && successors.Add(successor))
+            return SaveAction.Replace;
+        return extent == ChangeExtent.Nothing ? null : SaveAction.RefuseRepeated;
+    }
+
+    private bool IsUndone(WorkRow row) =>
+        row.IsUndone
+        || (
+            row.Entry.EntityState == EntityState.Detached
+            && (rows.Find(row) is not { } found || !TrackedEntities.IsSameEntity(found, row.Entry))
+        );
+
+    private static bool IsRefreshed(WorkRow row) =>
+        row is { WasReset: false, Entry.EntityState: not EntityState.Detached } && row.Change.IsRefreshedIn(row.Entry);
+
+    // A reload leaves the first attempt's children changed, and the second attempt may have changed others.
+    private bool HasWorkTwice(MessageWork work)
+    {
+        var leftTypes = work
+            .Rows.Where(row => row.Entry != work.Anchor && !IsUndone(row) && EntityChange.AltersRow(row.Entry))
+            .Select(row => row.Entry.EntityType)
+            .ToHashSet();
+        if (leftTypes.Count == 0)
+            return false;
+        var changed = work.Anchor is null ? rows.All : entities.ChangedDependentsOf(work.Anchor);
+        return changed.Except(work.Rows.Select(rows.Find)).Any(row => leftTypes.Contains(row!.EntityType));
+    }
+
+    // Returns null if the work has no rows.
+    private ChangeExtent? ExtentOf(PendingMessage message, MessageWork work)
+    {
+        var isOwnEvent = message.Origin == MessageOrigin.Collected && work.Anchor is not null;
+        var overwriting =
+            !message.HasFailedOrRolledBack ? Overwriting.Continues
+            : isOwnEvent && !message.HasFailed ? Overwriting.Undoes
+            : Overwriting.IsUnclear;
+        if (!extents.TryGetValue((work.Rows, overwriting, isOwnEvent), out var extent))
+            extents[(work.Rows, overwriting, isOwnEvent)] = extent = ExtentOf(work, overwriting, isOwnEvent);
+        return extent;
+    }
+
+    private ChangeExtent? ExtentOf(MessageWork work, Overwriting overwriting, bool isOwnEvent)
+    {
+        var found = work.Rows.ConvertAll(row => (row.Change, Extent: ExtentOf(row, overwriting, isOwnEvent)));
+        // A soft delete keeps the children, whose removal had cascaded.
+        if (
+            overwriting == Overwriting.Continues
+            && work.Own is { Change.Kind: EntityState.Deleted } own
+            && found[work.Rows.IndexOf(own)].Extent == ChangeExtent.Whole
+        )
+            return ChangeExtent.Whole;
+        if (found.Exists(each => !each.Change.IsOnlyStamps))
+            found.RemoveAll(each => each.Change.IsOnlyStamps && each.Extent != ChangeExtent.Nothing);
+        var distinct = found.Select(each => each.Extent).Distinct().ToList();
+        return distinct.Count == 0 ? null
+            : distinct.Count == 1 ? distinct[0]
+            : distinct.TrueForAll(each => each >= ChangeExtent.Whole) ? ChangeExtent.Restamped
+            : ChangeExtent.Part;
+    }
+
+    private ChangeExtent ExtentOf(WorkRow row, Overwriting overwriting, bool isOwnEvent)
+    {
+        // An entity that repeats a change raises its event again, but an Enqueue may stand before the retry loop.
+        if (IsUndone(row))
+            overwriting = isOwnEvent ? Overwriting.Undoes : Overwriting.IsUnclear;
+        var pending = rows.Find(row) is { } entry
+            ? row.Change.ExtentIn(entry, overwriting, row.WasReset)
+            : ChangeExtent.Nothing;
+        return pending == ChangeExtent.Nothing ? row.Stored ?? pending : pending;
+    }
+
+    private SaveAction ForCleared(PendingMessage message)
     {
         // A dispatcher may have passed the event to Enqueue.
         if (message.Source!.Enqueued.Exists(enqueued => enqueued.Value.Equals(message.Value)))
@@ -92,112 +224,16 @@ internal sealed class SaveRules(
             )
         )
             return SaveAction.Replace;
-        var isGivenUp =
-            message.State == MessageState.Undone
-            || (message.State != MessageState.Waiting && !EntityChange.IsWritten(message.Source.Entry));
-        return isGivenUp ? SaveAction.Drop : SaveAction.ReportCleared;
+        // Another context may have saved a detached entity.
+        if (message.Source.Entry.EntityState == EntityState.Detached)
+            return SaveAction.Drop;
+        // Clearing the event says that a change that is not whole is given up.
+        var extent = message.Work is { } work ? ExtentOf(message, work) : ChangeExtent.Whole;
+        if (
+            extent is ChangeExtent.Nothing or ChangeExtent.Part
+            || (extent is null && message.State != MessageState.Waiting)
+        )
+            return SaveAction.Drop;
+        return message.WasListed ? SaveAction.RefuseCleared : SaveAction.ReportCleared;
     }
-
-    // The application knows of the failure. It needs a warning only if it may store the work in another way, as on a fresh copy of the entity.
-    private SaveAction DropFailed(PendingMessage message)
-    {
-        var mayBeStored =
-            hasBulkWrite || RowsWithoutMessage.Exists(row => !row.EntityType.IsOwned() || EntityChange.AltersRow(row));
-        return mayBeStored && !TypesSinceFailure.Contains(message.Value.GetType())
-            ? SaveAction.DropAndWarn
-            : SaveAction.Drop;
-    }
-
-    // Plain assignments can take a change back, but they can also continue the work, so they prove nothing.
-    private SaveAction ForWaiting(PendingMessage message)
-    {
-        var isInDoubt = message.HasFailed ? !RepeatsFailedSave(message) : IsTakenBack(message);
-        if (message.Earlier is { } failure)
-            isInDoubt |= !failure.IsRepeatedBy(message.Source!.Entry) || BySubject[message.Subject].Count() > 1;
-        return isInDoubt || staleRows.IsRepeated(message) ? SaveAction.StoreAndWarn : SaveAction.Store;
-    }
-
-    private bool RepeatsFailedSave(PendingMessage message) =>
-        ExtentOf(message) is not (ChangeExtent.Nothing or ChangeExtent.Part)
-        && (message.Change is null ? AlteredRows.Count == 0 : !AlteredRows.Contains(message.Source!.Entry))
-        && !IsRaisedAgain(message);
-
-    private static bool IsTakenBack(PendingMessage message) =>
-        ExtentOf(message) is ChangeExtent.Nothing
-        && !MayBeSoftDelete(message)
-        && !(EntityChange.IsWritten(message.Source!.Entry) && message.Change!.Overlaps(message.Source.Entry));
-
-    // The trail cannot be corrected, so each entry in doubt needs a successor of its own.
-    private SaveAction ForAudit(PendingMessage entry)
-    {
-        var same = BySubject[entry.Subject];
-        var doubted = same.Count(other => other is { State: MessageState.Doubted, HasFailed: true });
-        var successors = same.Count(other => other.State <= MessageState.Doubted) - doubted;
-        return successors >= doubted ? SaveAction.Replace : SaveAction.Refuse;
-    }
-
-    // An enqueue belongs to its transaction, and any row of this save may be left over from that.
-    private SaveAction ForAbandonedEnqueue(PendingMessage message)
-    {
-        if (IsRaisedAgain(message))
-            return SaveAction.Replace;
-        return rows.Count > 0 ? SaveAction.Refuse : SaveAction.Drop;
-    }
-
-    // A rollback resets no object, so the message follows whatever is left of its change.
-    private SaveAction ForRolledBack(PendingMessage message)
-    {
-        var isAbandoned = message.State == MessageState.Abandoned;
-        // The application may correct a failed save, and repeat it in a new transaction.
-        if (message.HasFailed && !isAbandoned)
-            return message.Change is null ? SaveAction.StoreAndWarn : ForWaiting(message);
-
-        var hasOtherRows =
-            message.LeftoverRows.Any(EntityChange.IsWritten)
-            || (message.Source is { } source && entities.ChangedDependentsOf(source.Entry, onlyHeld: true).Count > 0);
-        var extent = ExtentOf(message);
-        // A second run on the same object may have added to the first one's change.
-        if (extent is not null && EntityChange.IsWritten(message.Source!.Entry) && IsRaisedAgain(message))
-            return SaveAction.StoreAndWarn;
-        return extent switch
-        {
-            null when isAbandoned && !hasOtherRows => SaveAction.DropAndWarn,
-            ChangeExtent.Nothing when !hasOtherRows && !MayBeSoftDelete(message) => SaveAction.DropAndWarn,
-            ChangeExtent.Nothing or ChangeExtent.Part when isAbandoned => SaveAction.Refuse,
-            _ => SaveAction.StoreAndWarn,
-        };
-    }
-
-    private static bool MayBeSoftDelete(PendingMessage message) =>
-        message.Change?.Kind == EntityState.Deleted && message.Source!.Entry.EntityState == EntityState.Modified;
-
-    private SaveAction ForUndone(PendingMessage message)
-    {
-        var entry = message.Source!.Entry;
-        var hasLeftovers = message.LeftoverRows.Any(EntityChange.AltersRow);
-        if (hasLeftovers && !message.HasFailed)
-            return SaveAction.StoreAndWarn;
-        if (IsRaisedAgain(message))
-            return hasLeftovers ? SaveAction.DropAndWarn : SaveAction.Replace;
-
-        // The application has put the same values back, as it does to win a conflict.
-        var extent = ExtentOf(message);
-        if (extent == ChangeExtent.Whole)
-            return SaveAction.StoreAndWarn;
-
-        // An entity that repeats a change raises its event again, but an Enqueue may stand before the retry loop.
-        var mayBeRepeated =
-            MayBeSoftDelete(message)
-            || (message.Origin == MessageOrigin.Enqueued && message.Change?.Overlaps(entry) == true);
-        if (hasLeftovers || mayBeRepeated || extent is ChangeExtent.Part or ChangeExtent.Unknown)
-            return message.HasFailed ? SaveAction.Refuse : SaveAction.StoreAndWarn;
-
-        var isExpected = message.HasFailed && message.Change?.Overlaps(entry) == false;
-        return isExpected ? DropFailed(message) : SaveAction.DropAndWarn;
-    }
-
-    // Messages of the same attempt have the same history, so a repetition is one to which less has happened.
-    private bool IsRaisedAgain(PendingMessage message) =>
-        BySubject[message.Subject].Last() is var last
-        && (last.State < message.State || (last.State == MessageState.Waiting && message.HasFailed && !last.HasFailed));
 }

@@ -41,6 +41,9 @@ internal sealed class TrackedEntities(DbContext context)
 
     public static object EntityOf(IUpdateEntry entry) => ((InternalEntityEntry)entry).Entity;
 
+    public static bool IsSameEntity(IUpdateEntry first, IUpdateEntry second) =>
+        ReferenceEquals(EntityOf(first), EntityOf(second));
+
     public static IUpdateEntry Unwrap(EntityEntry entry) => entry.GetInfrastructure();
 
     /// <summary>Does what EF Core does between two attempts of a save.</summary>
@@ -64,23 +67,37 @@ internal sealed class TrackedEntities(DbContext context)
 
     public void DetectChanges() => detector.DetectChanges(states);
 
+    /// <summary>Detects changes if an entity holds an untracked one, and the next save would find that.</summary>
+    public void TrackNewChildren()
+    {
+        try
+        {
+            if (
+                context.ChangeTracker.AutoDetectChangesEnabled
+                && states.Entries.Any(entry => UntrackedEntities.AnyHeldBy(entry, this))
+            )
+                DetectChanges();
+        }
+        catch (InvalidOperationException)
+        {
+            // This runs in a rollback, which must not throw. The context is disposed, or its next save reports the same.
+        }
+    }
+
     /// <summary>The entities that hold this one through their navigations, at any depth.</summary>
     public List<IUpdateEntry> HoldersOf(IUpdateEntry entry) =>
         Reach(entry, from =>
             from.EntityType.GetForeignKeys().Where(IsHeld).Select(key => states.FindPrincipal(from, key))
         );
 
-    /// <summary>The changed entities that refer to this one, at any depth; or only those that it holds.</summary>
-    public List<IUpdateEntry> ChangedDependentsOf(IUpdateEntry entry, bool onlyHeld)
-    {
-        return Reach(entry, Dependents).FindAll(EntityChange.AltersRow);
+    /// <summary>The entities that this one holds through its navigations, at any depth.</summary>
+    public List<IUpdateEntry> DependentsOf(IUpdateEntry entry) =>
+        Reach(entry, from =>
+            from.EntityType.GetReferencingForeignKeys().Where(IsHeld).SelectMany(key => states.GetDependents(from, key))
+        );
 
-        IEnumerable<IUpdateEntry> Dependents(InternalEntityEntry from) =>
-            from
-                .EntityType.GetReferencingForeignKeys()
-                .Where(key => !onlyHeld || IsHeld(key))
-                .SelectMany(key => states.GetDependents(from, key));
-    }
+    public List<IUpdateEntry> ChangedDependentsOf(IUpdateEntry entry) =>
+        DependentsOf(entry).FindAll(EntityChange.AltersRow);
 
     private static bool IsHeld(IForeignKey key) =>
         key.PrincipalToDependent is not null || key.GetReferencingSkipNavigations().Any();
@@ -116,7 +133,7 @@ internal sealed class TrackedEntities(DbContext context)
         {
             // A query creates Pending too, because a context that is being disposed can no longer find its logger.
             if (link.Pending is { } pending && !fromQuery)
-                pending.Undo.StateChanged(entry);
+                pending.StateChanged(entry, oldState);
             base.StateChanged(entry, oldState, fromQuery);
         }
     }

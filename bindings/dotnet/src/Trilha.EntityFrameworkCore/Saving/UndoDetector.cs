@@ -3,26 +3,22 @@ using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
-/// <summary>Notices that the application gives up an unsaved change, and moves on the messages that this concerns.</summary>
+/// <summary>Notices that the application resets, reloads or detaches a changed entity, and notes the work of the messages that this concerns.</summary>
 /// <remarks>
 /// A change to Unchanged proves nothing by itself: Attach() and a soft delete pass through that state and keep their
-/// work, and so does the reload of an entity that had no change. The entity's values tell these apart.
+/// work, and so does the reload of an entity that had no change. The next save shows what is left.
 /// </remarks>
 internal sealed class UndoDetector(DbContext context, TrackedEntities entities, MessageTracker tracker)
 {
-    // By entry, from StateChanging to StateChanged: the new values that it had, if any.
-    private readonly Dictionary<IUpdateEntry, EntityChange?> resetting = [];
+    // By entry, from StateChanging to StateChanged: whether it is a reload.
+    private readonly Dictionary<IUpdateEntry, bool> resetting = [];
 
-    // Entities that became Unchanged but kept their values, each with the number of the next message at that time.
-    private readonly List<(IUpdateEntry Entry, long Before)> suspended = [];
-
-    // The messages that changed entities had when they were detached.
-    private readonly List<PendingMessage> detached = [];
-
-    // When the last reload began: whether each entity that it may concern had a change, and the number of the next message.
-    private Dictionary<IUpdateEntry, bool>? changedAtReload;
+    // When the last reload began: the change of each entity that it may concern, and the number of the next message.
+    private Dictionary<IUpdateEntry, EntityChange?>? changesAtReload;
     private long reloadBefore;
-    private long lastGivenUpBefore;
+
+    /// <summary>Raised when an entity has got its row's values.</summary>
+    public event Action<IUpdateEntry>? Reloaded;
 
     /// <summary>Whether ExecuteUpdate or ExecuteDelete has run since the last save, and may have stored what a message describes.</summary>
     public bool HasBulkWrite { get; private set; }
@@ -41,11 +37,11 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         foreach (var entry in candidates)
         {
             // Only EF Core's detection finds new children and changed complex collections.
-            if (tracker.Observe(entry) is { Events.Count: > 0 } && context.ChangeTracker.AutoDetectChangesEnabled)
+            if (tracker.Observe(entry) is not null && context.ChangeTracker.AutoDetectChangesEnabled)
                 entry.ToEntityEntry().DetectChanges();
         }
         reloadBefore = tracker.NextNumber;
-        changedAtReload = candidates.ToDictionary(entry => entry, EntityChange.Exists);
+        changesAtReload = candidates.ToDictionary(entry => entry, EntityChange.Of);
     }
 
     public void StateChanging(IUpdateEntry entry, EntityState next)
@@ -54,25 +50,24 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             entry.EntityState != EntityState.Detached && next is EntityState.Unchanged or EntityState.Detached;
         if (tracker.IsSaving || !isLeaving)
             return;
-        tracker.Observe(entry);
-        if (next == EntityState.Detached)
-        {
-            // An owned entity is also detached when another value replaces it.
-            if (EntityChange.IsWritten(entry) && !entry.EntityType.IsOwned())
-            {
-                detached.AddRange(MessagesOf(entry, tracker.NextNumber));
-                Doubt(entities.HoldersOf(entry), tracker.NextNumber);
-            }
-        }
-        else if (entry.EntityState == EntityState.Modified || changedAtReload?.GetValueOrDefault(entry) == true)
-        {
-            resetting[entry] = EntityChange.HasNewValues(entry) ? EntityChange.Of(entry) : null;
-        }
-        else if (!entry.EntityType.IsOwned() && (entry.EntityState == EntityState.Deleted || HasFailedMessage()))
-        {
-            // Without a failure, Added becomes Unchanged only to say that a row exists already.
-            suspended.Add((entry, tracker.NextNumber));
-        }
+        var source = tracker.Observe(entry);
+        var isReload =
+            next == EntityState.Unchanged
+            && changesAtReload?.ContainsKey(entry) == true
+            && tracker.NextNumber == reloadBefore
+            && !EntityChange.HasNewValues(entry);
+        if (next == EntityState.Unchanged)
+            resetting[entry] = isReload;
+        if (!(isReload ? changesAtReload![entry] is not null : EntityChange.Exists(entry)) && source is null)
+            return;
+
+        var holders = entities.HoldersOf(entry);
+        foreach (var holder in holders)
+            tracker.Observe(holder);
+        if (!tracker.IsEmpty && !IsRoutine(entry, next, holders))
+            NoteWork(entry, isReload ? changesAtReload![entry] : EntityChange.Of(entry), holders, isReload);
+        foreach (var row in tracker.RowsOf(entry))
+            row.WasReset = true;
     }
 
     public void StateChanged(IUpdateEntry entry)
@@ -80,118 +75,89 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         if (tracker.IsSaving || entry.EntityState == EntityState.Detached)
             return;
         tracker.Observe(entry);
-        if (entry.EntityState != EntityState.Unchanged || !resetting.Remove(entry, out var newValues))
+        if (entry.EntityState != EntityState.Unchanged || !resetting.Remove(entry, out var isReload))
             return;
-
-        var isReload =
-            newValues is null && changedAtReload?.ContainsKey(entry) == true && tracker.NextNumber == reloadBefore;
-        var hadChange = !isReload || changedAtReload![entry];
-        changedAtReload = null;
-        if (!isReload && !HasLostValues(entry, newValues))
-        {
-            suspended.Add((entry, tracker.NextNumber));
-            return;
-        }
+        changesAtReload = null;
         if (isReload)
-            RolledBackMessages.Restored(TrackedEntities.EntityOf(entry));
-        Undo(entry, tracker.NextNumber, isReload);
-        if (hadChange)
-            GiveUp(entry, tracker.NextNumber);
+            Reloaded?.Invoke(entry);
+        foreach (var row in tracker.RowsOf(entry))
+        {
+            if (isReload && (!row.HasFailed || HasBulkWrite))
+                row.Stored = row.Change.ExtentInRow(entry.GetCurrentValue, HasBulkWrite);
+            if (row.Change.Kind != EntityState.Modified || (!isReload && row.Change.IsHeldBy(entry)))
+                continue;
+            row.IsUndone = true;
+            row.Change = row.Change.RebasedOn(entry);
+        }
     }
 
-    /// <summary>Settles what only the next save can show.</summary>
-    public void BeforeSave()
+    /// <summary>Reads the rows of changes that were reset, because code also resets an entity after it has stored the new values with its own SQL.</summary>
+    public async Task ReadResetRowsAsync(bool async, CancellationToken cancellationToken)
     {
-        foreach (var (entry, before) in suspended)
+        changesAtReload = null;
+        if (tracker.IsEmpty)
+            return;
+        foreach (var rows in tracker.WorkRows.Where(MayBeStored).ToLookup(row => row.Entry))
         {
-            // Update() or a soft delete has taken the work up again.
-            if (entry.EntityState is EntityState.Modified or EntityState.Added)
-                continue;
-            if (entry.EntityState != EntityState.Detached)
-                Undo(entry, before, isReload: false);
-            GiveUp(entry, before);
-        }
-        suspended.Clear();
-        changedAtReload = null;
-
-        // Repositories often detach an entity just before Update(), which writes all of its change.
-        foreach (var message in detached.Where(message => !EntityChange.WritesWholeRow(message.Source!.Entry)))
-            message.Doubt();
-        detached.Clear();
-
-        if (Scopes.HasRolledBack)
-        {
-            foreach (var message in tracker.Messages.Where(message => message.Origin == MessageOrigin.Collected))
-                message.Doubt();
-        }
-
-        // Nothing links these to a row, so any change that was given up after them may be theirs.
-        foreach (var message in tracker.Enqueued)
-        {
-            if (message.Change is null && message.Number < lastGivenUpBefore)
-                message.Doubt();
+            var entry = rows.Key.ToEntityEntry();
+            tracker.IsSaving = true;
+            var stored = async
+                ? await entry.GetDatabaseValuesAsync(cancellationToken).ConfigureAwait(false)
+                : entry.GetDatabaseValues();
+            tracker.IsSaving = false;
+            foreach (var row in rows)
+                row.Stored = row.Change.ExtentInRow(stored is null ? null : property => stored[property], HasBulkWrite);
         }
     }
 
     public void Reset()
     {
         resetting.Clear();
-        suspended.Clear();
-        changedAtReload = null;
-        detached.Clear();
+        changesAtReload = null;
         Scopes.Reset();
         HasBulkWrite = false;
     }
 
-    // Without new values at the change of state, the application may have put the old ones back before it.
-    private bool HasLostValues(IUpdateEntry entry, EntityChange? newValues) =>
-        newValues is null
-            ? MessagesOf(entry, tracker.NextNumber).Any(message => message.Change?.IsRevertedIn(entry) == true)
-            : !newValues.Overlaps(entry);
+    // Added becomes Unchanged to say that a row exists already. A new child is detached when it is removed again,
+    // and an owned entity when another value replaces it or its owner leaves.
+    private static bool IsRoutine(IUpdateEntry entry, EntityState next, List<IUpdateEntry> holders) =>
+        (entry.EntityState == EntityState.Added && (next == EntityState.Unchanged || holders.Count > 0))
+        || (entry.EntityType.IsOwned() && (next == EntityState.Detached || entry.EntityState == EntityState.Deleted));
 
-    private bool HasFailedMessage() => tracker.Messages.FirstOrDefault()?.HasFailed == true;
+    private bool MayBeStored(WorkRow row) =>
+        row is { WasReset: true, IsTakenUp: false, Change.Kind: not EntityState.Added }
+        && (HasBulkWrite || row is { HasFailed: false, Stored: null, Entry.EntityState: not EntityState.Detached });
 
-    private void Undo(IUpdateEntry entry, long before, bool isReload)
+    private void NoteWork(IUpdateEntry entry, EntityChange? change, List<IUpdateEntry> holders, bool isReload)
     {
-        foreach (var message in MessagesOf(entry, before))
+        WorkFinder finder = new(entities, tracker.NextNumber);
+        foreach (var message in WaitingOf(entry))
         {
-            if (message.State != MessageState.Undone && IsNeverStored(message, entry, isReload))
+            var own = isReload ? change : message.Change?.UpdatedFrom(entry, isReset: true) ?? change;
+            // The values may have been put back before the change of state.
+            if (message.Change is { IsOnlyMarked: false } seen && own is null or { IsOnlyMarked: true })
+                own = seen;
+            if (own is not null)
+                tracker.SetWork(message, finder.Of(entry, own)!);
+        }
+        // After Update() of a graph, code sets to Unchanged what it does not want to write.
+        if (change is null or { IsOnlyMarked: true })
+            return;
+        WorkRow row = new(entry, change);
+        foreach (var holder in holders.Where(holder => holder.EntityState != EntityState.Detached))
+        {
+            foreach (var message in WaitingOf(holder))
             {
-                message.LeftoverRows = entities.ChangedDependentsOf(entry, onlyHeld: message.HasFailed);
-                message.MoveTo(MessageState.Undone);
+                var own = message.Change?.UpdatedFrom(holder, isReset: false) ?? EntityChange.Of(holder);
+                var rows = finder.Of(holder, own)?.Rows.FindAll(other => other.Entry != entry) ?? [];
+                tracker.SetWork(message, new([.. rows, row], holder, tracker.NextNumber));
             }
-            if (message.State == MessageState.Undone)
-                message.Change = message.Change?.RebasedOn(entry);
         }
+        // A child's removal may have cascaded from its holder's.
+        if (change.Kind != EntityState.Deleted || holders.Count == 0)
+            tracker.AddReset(row, holders);
     }
 
-    private bool IsNeverStored(PendingMessage message, IUpdateEntry entry, bool isReload)
-    {
-        if (message.State is MessageState.RolledBack or MessageState.Abandoned)
-            return message.Change is not null || !message.LeftoverRows.Any(EntityChange.AltersRow);
-        if (message.HasFailed)
-            return message.Change is not null || !HasBulkWrite;
-        // Code also resets an entity after it has stored the new values with its own SQL, so only a reload proves anything of those.
-        var isConclusive = isReload || message.Change?.Kind == EntityState.Deleted;
-        return isConclusive && !HasBulkWrite && message.Change?.IsRevertedIn(entry) == true;
-    }
-
-    private void GiveUp(IUpdateEntry entry, long before) => Doubt([.. entities.HoldersOf(entry), entry], before);
-
-    private void Doubt(List<IUpdateEntry> entries, long before)
-    {
-        var isNow = before == tracker.NextNumber;
-        lastGivenUpBefore = Math.Max(lastGivenUpBefore, before);
-        foreach (var concerned in entries)
-        {
-            if (concerned.EntityState == EntityState.Detached)
-                continue;
-            // A holder's events may be seen here for the first time.
-            foreach (var message in MessagesOf(concerned, isNow ? long.MaxValue : before))
-                message.Doubt();
-        }
-    }
-
-    private IEnumerable<PendingMessage> MessagesOf(IUpdateEntry entry, long before) =>
-        tracker.Observe(entry)?.Messages.Where(message => message.Number < before) ?? [];
+    private List<PendingMessage> WaitingOf(IUpdateEntry entry) =>
+        [.. tracker.Observe(entry)?.Messages.Where(message => message.Work is null) ?? []];
 }

@@ -12,7 +12,7 @@ public sealed class CarelessTests(ITestOutputHelper output)
     [Theory]
     [InlineData(Store.Sqlite)]
     [InlineData(Store.Postgres)]
-    public async Task Careless_code_never_parts_rows_and_messages_in_silence(Store store)
+    public async Task Careless_code_never_parts_rows_and_messages(Store store)
     {
         using var database = ScratchDatabase.Create(store);
         Oracle oracle = new(database);

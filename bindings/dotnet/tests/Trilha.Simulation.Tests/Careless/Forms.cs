@@ -2,7 +2,7 @@ using Microsoft.EntityFrameworkCore.ChangeTracking;
 
 namespace Trilha.Simulation.Tests.Careless;
 
-/// <summary>The ways in which a form stores a value. Each has its own message class, which a warning must name.</summary>
+/// <summary>The ways in which a form stores a value. Each has its own message class.</summary>
 public enum Field
 {
     Plain,

@@ -18,7 +18,7 @@ public sealed class Oracle(ScratchDatabase database) : ILoggerProvider, ILogger
             && !reportedAsAbandoned.Add(field)
         )
             violations.Add($"a class that ended with its unsaved rows was reported again: {field}");
-        if (request.WasRefused && request.Promise != Promise.NeverSilent)
+        if (request.WasRefused && request.Promise != Promise.ExactOrRefused)
             violations.Add("correct work was refused");
         if (warnings.Count > 0 && request.Promise == Promise.Quiet)
             violations.Add($"correct work got a warning: {warnings[0]}");
@@ -32,10 +32,9 @@ public sealed class Oracle(ScratchDatabase database) : ILoggerProvider, ILogger
                 payloads.Count(payload => payload.Contains(edit.Token))
                 + request.StoredByOthers.Count(other => other.Token == edit.Token);
             var isReported = warnings.Exists(warning => warning.Contains($"{edit.Field}Set"));
-            if (changes != messages && !(isReported && request.Promise == Promise.NeverSilent))
-                violations.Add(
-                    $"{changes} changes have {messages} messages{(isReported ? "" : " in silence")}: {edit}"
-                );
+            // No save follows such an event, so nothing can store it or be refused.
+            if (changes != messages && !(edit.Token == request.RaisedAfterLastSave?.Token && isReported))
+                violations.Add($"{changes} changes have {messages} messages: {edit}");
             if (changes == 0 && request.Confirmed.Exists(confirmed => confirmed.Token == edit.Token))
                 violations.Add($"a call succeeded without storing its change: {edit}");
         }

@@ -13,7 +13,11 @@ public sealed record Edit(Form Form, Field Field, Channel Channel, string Token)
     /// <summary>Whether the message names an entity whose own properties hold the change.</summary>
     public bool IsTraceable => Field <= Field.Complex && Channel != Channel.EnqueueByKey;
 
-    public override string ToString() => $"{Channel} {Field} of {Form.GetType().Name} {$"{Form.Id}"[..4]}";
+    /// <summary>The type of its plain key, which may be one that tells nothing of the entity.</summary>
+    public string KeyType { get; init; } = "form";
+
+    public override string ToString() =>
+        $"{Channel}{(Channel == Channel.EnqueueByKey ? $" {KeyType}" : "")} {Field} of {Form.GetType().Name} {$"{Form.Id}"[..4]}";
 }
 
 /// <summary>What a request may expect, from the most to the least.</summary>
@@ -25,8 +29,8 @@ public enum Promise
     /// <summary>Rows and messages agree, with no refusal.</summary>
     Exact,
 
-    /// <summary>They agree, or a warning names the message. A save may be refused.</summary>
-    NeverSilent,
+    /// <summary>They agree. A save may be refused.</summary>
+    ExactOrRefused,
 }
 
 public sealed class WorkFailure(bool isTransient) : Exception
@@ -48,6 +52,9 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
 
     /// <summary>The edit that was left unsaved together with its message.</summary>
     public Edit? Abandoned { get; private set; }
+
+    /// <summary>The edit whose event was raised when its change had been saved, and no save followed.</summary>
+    public Edit? RaisedAfterLastSave { get; private set; }
 
     public Promise Promise { get; private set; }
     public bool WasRefused { get; private set; }
@@ -98,7 +105,11 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         {
             WasRefused = true;
         }
-        catch (DbUpdateConcurrencyException) when (Promise == Promise.NeverSilent)
+        catch (InvalidOperationException error) when (error.Message.Contains("was cleared after"))
+        {
+            WasRefused = true;
+        }
+        catch (DbUpdateConcurrencyException) when (Promise == Promise.ExactOrRefused)
         {
             Steps.Add("met a version that had rolled back");
         }
@@ -172,7 +183,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
 
     private async Task LoseConflict(Edit edit)
     {
-        Expect(edit.IsTraceable ? Promise.Exact : Promise.NeverSilent);
+        Expect(edit.IsTraceable ? Promise.Exact : Promise.ExactOrRefused);
         do
         {
             await ConflictAsync(edit);
@@ -201,7 +212,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         if (edit is { Channel: Channel.Enqueue, IsTraceable: true } && dice.OneIn(2))
         {
             Steps.Add("without Enqueue");
-            Expect(Promise.NeverSilent);
+            Expect(Promise.ExactOrRefused);
             edit.Form.Set(edit.Field, edit.Token);
             await SaveAsync();
             return;
@@ -223,7 +234,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
     {
         if (edit.Field != Field.Plain)
             return;
-        Expect(Promise.NeverSilent);
+        Expect(Promise.ExactOrRefused);
         await StoreAsOtherWriterAsync(edit);
         await ConflictAsync(edit);
         var entry = db.Entry(edit.Form);
@@ -236,7 +247,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
     // The message announces a removal that never happens, so no row gets its token.
     private async Task FailRemoval(Edit edit)
     {
-        Expect(Promise.NeverSilent);
+        Expect(Promise.ExactOrRefused);
         Form other = new();
         db.Add(other);
         await SaveAsync();
@@ -328,7 +339,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
     private async Task Retry(Edit edit)
     {
         if (edit.Field is Field.Element or Field.Child)
-            Expect(Promise.NeverSilent);
+            Expect(Promise.ExactOrRefused);
         var failures = 1 + dice.Next(2);
         await db.ExecuteInTransactionAsync(async _ =>
         {
@@ -344,7 +355,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
     private Task Dispatch(Edit edit)
     {
         if (edit.Channel == Channel.Event)
-            Expect(Promise.NeverSilent);
+            Expect(Promise.ExactOrRefused);
         Apply(edit);
         foreach (var entry in db.ChangeTracker.Entries<Form>())
             entry.Entity.Events.Clear();
@@ -354,10 +365,10 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
     private async Task RaiseAfterLastSave(Edit edit)
     {
         Steps.Add(nameof(RaiseAfterLastSave));
-        Expect(Promise.NeverSilent);
+        Expect(Promise.ExactOrRefused);
         var message = edit.Form.Set(edit.Field, edit.Token);
         await SaveAsync();
-        Send(edit, message);
+        Send(RaisedAfterLastSave = edit, message);
     }
 
     private async Task ApplyAndPerhapsSaveAsync(Edit edit)
@@ -365,7 +376,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         Apply(edit);
         if (dice.OneIn(2))
             return;
-        Expect(Promise.NeverSilent);
+        Expect(Promise.ExactOrRefused);
         await SaveAsync();
     }
 
@@ -408,7 +419,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
 
     private async Task GoOnAsync(Edit? repeatable, bool isProvable, bool isOverwritten = false)
     {
-        Expect(isProvable ? Promise.Exact : Promise.NeverSilent);
+        Expect(isProvable ? Promise.Exact : Promise.ExactOrRefused);
         if (repeatable is not null && dice.OneIn(2))
             Apply(repeatable);
         if (dice.OneIn(3))
@@ -418,7 +429,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
             var next = NewEdit();
             // Without a reload, a changed child may be left over from the work that rolled back.
             if (isOverwritten && next.Field is Field.Owned or Field.Child)
-                Expect(Promise.NeverSilent);
+                Expect(Promise.ExactOrRefused);
             Apply(next);
         }
         await SaveAsync();
@@ -434,7 +445,12 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         // Mostly the first forms, so that moves meet each other's leftovers.
         var (chosen, field) = free[dice.Next(Math.Min(free.Count, 11))];
         var channel = dice.OneIn(2) ? Channel.Event : (Channel)dice.Next(3);
-        Edits.Add(new(chosen, field, channel, $"token{Guid.NewGuid():N}"));
+        Edits.Add(
+            new(chosen, field, channel, $"token{Guid.NewGuid():N}")
+            {
+                KeyType = (Edits.Count + (int)field) % 2 == 0 ? "form" : "case",
+            }
+        );
         return Edits[^1];
     }
 
@@ -450,7 +466,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         else
             db.Enqueue(
                 message,
-                edit.Channel == Channel.Enqueue ? edit.Form : new AggregateKey("form", $"{edit.Form.Id}")
+                edit.Channel == Channel.Enqueue ? edit.Form : new AggregateKey(edit.KeyType, $"{edit.Form.Id}")
             );
     }
 

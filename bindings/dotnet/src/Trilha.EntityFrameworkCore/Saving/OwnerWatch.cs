@@ -1,0 +1,202 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.EntityFrameworkCore.Update;
+
+namespace Trilha;
+
+/// <summary>Refuses a save that would give one tenant's event to another. A second instance does the same for companies.</summary>
+/// <remarks>
+/// An event gets the owner that the context has at the save. Neither raising an event nor switching the owner tells anyone,
+/// so Trilha reads the owner at each query, tracked entity and new event, and compares it with the rows' own columns.
+/// This evidence only refuses. It never picks an owner, because a wrong guess would leak.
+/// </remarks>
+internal sealed class OwnerWatch(string word, Func<string?> read, TrackedEntities entities, EntityEvents events)
+{
+    public const string Tenant = "tenant";
+    public const string Company = "company";
+
+    // For each entity from before a switch, the owner under which it was loaded, or null if that says nothing.
+    private readonly Dictionary<IUpdateEntry, string?> homes = [];
+
+    // The entities that had events when the switch from their home was noticed, and the types that were queried after a switch.
+    private readonly HashSet<IUpdateEntry> changedAtSwitch = [];
+    private readonly HashSet<IEntityType> queried = [];
+    private readonly Dictionary<PendingMessage, string> seenUnder = [];
+    private string? owner;
+    private bool isReading;
+    private bool isIdle = true;
+
+    public void Querying(IEntityType? type)
+    {
+        Look();
+        isIdle = false;
+        if (type is not null && changedAtSwitch.Count > 0)
+            queried.Add(type.GetRootType());
+    }
+
+    public void Tracking(IUpdateEntry entry)
+    {
+        Look(entry);
+        isIdle = false;
+    }
+
+    public void Noticed(PendingMessage raised)
+    {
+        if (Look() is { } current)
+            seenUnder[raised] = current;
+    }
+
+    /// <param name="raised">The events that the save takes.</param>
+    /// <param name="enqueued">Its enqueued messages of entities that take the context's owner, each with that owner. A dispatcher may enqueue them all during the save.</param>
+    public void Require(List<PendingMessage> raised, IEnumerable<(PendingMessage Message, string? Owner)> enqueued)
+    {
+        if (Look() is not { } current)
+            return;
+        List<PendingMessage> all =
+        [
+            .. raised,
+            .. enqueued.Where(each => each.Owner == current).Select(each => each.Message),
+        ];
+        var foreign = all.FindAll(message => !Belongs(message.Source!.Entry, current));
+        if (foreign.Count == 0)
+            return;
+        var found = FindByColumn(foreign, all, current)
+            ?? FindBySwitch(foreign.FindAll(message => message.Origin == MessageOrigin.Collected), raised, current);
+        if (found is null)
+            return;
+        throw new InvalidOperationException(
+            $"The {found.Value.GetType().Name} of a {found.Source!.Entry.EntityType.ClrType.Name} may belong to another {word} than the one that this save would give it. "
+                + $"Set the {word} before you load and change its rows, and call SaveChanges before you switch to the next. "
+                + $"Or enqueue each message with EnqueueOptions.{(word == Tenant ? "TenantId" : "CompanyId")}."
+        );
+    }
+
+    public void Saved(SaveBatch batch)
+    {
+        Reset(isCleared: false);
+        // Every tenant's save may raise events of a shared entity.
+        foreach (var source in homes.Count > 0 ? batch.Sources : [])
+            homes[source.Entry] = null;
+    }
+
+    public void Reset(bool isCleared)
+    {
+        if (isCleared)
+            homes.Clear();
+        changedAtSwitch.Clear();
+        queried.Clear();
+        seenUnder.Clear();
+        isIdle = true;
+    }
+
+    private string? Look(IUpdateEntry? tracking = null)
+    {
+        var current = Read();
+        if (current == owner)
+            return current;
+        var previous = owner;
+        owner = current;
+        // A switch that follows a save is what a job should do, and leaves no event behind.
+        if (isIdle)
+            homes.Clear();
+        // A copy, because the application's function may lazy-load further entities.
+        foreach (var entry in entities.All.Where(entry => entry != tracking).ToList())
+        {
+            var home = isIdle ? null : previous;
+            if (homes.TryAdd(entry, home) && home is not null && events.Read(TrackedEntities.EntityOf(entry)).Count > 0)
+                changedAtSwitch.Add(entry);
+        }
+        return current;
+    }
+
+    private string? Read()
+    {
+        // The application's function may itself query.
+        if (isReading)
+            return owner;
+        isReading = true;
+        try
+        {
+            return read() is { } given && !string.IsNullOrWhiteSpace(given) ? given : null;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // It may throw until an owner is set. A save that needs one calls it again, and reports that.
+            return null;
+        }
+        finally
+        {
+            isReading = false;
+        }
+    }
+
+    private IEnumerable<OwnerColumn> ColumnsOf(IUpdateEntry entry) =>
+        OwnerColumns.Of(entry.EntityType).Where(column => column.IsNamed(Company) == (word == Company));
+
+    private bool Belongs(IUpdateEntry entry, string current) =>
+        ColumnsOf(entry).Any(column => column.Names(entry, current));
+
+    private PendingMessage? FindByColumn(List<PendingMessage> foreign, List<PendingMessage> all, string current)
+    {
+        var byColumn = foreign
+            .SelectMany(
+                message => ColumnsOf(message.Source!.Entry),
+                (message, column) => (Message: message, Column: column, Owner: column.OwnerOf(message.Source!.Entry))
+            )
+            .Where(each => each.Owner is not null)
+            .GroupBy(each => each.Column.Property.Name);
+        foreach (var rows in byColumn)
+        {
+            // A column holds the owner if some row has the owner's value in it.
+            if (all.Exists(message => HasOwner(message.Source!.Entry)))
+                return rows.First().Message;
+            var raised = rows.Where(each => each.Message.Origin == MessageOrigin.Collected).ToList();
+            if (
+                raised
+                    .Where(each => each.Column.IsFiltered && each.Column.IsNamed(word))
+                    .DistinctBy(each => each.Owner)
+                    .Count() > 1
+            )
+                return raised[0].Message;
+            raised.RemoveAll(each => HomeOf(each.Message, current) == current);
+            if (raised.Find(each => HomeOf(each.Message, current) == each.Owner).Message is { } loadedAtHome)
+                return loadedAtHome;
+            if (raised.Count > 0 && entities.All.Any(HasOwner))
+                return raised[0].Message;
+
+            bool HasOwner(IUpdateEntry entry) =>
+                ColumnsOf(entry).Any(column => column.Property.Name == rows.Key && column.Names(entry, current));
+        }
+        return null;
+    }
+
+    // An entity that was loaded under another owner proves nothing alone, because code may set the owner between the load and the change.
+    private PendingMessage? FindBySwitch(List<PendingMessage> foreign, List<PendingMessage> raised, string current)
+    {
+        var hasTwoHomes =
+            homes.Count > 0
+            && raised.Where(IsRoot).Select(message => HomeOf(message, current)).OfType<string>().Distinct().Count() > 1;
+        return foreign.Find(message =>
+            seenUnder.GetValueOrDefault(message, current) != current
+            || (
+                HomeOf(message, current) is { } home
+                && home != current
+                && (
+                    hasTwoHomes
+                    || (
+                        changedAtSwitch.Contains(message.Source!.Entry)
+                        && queried.Contains(message.Source.Entry.EntityType.GetRootType())
+                    )
+                )
+            )
+        );
+
+        // The save itself may be the first to track a new child.
+        bool IsRoot(PendingMessage message) =>
+            message.Source!.Entry is var entry
+            && (entry.EntityState != EntityState.Added || entities.HoldersOf(entry).Count == 0);
+    }
+
+    private string? HomeOf(PendingMessage message, string current) =>
+        homes.TryGetValue(message.Source!.Entry, out var home) ? home : current;
+}

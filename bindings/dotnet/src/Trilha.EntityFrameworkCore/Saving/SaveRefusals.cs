@@ -1,0 +1,46 @@
+using Microsoft.EntityFrameworkCore.Update;
+
+namespace Trilha;
+
+/// <summary>The errors of saves that could part rows from their messages.</summary>
+internal static class SaveRefusals
+{
+    private const string StartAgain =
+        "Call ChangeTracker.Clear() after the failure, load or create the entities again, and repeat the change together with its message.";
+
+    public static Exception For(PendingMessage message, SaveAction action)
+    {
+        var name = message.Value.GetType().Name;
+        return action switch
+        {
+            SaveAction.RefuseCleared => new InvalidOperationException(
+                $"The event {name} was cleared after ChangeTracker.Entries() listed its entity, so the change would be stored without it. "
+                    + "Replace that dispatcher with AfterCommit; or remove CollectFrom, and call Enqueue from the dispatcher's handlers. "
+                    + "To drop an event on purpose, clear it before you list the entries."
+            ),
+            SaveAction.RefuseRepeated => NotRepeatable(
+                $"{name} was raised again after its work failed or was reset, and this save may hold that work once or twice. {StartAgain}"
+            ),
+            SaveAction.RefuseStale => NotRepeatable(
+                $"The change of {name} was saved and rolled back, so the context takes it for stored and would write only the message. {StartAgain}"
+            ),
+            _ => NotRepeatable(
+                $"{name} belongs to work that failed, rolled back or was reset, and this save may hold only a part of that work. {StartAgain} "
+                    + "If your own SQL stores the change, call EnqueueNowAsync in its transaction."
+            ),
+        };
+    }
+
+    public static TrilhaException RetryWithout(PendingMessage message) =>
+        NotRepeatable(
+            $"This save repeats a change without its {message.Value.GetType().Name}, which was dropped with the earlier attempt. "
+                + $"Call {(message.Origin == MessageOrigin.Audit ? "Audit" : "Enqueue")} inside the retry loop, beside the change."
+        );
+
+    public static TrilhaException SavedAgainWithout(IUpdateEntry row, Type message) =>
+        NotRepeatable(
+            $"This {row.EntityType.ClrType.Name} is saved again without its {message.Name}, which rolled back or was dropped with an earlier save. {StartAgain}"
+        );
+
+    private static TrilhaException NotRepeatable(string text) => new("TRANSACTION_NOT_REPEATABLE", text);
+}

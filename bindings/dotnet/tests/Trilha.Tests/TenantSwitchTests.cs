@@ -1,0 +1,231 @@
+using Microsoft.EntityFrameworkCore.Infrastructure;
+
+namespace Trilha.Tests;
+
+/// <summary>One context that works for several tenants.</summary>
+public class TenantSwitchTests
+{
+    private const string Advice = "call SaveChanges before you switch to the next";
+    private static readonly string[] Tenants = ["acme", "globex"];
+
+    public enum Job
+    {
+        LoadsForEach,
+        LoadsFirst,
+        Adds,
+        LastHasNothing,
+    }
+
+    [Theory, EveryCase]
+    public async Task A_job_that_saves_two_tenants_events_at_once_is_refused(Store store, Job job)
+    {
+        await using var app = await WithOrdersAsync(store);
+        var db = app.Db();
+        var loaded = job == Job.LoadsFirst ? Tenants.ToDictionary(tenant => tenant, Load) : [];
+        foreach (var tenant in Tenants)
+        {
+            db.Tenant = tenant;
+            if (job == Job.Adds)
+                db.Add(Order.Approved(tenant));
+            else if (job == Job.LastHasNothing && tenant == "globex")
+                Assert.Empty(db.Orders.Where(each => each.Name == "none"));
+            else
+                Change(loaded.GetValueOrDefault(tenant) ?? Load(tenant));
+        }
+        await db.SaveChangesAsync().IsRefused(Advice);
+        await db.SaveChangesAsync().IsRefused(Advice);
+        Assert.Empty(app.Messages);
+        Assert.Empty(app.Events);
+
+        Order Load(string tenant)
+        {
+            db.Tenant = tenant;
+            return db.Orders.Single(each => each.Name == tenant);
+        }
+    }
+
+    [Theory, EveryCase]
+    public async Task The_rows_show_a_switch_that_no_query_follows(bool hasFallback, bool restores, bool dispatches)
+    {
+        await using var app = WithAccounts();
+        var db = app.Db();
+        db.Tenant = hasFallback ? "main" : null;
+        var accounts = db.Set<Account>().IgnoreQueryFilters().OrderBy(each => each.Id).ToList();
+        foreach (var account in accounts)
+        {
+            db.Tenant = account.TenantId;
+            if (!dispatches)
+                account.Raise(new Approved(account.TenantId));
+        }
+        if (restores && hasFallback && !dispatches)
+            db.Tenant = "main";
+        if (dispatches)
+            db.BeforeSave = self => accounts.ForEach(each => self.Enqueue(new Approved(each.TenantId), each));
+        await db.SaveChangesAsync().IsRefused(Advice);
+        Assert.Empty(app.Messages);
+    }
+
+    [Fact]
+    public async Task A_row_that_was_changed_before_the_tenant_is_restored_is_refused()
+    {
+        await using var app = WithAccounts();
+        var db = app.Db();
+        db.Tenant = "acme";
+        db.Set<Account>().Single().Raise(new Approved("acme"));
+        db.Tenant = "main";
+        await db.SaveChangesAsync().IsRefused(Advice);
+        db.Tenant = "acme";
+        await db.SaveChangesAsync();
+        AssertOwnTenants(app, "acme");
+    }
+
+    [Fact]
+    public async Task The_event_of_a_failed_save_does_not_go_with_the_next_tenant()
+    {
+        await using var app = await WithOrdersAsync(Store.Sqlite);
+        var db = app.Db();
+        var orders = db.Orders.OrderBy(each => each.Id).ToList();
+        db.Tenant = "acme";
+        Change(orders[0]);
+        await CarelessSaveTests.Conflict(app, db, "version = 5 WHERE name = 'acme'");
+        db.Tenant = "globex";
+        Change(orders[1]);
+        await db.SaveChangesAsync().IsRefused(Advice);
+    }
+
+    [Fact]
+    public async Task A_switch_of_the_company_is_refused_too()
+    {
+        string? company = null;
+        await using App app = new(Store.Sqlite) { Purchasing = t => t.CompanyFrom(_ => company) };
+        var db = app.Db();
+        foreach (var each in new[] { "north", "south" })
+            db.Add(Order.Approved(company = each));
+        await db.SaveChangesAsync().IsRefused("another company");
+    }
+
+    [Theory, EveryCase]
+    public async Task A_context_may_save_once_for_each_tenant(Store store, bool loadsFirst, bool queriesBeforeSave)
+    {
+        await using var app = await WithOrdersAsync(store);
+        var db = app.Db();
+        var loaded = loadsFirst ? db.Orders.ToList() : null;
+        foreach (var tenant in Tenants)
+        {
+            db.Tenant = tenant;
+            Change(loaded?.Find(each => each.Name == tenant) ?? db.Orders.Single(each => each.Name == tenant));
+            if (queriesBeforeSave)
+                Assert.True(db.Orders.Any());
+            db.Add(Order.Approved(tenant));
+            await db.SaveChangesAsync();
+        }
+        AssertOwnTenants(app, "acme", "acme", "globex", "globex");
+    }
+
+    [Theory, EveryCase]
+    public async Task The_tenant_may_be_set_between_the_load_and_the_change(bool hasFallback, bool hasColumn)
+    {
+        await using var app = hasColumn ? WithAccounts() : await WithOrdersAsync(Store.Sqlite);
+        var db = app.Db();
+        db.Tenant = hasFallback ? "main" : null;
+        Entity row = hasColumn
+            ? db.Set<Account>().IgnoreQueryFilters().Single(each => each.Id == 1)
+            : db.Orders.First();
+        db.Tenant = "acme";
+        row.Raise(new Approved("acme"));
+        Assert.Empty(db.Set<Line>());
+        await db.Save(hasColumn ? Order.Approved("acme") : new Order());
+        AssertOwnTenants(app, hasColumn ? ["acme", "acme"] : ["acme"]);
+    }
+
+    [Fact]
+    public async Task A_function_that_throws_without_a_tenant_stops_no_query()
+    {
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t => t.TenantFrom(db => db.Tenant ?? throw new InvalidOperationException()),
+        };
+        var db = app.Db();
+        Assert.Empty(db.Orders);
+        db.Add(Order.Approved("acme"));
+        db.Tenant = "acme";
+        await db.SaveChangesAsync();
+        AssertOwnTenants(app, "acme");
+    }
+
+    [Fact]
+    public async Task An_administrator_s_event_about_one_tenant_s_row_has_the_administrator_s_tenant()
+    {
+        await using var app = WithAccounts();
+        var db = app.Db();
+        db.Tenant = "main";
+        db.Set<Account>().IgnoreQueryFilters().Single(each => each.Id == 1).Raise(new Approved("main"));
+        await db.SaveChangesAsync();
+        AssertOwnTenants(app, "main");
+    }
+
+    [Theory, EveryCase]
+    public async Task Enqueue_and_Audit_take_the_tenant_of_their_call(Store store)
+    {
+        await using App app = new(store, audited: true) { Purchasing = t => t.TenantFrom(db => db.Tenant).WithAudit() };
+        var db = app.Db();
+        foreach (var tenant in Tenants)
+        {
+            db.Tenant = tenant;
+            db.Enqueue(new Approved(tenant), db.Add(new Order()).Entity);
+            db.Audit(AuditEntry.Builder("Order", tenant).WithAction("purchasing.order.approved").Build());
+        }
+        await db.SaveChangesAsync();
+        AssertOwnTenants(app, Tenants);
+        foreach (var tenant in Tenants)
+            Assert.Equal(tenant, Assert.Single(await AuditTests.Query(app, tenant)).EntityId);
+    }
+
+    private static void Change(Order order)
+    {
+        order.Version++;
+        order.Raise(new Approved(order.Name));
+    }
+
+    private static void AssertOwnTenants(App app, params string[] tenants)
+    {
+        Assert.Equal(tenants, app.Messages.Order());
+        Assert.Equal(app.Messages, app.Stored("tenant_id"));
+    }
+
+    private static async Task<App> WithOrdersAsync(Store store)
+    {
+        App app = new(store) { Purchasing = t => t.TenantFrom(db => db.Tenant) };
+        foreach (var tenant in Tenants)
+            await app.Db().Save(new Order { Name = tenant });
+        return app;
+    }
+
+    private static App WithAccounts()
+    {
+        App app = new(Store.Sqlite)
+        {
+            Purchasing = t => t.TenantFrom(db => db.Tenant),
+            Options = options => options.ReplaceService<IModelCustomizer, WithAccount>(),
+        };
+        app.Database.Query("CREATE TABLE Account (Id INTEGER PRIMARY KEY, TenantId)");
+        app.Database.Query("INSERT INTO Account VALUES (1, 'acme'), (2, 'globex')");
+        return app;
+    }
+
+    private sealed class Account : Entity
+    {
+        public int Id { get; set; }
+        public string TenantId { get; set; } = "";
+    }
+
+    private sealed class WithAccount(ModelCustomizerDependencies dependencies) : ModelCustomizer(dependencies)
+    {
+        public override void Customize(ModelBuilder modelBuilder, DbContext context)
+        {
+            base.Customize(modelBuilder, context);
+            if (context is PurchasingDb db)
+                modelBuilder.Entity<Account>().HasQueryFilter(each => each.TenantId == db.Tenant);
+        }
+    }
+}
