@@ -184,6 +184,33 @@ public class CarelessSaveTests
         await AssertRefused(app, db);
     }
 
+    [Theory, EveryCase]
+    public async Task A_save_that_an_interceptor_rejects_has_failed_too(bool enqueues, bool async, bool overwrites)
+    {
+        RejectsOnce validation = new();
+        await using App app = new(Store.Sqlite) { Options = options => options.AddInterceptors(validation) };
+        var (db, order) = await StoredOrder(app);
+        Send(db, order, enqueues ? Channel.Enqueue : Channel.Event, "approved");
+        order.Name = "approved";
+        validation.IsArmed = true;
+        await Assert.ThrowsAsync<FormatException>(() => db.Save(async));
+        if (overwrites)
+            order.Name = "failed";
+        await SaveOrRefuse(db, isRefused: overwrites);
+        Assert.Equal(overwrites ? [] : ["approved"], app.Messages);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_save_that_is_cancelled_at_its_start_has_failed_too(bool retries, Channel channel)
+    {
+        await using App app = new(Store.Postgres) { Retries = retries };
+        var (db, order) = await StoredOrder(app);
+        Send(db, order, channel, order.Name = "approved");
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => db.SaveChangesAsync(new CancellationToken(true)));
+        order.Name = "failed";
+        await AssertRefused(app, db);
+    }
+
     internal static void Send(DbContext db, Order order, Channel channel, string note)
     {
         if (channel == Channel.Event)
@@ -218,6 +245,28 @@ public class CarelessSaveTests
         }
         Assert.Equal([""], app.Orders);
         Assert.Empty(app.Messages);
+    }
+
+    private sealed class RejectsOnce : SaveChangesInterceptor
+    {
+        public bool IsArmed { get; set; }
+
+        public override InterceptionResult<int> SavingChanges(
+            DbContextEventData eventData,
+            InterceptionResult<int> result
+        )
+        {
+            if (!IsArmed)
+                return result;
+            IsArmed = false;
+            throw new FormatException();
+        }
+
+        public override ValueTask<InterceptionResult<int>> SavingChangesAsync(
+            DbContextEventData eventData,
+            InterceptionResult<int> result,
+            CancellationToken cancellationToken = default
+        ) => new(SavingChanges(eventData, result));
     }
 
     private sealed class RaisesOnInsert(bool isEqual) : SaveChangesInterceptor

@@ -19,6 +19,9 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
     private TransactionRecord? transaction;
     private bool hasUnlinked;
 
+    // The number of the next message when the application's interceptors got a save that has not passed them.
+    private long? intercepting;
+
     /// <summary>Raised at the first sight of an event.</summary>
     public event Action<PendingMessage>? Noticed;
 
@@ -172,9 +175,12 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
             || (!message.HasFailedOrRolledBack && (work.Own?.IsTakenUp ?? work.Rows.TrueForAll(row => row.IsTakenUp)));
     }
 
-    /// <param name="wasRefused">Whether Trilha refused the save. A message that had a setback must then get the same answer from the next.</param>
-    public void SaveFailed(bool wasRefused) =>
+    /// <param name="wasRefused">Whether the save wrote nothing. A message that had a setback must then get the same answer from the next.</param>
+    public void SaveFailed(bool wasRefused)
+    {
+        intercepting = null;
         Fail([.. Messages.Where(message => !wasRefused || message.Work is null)], message => message.HasFailed = true);
+    }
 
     /// <summary>A handler or the work of ExecuteInTransactionAsync has failed.</summary>
     public void ManagedWorkFailed()
@@ -185,26 +191,35 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
     }
 
     /// <summary>A TransactionScope has rolled back at an unknown moment, so an event has only the change with which it was first seen.</summary>
-    public void ScopeRolledBack()
+    public void ScopeRolledBack() =>
+        FailAsLastSeen(Messages.Where(message => message.Origin == MessageOrigin.Collected), message =>
+            message
+                .Source!.Events.Find(other => other.Number > message.Number && other.Change != message.Change)
+                ?.Number
+            ?? NextNumber
+        );
+
+    /// <summary>A save begins. If the previous one never got past the application's interceptors, one of them has failed it.</summary>
+    /// <param name="isNested">Whether an interceptor of the previous one makes this save.</param>
+    public void Intercepting(bool isNested)
     {
-        WorkFinder finder = new(entities, NextNumber);
-        foreach (var message in Messages.Where(each => each is { Origin: MessageOrigin.Collected, Work: null }))
+        if (intercepting is { } first && !isNested)
+            FailAsLastSeen(Messages, message => message.Number < first ? first : NextNumber);
+        intercepting = null;
+    }
+
+    /// <summary>Notes each message's change as the application's interceptors get it. EF Core does not report their exceptions.</summary>
+    public void HandedToInterceptors()
+    {
+        intercepting = NextNumber;
+        foreach (var message in Messages)
         {
-            if (message.Change is null)
-                continue;
-            var before = message.Source!.Events.Find(other =>
-                other.Number > message.Number && other.Change != message.Change
-            );
-            SetWork(
-                message,
-                finder.Of(message.Source.Entry, message.Change)! with
-                {
-                    Before = before?.Number ?? NextNumber,
-                }
-            );
-            message.HasFailed = true;
+            if (message is { Work: null, Source.Entry: { EntityState: not EntityState.Detached } entry })
+                message.Change = message.Change?.UpdatedFrom(entry, isReset: false) ?? EntityChange.Of(entry);
         }
     }
+
+    public void PassedInterceptors() => intercepting = null;
 
     /// <summary>Moves on the messages whose span has rolled back. A TransactionScope may end on any thread, so a save calls this too.</summary>
     public void ApplyRollbacks() =>
@@ -227,6 +242,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
         workRows.Clear();
         resets.Clear();
         hasUnlinked = false;
+        intercepting = null;
     }
 
     private static EntityChange? OwnChangeOf(PendingMessage message, IUpdateEntry entry)
@@ -242,6 +258,16 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
         if (!workRows.TryGetValue(row.Entry, out var rows))
             workRows[row.Entry] = rows = [];
         rows.Add(row);
+    }
+
+    private void FailAsLastSeen(IEnumerable<PendingMessage> failed, Func<PendingMessage, long> beforeOf)
+    {
+        WorkFinder finder = new(entities, NextNumber);
+        foreach (var message in failed.Where(each => each is { Work: null, Change: not null }))
+        {
+            SetWork(message, finder.Of(message.Source!.Entry, message.Change)! with { Before = beforeOf(message) });
+            message.HasFailed = true;
+        }
     }
 
     private void Fail(List<PendingMessage> failed, Action<PendingMessage> mark)

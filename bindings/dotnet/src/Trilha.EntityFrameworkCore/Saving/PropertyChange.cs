@@ -15,7 +15,9 @@ internal sealed record PropertyChange(IProperty Property, object? Before, object
 
     /// <summary>Whether it is a version, the present time or a column such as UpdatedBy, which every attempt sets again.</summary>
     public bool IsStamp { get; } =
-        IsVersion(Property, Before, After) || IsNow(After) || (After is not bool && IsStampName(Property.Name));
+        IsVersion(Property, Before, After)
+        || IsNow(After)
+        || (After is not (bool or Enum or decimal or double) && IsStampName(Property.Name));
 
     public bool IsNumber => NumberOf(After) is not null;
 
