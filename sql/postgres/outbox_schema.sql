@@ -384,6 +384,8 @@ CREATE FUNCTION billing.outbox_handlers() RETURNS TABLE(destination text, guaran
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_head_cause(p_destination smallint, p_aggregate bigint, p_head bigint, p_failed_at timestamp with time zone) RETURNS TABLE(cause text, error_class text, error_location text)
     LANGUAGE sql STABLE;
+CREATE FUNCTION billing.outbox_head_was_refused(p_destination smallint, p_aggregate bigint, p_head bigint, p_attempts bigint) RETURNS boolean
+    LANGUAGE sql STABLE;
 CREATE FUNCTION billing.outbox_hide_error_text() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -402,6 +404,9 @@ CREATE FUNCTION billing.outbox_hung_workers() RETURNS TABLE(worker text, destina
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_id_revision(p_destination smallint, p_aggregate bigint, p_sequence bigint) RETURNS bigint
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_identity_difference(p_one text, p_other text) RETURNS text
     LANGUAGE sql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -780,10 +785,10 @@ BEGIN
     PERFORM pg_advisory_xact_lock(7526741208934106114);
     DELETE FROM "billing".outbox_duty d WHERE d.role_name = $1 AND d.duty = coalesce($2, d.duty);
     IF NOT FOUND AND role_name IS DISTINCT FROM 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name) THEN
+        -- One script can then close the databases of a server to these roles, whether or not the server has them.
+        IF role_name IN ('trilha_reader', 'trilha_writer', 'trilha_operator') THEN RETURN; END IF;
         RAISE EXCEPTION 'role "%" does not exist', role_name USING ERRCODE = 'undefined_object';
     END IF;
-    INSERT INTO "billing".outbox_duty SELECT $1, s.name, false FROM unnest(ARRAY['producer', 'relay', 'consumer', 'operator', 'reader']) s(name)
-    WHERE false AND $1 = 'trilha_' || s.name AND s.name = coalesce($2, s.name);
     IF false AND duty IS NULL AND role_name <> 'public' AND EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name)
             AND role_name::name <> (SELECT pg_get_userbyid(c.relowner) FROM pg_class c WHERE c.oid = '"billing".outbox_duty'::regclass) THEN
         EXECUTE format('REVOKE ALL ON FUNCTION core.cursors_advance(text, text, bigint, text[], bigint[], uuid[]) FROM %I CASCADE', role_name);
@@ -809,6 +814,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_unreconciled(text, jsonb)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_only_refused(text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_only_refused(text, jsonb)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_head_was_refused(smallint, bigint, bigint, bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_id_revision(smallint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_head_cause(smallint, bigint, bigint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_attempt_causes(uuid)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_blocked_causes(text, bigint, boolean)', 'operator,reader', 'EXECUTE', ''),
@@ -1188,8 +1195,6 @@ SELECT d.role_name, d.duty, d.granted FROM "billing".outbox_duty d),
 holder(role, duty) AS MATERIALIZED (
     SELECT coalesce(r.oid, 0::oid), d.duty FROM recorded d LEFT JOIN pg_roles r ON r.rolname = d.role_name
     WHERE d.granted AND (r.oid IS NOT NULL OR d.role_name = 'public')
-    UNION SELECT r.oid, s.duty FROM unnest(ARRAY['producer', 'relay', 'consumer', 'operator', 'reader']) s(duty) JOIN pg_roles r ON r.rolname = 'trilha_' || s.duty
-    WHERE false AND NOT EXISTS (SELECT FROM recorded d WHERE d.role_name = r.rolname AND d.duty = s.duty)
     -- A colony's own role is granted cursors_advance by hand. A role with lease_acquire too is a writer or got a schema-wide GRANT.
     UNION SELECT a.grantee, 'colony' FROM actual a WHERE a.grantee <> 0 AND a.grantee <> a.owner GROUP BY a.grantee
     HAVING bool_or(starts_with(a.label, 'ROUTINE core.cursors_advance(')) AND NOT bool_or(starts_with(a.label, 'ROUTINE core.lease_acquire('))),
@@ -2073,6 +2078,7 @@ CREATE TABLE billing.outbox_revision (
     diff text NOT NULL,
     accepted text,
     payload text,
+    refused_by bigint,
     CONSTRAINT outbox_revision_from_two CHECK ((revision >= 2)),
     CONSTRAINT outbox_revision_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );

@@ -1004,6 +1004,16 @@ BEGIN SELECT RAISE(ABORT, 'outbox_receipt is insert-only: UPDATE refused'); END;
 CREATE TRIGGER billing_outbox_receipt_only_erased BEFORE UPDATE OF note ON billing_outbox_receipt WHEN NEW.note IS NOT NULL
 BEGIN SELECT RAISE(ABORT, 'outbox_receipt is insert-only: UPDATE refused'); END;
 
+CREATE VIEW billing_outbox_refusing_lane AS
+SELECT l.destination, l.aggregate_id, l.head_sequence FROM billing_outbox_lane l WHERE l.state <> 'L'
+    AND (SELECT min(coalesce(a.error_code IN ('WEBHOOK_REFUSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_FORBIDDEN', 'WEBHOOK_GONE', 'WEBHOOK_NOT_FOUND',
+        'WEBHOOK_ADDRESS', 'COMMAND_REFUSED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_RECORD_REFUSED', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT',
+        'PAYLOAD_TOO_LARGE', 'EVENT_TYPE_NOT_FOUND', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_WITHOUT_SCHEMA', 'SERVICE_FORBIDDEN', 'SERVICE_UNPROVEN',
+        'MAPPING_INVALID', 'MESSAGE_MALFORMED') OR (a.error_code = 'WEBHOOK_STATUS' AND a.error_text LIKE 'the receiver answered 4%'), false))
+        AND count(*) = max(a.attempt) AND count(*) >= l.attempts
+        FROM billing_outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (l.aggregate_id, l.head_sequence, l.destination))
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_operation o WHERE o.aggregate_id = l.aggregate_id AND o.action = 'trilha.outbox-message.resent');
+
 CREATE TABLE billing_outbox_renumbered (
     aggregate_id       INTEGER NOT NULL,
     destination        INTEGER NOT NULL,
@@ -1115,7 +1125,7 @@ CREATE TABLE billing_outbox_revision (
     reason             TEXT    NOT NULL,
     diff               TEXT    NOT NULL, -- JSON: what was added, removed or replaced, by pointer, without a value
     accepted           TEXT,             -- destinations that hold an earlier revision
-    payload            TEXT,             -- NULL once the message was purged: who, why and what differed stay
+    payload            TEXT, refused_by INTEGER,             -- NULL once the message was purged: who, why and what differed stay
     CONSTRAINT outbox_revision_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, revision),
     CONSTRAINT outbox_revision_from_two CHECK (revision >= 2),
     CONSTRAINT outbox_revision_reason_given CHECK (reason <> '' AND user_name <> '')

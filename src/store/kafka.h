@@ -13,9 +13,8 @@ typedef struct trilha_kafka_partition {
 
 /* A record that a position has passed. */
 typedef struct trilha_kafka_anchor {
-  int64_t offset;  /* -1: none */
-  int64_t hash;    /* 0: no record is at that offset */
-  int64_t seen_us; /* by then this record and all before it existed; 0: unknown */
+  int64_t offset; /* -1: none */
+  int64_t hash;   /* 0: no record is at that offset */
 } trilha_kafka_anchor;
 
 typedef struct trilha_kafka_anchors {
@@ -26,6 +25,14 @@ typedef struct trilha_kafka_anchors {
 
 enum { TRILHA_KAFKA_CLUSTER_SIZE = 128 };
 
+/* The stored problems that a position's next holder must know. The queries have these numbers. */
+typedef enum trilha_kafka_stop {
+  TRILHA_KAFKA_STOP_NONE = 0,
+  TRILHA_KAFKA_STOP_OFFSET_LOST = 1,
+  TRILHA_KAFKA_STOP_OFFSET_GONE = 2, /* this and the next last until an operator moves it */
+  TRILHA_KAFKA_STOP_TOPIC_REPLACED = 3
+} trilha_kafka_stop;
+
 /* A position as it is stored. */
 typedef struct trilha_kafka_state {
   int64_t next_offset; /* -1: none */
@@ -34,10 +41,9 @@ typedef struct trilha_kafka_state {
   int64_t token;        /* 0: nobody held it */
   int64_t moved_from;   /* next_offset before an operator's move that no member has seen; -1: there is none */
   int64_t replay_until; /* records below it are delivered even if they were before */
-  int64_t moved_us;     /* when it last moved; the records before it existed by then */
   trilha_kafka_anchors anchors;
   bool unreleased, in_kafka;
-  bool offset_lost;                        /* it was stopped with KAFKA_OFFSET_LOST */
+  trilha_kafka_stop stop;
   char cluster[TRILHA_KAFKA_CLUSTER_SIZE]; /* empty: unknown */
 } trilha_kafka_state;
 

@@ -113,6 +113,7 @@ typedef struct trilha_outbox_row { /* one message of a leased lane */
   int64_t occurred_at_us;
   int64_t created_at_us; /* when it was enqueued */
   int64_t revision;      /* 1: as enqueued */
+  int64_t id_revision;   /* the last one that followed only refusals of this destination; 0: none */
   bool guarded;          /* dispatching it needs a grant: to be asked right before, service_may */
   trilha_text held_by;   /* the other dispatcher that has its type: it may not be sent; absent: none */
 } trilha_outbox_row;

@@ -153,5 +153,27 @@ def test_jumps_of_the_publisher_and_of_a_subscriber_that_takes_over_find_their_p
         assert new[:3] == old[:3] and len(new) == 7 and old[3] < new[3], (old, new)
 
 
+def test_a_slot_decodes_no_message_of_trilha():
+    enable_logical_decoding()
+    with Cluster() as c:
+        c.install()
+        c.sql(None, "SELECT pg_create_logical_replication_slot('other', 'test_decoding')")
+        try:
+            c.publish("owner")
+            request = json.dumps({"tipo": "pedido.criado", "origem": "loja", "payload": {"pedido": "P-2"}}) + "\n"
+            c.trilha("owner", "publish", "--ndjson", stdin=request * 3)
+            c.sql(None, "ALTER SYSTEM SET synchronous_standby_names = 'absent'")
+            c.sql(None, "SELECT pg_reload_conf()")
+            wait_until(lambda: c.sql(None, "SHOW synchronous_standby_names") == [("absent",)])
+            for function in ("core.require_standby", "shop.outbox_require_standby"):
+                c.sql("owner", f"BEGIN; SELECT {function}(); SET LOCAL synchronous_commit = local; COMMIT")
+            changes = [data for (data,) in c.sql(None, "SELECT data FROM pg_logical_slot_get_changes('other', NULL, NULL)")]
+        finally:
+            for statement in ("ALTER SYSTEM RESET synchronous_standby_names", "SELECT pg_reload_conf()", "SELECT pg_drop_replication_slot('other')"):
+                c.sql(None, statement)
+        assert sum(data.startswith("table core.event_log:") for data in changes) == 4, changes
+        assert not [data for data in changes if data.startswith("message:")] and not c.sql(None, "SELECT 1 FROM pg_largeobject_metadata")
+
+
 if __name__ == "__main__":
     tap.run(globals())

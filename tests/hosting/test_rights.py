@@ -60,19 +60,30 @@ def test_mistakes_name_their_cause_and_odd_role_names_work():
         assert not c.may(odd, READ)
 
 
-def test_staging_does_not_reach_production():
-    with Cluster("second", "staging_app", "old_app") as c:
-        c.sql(None, "ALTER ROLE owner CREATEROLE; ALTER ROLE second CREATEROLE")
-        c.create_database("staging", "second")
-        assert c.trilha("owner", "init").err == ""
-        warning = c.trilha("second", "init", database="staging").err
-        assert "trilha_writer" in warning and "(app)" in warning and "trilha revoke" in warning, warning
-        c.trilha("second", "grant", "staging_app", "--duty", "writer", database="staging")
-        c.publish("staging_app", "staging")
-        assert not c.may("staging_app", READ) and not c.may("staging_app", APPEND)
+def test_a_new_installation_neither_creates_the_cluster_wide_roles_nor_grants_to_them():
+    with Cluster("staging_app") as c:
+        c.sql(None, "ALTER ROLE owner CREATEROLE")
+        assert c.install() == "" and c.sql(None, "SELECT 1 FROM pg_roles WHERE rolname ~ '^trilha_(writer|operator|reader)'") == []
+        c.trilha("owner", "revoke", "trilha_reader")
+        c.create_database("staging", "owner")
+        c.install_release("staging")
+        c.sql(None, "GRANT trilha_reader, trilha_writer, trilha_operator TO staging_app")
+        c.create_database("scripted", "owner")
+        c.sql("owner", c.run("init", "--print-sql", "--store", "postgresql:").out, "scripted")
+        for database in ("app", "scripted"):
+            assert c.trilha("owner", "init", database=database).err == "" and not c.may("staging_app", READ, database)
 
-        c.sql("owner", "GRANT trilha_writer TO old_app")
-        assert c.may("old_app", APPEND) and c.may("old_app", APPEND, "staging")
+
+def test_an_upgrade_keeps_the_grants_of_the_cluster_wide_roles_until_they_are_revoked():
+    with Cluster("old_app") as c:
+        c.create_database("staging", "owner")
+        for database in ("app", "staging"):
+            c.install_release(database)
+        c.sql(None, "GRANT trilha_writer TO old_app")
+        warning = c.trilha("owner", "init", database="staging").err
+        assert "trilha_writer" in warning and "(app)" in warning and "trilha revoke" in warning and "rights.kept" not in warning, warning
+        c.trilha("owner", "init")
+        c.publish("old_app")
         assert "member of: trilha_writer" in c.trilha("owner", "revoke", "old_app").err
         for duty in ("writer", "operator", "reader"):
             c.trilha("owner", "revoke", "trilha_" + duty)
@@ -80,13 +91,6 @@ def test_staging_does_not_reach_production():
         assert not c.may("old_app", READ) and c.may("old_app", APPEND, "staging")
         c.trilha("owner", "grant", "trilha_writer", "--duty", "writer")
         assert c.may("old_app", APPEND)
-
-
-def test_a_cluster_wide_role_with_dangerous_attributes_is_refused():
-    with Cluster() as c:
-        c.sql(None, "CREATE ROLE trilha_reader BYPASSRLS")
-        assert "BYPASSRLS" in c.trilha("owner", "init", status=1).err
-        assert c.privileges() == set()
 
 
 def test_an_owner_with_only_schemas_installs_directly_and_by_script():

@@ -4,7 +4,7 @@ import sys
 
 from cluster import SCHEMA, TYPE, Service, Topic, until
 from pending import register, send
-from positions import delete_topic, names, recreate, write
+from positions import delete_topic, names, pass_stop, recreate, write
 from watching import findings, follow
 
 PAID = "pedido.pago"
@@ -143,7 +143,7 @@ def test_an_offset_in_a_recreated_topic_is_not_carried_over():
         s.drain("", BOTH, "--from", "start")
         recreate(s.topic, s)
         s.sent += write(s.topic, names("new", 9))
-        s.drain("new")
+        pass_stop(s, "start", reader("new", BOTH, "--once"))
         s.check()
 
 

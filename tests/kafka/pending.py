@@ -3,7 +3,7 @@ import json
 import sys
 
 from cluster import SCHEMA, TYPE, Service, Topic, consume, until
-from positions import recreate
+from positions import pass_stop, recreate
 from support.program import TIMEOUT_S
 from watching import findings, follow, problems_in_status
 
@@ -154,7 +154,7 @@ def test_records_that_waited_in_a_recreated_topic_are_reported_as_lost_and_hold_
             s.ok(*ONCE)
             recreate(topic, s)
             send(topic, ("b", "1.1.0", "b1"), ("a", "1.0.0", "a1"))
-            s.ok(*ONCE)
+            pass_stop(s, "start")
             assert s.orders() == ["a1"]
             register(s, "1.1.0")
             s.ok(*ONCE)

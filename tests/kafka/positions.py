@@ -1,6 +1,8 @@
 """What happens to a topic, to its group and to the consumer's store, and what the consumer does then."""
 import contextlib
 import json
+import re
+import shlex
 import signal
 import struct
 import sys
@@ -52,6 +54,28 @@ def move(service, topic, to="start", partition=0):
     service.ok("consumers", "move", "--colony", "stock", "--type", f"kafka:{topic.name}/{partition}", "--after", to, "--reason", "test")
 
 
+def follow_stop(service, said, to):
+    """Runs one of the two commands that the last stop names."""
+    again, onward = re.findall(r"`trilha (consumers move [^`]*)`", said)[-2:]
+    assert "--after start" in again and "--after current" in onward, said
+    service.ok(*shlex.split(again if to == "start" else onward))
+
+
+def pass_stop(service, to, once=ONCE):
+    """The consumer handles nothing, however often it starts, until it is moved."""
+    before = service.orders()
+    for _ in range(2):
+        stopped = service.run(*once)
+        assert stopped.status != 0 and service.orders() == before, (stopped, service.orders())
+    follow_stop(service, stopped.err, to)
+    service.ok(*once)
+
+
+def pass_running_stop(service, to):
+    until(lambda: "kafka.partition_stopped" in service.log(), service.log)
+    follow_stop(service, service.log(), to)
+
+
 @contextlib.contextmanager
 def suspended(process):
     process.send_signal(signal.SIGSTOP)
@@ -59,7 +83,7 @@ def suspended(process):
     process.send_signal(signal.SIGCONT)
 
 
-def test_a_running_consumer_gets_all_of_a_recreated_topic_although_it_saw_no_error():
+def test_a_running_consumer_stops_at_a_recreated_topic_although_it_saw_no_error():
     topic = Topic(1)
     with Service(topic.settings(consume={}), postgres=True) as s:
         old = write(topic, names("old", 20))
@@ -68,8 +92,9 @@ def test_a_running_consumer_gets_all_of_a_recreated_topic_although_it_saw_no_err
         with suspended(consumer):
             recreate(topic, s)
             new = write(topic, names("new", 40))
+        pass_running_stop(s, "start")
         until(lambda: len(s.orders()) >= 60, lambda: (s.orders()[20:], s.sql("SELECT * FROM core.kafka_position"), s.log()))
-        assert sorted(s.orders()) == sorted(old + new) and "kafka.position_reset" in s.log(), s.log()
+        assert sorted(s.orders()) == sorted(old + new), s.log()
 
 
 def test_a_recreated_topic_stops_the_consumer_if_records_are_known_to_be_gone_unread():
@@ -121,7 +146,7 @@ def test_an_added_type_has_lost_nothing_if_a_recreated_topic_grows_before_its_fi
         s.sql("UPDATE core.consumer_lease SET boot_us = 0")
         topic.write({"pedido": "paid"}, type="pedido.pago")
         orders += ["paid", *write(topic, names("new", 3))]
-        s.ok(*both)
+        pass_stop(s, "start", both)
         assert s.orders() == orders, s.orders()
 
 
@@ -147,7 +172,10 @@ def test_a_forgotten_or_reset_group_resumes_where_it_was():
         s.ok(*consume("--once"))
         handled = write(topic, names("handled", 5))
         s.ok(*consume("--once"))
-        for name, change in (("forgotten", lambda: forget_group(topic)), ("back", lambda: topic.commit(0)), ("ahead", lambda: topic.commit(58))):
+        handled += write(topic, ["forgotten"])
+        forget_group(topic)
+        pass_stop(s, "current", consume("--once"))
+        for name, change in (("back", lambda: topic.commit(0)), ("ahead", lambda: topic.commit(58))):
             handled += write(topic, [name])
             change()
             assert s.ok(*consume("--once")).err == "" and s.orders() == handled
@@ -160,12 +188,12 @@ def test_a_position_without_an_identity_survives_a_forgotten_group_and_notices_a
         with Service(topic.settings(consume={"deduplicate_s": 0}), postgres) as s:
             handled = write(topic, ["a", "b"])
             s.ok(*ONCE)
-            for change, orders in ((lambda: forget_group(topic), ["c"]), (lambda: recreate(topic, s), names("new", 5))):  # noqa: B023
+            for change, orders, to in ((lambda: forget_group(topic), ["c"], "current"), (lambda: recreate(topic, s), names("new", 5), "start")):  # noqa: B023
                 s.sql("UPDATE core.kafka_position SET cluster_id = NULL, anchor_offset = -1, last_offset = -1, anchor_end = 0, types_mark = NULL")
                 s.sql("DELETE FROM core.kafka_type")
                 change()
                 handled += write(topic, orders)
-                s.ok(*ONCE)
+                pass_stop(s, to)
                 assert s.orders() == handled
 
 

@@ -198,10 +198,66 @@ def test_after_an_outage_the_lanes_of_a_failing_topic_do_not_keep_the_others_beh
         s.stop(worker)
 
 
+def test_messages_for_a_compacted_topic_wait_while_the_others_are_sent():
+    for postgres in (False, True):
+        orders, notes = Topic(1), Topic(1)
+        with Service(two_topics(orders, notes), postgres) as s:
+            s.install_outbox()
+            orders.configure("cleanup.policy", "compact")
+            s.enqueue([("k", {})] * 5)
+            assert "KAFKA_TOPIC_COMPACTED" in s.ok(*WORKER, "--once").err and not orders.records()
+            assert failures(s)["k"][1:] == (0, "KAFKA_TOPIC_COMPACTED") and "compacted: true" in problems(s), (failures(s), problems(s))
+            worker = s.spawn(*WORKER)
+            until(lambda: "kafka.topic_held" in s.log(), s.log)  # noqa: B023
+            orders.configure("cleanup.policy", "delete")
+            until(lambda: sequences(orders) == [1, 2, 3, 4, 5], s.log)  # noqa: B023
+            s.stop(worker)
+
+
+def test_a_running_worker_holds_a_topic_that_comes_back_compacted():
+    orders, notes = Topic(1), Topic(1)
+    with Service(two_topics(orders, notes)) as s:
+        s.install_outbox()
+        worker = s.spawn(*WORKER)
+        s.enqueue([("before", {})])
+        until(lambda: not s.lanes(), s.log)
+        delete(orders)
+        s.enqueue([("k", {})])
+        until(lambda: failures(s)["k"][2] == "KAFKA_TOPIC_MISSING", s.log)
+        worker.send_signal(signal.SIGSTOP)
+        s.ok("kafka", "topics", "--create")
+        orders.configure("cleanup.policy", "compact")
+        worker.send_signal(signal.SIGCONT)
+        until(lambda: failures(s)["k"][2] == "KAFKA_TOPIC_COMPACTED", s.log)
+        s.stop(worker)
+        assert not orders.records()
+
+
+def test_a_password_without_tls_passes_the_configurations_check_only_if_tls_is_declined():
+    with Service(Topic(1).settings()) as s:
+        s.configure(sasl={"username": "billing", "password": "s3cret"})
+        for words in (("config", "check"), ("kafka", "topics")):
+            refused = s.run(*words)
+            assert refused.status != 0 and "tls: false" in refused.out + refused.err and "s3cret" not in refused.out + refused.err, refused
+        s.configure(tls=False)
+        s.ok("config", "check")
+
+
+def test_a_topic_whose_compaction_is_declared_is_no_problem():
+    topic = Topic(1)
+    with Service(topic.settings(topics=[{**topic.settings()["topics"][0], "compacted": True}])) as s:
+        s.install_outbox()
+        topic.configure("cleanup.policy", "compact")
+        s.enqueue([("k", {})])
+        assert "compacted" not in s.ok(*WORKER, "--once").err and sequences(topic) == [1]
+        assert "compacted" not in s.run("doctor").out + s.run("status").out
+
+
 def test_a_compacted_topic_accepts_events_without_an_aggregate():
     topic = Topic(1)
     with Service(topic.settings(forward={"types": [TYPE]}), schema=SCHEMA) as s:
         topic.configure("cleanup.policy", "compact")
+        s.configure(topics=[{**s.settings["topics"][0], "compacted": True}])
         s.ok("publish", "--ndjson", stdin=json.dumps({"tipo": TYPE, "origem": "loja", "payload": {"pedido": "a"}}) + "\n")
         s.ok("kafka", "forward", "--once")
         assert [bool(row["key"]) for row in topic.records()] == [True]

@@ -9,11 +9,10 @@ import uuid
 from cluster import SCHEMA, TYPE, Service, Topic, consume, on_both_stores, run, until
 from deploys import Shop
 from kafka.wire import OFFSET_COMMIT, OFFSET_FETCH, batch_of_one
-from positions import ONCE, SHORT_SESSION, forget_group, move, names, recreate, stored, suspended, write
+from positions import ONCE, SHORT_SESSION, forget_group, names, pass_running_stop, pass_stop, problems, recreate, stored, suspended, write
 from produce_proxy import ProduceProxy
 from support.program import TIMEOUT_S
 
-UNVERIFIED = "kafka.position_unverified"
 AHEAD_S = 1800  # a producer's clock; Kafka 4 refuses more than an hour
 
 
@@ -23,14 +22,14 @@ def write_keyed(topic, key, order, kind=TYPE, ahead_s=0):
 
 
 def compact_eagerly(topic):
-    for name, value in (("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", 0), ("max.compaction.lag.ms", 100)):
+    for name, value in (("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", 0.0), ("max.compaction.lag.ms", 100)):
         topic.configure(name, value)
 
 
 def await_compaction(topic, offset):
-    """A broker compacts only closed segments, and closes one at a write."""
+    """A broker compacts only closed segments, and closes one at a write whose timestamp is later than its first."""
     def is_gone():
-        write_keyed(topic, "filler", "filler", "pedido.outro")
+        write_keyed(topic, "filler", "filler", "pedido.outro", AHEAD_S)
         return offset not in [row["offset"] for row in topic.records()]
     until(is_gone, "the compaction")
 
@@ -59,12 +58,12 @@ def handle_old_records(topic, s, ahead_s=0):
 
 
 @on_both_stores
-def test_a_recreated_topic_is_read_whole_although_compaction_removed_the_anchor(postgres):
+def test_a_recreated_topic_stops_its_partition_although_compaction_removed_the_anchor(postgres):
     for words in ((), ("--group", "renamed")):
         topic = Topic(1)
         with Service(topic.settings(consume={}), postgres) as s:
             orders = handle_old_records(topic, s) + recreate_without_offset_2(topic, s)
-            s.ok(*consume("--once", *words))
+            pass_stop(s, "start", consume("--once", *words))
             assert s.orders() == orders, (words, s.orders())
 
 
@@ -78,12 +77,13 @@ def test_a_running_consumer_notices_a_recreated_topic_without_its_anchor():
         with suspended(consumer):
             orders += recreate_without_offset_2(topic, s)
             time.sleep(0.5)  # the silence after which it checks: a broker's compaction takes longer, the mock's may not
+        pass_running_stop(s, "start")
         until(lambda: "last" in s.orders(), s.log)
         assert s.orders() == orders, s.orders()
 
 
 @on_both_stores
-def test_a_topic_that_was_recreated_and_trimmed_to_the_position_is_a_warning_and_retention_is_none(postgres):
+def test_a_topic_that_was_recreated_and_trimmed_to_the_position_stops_its_partition_and_retention_does_not(postgres):
     topic = Topic(1)
     with Service(topic.settings(consume={}), postgres) as s:
         orders = handle_old_records(topic, s)
@@ -92,8 +92,38 @@ def test_a_topic_that_was_recreated_and_trimmed_to_the_position_is_a_warning_and
         recreate(topic, s)
         orders += write(topic, names("new", 4))[3:]
         topic.delete_before(3)
-        assert UNVERIFIED in s.ok(*ONCE).err and s.orders() == orders
-        assert s.ok(*ONCE).err == ""
+        pass_stop(s, "start")
+        assert s.orders() == orders and s.ok(*ONCE).err == ""
+
+
+@on_both_stores
+def test_records_that_no_consumer_saw_before_their_topic_was_recreated_stop_the_partition(postgres):
+    topic = Topic(1)
+    with Service(topic.settings(consume={}), postgres) as s:
+        orders = handle_old_records(topic, s)
+        write(topic, names("unseen", 3))
+        recreate(topic, s)
+        orders += write(topic, ["new"])
+        assert "KAFKA_TOPIC_REPLACED" in s.run(*ONCE).err and "has stopped reading" in s.run("doctor").out
+        pass_stop(s, "start")
+        assert s.orders() == orders, s.orders()
+
+
+def test_a_recreated_topic_that_starts_with_copies_of_the_handled_records_stops_a_running_consumer():
+    topic = Topic(1)
+    event = {"specversion": "1.0", "id": "copied", "source": "kcat", "type": TYPE, "payloadstate": "redigido", "data": {"pedido": "copied"}}
+    copied = batch_of_one("z", json.dumps(event), {"content-type": "application/cloudevents+json"}, int(time.time() * 1000))
+    with Service(topic.settings(consume={})) as s:
+        topic.write_batch(copied)
+        consumer = s.spawn(*consume("--from", "start"))
+        until(lambda: topic.committed() == 1 and s.sql("SELECT 1 FROM core.kafka_position WHERE in_kafka"), s.log)
+        with suspended(consumer):
+            recreate(topic, s)
+            topic.write_batch(copied)
+            write(topic, ["new"])
+        pass_running_stop(s, "current")
+        until(lambda: topic.committed() == 2, s.log)
+        assert s.orders() == ["copied", "new"] and not problems(s), s.orders()
 
 
 def read_by_gate(s):
@@ -119,14 +149,15 @@ def recreate_during_a_call(topic, s):
     return consumer
 
 
-def test_a_recreated_topic_is_read_whole_although_the_coordinator_answers_late():
+def test_a_recreated_topic_stops_its_partition_although_the_coordinator_answers_late():
     topic, delays = Topic(1), []
     with Service(topic.settings(consume={})) as s, ProduceProxy(before=lambda key: key == OFFSET_FETCH and delays and time.sleep(delays.pop())) as proxy:
         s.configure(brokers=proxy.brokers)
         recreate_during_a_call(topic, s)
         delays.append(3)
         (s.path / "called").unlink()
-        until(lambda: read_by_gate(s) == ["oldc", "newa", "newb", "last"], s.log)
+        pass_running_stop(s, "start")
+        until(lambda: read_by_gate(s)[-3:] == ["newa", "newb", "last"], s.log)
         assert "kafka.coordinator_unavailable" in s.log(), s.log()
 
 
@@ -146,18 +177,18 @@ def silent_coordinator(s):
             silent.clear()
 
 
-def end_and_read_on(s, consumer, silent, end, position):
+def end_and_read_again(s, consumer, silent, end, position):
     """Ends the consumer once it has acted on a check that the coordinator did not answer."""
     until(lambda: "kafka.coordinator_unavailable" in s.log(), s.log)
-    until(lambda: stored(s) > position or s.sql("SELECT 1 FROM core.kafka_position WHERE anchor_hash = 1"), s.log)  # it read on, or noticed
+    until(lambda: stored(s) > position, s.log)
     consumer.send_signal(end)
     consumer.wait(TIMEOUT_S)
     silent.clear()
-    s.ok(*ONCE)
+    pass_stop(s, "start")
 
 
 @on_both_stores
-def test_a_recreated_compacted_topic_is_read_whole_although_the_coordinator_is_silent_until_the_consumer_ends(postgres):
+def test_a_recreated_compacted_topic_stops_its_partition_although_the_coordinator_is_silent_until_the_consumer_ends(postgres):
     topic = Topic(1)
     with Service(topic.settings(consume={}, properties=["session.timeout.ms=6000"]), postgres) as s, silent_coordinator(s) as silent:
         compact_eagerly(topic)
@@ -168,11 +199,11 @@ def test_a_recreated_compacted_topic_is_read_whole_although_the_coordinator_is_s
             orders += recreate_without_offset_2(topic, s)
             silent.set()
             time.sleep(0.5)  # the silence after which it checks
-        end_and_read_on(s, consumer, silent, signal.SIGTERM if postgres else signal.SIGKILL, position=3)
-        assert s.orders() == orders, (s.orders(), s.log())
+        end_and_read_again(s, consumer, silent, signal.SIGTERM if postgres else signal.SIGKILL, position=3)
+        assert sorted(s.orders()) == sorted(orders), (s.orders(), s.log())
 
 
-def test_a_topic_that_is_recreated_during_a_call_is_read_whole_although_the_coordinator_is_silent():
+def test_a_topic_that_is_recreated_during_a_call_stops_its_partition_although_the_coordinator_is_silent():
     topic = Topic(1)
     with Service(topic.settings(consume={}, properties=["session.timeout.ms=6000"])) as s, silent_coordinator(s) as silent:
         compact_eagerly(topic)
@@ -186,8 +217,8 @@ def test_a_topic_that_is_recreated_during_a_call_is_read_whole_although_the_coor
             time.sleep(0.5)  # a call of this length is followed by a check
         silent.set()
         (s.path / "called").unlink()
-        end_and_read_on(s, consumer, silent, signal.SIGKILL, position=4)
-        assert s.orders() == [*orders, "newest"], (s.orders(), read_by_gate(s), s.log())
+        end_and_read_again(s, consumer, silent, signal.SIGKILL, position=4)
+        assert sorted(s.orders() + read_by_gate(s)) == sorted([*orders, "gated", "newest"]), (s.orders(), read_by_gate(s), s.log())
 
 
 def test_records_that_were_fetched_ahead_do_not_hide_a_recreated_topic_while_the_coordinator_is_silent():
@@ -208,8 +239,8 @@ def test_records_that_were_fetched_ahead_do_not_hide_a_recreated_topic_while_the
         (s.path / "called").unlink()
         until(lambda: "kafka.coordinator_unavailable" in s.log(), s.log)
         silent.clear()
-        until(lambda: "last" in read_by_gate(s), s.log)
-        assert read_by_gate(s) == ["gated", "newb", "newc", "last"], (read_by_gate(s), s.log())
+        pass_running_stop(s, "start")
+        until(lambda: {"newb", "newc", "last"} <= set(read_by_gate(s)), s.log)
 
 
 @contextlib.contextmanager
@@ -232,15 +263,15 @@ def recreate_without_offsets_0_and_2(topic, s):
     return [*orders, "newest"]
 
 
-def test_a_recreated_compacted_topic_is_read_whole_although_the_first_commit_was_late_and_the_consumer_was_killed():
+def test_a_recreated_compacted_topic_stops_its_partition_although_the_first_commit_was_late_and_the_consumer_was_killed():
     topic = Topic(1)
     with Service(topic.settings(consume={}, properties=["session.timeout.ms=10000"])) as s, consumer_whose_first_commit_is_late(topic, s) as consumer:
         consumer.kill()
         consumer.wait()
         until(lambda: topic.committed() >= 0, "the late commit")
         orders = s.orders() + recreate_without_offsets_0_and_2(topic, s)
-        again = s.ok(*ONCE)
-        assert s.orders() == orders, (s.orders(), again.err)
+        pass_stop(s, "start")
+        assert s.orders() == orders, s.orders()
 
 
 def test_a_running_consumer_notices_a_recreated_compacted_topic_although_its_first_commit_was_late():
@@ -250,6 +281,7 @@ def test_a_running_consumer_notices_a_recreated_compacted_topic_although_its_fir
         with suspended(consumer):
             orders = s.orders() + recreate_without_offsets_0_and_2(topic, s)
             time.sleep(0.5)  # the silence after which it checks
+        pass_running_stop(s, "start")
         until(lambda: "newest" in s.orders(), s.log)
         assert s.orders() == orders, (s.orders(), s.log())
 
@@ -274,7 +306,7 @@ def test_a_compacted_anchor_and_a_silent_coordinator_neither_hold_up_nor_repeat_
 
 
 @on_both_stores
-def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_is_read_whole(postgres):
+def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_stops_its_partition(postgres):
     for stops in (False, True):
         topic = Topic(1)
         with Service(topic.settings(consume={}), postgres) as s:
@@ -284,14 +316,15 @@ def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_is_read_w
             (s.path / "called").unlink()
             if stops:
                 assert consumer.wait(TIMEOUT_S) == 0, s.log()
-                s.ok(*ONCE)
+                pass_stop(s, "start")
                 assert s.orders() == ["newa", "newb", "last"], (s.orders(), s.log())
             else:
+                pass_running_stop(s, "start")
                 until(lambda: read_by_gate(s) == ["oldc", "newa", "newb", "last"], s.log)
 
 
 @on_both_stores
-def test_a_topic_that_is_recreated_and_compacted_during_a_call_is_read_whole_after_a_kill_before_the_next_check(postgres):
+def test_a_topic_that_is_recreated_and_compacted_during_a_call_stops_its_partition_after_a_kill_before_the_next_check(postgres):
     for words in ((), ("--group", "renamed")):
         topic = Topic(1)
         with Service(topic.settings(consume={}, properties=["session.timeout.ms=6000"]), postgres) as s:
@@ -305,12 +338,13 @@ def test_a_topic_that_is_recreated_and_compacted_during_a_call_is_read_whole_aft
             (s.path / "called").unlink()
             assert consumer.wait(TIMEOUT_S) == -signal.SIGKILL and stored(s) == 3, s.log()
             s.spawn(*consume(*words))
+            pass_running_stop(s, "start")
             until(lambda s=s: "newest" in s.orders(), s.log)
             assert s.orders() == ["newb", "last", "newest"], (words, s.orders(), s.log())
 
 
 @on_both_stores
-def test_retention_and_expired_offsets_neither_stop_nor_repeat_records_of_a_clock_that_is_ahead(postgres):
+def test_expired_offsets_stop_a_partition_once_and_going_on_repeats_nothing(postgres):
     for words in ((), ("--concurrency", "2"), ("--group", "renamed")):
         topic = Topic(1)
         with Service(topic.settings(consume={"deduplicate_s": 0}), postgres) as s:
@@ -319,34 +353,12 @@ def test_retention_and_expired_offsets_neither_stop_nor_repeat_records_of_a_cloc
             topic.delete_before(4)  # the older anchor
             forget_group(topic)
             write_keyed(topic, "d", "last")
-            s.ok(*consume("--once", *words))
+            pass_stop(s, "current", consume("--once", *words))
             assert sorted(s.orders()) == sorted([*orders, "last"]), (words, s.orders())
 
 
-def test_a_recreated_topic_is_read_whole_although_the_old_one_had_a_clock_that_is_ahead():
-    topic = Topic(1)
-    with Service(topic.settings(consume={})) as s:
-        orders = handle_old_records(topic, s, AHEAD_S) + recreate_without_offset_2(topic, s)
-        s.ok(*ONCE)
-        assert s.orders() == orders, s.orders()
-
-
-def test_the_times_of_anchors_do_not_count_after_an_earlier_release_has_moved_the_position():
-    topic = Topic(1)
-    with Service(topic.settings(consume={"deduplicate_s": 0})) as s:
-        compact_eagerly(topic)
-        orders = handle_old_records(topic, s)
-        write_abc(topic, "later")
-        s.sql(f"UPDATE core.kafka_position SET next_offset = 6, end_offset = 6, anchor_offset = 5, last_offset = 5, moved_us = {time.time_ns() // 1000}")
-        write_keyed(topic, "c", "last")
-        await_compaction(topic, 5)
-        forget_group(topic)
-        s.ok(*ONCE)
-        assert s.orders() == [*orders, "last"], s.orders()
-
-
 @on_both_stores
-def test_a_recreated_topic_that_was_only_seen_empty_is_a_warning_also_after_a_crash(postgres):
+def test_a_recreated_topic_that_was_only_seen_empty_stops_its_partition_also_after_a_crash(postgres):
     topic = Topic(1)
     with Service(topic.settings(consume={}, properties=SHORT_SESSION), postgres) as s:
         consumer = s.spawn(*consume())
@@ -355,50 +367,52 @@ def test_a_recreated_topic_that_was_only_seen_empty_is_a_warning_also_after_a_cr
         consumer.wait()
         write(topic, ["unseen"])
         recreate(topic, s)
-        assert UNVERIFIED in s.ok(*ONCE).err and UNVERIFIED not in s.ok(*ONCE).err
-
-
-def test_expired_offsets_are_no_warning_if_another_partition_has_its_record():
-    topic = Topic(3)
-    with Service(topic.settings(consume={})) as s:
-        write(topic, ["expired"], 0)
-        write(topic, ["kept"], 2)
-        s.ok(*ONCE)
-        topic.delete_before(1)
-        forget_group(topic)
+        pass_stop(s, "start")
         assert s.ok(*ONCE).err == ""
 
 
-def test_a_compacted_topic_that_is_refilled_with_old_timestamps_is_a_warning_although_another_partition_has_its_record():
-    topic = Topic(2)
-    event = {"specversion": "1.0", "id": "copied", "source": "kcat", "type": "pedido.outro"}
-    copied = batch_of_one("z", json.dumps(event), {"content-type": "application/cloudevents+json"}, int(time.time() * 1000))
+def test_one_move_lets_all_partitions_go_on_and_a_commit_of_another_tool_lets_none():
+    topic = Topic(3)
+    with Service(topic.settings(consume={"deduplicate_s": 0})) as s:
+        orders = write(topic, ["expired"], 0) + write(topic, ["kept"], 2)
+        s.ok(*ONCE)
+        forget_group(topic)
+        orders += write(topic, ["next"], 2)
+        assert "KAFKA_OFFSET_GONE" in s.run(*ONCE).err and "--after current" in s.run("doctor").out
+        topic.commit(1)
+        assert s.run(*ONCE).status != 0 and [row[1] for row in problems(s)] == ["KAFKA_OFFSET_GONE"] * 3
+        s.ok("consumers", "move", "--colony", "stock", "--type", f"kafka:{topic.name}", "--after", "current", "--reason", "expired")
+        assert s.ok(*ONCE).err == "" and sorted(s.orders()) == orders, s.orders()
+
+
+def test_a_compacted_topic_that_is_refilled_with_old_timestamps_stops_its_partition():
+    topic = Topic(1)
     with Service(topic.settings(consume={})) as s:
-        compact_eagerly(topic)
-        topic.write_batch(copied, 1)
-        handle_old_records(topic, s)
+        orders = handle_old_records(topic, s)
         recreate(topic, s)
         compact_eagerly(topic)
-        topic.write_batch(copied, 1)
-        write_abc(topic, "new", -AHEAD_S)
+        orders += write_abc(topic, "new", -AHEAD_S)[:2]
         write_keyed(topic, "c", "last")
         await_compaction(topic, 2)
-        assert UNVERIFIED in s.ok(*ONCE).err, s.orders()
+        pass_stop(s, "start")
+        assert s.orders() == [*orders, "last"], s.orders()
 
 
 @on_both_stores
-def test_a_renamed_group_warns_of_a_recreated_topic_and_not_of_retention(postgres):
+def test_a_renamed_group_stops_at_a_recreated_topic_and_not_at_retention_or_an_older_groups_expiry(postgres):
     topic = Topic(1)
     with Service(topic.settings(consume={}), postgres) as s:
-        handle_old_records(topic, s)
+        orders = handle_old_records(topic, s)
         topic.delete_before(3)
-        for group in ("second", "third"):
-            renamed = s.ok(*consume("--once", "--group", group))
-            assert UNVERIFIED not in renamed.err, renamed
+        s.ok(*consume("--once", "--group", "second"))
+        forget_group(topic)
+        s.ok(*consume("--once", "--group", "third"))
         recreate(topic, s)
-        write(topic, names("new", 3))
+        orders += write(topic, names("new", 4))[3:]
         topic.delete_before(3)
-        assert UNVERIFIED in s.ok(*consume("--once", "--group", "fourth")).err
+        assert "KAFKA_OFFSET_GONE" in s.run(*consume("--once", "--group", "fourth")).err
+        pass_stop(s, "start", consume("--once", "--group", "fifth"))
+        assert s.orders() == orders, s.orders()
 
 
 def test_a_topic_that_was_recreated_compacted_and_trimmed_stays_stopped_until_it_is_moved():
@@ -407,9 +421,7 @@ def test_a_topic_that_was_recreated_compacted_and_trimmed_stays_stopped_until_it
         orders = handle_old_records(topic, s) + recreate_without_offset_2(topic, s)[1:]
         topic.configure("cleanup.policy", "compact,delete")
         topic.delete_before(1)
-        assert all("KAFKA_TOPIC_REPLACED" in s.run(*ONCE).err for _ in range(2))
-        move(s, topic)
-        s.ok(*ONCE)
+        pass_stop(s, "start")
         assert s.orders() == orders, s.orders()
 
 
@@ -421,9 +433,7 @@ def test_known_records_that_vanish_before_the_first_delivery_stop_the_partition(
         s.ok("kafka", "lag")
         recreate(topic, s)
         write(topic, ["new"])
-        assert all("KAFKA_TOPIC_REPLACED" in s.run(*ONCE).err for _ in range(2))
-        move(s, topic)
-        s.ok(*ONCE)
+        pass_stop(s, "start")
         assert s.orders() == ["new"]
 
 
@@ -435,7 +445,7 @@ def test_expired_offsets_of_a_compacted_topic_repeat_nothing():
         write_keyed(topic, "c", "last")
         await_compaction(topic, 2)
         forget_group(topic)
-        s.ok(*ONCE)
+        pass_stop(s, "current")
         assert s.orders() == [*orders, "last"], s.orders()
 
 

@@ -139,19 +139,20 @@ def test_a_partition_that_vanished_unread_is_a_problem_and_a_retired_group_can_b
             assert s.sql("SELECT count(*) FROM core.audit_log WHERE action = 'trilha.consumer.repositioned'") == [("2",)]
 
 
-def test_a_compacted_topic_is_a_warning_at_each_start_and_a_problem_in_every_view():
+def test_a_compacted_topic_holds_its_producers_and_is_a_problem_in_every_view():
     topic, port = Topic(1), free_port()
     with Service(topic.settings(forward={"types": [TYPE]}), schema=SCHEMA, serve={"skip": ["api"], "status": {"port": port}}) as sender, \
             Service(topic.settings(consume={}), postgres=True) as receiver:
         def reports(service):
-            return sum("is compacted" in text for text in problems_in_status(service))
+            return sum("is compacted, which" in text for text in problems_in_status(service))
         topic.configure("cleanup.policy", "compact")
-        assert reports(sender) == 1 and sum("is compacted" in line for line in sender.run("doctor", "--json").out.splitlines()) == 1
+        assert reports(sender) == 1 and sum("is compacted, which" in line for line in sender.run("doctor", "--json").out.splitlines()) == 1
         sender.install_outbox()
         sender.enqueue([("k", {"pedido": "a"})])
-        starts = (sender.ok("kafka", "forward", "--once"), sender.ok("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka", "--once"),
-                  receiver.ok(*ONCE))
-        assert all(each.err.count("kafka.topic_compacted") == 1 for each in starts), starts
+        sender.publish(["a"])
+        starts = (sender.run("kafka", "forward", "--once"), sender.ok("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka", "--once"))
+        assert all("KAFKA_TOPIC_COMPACTED" in each.err for each in starts) and not topic.records(), starts
+        assert receiver.ok(*ONCE).err.count("kafka.topic_compacted") == 1
         receiver.write("trilha.yaml", f"store: '{receiver.url}'")  # like a health probe of Node, it now has only the stored answer
         assert reports(receiver) == 1
         sender.spawn("serve")

@@ -46,7 +46,6 @@ def populate(site):
     populate_mention(site)
     site.execute(f"SELECT {{shipping}}outbox_handler_places_put('{json.dumps([list(PLACE.values())])}')" if site.postgres else
                  f"INSERT INTO {{shipping}}outbox_handler_place ({', '.join(PLACE)}) VALUES ({', '.join(map(repr, PLACE.values()))})")
-    assert site.query("SELECT * FROM {core}kafka_position WHERE anchor_seen_us > 0 AND last_seen_us > 0")
 
 
 def causes(groups):

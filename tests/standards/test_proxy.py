@@ -103,7 +103,7 @@ def test_the_configured_proxy_serves_telemetry_a_bucket_keys_and_the_login():
                     "archive": {"to": "s3://events", "interval_s": 0, "s3": {"endpoint": target, "access_key_id": "a", "secret_access_key": "b"}},
                     "console": {"url": "https://console.localhost", "oidc": {"issuer": target, "client_id": "trilha"}},
                     "serve": {"api": {"port": 0, "allow": ["127.0.0.0/8"]}, "status": {"port": 0},
-                              "access": {"jwks_url": f"https://127.0.0.1:{keys_port}/"}}}
+                              "access": {"jwks_url": f"https://127.0.0.1:{keys_port}/", "issuer": "idp"}}}
         folder.write("trilha.yaml", json.dumps(settings))
         folder.run("init")
         folder.run("registry", "apply", folder.write("order.json", json.dumps(ORDER_TYPE)))
@@ -111,7 +111,7 @@ def test_the_configured_proxy_serves_telemetry_a_bucket_keys_and_the_login():
         assert f"POST {target}/v1/traces" in proxy.asked() and receiver.requests
         folder.run("archive", "run", "--before", "2999-01-01", "--yes")
         assert any(f" {target}/events/" in request for request in proxy.asked())
-        assert "ana:****@" in folder.run("config", "show").out
+        assert "ana:" not in folder.run("config", "show").out
         with folder.start("serve", stderr="serve.log") as service:
             try:
                 port = re.search(rb"port (\d+)", program.read_lines(service, 1)[0])[1]

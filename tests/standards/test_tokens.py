@@ -59,14 +59,19 @@ def test_a_provider_with_a_weak_key_keeps_its_other_keys():
             access = f"jwks_url: '{provider.url}/keys', jwks_ca: provider.crt"
             api.stop()
             api.write(access)
+            for words in (("config", "check"), ("serve",)):
+                refused = api.store.run(*words)
+                assert refused.status != 0 and "ACCESS_ISSUER_MISSING" in refused.out + refused.err, refused
+            access += ", issuer: idp"
+            api.write(access)
             api.start()
-            api.until(lambda: api.answers(token()) == [200])
-            assert api.answers(token(kind="weak")) == [401] and provider.requests[0].headers["user-agent"].startswith("trilha/")
+            api.until(lambda: api.answers(token(iss="idp")) == [200])
+            assert api.answers(token(iss="another customer")) == [401]
+            assert api.answers(token(kind="weak", iss="idp")) == [401] and provider.requests[0].headers["user-agent"].startswith("trilha/")
             assert [entry["code"] for entry in api.log("serve.keys_skipped")] == ["KEY_WEAK"]
-            assert len(api.log("serve.issuer_unchecked")) == 1 and not api.log("serve.keys_unusable")
-            api.use(access + ", issuer: idp, algorithms: [ES256]")
+            assert not api.log("serve.keys_unusable")
+            api.use(access + ", algorithms: [ES256]")
             assert api.until(lambda: api.log("serve.keys_unusable"))[0]["algorithm"] == "RS256"
-            assert len(api.log("serve.issuer_unchecked")) == 1
 
 
 if __name__ == "__main__":

@@ -84,16 +84,48 @@ def test_a_webhook_without_a_secret_warns_once():
         assert "webhook.unsigned" not in outbox.deliver(receiver.url).err
 
 
-def test_a_correction_gets_a_new_wire_id_only_on_request():
-    with Outbox() as outbox, Receiver(status=422) as receiver:
+def test_a_correction_that_may_repeat_an_effect_gets_a_new_wire_id_only_on_request():
+    with Outbox() as outbox, Receiver(status=500) as receiver:
         outbox.enqueue()
-        outbox.deliver(receiver.url, "--id-per-revision")
+        outbox.deliver(receiver.url, "--id-per-revision", "--attempts", "1")
+        receiver.status = 422
         message = receiver.requests[0].headers["ce-id"]
         for total, options in ((2, ("--id-per-revision",)), (3, ())):
             outbox.command("correct", message, "-", "--reason", "wrong total", stdin=json.dumps({"total": total}))
             outbox.deliver(receiver.url, *options)
         assert [(each.headers["webhook-id"], each.headers["ce-id"], verified(each)["total"]) for each in receiver.requests] == [
             (message, message, 1), (message + "_r2", message, 2), (message, message, 3)]
+
+
+def test_only_the_origin_of_a_url_is_shown_or_stored():
+    secret = "/services/s3cret?code=s3cret&sig=s3cret"
+    for status in (401, 404, 410):
+        with Outbox() as outbox, Receiver(status=status, body=f"Cannot POST {secret.replace('&', '&amp;')}".encode()) as receiver:
+            outbox.enqueue()
+            url = receiver.url + secret
+            log = outbox.deliver(url).err
+            assert status == 404 or f"url={receiver.url}" in log, log
+            outbox.write("trilha.yaml", json.dumps({
+                "sources": [{"name": "billing", "store": "sqlite:app.db", "schema": "billing"}],
+                "destinations": [{"name": "shop", "webhook": {"url": url, "allow_networks": ["127.0.0.1"]}}],
+                "telemetry": {"otlp": {"endpoint": receiver.url + "/s3cret"}},
+                "serve": {"access": {"jwks_url": url.replace("http:", "https:"), "issuer": "idp"}}}))
+            shown = [outbox.run(*words) for words in (("config", "show"), ("config", "show", "--json"), ("config", "check"), ("doctor",), ("status",))]
+            assert shown[0].status == 0 and receiver.url in shown[0].out, shown[0]
+            stored = b"".join(path.read_bytes() for path in outbox.path.glob("app.db*"))
+            assert b"Cannot POST" in stored and b"s3cret" not in stored
+            assert "s3cret" not in log + "".join(each.out + each.err for each in shown), (log, shown)
+
+
+def test_a_refused_url_is_not_quoted():
+    with Outbox() as outbox:
+        for url in ("ftp://127.0.0.1/s3cret", "https://ana:s3cret@127.0.0.1/", "127.0.0.1/s3cret", "https://127.0.0.1/s3cret#x", "https://127.0.0.1/ s3cret"):
+            outcomes = [outbox.deliver(url, status=2)]
+            for section in ({"destinations": [{"name": "shop", "webhook": {"url": url}}]}, {"telemetry": {"otlp": {"endpoint": url}}},
+                            {"serve": {"access": {"jwks_url": url, "issuer": "idp"}}}):
+                outbox.write("wrong.yaml", json.dumps({"sources": [{"name": "billing", "store": "sqlite:app.db", "schema": "billing"}], **section}))
+                outcomes += [outbox.run("config", verb, "--config", "wrong.yaml") for verb in ("check", "show")]
+            assert not [each for each in outcomes if "s3cret" in each.out + each.err], (url, outcomes)
 
 
 def test_extra_headers_come_from_flags_and_the_environment():

@@ -15,7 +15,7 @@ BEGIN
         RETURN;
     ELSIF NOT is_valid OR {{is_large}} THEN
         RAISE WARNING 'the index {{schema}}.{{index}} is not built yet, because writers would wait: run `%` afterwards',
-            CASE WHEN {{shared}} THEN 'trilha init' ELSE 'trilha outbox install --schema {{schema}}' END;
+            CASE WHEN {{is_log}} THEN 'trilha init' ELSE 'trilha outbox install --schema {{schema}}' END;
     ELSE
         CREATE INDEX {{index}} ON {{p}}{{table}} {{definition}};
     END IF;

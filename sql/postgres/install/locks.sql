@@ -171,7 +171,7 @@ BEGIN
     END LOOP;
     RAISE lock_not_available USING MESSAGE = obstacle, DETAIL = 'The migration gave way to the application, which keeps working. Run it again.',
         HINT = format('If long transactions always overlap, let them wait for it: `trilha %s --max-pause %s`',
-        CASE WHEN {{shared}} THEN 'init' ELSE 'outbox install --schema {{schema}}' END, least(600000, greatest(10000, 2 * {{max_pause}})));
+        CASE WHEN {{is_log}} THEN 'init' ELSE 'outbox install --schema {{schema}}' END, least(600000, greatest(10000, 2 * {{max_pause}})));
 END locks;
 
 -- name: lock_tables_statement

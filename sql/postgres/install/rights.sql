@@ -1,7 +1,7 @@
 -- The rights step: compares the privileges on Trilha's objects with the manifests, and repairs them. The same text serves the
 -- log and an outbox. install/template.c fills in the marks:
 --   {{schema}} the schema's name     {{p}} the quoted name and a dot     {{n}} trilha_ or outbox_     {{lock}} the migration lock's key
---   {{manifest}} the manifests' rows     {{duties}} the duties that can be granted     {{shared}} whether the cluster-wide roles apply
+--   {{manifest}} the manifests' rows     {{duties}} the duties that can be granted     {{is_log}} false for an outbox
 --   {{recorded}} one of the recorded_ queries     {{differences}} the query of that name
 -- Everything runs with search_path = pg_catalog, pg_temp.
 
@@ -9,10 +9,19 @@
 /* acknowledges nothing */
 SELECT d.role_name, d.duty, d.granted FROM {{p}}{{n}}duty d;
 
--- name: recorded_none
--- For a log that has no trilha_duty yet.
+-- name: recorded_by_shared_roles
+-- For a log that has no trilha_duty yet: the rows that 20270104150000_shared_role_duties.sql is going to insert.
 /* acknowledges nothing */
-SELECT NULL::text, NULL::text, NULL::boolean WHERE false;
+SELECT DISTINCT r.rolname::text COLLATE "default", pg_catalog.substr(r.rolname::text COLLATE "default", 8), true
+FROM pg_catalog.pg_class c, pg_catalog.aclexplode(c.relacl) a, pg_catalog.pg_roles r
+WHERE c.oid = pg_catalog.to_regclass('core.trilha_migration') AND r.oid = a.grantee AND r.rolname IN ('trilha_reader', 'trilha_writer', 'trilha_operator');
+
+-- name: recorded_before_upgrade
+-- For a log that may lack that migration.
+/* acknowledges nothing */
+SELECT d.role_name, d.duty, d.granted FROM core.trilha_duty d
+UNION ALL SELECT s.* FROM ({{recorded_by_shared_roles}}) s(role_name, duty, granted)
+WHERE NOT EXISTS (SELECT FROM core.trilha_duty d WHERE d.role_name = s.role_name AND d.duty = s.duty);
 
 -- name: recorded_by_functions
 -- For an outbox that has no outbox_duty yet: the rows that 20261225010000_outbox_duties.sql and
@@ -60,7 +69,7 @@ jsonb_build_object('restored', {{is_restored}}, 'manifest', (SELECT p.prosrc FRO
 WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
 {{manifest}}),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
-        {{shared}} AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
+        {{is_log}} AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = '{{n}}migration' WHERE n.nspname = '{{schema}}'),
 last_step AS MATERIALIZED (SELECT s.* FROM jsonb_to_record(coalesce(nullif(current_setting('trilha.last_rights_step', true), '')::jsonb,
     {{last_step}})) s(restored boolean, manifest text)),
@@ -94,8 +103,6 @@ recorded(role_name, duty, granted) AS ({{recorded}}),
 holder(role, duty) AS MATERIALIZED (
     SELECT coalesce(r.oid, 0::oid), d.duty FROM recorded d LEFT JOIN pg_roles r ON r.rolname = d.role_name
     WHERE d.granted AND (r.oid IS NOT NULL OR d.role_name = 'public')
-    UNION SELECT r.oid, s.duty FROM unnest(ARRAY[{{duties}}]) s(duty) JOIN pg_roles r ON r.rolname = 'trilha_' || s.duty
-    WHERE {{shared}} AND NOT EXISTS (SELECT FROM recorded d WHERE d.role_name = r.rolname AND d.duty = s.duty)
     -- A colony's own role is granted cursors_advance by hand. A role with lease_acquire too is a writer or got a schema-wide GRANT.
     UNION SELECT a.grantee, 'colony' FROM actual a WHERE a.grantee <> 0 AND a.grantee <> a.owner GROUP BY a.grantee
     HAVING bool_or(starts_with(a.label, 'ROUTINE core.cursors_advance(')) AND NOT bool_or(starts_with(a.label, 'ROUTINE core.lease_acquire('))),
@@ -161,29 +168,6 @@ SELECT n.stage, CASE n.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(n.grant
 FROM staged n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern
 UNION ALL SELECT 6, pg_get_userbyid(b.role)::text, 'SCHEMA {{schema}}', NULL FROM backup b ORDER BY 1, 2, 3;
 
--- name: shared_roles
--- Creates the cluster-wide roles where the owner may. Without them, duties are granted to logins directly.
-DO $roles$
-DECLARE
-    wanted text;
-    present pg_roles%ROWTYPE;
-BEGIN
-    FOREACH wanted IN ARRAY ARRAY['trilha_reader', 'trilha_writer', 'trilha_operator'] LOOP
-        CONTINUE WHEN EXISTS (SELECT FROM core.trilha_duty d WHERE d.role_name = wanted AND NOT d.granted);
-        SELECT * INTO present FROM pg_roles r WHERE r.rolname = wanted;
-        IF NOT FOUND THEN
-            BEGIN
-                EXECUTE format('CREATE ROLE %I NOLOGIN NOINHERIT', wanted);
-            EXCEPTION WHEN insufficient_privilege OR duplicate_object OR unique_violation THEN NULL; -- the last two: another database was faster
-            END;
-        ELSIF (present.rolsuper OR present.rolbypassrls OR present.rolcreaterole) AND NOT EXISTS (SELECT FROM pg_class c, aclexplode(c.relacl) a
-                WHERE c.oid = 'core.trilha_migration'::regclass AND a.grantee = present.oid) THEN
-            RAISE EXCEPTION 'role % exists with SUPERUSER, BYPASSRLS or CREATEROLE: take these away first', wanted USING ERRCODE = 'insufficient_privilege';
-        END IF;
-    END LOOP;
-END
-$roles$;
-
 -- name: repair
 -- Under the migration lock, after all migrations. The functions run with the caller's rights, and only the owner may call them.
 -- Replacing them erases what the last step knew, so a setting holds that until the repair is done.
@@ -247,11 +231,11 @@ BEGIN
     PERFORM pg_advisory_xact_lock({{lock}});
     DELETE FROM {{p}}{{n}}duty d WHERE d.role_name = $1 AND d.duty = coalesce($2, d.duty);
     IF NOT FOUND AND role_name IS DISTINCT FROM 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name) THEN
+        -- One script can then close the databases of a server to these roles, whether or not the server has them.
+        IF role_name IN ('trilha_reader', 'trilha_writer', 'trilha_operator') THEN RETURN; END IF;
         RAISE EXCEPTION 'role "%" does not exist', role_name USING ERRCODE = 'undefined_object';
     END IF;
-    INSERT INTO {{p}}{{n}}duty SELECT $1, s.name, false FROM unnest(ARRAY[{{duties}}]) s(name)
-    WHERE {{shared}} AND $1 = 'trilha_' || s.name AND s.name = coalesce($2, s.name);
-    IF {{shared}} AND duty IS NULL AND role_name <> 'public' AND EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name)
+    IF {{is_log}} AND duty IS NULL AND role_name <> 'public' AND EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name)
             AND role_name::name <> (SELECT pg_get_userbyid(c.relowner) FROM pg_class c WHERE c.oid = '{{p}}{{n}}duty'::regclass) THEN
         EXECUTE format('REVOKE ALL ON FUNCTION core.cursors_advance(text, text, bigint, text[], bigint[], uuid[]) FROM %I CASCADE', role_name);
     END IF;
@@ -271,7 +255,7 @@ SELECT count(*) FILTER (WHERE c.relname <> '{{n}}duty') > 0, count(*) FILTER (WH
     coalesce(bool_and(pg_has_role(c.relowner, 'USAGE')) FILTER (WHERE c.relname = '{{n}}migration'), true),
     set_config('jit', 'off', true), set_config('quote_all_identifiers', 'off', true)
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE n.nspname = '{{schema}}' AND (c.relname IN ('{{n}}migration', '{{n}}duty') OR ({{shared}} AND c.relname = 'event_log'));
+WHERE n.nspname = '{{schema}}' AND (c.relname IN ('{{n}}migration', '{{n}}duty') OR ({{is_log}} AND c.relname = 'event_log'));
 
 -- name: missing_roles
 -- No locks. Duties of roles that were dropped or renamed.
@@ -317,8 +301,6 @@ SELECT format('GRANT USAGE ON SCHEMA {{schema}} TO %I', $1::text) WHERE NOT has_
 /* acknowledges nothing */
 SELECT string_agg(DISTINCT h.role_name, ', ') FROM pg_roles me, (
     SELECT d.role_name, d.duty FROM {{p}}{{n}}duty d WHERE d.granted
-    UNION SELECT 'trilha_' || s.duty, s.duty FROM unnest(ARRAY[{{duties}}]) s(duty)
-    WHERE {{shared}} AND NOT EXISTS (SELECT FROM {{p}}{{n}}duty d WHERE d.role_name = 'trilha_' || s.duty AND d.duty = s.duty)
     UNION SELECT pg_get_userbyid(c.relowner)::text COLLATE "default", $2::text FROM pg_class c WHERE c.oid = '{{p}}{{n}}duty'::regclass) h
 LEFT JOIN pg_roles r ON r.rolname = h.role_name
 WHERE me.rolname = $1::text AND $2::text IS DISTINCT FROM 'extra' AND ($2::text IS NULL OR h.duty = $2::text) AND (h.role_name = 'public' OR pg_has_role(me.oid, r.oid, 'MEMBER'))

@@ -27,7 +27,7 @@ BEGIN
         applied_at timestamptz NOT NULL DEFAULT CURRENT_TIMESTAMP,
         CONSTRAINT {{n}}migration_pkey PRIMARY KEY (name)
     );
-    IF schema_existed AND {{shared}} THEN COMMENT ON TABLE {{p}}{{n}}migration IS 'Trilha did not create this schema.'; END IF;
+    IF schema_existed AND {{is_log}} THEN COMMENT ON TABLE {{p}}{{n}}migration IS 'Trilha did not create this schema.'; END IF;
 END
 $prepare$;
 

@@ -13,13 +13,10 @@ SELECT EXISTS (SELECT FROM (VALUES {{body}}) w(index_name, table_name)
     WHERE NOT EXISTS (SELECT FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid WHERE i.indrelid = t.oid AND x.relname = w.index_name::name AND i.indisvalid));
 
 -- name: lacks_rights_step
--- $1 is the text of the rights step. Would it replace one of its functions, or create or refuse a cluster-wide role? Change it with repair and shared_roles.
+-- $1 is the text of the rights step. Would it replace one of its functions? Change it with repair.
 /* acknowledges nothing */
 SELECT {{is_restored}}
     OR EXISTS (SELECT FROM string_to_table($1::text, '$function$') WITH ORDINALITY b(body, place) WHERE b.place % 2 = 0 AND NOT EXISTS (
         SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace AND n.nspname = '{{schema}}'
         WHERE p.proname IN ('{{n}}rights_differences', '{{n}}rights_repair', '{{n}}grant', '{{n}}revoke') AND p.prosrc = b.body
-            AND NOT p.prosecdef AND 'search_path=pg_catalog, pg_temp' = ANY (p.proconfig)))
-    OR ({{shared}} AND EXISTS (SELECT FROM unnest(ARRAY[{{duties}}]) s(duty) LEFT JOIN pg_roles r ON r.rolname = 'trilha_' || s.duty
-        WHERE NOT EXISTS (SELECT FROM {{p}}{{n}}duty d WHERE d.role_name = 'trilha_' || s.duty AND NOT d.granted)
-            AND coalesce(r.rolsuper OR r.rolbypassrls OR r.rolcreaterole, (SELECT me.rolsuper OR me.rolcreaterole FROM pg_roles me WHERE me.rolname = current_user))));
+            AND NOT p.prosecdef AND 'search_path=pg_catalog, pg_temp' = ANY (p.proconfig)));

@@ -154,7 +154,7 @@ BEGIN
 END
 $$;
 
--- source: core/event_append_one.sql b72462117ccc3ec6274d2113d0b701a2a33259d4f2dbf99e21a368d29589434a
+-- source: core/event_append_one.sql f14a6a00d5c0af2d76ef5fbc7ef7a5b1779d7c40405d6019c919d60f07c5baf9
 
 -- As core.event_append for one event, without the arrays: they cost a lone publisher more than the row itself (ADR 0018). No number: the id
 -- was in the log before.
@@ -205,7 +205,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -261,8 +265,96 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
+    END IF;
+END
+$$;
+
+-- source: core/event_append_one_sealed.sql 9b2547cb1a4a9950bd6aff23190ee09936cba06e7bcb413694e82f99eed11550
+
+-- For events with sealed fields.
+-- It runs with its caller's rights, so it cannot call its successor: an upgrade grants that only in its last step.
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_one_sealed(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest, sealed)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
+        END IF;
+    END IF;
+END
+$$;
+
+-- source: core/event_log_flush.sql 411bb1225d4a3a4ffa4bdf0d88d3855b35b3d5000d9993274eff2a82e3531adc
+
+-- After the commit that gave the turn back: whoever commits next here returns with that commit on disk, whatever the role's
+-- or the database's setting says. A transaction that wrote nothing would not wait; the message is the least one can write.
+-- Every logical replication slot would decode it, so a server that can have one gets an empty large object instead.
+-- The caller's statement ends this transaction.
+CREATE OR REPLACE FUNCTION core.event_log_flush() RETURNS void
+    LANGUAGE plpgsql AS $$
+DECLARE
+    unused text;
+BEGIN
+    IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+    END IF;
+    IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+        unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+    ELSE
+        unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
     END IF;
 END
 $$;
@@ -279,6 +371,34 @@ BEGIN
         RAISE EXCEPTION 'STORE_NEWER: the log was upgraded; restart this process with a newer version of Trilha' USING ERRCODE = 'feature_not_supported';
     END IF;
     RETURN core.kafka_fence(p_colonia, p_grupo, p_topic, p_part, p_token);
+END
+$$;
+
+-- source: core/kafka_carry.sql 012bcf24694d7977e319551743c9a1a6c68398d91751c2d4c639813474588068
+
+-- Creates or raises the offsets of types that the group does not read yet. p_offsets is an array of objects with part, tipo, next_offset and stops.
+-- With stops, the partition waits for an operator's move.
+-- Positions of release 0.2.0 have no types, and get them from core.kafka_seed_types first.
+CREATE OR REPLACE FUNCTION core.kafka_carry(p_colonia text, p_grupo text, p_topic text, p_offsets jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    INSERT INTO core.kafka_colony VALUES (p_colonia, p_grupo) ON CONFLICT DO NOTHING;
+    PERFORM FROM core.kafka_colony c WHERE c.colonia = p_colonia FOR UPDATE;
+    IF NOT EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic)) THEN
+        DELETE FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic);
+        INSERT INTO core.kafka_position (colonia, grupo, topic, part, next_offset, end_offset)
+        SELECT p_colonia, p_grupo, p_topic, o.part, min(o.next_offset), max(o.next_offset)
+        FROM jsonb_to_recordset(p_offsets) o (part bigint, next_offset bigint) GROUP BY o.part ON CONFLICT DO NOTHING;
+    ELSIF NOT EXISTS (SELECT FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic)) THEN
+        RETURN;
+    END IF;
+    PERFORM FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic) ORDER BY p.part FOR KEY SHARE;
+    INSERT INTO core.kafka_type AS t SELECT p_colonia, p_grupo, p_topic, o.part, o.tipo, o.next_offset, false
+    FROM jsonb_to_recordset(p_offsets) o (part bigint, tipo text, next_offset bigint)
+    ON CONFLICT ON CONSTRAINT kafka_type_pkey DO UPDATE SET next_offset = excluded.next_offset WHERE NOT t.active AND t.next_offset < excluded.next_offset;
+    UPDATE core.kafka_position p SET problem = 'KAFKA_OFFSET_GONE' WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic) AND p.moved_from IS NULL
+        AND p.part IN (SELECT o.part FROM jsonb_to_recordset(p_offsets) o (part bigint, stops boolean) WHERE o.stops);
+    DELETE FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (p_colonia, p_grupo, 'kafka:' || p_topic);
 END
 $$;
 
@@ -343,6 +463,31 @@ BEGIN
 END
 $$;
 
+-- source: core/require_standby.sql a2d4af275101cd7f87a72ce51f2989f0c5f817753491930b5576bd878dc25b33
+
+-- Makes the caller's COMMIT wait for a synchronous standby, and returns whether one is configured.
+-- Call it last. It overrides settings that would skip the wait, or hide the warning of a cancelled one. A transaction that wrote nothing gets a WAL record,
+-- because the rows that it found may be missing on the standby. No locks. outbox_require_standby has the same body: a database may have only one of them.
+CREATE OR REPLACE FUNCTION core.require_standby() RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF current_setting('synchronous_standby_names') = '' THEN RETURN false; END IF;
+    PERFORM set_config('client_min_messages', 'warning', true);
+    IF current_setting('synchronous_commit') IN ('off', 'local') THEN PERFORM set_config('synchronous_commit', 'on', true); END IF;
+    IF pg_current_xact_id_if_assigned() IS NULL AND NOT current_setting('transaction_read_only')::boolean THEN
+        BEGIN
+            IF current_setting('wal_level') = 'logical' THEN -- every replication slot would decode a message
+                PERFORM lo_unlink(lo_create(0));
+            ELSE
+                PERFORM pg_logical_emit_message(true, 'trilha', '');
+            END IF;
+        EXCEPTION WHEN OTHERS THEN -- a hosted server may refuse that function
+            PERFORM lo_unlink(lo_create(0));
+        END;
+    END IF;
+    RETURN true;
+END
+$$;
+
 -- source: core/window_begin.sql a386785e26521b1bfefbb62cfe86e4202b8ded941c93f7cf1cfc10e7ae1099d0
 
 -- Call it before core.lease_begin. p_cursors: [[type, sequence]]. Deletes the rows that no longer count and returns the others. A row without a type
@@ -372,7 +517,7 @@ BEGIN
 END
 $$;
 
--- source: core/partition_variants.sql 76d2befb3e7a6c037f748d476439fcd1d4e16b05395f65bb786b99a1ecf29e12
+-- source: core/partition_variants.sql 7c8096904bb252274c0b380cc72d18e9bbc1c7db74dbeadd65011661c135c3be
 
 -- The definitions that a layout has instead of the plain ones.
 CREATE OR REPLACE FUNCTION core.partition_variants() RETURNS TABLE (layout text, routine text, definition text) LANGUAGE sql IMMUTABLE AS $variants$
@@ -619,7 +764,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -671,7 +820,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -723,7 +876,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -775,7 +932,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -827,7 +988,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -879,7 +1044,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END

@@ -127,7 +127,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_public_cause.sql 67e58b86465e9c667cd8f6c4b7b8490b2d674093e6668e2243785203380a98e8
+-- source: outbox/outbox_public_cause.sql cd2b33443db5b2d7ab22312d7bef9559412a5da5e5b579b7f0fd80876d50e4e1
 
 -- What every reader may see of an error text: all of it if Trilha wrote it, which the code shows, and a program's exit status. Applying it twice changes nothing.
 -- The library replaces the code ERROR_TEXT_HIDDEN with the command that reveals the text.
@@ -137,7 +137,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RE
             'WEBHOOK_GONE', 'WEBHOOK_HELD', 'WEBHOOK_LATE', 'WEBHOOK_NOT_FOUND', 'WEBHOOK_PROXY', 'WEBHOOK_REDIRECT', 'WEBHOOK_REFUSED', 'WEBHOOK_STATUS',
             'WEBHOOK_TLS', 'KAFKA_DENIED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_PARTITIONS_CHANGED', 'KAFKA_PARTITION_UNAVAILABLE', 'KAFKA_RECORD_INVALID',
             'KAFKA_RECORD_REFUSED', 'KAFKA_SETTINGS_INVALID', 'KAFKA_TIMEOUT', 'KAFKA_TOKEN_UNAVAILABLE', 'KAFKA_TOPIC_MISSING', 'KAFKA_TYPE_UNMAPPED',
-            'KAFKA_UNAVAILABLE', 'COMMAND_LATE', 'CREDENTIAL_UNKNOWN', 'HANDLER_TIMED_OUT', 'HANDLERS_STUCK', 'INBOX_CONFLICT', 'INBOX_HELD', 'LEASES_RAN_OUT',
+            'KAFKA_TOPIC_COMPACTED', 'KAFKA_UNAVAILABLE', 'COMMAND_LATE', 'CREDENTIAL_UNKNOWN', 'HANDLER_TIMED_OUT', 'HANDLERS_STUCK', 'INBOX_CONFLICT', 'INBOX_HELD', 'LEASES_RAN_OUT',
             'MAPPING_INVALID', 'MESSAGE_MALFORMED', 'NO_MEMORY', 'PATH_HELD', 'REACTION_ROLLED_BACK', 'REACTION_TRANSACTION', 'SERVICE_FORBIDDEN',
             'SERVICE_UNPROVEN', 'AGGREGATE_SEQUENCE_REUSED', 'EVENT_CONTENT_DIFFERS', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_NOT_FOUND',
             'EVENT_TYPE_WITHOUT_SCHEMA', 'FIELD_LENGTH', 'NESTED_TOO_DEEP', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT', 'PAYLOAD_TOO_LARGE', 'PAYLOAD_UNDECIDED',
@@ -570,6 +570,65 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_correct.sql 46288c3e5a07f2126c0abf8f1464a79e17f89b68db729bf9334fb4e8629b8af6
+
+-- New content under the same id, in the same place of its lanes; the earlier ones stay. Refused while a live lease covers the message (it may be on its
+-- way), and when no destination waits for it. A destination that acknowledged an earlier revision gets a receipt Conflict: whoever reconciles sees
+-- that it holds other content. Dead and failing heads become due at once; a lease that ran out is over for good. Locks: the aggregate's lanes, in the order of destinations.
+CREATE OR REPLACE FUNCTION {{p}}outbox_correct(p_message uuid, p_revision bigint, p_payload text, p_diff text, p_user text, p_reason text,
+    OUT revision bigint, OUT revived bigint, OUT accepted text)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+#variable_conflict use_column
+DECLARE
+    m {{p}}outbox_message%ROWTYPE;
+    fault text := {{p}}outbox_payload_fault(p_payload);
+    waiting bigint;
+BEGIN
+    IF fault IS NOT NULL THEN RAISE EXCEPTION '%', fault USING ERRCODE = 'TL001'; END IF;
+    SELECT * INTO m FROM {{p}}outbox_message o WHERE o.message_id = p_message;
+    IF NOT FOUND THEN RAISE EXCEPTION 'this outbox has no message with this id' USING ERRCODE = 'TL006'; END IF;
+    PERFORM 1 FROM {{p}}outbox_aggregate a WHERE a.tenant_id = m.tenant_id AND a.aggregate_type = m.aggregate_type
+        AND a.aggregate_key = m.aggregate_key FOR UPDATE; -- corrections of one aggregate take turns
+    PERFORM 1 FROM {{p}}outbox_lane l WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id
+        AND l.destination IN (SELECT d.destination FROM {{p}}outbox_destination d) ORDER BY l.destination FOR UPDATE;
+    IF EXISTS (SELECT 1 FROM {{p}}outbox_lane l WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id AND l.state = 'L'
+            AND l.due_at > clock_timestamp() AND l.head_sequence <= m.aggregate_sequence AND (m.destinations >> l.destination) & 1 = 1) THEN
+        RAISE EXCEPTION 'a worker has the message under its lease: correct it when the attempt is over' USING ERRCODE = 'TL009';
+    END IF;
+    outbox_correct.revision := coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1);
+    IF outbox_correct.revision <> p_revision THEN
+        RAISE EXCEPTION 'the message has another revision by now: look at it again' USING ERRCODE = 'TL010';
+    END IF;
+    SELECT count(*) FILTER (WHERE v.status NOT IN ('Dispatched', 'Discarded')),
+        string_agg(v.destination, ', ' ORDER BY v.destination) FILTER (WHERE v.status = 'Dispatched') INTO waiting, outbox_correct.accepted
+    FROM {{p}}producer_outbox v WHERE v.message_id = p_message;
+    IF waiting = 0 THEN RAISE EXCEPTION 'no destination waits for this message any more' USING ERRCODE = 'TL011'; END IF;
+    INSERT INTO {{p}}outbox_receipt (message_id, aggregate_id, aggregate_sequence, destination, revision, fact, stated_at, source, user_name, note)
+    SELECT p_message, m.aggregate_id, m.aggregate_sequence, d.destination, outbox_correct.revision, 'Conflict', clock_timestamp(), 'correction', p_user,
+        'acknowledged an earlier revision'
+    FROM {{p}}producer_outbox v JOIN {{p}}outbox_destination d ON d.name = v.destination
+    WHERE v.message_id = p_message AND v.status = 'Dispatched';
+    outbox_correct.revision := outbox_correct.revision + 1;
+    INSERT INTO {{p}}outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, user_name, reason, diff, accepted, payload, refused_by)
+    VALUES (p_message, m.aggregate_id, m.aggregate_sequence, outbox_correct.revision, p_user, p_reason, p_diff, outbox_correct.accepted, p_payload,
+        (SELECT bit_or(1::bigint << l.destination) FROM {{p}}outbox_lane l WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id
+            AND l.destination IN (SELECT d.destination FROM {{p}}outbox_destination d) AND l.state <> 'L' AND l.head_sequence = m.aggregate_sequence
+            AND {{p}}outbox_head_was_refused(l.destination, m.aggregate_id, m.aggregate_sequence, l.attempts)));
+    -- Who held a lease that ran out may have sent what stood here before, and may wake up: nothing of it is settled any more.
+    UPDATE {{p}}outbox_lane l SET state = 'R', attempts = l.attempts + 1, lease_owner = NULL, due_at = clock_timestamp()
+    WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id AND l.state = 'L' AND l.head_sequence <= m.aggregate_sequence
+        AND (m.destinations >> l.destination) & 1 = 1;
+    UPDATE {{p}}outbox_lane l SET state = 'R', attempts = 0, due_at = clock_timestamp(), error_code = NULL, error_text = NULL, failed_at = NULL
+    WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id AND l.head_sequence = m.aggregate_sequence
+        AND (m.destinations >> l.destination) & 1 = 1 AND (l.state = 'X' OR (l.state = 'R' AND l.attempts > 0));
+    GET DIAGNOSTICS outbox_correct.revived = ROW_COUNT;
+    PERFORM {{p}}outbox_hint();
+    INSERT INTO {{p}}outbox_operation (action, aggregate_id, aggregate_sequence, message_id, user_name, reason)
+    VALUES ('trilha.outbox-message.corrected', m.aggregate_id, m.aggregate_sequence, p_message, p_user, p_reason);
+END
+$$;
+
 -- source: outbox/outbox_count_crashes.sql 2f04434df4a87b45583ea07c0903268dc24d17db628acf21c4eb38102ed53456
 
 -- Counts a crash against each of these leased lanes, ends their leases, and returns the new addresses of their rows.
@@ -667,6 +726,30 @@ BEGIN
             AND j.tenant_id = x.tenant_id AND j.aggregate_type = x.aggregate_type AND j.aggregate_key = x.aggregate_key
             AND (j.destinations >> p_destination) & 1 = 1 ORDER BY j.aggregate_sequence LIMIT p_run) m;
 END
+$$;
+
+-- source: outbox/outbox_head_was_refused.sql 4bf7e314b6fac8141f6431f4da2fc6eab2baee1d07ba3707de2fec42f7f9b9f2
+
+-- Whether a lane's head cannot have had an effect: each of its p_attempts is recorded and was a refusal, and its aggregate was never resent. NULL: it has none.
+-- No locks. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_head_was_refused(p_destination smallint, p_aggregate bigint, p_head bigint, p_attempts bigint) RETURNS boolean
+    LANGUAGE sql STABLE AS $$
+    SELECT (SELECT bool_and(coalesce(a.error_code IN ('WEBHOOK_REFUSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_FORBIDDEN', 'WEBHOOK_GONE', 'WEBHOOK_NOT_FOUND',
+            'WEBHOOK_ADDRESS', 'COMMAND_REFUSED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_RECORD_REFUSED', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT',
+            'PAYLOAD_TOO_LARGE', 'EVENT_TYPE_NOT_FOUND', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_WITHOUT_SCHEMA', 'SERVICE_FORBIDDEN', 'SERVICE_UNPROVEN',
+            'MAPPING_INVALID', 'MESSAGE_MALFORMED') OR (a.error_code = 'WEBHOOK_STATUS' AND a.error_text LIKE 'the receiver answered 4%'), false))
+            AND count(*) = max(a.attempt) AND count(*) >= p_attempts
+            FROM {{p}}outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (p_aggregate, p_head, p_destination))
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation o WHERE o.aggregate_id = p_aggregate AND o.action = 'trilha.outbox-message.resent' OFFSET 0)
+$$;
+
+-- source: outbox/outbox_id_revision.sql 7b97338993501d6459594ee960a6b5b68924b47966e72c0251566ed3debc7dcf
+
+-- A message's last correction before which the destination had refused every attempt; NULL: there is none. No locks. Index: outbox_revision_pkey.
+CREATE OR REPLACE FUNCTION {{p}}outbox_id_revision(p_destination smallint, p_aggregate bigint, p_sequence bigint) RETURNS bigint
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT max(r.revision) FROM {{p}}outbox_revision r
+    WHERE r.aggregate_id = p_aggregate AND r.aggregate_sequence = p_sequence AND (r.refused_by >> p_destination) & 1 = 1
 $$;
 
 -- source: outbox/outbox_lanes.sql af191703160c2c94274417337623a58c66be51f53fee94aca1a4de340e239fd0
@@ -799,26 +882,6 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_only_refused.sql 38fae08ccbeced72bc410c4b2becd36418b8a44ed177fe84ea5c24bcc71b35a1
-
--- Those of these dead letters that cannot have had an effect: every attempt is recorded and was a refusal, and their aggregate was never resent. No locks.
--- It looks up each message, and its lane in outbox_lane_dead.
-CREATE OR REPLACE FUNCTION {{p}}outbox_only_refused(p_destination text, p_messages jsonb) RETURNS SETOF uuid
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
-    SELECT m.message_id FROM {{p}}outbox_destination_number(p_destination) d (destination) CROSS JOIN jsonb_array_elements_text(p_messages) j (id)
-    CROSS JOIN LATERAL (SELECT o.message_id, o.tenant_id, o.aggregate_id, o.aggregate_sequence FROM {{p}}outbox_message o WHERE o.message_id = j.id::uuid LIMIT 1) m
-    CROSS JOIN LATERAL (SELECT o.destination, o.head_sequence, o.attempts FROM {{p}}outbox_lane o
-        WHERE o.destination = d.destination AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state = 'X' LIMIT 1) l
-    WHERE m.aggregate_sequence = l.head_sequence
-        AND (SELECT bool_and(coalesce(a.error_code IN ('WEBHOOK_REFUSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_FORBIDDEN', 'WEBHOOK_GONE', 'WEBHOOK_NOT_FOUND',
-            'WEBHOOK_ADDRESS', 'COMMAND_REFUSED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_RECORD_REFUSED', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT',
-            'PAYLOAD_TOO_LARGE', 'EVENT_TYPE_NOT_FOUND', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_WITHOUT_SCHEMA', 'SERVICE_FORBIDDEN', 'SERVICE_UNPROVEN',
-            'MAPPING_INVALID', 'MESSAGE_MALFORMED') OR (a.error_code = 'WEBHOOK_STATUS' AND a.error_text LIKE 'the receiver answered 4%'), false))
-            AND count(*) = max(a.attempt) AND count(*) >= l.attempts
-            FROM {{p}}outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (m.aggregate_id, m.aggregate_sequence, l.destination))
-        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.action = 'trilha.outbox-message.resent' OFFSET 0)
-$$;
-
 -- source: outbox/outbox_renew.sql 4ff0cc5a65bdc553ef3e2b2f92e450eb4e85275a4c46bfd4a7e31537c9682026
 
 -- Renews a lane's lease.
@@ -828,6 +891,31 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_renew(p_destination smallint, p_tenant te
     UPDATE {{p}}outbox_lane SET due_at = clock_timestamp() + p_lease_ms * interval '1 ms'
     WHERE destination = p_destination AND tenant_id = p_tenant AND due_at = p_due AND aggregate_id = p_aggregate AND lease_token = p_token
         AND state <> 'X' AND state <> 'R' RETURNING due_at -- not = 'L': see outbox_settle_lanes
+$$;
+
+-- source: outbox/outbox_require_standby.sql 9c6bf1da57ab12ebfc85464f8d6f450924888bfcb009ea4a5e330a067775cb44
+
+-- Makes the caller's COMMIT wait for a synchronous standby, and returns whether one is configured.
+-- Call it last. It overrides settings that would skip the wait, or hide the warning of a cancelled one. A transaction that wrote nothing gets a WAL record,
+-- because the rows that it found may be missing on the standby. No locks. core.require_standby has the same body: a database may have only one of them.
+CREATE OR REPLACE FUNCTION {{p}}outbox_require_standby() RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF current_setting('synchronous_standby_names') = '' THEN RETURN false; END IF;
+    PERFORM set_config('client_min_messages', 'warning', true);
+    IF current_setting('synchronous_commit') IN ('off', 'local') THEN PERFORM set_config('synchronous_commit', 'on', true); END IF;
+    IF pg_current_xact_id_if_assigned() IS NULL AND NOT current_setting('transaction_read_only')::boolean THEN
+        BEGIN
+            IF current_setting('wal_level') = 'logical' THEN -- every replication slot would decode a message
+                PERFORM lo_unlink(lo_create(0));
+            ELSE
+                PERFORM pg_logical_emit_message(true, 'trilha', '');
+            END IF;
+        EXCEPTION WHEN OTHERS THEN -- a hosted server may refuse that function
+            PERFORM lo_unlink(lo_create(0));
+        END;
+    END IF;
+    RETURN true;
+END
 $$;
 
 -- source: outbox/outbox_settle_lanes.sql 15fa761144044a4bd1a0e31e966a29ae134d1bdf97fca832c4602cdda0f8cc57
@@ -1165,6 +1253,20 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit big
     SELECT g.destination, g.state, g.code, g.lanes, g.since, g.error_text, g.tenants, g.tenant_id, g.message_type,
         g.failing_since, g.next_at
     FROM {{p}}outbox_blocked(p_tenant, p_limit) g
+$$;
+
+-- source: outbox/outbox_only_refused.sql 2aef3c04b03a2816ca37b2e76f1b9a3f01659ecb5f8983ca3603ecd315091154
+
+-- Those of these dead letters that cannot have had an effect. No locks.
+-- It looks up each message, and its lane in outbox_lane_dead.
+CREATE OR REPLACE FUNCTION {{p}}outbox_only_refused(p_destination text, p_messages jsonb) RETURNS SETOF uuid
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+    SELECT m.message_id FROM {{p}}outbox_destination_number(p_destination) d (destination) CROSS JOIN jsonb_array_elements_text(p_messages) j (id)
+    CROSS JOIN LATERAL (SELECT o.message_id, o.tenant_id, o.aggregate_id, o.aggregate_sequence FROM {{p}}outbox_message o WHERE o.message_id = j.id::uuid LIMIT 1) m
+    CROSS JOIN LATERAL (SELECT o.destination, o.head_sequence, o.attempts FROM {{p}}outbox_lane o
+        WHERE o.destination = d.destination AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state = 'X' LIMIT 1) l
+    WHERE m.aggregate_sequence = l.head_sequence
+        AND {{p}}outbox_head_was_refused(l.destination, m.aggregate_id, m.aggregate_sequence, l.attempts)
 $$;
 
 -- source: outbox/outbox_lane_causes.sql 01114c9f78d63b6bed10a0cb7f82e5df87ae8e9c5c8b4fcb1a05a479985a0c94

@@ -25,20 +25,21 @@ FROM {{p}}outbox_throttled_tenants({{p}}outbox_destination_number($1::text), $2:
 
 -- name: fetch
 -- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run; arrays: $6 tenants, $7 types, $8 keys, $9 dues; $10 the server that granted the leases.
--- The last column is the outbox's id, negated if a message is renumbered: fetch_renumbered then replaces this result.
+-- The last column is the outbox's id, negated if a message is renumbered: fetch_in_full then replaces this result, as it does if one is corrected.
 /* only reads */
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
     f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, (SELECT {{p}}outbox_numbering($2::int8[]))
 FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
     $9::timestamptz[], $10::timestamptz) f;
 
--- name: fetch_renumbered
--- As fetch, with two more columns: the numbers that are sent in place of the message's and of the previous one.
+-- name: fetch_in_full
+-- As fetch, with three more columns: the numbers that are sent in place of the message's and of the previous one, and outbox_id_revision.
 /* only reads */
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
     f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, n.id,
     CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.aggregate_sequence) END,
-    CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.previous_sequence) END
+    CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.previous_sequence) END,
+    CASE WHEN f.revision IS NOT NULL THEN {{p}}outbox_id_revision({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.aggregate_sequence) END
 FROM {{p}}outbox_numbering($2::int8[]) n (id), {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
     $9::timestamptz[], $10::timestamptz) f;
 

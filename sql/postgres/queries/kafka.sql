@@ -7,10 +7,9 @@ SELECT core.kafka_seed_types($1::text, $2::text, $3::text, $4::text, $5::text[],
 -- name: claim
 -- Locks the position's row.
 SELECT c.next_offset, c.end_offset, c.attempt, c.token, coalesce(c.moved_from, -1), c.replay_until,
-    (extract(epoch FROM coalesce(c.moved_at, c.updated_at)) * 1000000)::int8,
-    c.anchor_offset, c.anchor_hash, c.anchor_end, c.last_offset, c.last_hash, coalesce(c.anchor_seen_us, 0), coalesce(c.last_seen_us, 0),
-    c.member IS NOT NULL, c.in_kafka, c.problem IS NOT DISTINCT FROM 'KAFKA_OFFSET_LOST',
-    coalesce(c.cluster_id, '')
+    c.anchor_offset, c.anchor_hash, c.anchor_end, c.last_offset, c.last_hash,
+    CASE c.problem WHEN 'KAFKA_OFFSET_LOST' THEN 1 WHEN 'KAFKA_OFFSET_GONE' THEN 2 WHEN 'KAFKA_TOPIC_REPLACED' THEN 3 ELSE 0 END::int8,
+    c.member IS NOT NULL, c.in_kafka, coalesce(c.cluster_id, '')
 FROM core.kafka_claim($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::text) c;
 
 -- name: type_offsets

@@ -10,13 +10,13 @@ SELECT core.kafka_note_sources($1::text);
 -- statement: reads
 -- params: colonia text
 -- row: grupo text, topic text, tipo text, part int, next_offset int, end_offset int, anchor_offset int, anchor_hash int, last_offset int,
--- row: last_hash int, anchor_seen_us int, last_seen_us int, active bool, retired bool, is_source bool, is_planned bool, moved_us int
+-- row: last_hash int, active bool, retired bool, is_source bool, is_planned bool, in_kafka bool
 -- No locks. Reads the colony's rows of core.kafka_type. Index: the primary keys.
 SELECT t.grupo::text, t.topic, t.tipo, t.part, CASE WHEN t.active THEN greatest(t.next_offset, p.next_offset) ELSE t.next_offset END, p.end_offset,
-    p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash, coalesce(p.anchor_seen_us, 0), coalesce(p.last_seen_us, 0), t.active::int::int8,
+    p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash, t.active::int::int8,
     EXISTS (SELECT FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (t.colonia, t.grupo, 'kafka:' || t.topic))::int::int8,
     EXISTS (SELECT FROM core.kafka_source s WHERE (s.colonia, s.tipo, s.topic) = (t.colonia, t.tipo, t.topic))::int::int8,
-    (NOT t.active AND p.cluster_id IS NULL)::int::int8, (extract(epoch FROM coalesce(p.moved_at, p.updated_at)) * 1000000)::int8
+    (NOT t.active AND p.cluster_id IS NULL)::int::int8, p.in_kafka::int::int8
 FROM core.kafka_type t JOIN core.kafka_position p USING (colonia, grupo, topic, part) WHERE t.colonia = $1::text ORDER BY t.grupo, t.topic, t.part;
 
 -- name: kafka_carry

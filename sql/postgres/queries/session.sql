@@ -121,7 +121,16 @@ SELECT pg_catalog.pg_current_xact_id_if_assigned() IS NULL AND pg_catalog.curren
 
 -- name: wal_record
 -- No locks. The least that a transaction can write. Its commit then waits for all WAL before it.
-SELECT pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+-- Every logical replication slot would decode a message. A CASE would need the privileges of both branches.
+DO $$
+BEGIN
+    IF pg_catalog.current_setting('wal_level') OPERATOR(pg_catalog.=) 'logical' THEN
+        PERFORM pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+    ELSE
+        PERFORM pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+    END IF;
+END
+$$;
 
 -- name: wal_record_fallback
 -- Locks only the empty large object that it creates and removes. Replaces wal_record where the server refuses that function.

@@ -92,8 +92,11 @@ WHERE v.message_id = ?1 AND v.status = 'Dispatched';
 
 -- name: revise
 -- ?1 message, ?2 revision, ?3 now_us, ?4 user, ?5 reason, ?6 diff, ?7 accepted, ?8 payload. No row: it breaks a rule of enqueue.
-INSERT INTO {{p}}outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, at_us, user_name, reason, diff, accepted, payload)
-SELECT ?1, m.aggregate_id, m.aggregate_sequence, ?2, ?3, ?4, ?5, ?6, ?7, ?8 FROM {{p}}outbox_message m
+INSERT INTO {{p}}outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, at_us, user_name, reason, diff, accepted, payload, refused_by)
+SELECT ?1, m.aggregate_id, m.aggregate_sequence, ?2, ?3, ?4, ?5, ?6, ?7, ?8,
+    (SELECT sum(1 << d.destination) FROM {{p}}outbox_destination d WHERE EXISTS (SELECT 1 FROM {{p}}outbox_refusing_lane r
+        WHERE r.destination = d.destination AND r.aggregate_id = m.aggregate_id AND r.head_sequence = m.aggregate_sequence))
+FROM {{p}}outbox_message m
 WHERE m.message_id = ?1 AND length(CAST(?8 AS BLOB)) <= 1048576
     AND CASE WHEN json_valid(?8) THEN json_type(?8) END IS 'object';
 

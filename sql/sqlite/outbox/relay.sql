@@ -106,12 +106,14 @@ WHERE destination = ?1 AND aggregate_id = ?2;
 
 -- name: fetch
 -- ?1 destination, ?2 aggregate, ?3 head, ?4 limit. The content of the last revision. The last columns: another path has its type (outbox_path, empty but
--- while one moves over), and it may not be sent. Indexes: outbox_message_pkey, outbox_revision_pkey.
+-- while one moves over), and it may not be sent; when it was enqueued; as PostgreSQL's outbox_id_revision. Indexes: outbox_message_pkey, outbox_revision_pkey.
 SELECT m.aggregate_sequence, m.message_id, m.company_id, m.message_type, m.version, m.origin, m.correlation_id, m.causation_id, m.traceparent,
     m.occurred_us, coalesce(r.payload, m.payload), coalesce(r.revision, 1),
     (SELECT h.holder FROM {{p}}outbox_path h WHERE h.type_pattern = m.message_type OR (substr(h.type_pattern, -1) = '*'
         AND substr(m.message_type, 1, length(h.type_pattern) - 1) = substr(h.type_pattern, 1, length(h.type_pattern) - 1)) LIMIT 1),
-    coalesce(m.written_us, m.created_us)
+    coalesce(m.written_us, m.created_us),
+    CASE WHEN r.revision IS NOT NULL THEN (SELECT max(x.revision) FROM {{p}}outbox_revision x
+        WHERE x.aggregate_id = m.aggregate_id AND x.aggregate_sequence = m.aggregate_sequence AND (x.refused_by >> ?1) & 1 = 1) END
 FROM {{p}}outbox_message m LEFT JOIN {{p}}outbox_revision r ON r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence
     AND r.revision = (SELECT max(x.revision) FROM {{p}}outbox_revision x WHERE x.aggregate_id = m.aggregate_id AND x.aggregate_sequence = m.aggregate_sequence)
 WHERE m.aggregate_id = ?2 AND m.aggregate_sequence >= ?3 AND (m.destinations >> ?1) & 1 = 1

@@ -33,9 +33,9 @@ INSERT OR REPLACE INTO core_kafka_type (colonia, grupo, topic, part, tipo, next_
 
 -- name: position
 -- Index: core_kafka_position's own.
-SELECT next_offset, end_offset, attempt, token, coalesce(moved_from, -1), replay_until, coalesce(moved_us, updated_us), anchor_offset, anchor_hash, anchor_end, last_offset, last_hash,
-    iif(anchor_seen_offset = anchor_offset, anchor_seen_us, 0), iif(last_seen_offset = last_offset, last_seen_us, 0),
-    member IS NOT NULL, in_kafka, problem IS 'KAFKA_OFFSET_LOST', coalesce(cluster_id, '')
+SELECT next_offset, end_offset, attempt, token, coalesce(moved_from, -1), replay_until, anchor_offset, anchor_hash, anchor_end, last_offset, last_hash,
+    CASE problem WHEN 'KAFKA_OFFSET_LOST' THEN 1 WHEN 'KAFKA_OFFSET_GONE' THEN 2 WHEN 'KAFKA_TOPIC_REPLACED' THEN 3 ELSE 0 END,
+    member IS NOT NULL, in_kafka, coalesce(cluster_id, '')
 FROM core_kafka_position WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4;
 
 -- name: claim
@@ -61,20 +61,17 @@ DELETE FROM core_kafka_window WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3,
 
 -- name: start
 -- ?5 token, ?6 next, ?7 end, ?8 attempt, ?9 now, ?10 to ?14 the anchors, ?15 replay_until, ?16 lost records, ?17 cluster, ?18 problem.
--- ?21 and ?22 the anchors' times.
 UPDATE core_kafka_position SET next_offset = ?6, end_offset = max(?7, ?6), attempt = ?8, behind_since_us = iif(?7 > ?6, coalesce(behind_since_us, ?9), NULL),
     updated_us = ?9, anchor_offset = ?10, anchor_hash = ?11, anchor_end = ?12, last_offset = ?13, last_hash = ?14, replay_until = ?15, lost_records = ?16,
-    cluster_id = ?17, problem = ?18, moved_from = NULL, moved_us = iif(?6 <> next_offset OR moved_us IS NULL, ?9, moved_us),
-    anchor_seen_offset = ?10, anchor_seen_us = ?21, last_seen_offset = ?13, last_seen_us = ?22
+    cluster_id = ?17, problem = ?18, moved_from = NULL, moved_us = iif(?6 <> next_offset OR moved_us IS NULL, ?9, moved_us)
 WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4 AND token = ?5;
 
 -- name: advance
--- ?5 to ?14, ?21 and ?22 as for start. ?15 the record's time, ?16 in_kafka, ?17 release, ?18 and ?19 the lowest and highest position that may be stored now.
+-- ?5 to ?14 as for start. ?15 the record's time, ?16 in_kafka, ?17 release, ?18 and ?19 the lowest and highest position that may be stored now.
 -- ?20 the number of handled ids.
 UPDATE core_kafka_position SET next_offset = ?6, end_offset = max(?7, ?6), attempt = ?8, in_kafka = ?16,
     behind_since_us = iif(?7 > ?6, coalesce(nullif(?15, 0), behind_since_us, ?9), NULL), member = iif(?17, NULL, member), updated_us = ?9,
-    anchor_offset = ?10, anchor_hash = ?11, anchor_end = ?12, last_offset = ?13, last_hash = ?14, moved_us = iif(?6 <> next_offset OR ?20 > 0, ?9, moved_us),
-    anchor_seen_offset = ?10, anchor_seen_us = ?21, last_seen_offset = ?13, last_seen_us = ?22
+    anchor_offset = ?10, anchor_hash = ?11, anchor_end = ?12, last_offset = ?13, last_hash = ?14, moved_us = iif(?6 <> next_offset OR ?20 > 0, ?9, moved_us)
 WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4 AND token = ?5 AND next_offset BETWEEN ?18 AND ?19;
 
 -- name: finish

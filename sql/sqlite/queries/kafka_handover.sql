@@ -9,11 +9,10 @@ WHERE colonia = ?1 AND (active OR tipo NOT IN (SELECT tipo FROM core_kafka_type 
 -- name: kafka_type_offsets
 -- No locks. Reads the colony's rows of core_kafka_type. Index: the primary keys.
 SELECT t.grupo, t.topic, t.tipo, t.part, iif(t.active, max(t.next_offset, p.next_offset), t.next_offset), p.end_offset,
-    p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash,
-    iif(anchor_seen_offset = anchor_offset, anchor_seen_us, 0), iif(last_seen_offset = last_offset, last_seen_us, 0), t.active,
+    p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash, t.active,
     EXISTS (SELECT 1 FROM core_consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (t.colonia, t.grupo, 'kafka:' || t.topic)),
     EXISTS (SELECT 1 FROM core_kafka_source s WHERE (s.colonia, s.tipo, s.topic) = (t.colonia, t.tipo, t.topic)),
-    NOT t.active AND p.cluster_id IS NULL, coalesce(p.moved_us, p.updated_us)
+    NOT t.active AND p.cluster_id IS NULL, p.in_kafka
 FROM core_kafka_type t JOIN core_kafka_position p USING (colonia, grupo, topic, part) WHERE t.colonia = ?1 ORDER BY t.grupo, t.topic, t.part;
 
 -- name: kafka_carry
@@ -27,6 +26,8 @@ ON CONFLICT DO UPDATE SET next_offset = max(next_offset, excluded.next_offset) W
 INSERT INTO core_kafka_position (colonia, grupo, topic, part, next_offset, end_offset, updated_us)
 SELECT ?1, ?2, ?3, part, min(next_offset), max(next_offset), ?20 FROM core_kafka_type
 WHERE (colonia, grupo, topic) = (?1, ?2, ?3) AND NOT EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic) = (?1, ?2, ?3)) GROUP BY part;
+UPDATE core_kafka_position SET problem = 'KAFKA_OFFSET_GONE' WHERE (colonia, grupo, topic) = (?1, ?2, ?3) AND moved_from IS NULL
+    AND part IN (SELECT json_extract(value, '$.part') FROM json_each(?4) WHERE json_extract(value, '$.stops'));
 DELETE FROM core_consumer_retirement WHERE (colonia, grupo, tipo) = (?1, ?2, 'kafka:' || ?3);
 
 -- name: kafka_park

@@ -96,17 +96,11 @@ SELECT count(*) FILTER (WHERE h.refused IS NOT 1), count(*) FILTER (WHERE h.refu
             WHERE f.message_id = m.message_id AND f.destination = l.destination AND f.recorded_us >= coalesce(l.failed_us, 0))) h;
 
 -- name: only_refused
--- No locks. The rule is that of PostgreSQL's outbox_only_refused. Index: the one on message_id, and the primary keys.
+-- No locks. Index: the one on message_id, and the primary keys.
 SELECT m.message_id FROM json_each(?2) j CROSS JOIN {{p}}outbox_message m ON m.message_id = j.value
 CROSS JOIN {{p}}outbox_lane l ON m.aggregate_id = l.aggregate_id AND m.aggregate_sequence = l.head_sequence
 WHERE l.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND l.state = 'X'
-    AND (SELECT min(coalesce(a.error_code IN ('WEBHOOK_REFUSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_FORBIDDEN', 'WEBHOOK_GONE', 'WEBHOOK_NOT_FOUND',
-        'WEBHOOK_ADDRESS', 'COMMAND_REFUSED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_RECORD_REFUSED', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT',
-        'PAYLOAD_TOO_LARGE', 'EVENT_TYPE_NOT_FOUND', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_WITHOUT_SCHEMA', 'SERVICE_FORBIDDEN', 'SERVICE_UNPROVEN',
-        'MAPPING_INVALID', 'MESSAGE_MALFORMED') OR (a.error_code = 'WEBHOOK_STATUS' AND a.error_text LIKE 'the receiver answered 4%'), false))
-        AND count(*) = max(a.attempt) AND count(*) >= l.attempts
-        FROM {{p}}outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (m.aggregate_id, m.aggregate_sequence, l.destination))
-    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.action = 'trilha.outbox-message.resent');
+    AND EXISTS (SELECT 1 FROM {{p}}outbox_refusing_lane r WHERE r.destination = l.destination AND r.aggregate_id = l.aggregate_id);
 
 -- name: letters_purgeable
 -- Index: core_dead_letter_queue_resolved_idx.

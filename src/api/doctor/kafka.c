@@ -1,6 +1,7 @@
 /* doctor/kafka: checks the configured topics on the cluster. */
 #include "trilha/kafka.h"
 #include "doctor/check.h"
+#include "kafka/client.h"
 
 enum { LARGEST_RECORD_BYTES = 2 << 20, SAFE_REPLICAS = 3 };
 
@@ -49,8 +50,12 @@ static void check_partitions(trilha_doctor *d, const trilha_kafka_topic *t) {
 
 static void report_compacted(trilha_doctor *d, const char *topic) {
   set_command(d, "configs", topic, "--alter --add-config cleanup.policy=delete");
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s is compacted, which deletes all but one event of each key",
-                       "%s é compactado, o que apaga todos os eventos de cada chave menos um", topic);
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "%s is compacted, which deletes all but one event of each key. Producers hold its messages, "
+                       "unless its entry has `compacted: true`",
+                       "%s é compactado, o que apaga todos os eventos de cada chave menos um. Os produtores retêm suas "
+                       "mensagens, a menos que sua entrada tenha `compacted: true`",
+                       topic);
 }
 
 static trilha_status check_topic(void *user, const trilha_kafka_topic *t) {
@@ -69,8 +74,19 @@ static trilha_status check_topic(void *user, const trilha_kafka_topic *t) {
                          "%s aceita registros de %lld bytes, pouco para o maior evento", t->name,
                          (long long)t->max_message_bytes);
   }
-  if (t->compacted) report_compacted(d, t->name);
+  if (t->compacted && !t->declared_compacted) report_compacted(d, t->name);
   return TRILHA_OK;
+}
+
+static void check_library(trilha_doctor *d) {
+  const char *version = trilha_kafka_crashing_version();
+  if (version == NULL) return;
+  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                       "librdkafka %s can crash a running consumer whose topic is recreated, as can every version from "
+                       "2.4 to 2.9. Install 2.10 or later",
+                       "a librdkafka %s pode derrubar um consumidor cujo tópico é recriado, como toda versão da 2.4 à "
+                       "2.9. Instale a 2.10 ou posterior",
+                       version);
 }
 
 static bool checks_topics(const trilha_doctor *d) {
@@ -84,6 +100,7 @@ void trilha_doctor_kafka(trilha_doctor *d) {
     d->reported++;
     return;
   }
+  check_library(d);
   if (trilha_kafka_topics(trilha_text_of(settings), false, check_topic, d, &error) == TRILHA_OK) return;
   trilha_doctor_fix_configured(d, "kafka topics");
   trilha_doctor_report_error(d, &error);

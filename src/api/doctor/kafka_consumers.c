@@ -22,6 +22,15 @@ static void check_position(trilha_doctor *d, const trilha_consumer_state *c, con
         "%lld registros de %s foram apagados antes que %s os lesse. A partição não é lida (KAFKA_OFFSET_LOST). Aceite "
         "a perda, e peça ao produtor que os envie de novo. Se o grupo não roda mais, use --after forget",
         (long long)h->lost_records, c->tipo, c->colonia);
+  } else if (strcmp(h->problem, "KAFKA_OFFSET_GONE") == 0) {
+    fix_by_moving(d, c);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "%s has stopped reading %s, because its group's offset in Kafka is gone (KAFKA_OFFSET_GONE). If "
+        "the topic was recreated, read it from its start. Otherwise go on with --after current",
+        "%s parou de ler %s, porque o offset do seu grupo no Kafka sumiu (KAFKA_OFFSET_GONE). Se o "
+        "tópico foi recriado, leia-o desde o início. Senão, continue com --after current",
+        c->colonia, c->tipo);
   } else if (strcmp(h->problem, "KAFKA_PARTITION_UNREAD") == 0) {
     trilha_doctor_fix_by_starting(d, c);
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,

@@ -2,7 +2,7 @@ doctor_fixes = custom_target('doctor_fixes', output : ['doctor_fixes.c', 'doctor
   input : files('../../../sql/postgres/queries/fixes.sql'),
   command : [tool_embed_sql, 'queries', 'fix', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
-doctor_rooms = [dep_base, dep_json, dep_redaction, dep_view]
+doctor_rooms = [dep_kafka, dep_base, dep_json, dep_redaction, dep_view]
 lib_doctor = static_library('trilha_doctor',
   files(
     'absent.c',

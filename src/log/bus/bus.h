@@ -46,6 +46,9 @@ typedef struct trilha_bus_enqueued {
 trilha_status trilha_bus_publish_enqueued(trilha_bus *bus, const trilha_publication *publications,
                                           const trilha_bus_enqueued *enqueued, size_t count,
                                           trilha_publish_result *ret_results, trilha_error *err) TRILHA_MUST_USE;
+/* Whether a publish found its id stored with other content. Where `content` is UNKNOWN, as without a keyring, this
+ * compares what would have been stored with what is. */
+bool trilha_bus_dropped_content(const trilha_publish_result *result);
 /* As trilha_publish_check(). */
 trilha_status trilha_bus_check(trilha_bus *bus, const trilha_publication *publication,
                                trilha_publish_result *ret_result, trilha_error *err) TRILHA_MUST_USE;

@@ -56,6 +56,7 @@ static inline bool trilha_bus_defers(const trilha_bus *bus, trilha_text tipo, tr
 typedef struct trilha_result_memory {
   trilha_arena arena;
   trilha_event event;
+  bool rows_differ; /* the digests of a duplicate could not be compared, and its row is not the stored one */
 } trilha_result_memory;
 
 /* One publication on its way through the steps. */
@@ -108,5 +109,7 @@ trilha_status trilha_digest(const trilha_bus *bus, const trilha_publication *pub
                             trilha_text *ret_digest, trilha_error *err);
 /* Whether what was sent equals the stored row. */
 trilha_content trilha_compare_content(trilha_bus *bus, const trilha_preparation *p);
+/* The same without digests. It cannot see a difference in a field that is not stored. */
+bool trilha_rows_differ(const trilha_preparation *p);
 
 #endif

@@ -88,3 +88,38 @@ trilha_content trilha_compare_content(trilha_bus *bus, const trilha_preparation 
   if (status != TRILHA_OK || again.data == NULL) return TRILHA_CONTENT_UNKNOWN;
   return trilha_text_equal(stored, again) ? TRILHA_CONTENT_SAME : TRILHA_CONTENT_DIFFERENT;
 }
+
+/* What cannot be parsed, for lack of memory, is not known to differ. */
+static bool json_differs(trilha_text a, trilha_text b) {
+  const trilha_json_limits limits = TRILHA_JSON_LIMITS;
+  trilha_json_document *first = NULL, *second = NULL;
+  const bool differs = !trilha_text_equal(a, b) && trilha_json_parse(a, &limits, &first, NULL, NULL) == TRILHA_OK &&
+                       trilha_json_parse(b, &limits, &second, NULL, NULL) == TRILHA_OK &&
+                       !trilha_json_equal(first->values, second->values);
+  trilha_json_document_free(first);
+  trilha_json_document_free(second);
+  return differs;
+}
+
+bool trilha_rows_differ(const trilha_preparation *p) {
+  const trilha_event_row *sent = &p->item->row, *stored = &p->item->got;
+  if (p->erased_form || stored->payload.data == NULL) return false;
+  TRILHA_BUFFER_SCOPED sent_fields = {0}, stored_fields = {0};
+  trilha_publication given = *p->publication;
+  add_fields(&sent_fields, &given, sent);
+  given.aggregate_sequence = stored->has_aggregate_sequence ? stored->aggregate_sequence : 0;
+  add_fields(&stored_fields, &given, stored);
+  if (sent_fields.failed == TRILHA_OK && stored_fields.failed == TRILHA_OK &&
+      !trilha_text_equal(trilha_buffer_text(&sent_fields), trilha_buffer_text(&stored_fields)))
+    return true;
+  /* Two digests that cannot be compared have different keys, and so have the payloads' tokens. */
+  if (p->sealing != NULL || (sent->digest.data != NULL && stored->digest.data != NULL)) return false;
+  /* A row that plain SQL wrote is not redacted. */
+  return json_differs(sent->payload, stored->payload) && json_differs(p->publication->payload, stored->payload);
+}
+
+bool trilha_bus_dropped_content(const trilha_publish_result *result) {
+  const trilha_result_memory *memory = result->memory;
+  return result->status == TRILHA_OK && result->duplicate &&
+         (result->content == TRILHA_CONTENT_DIFFERENT || memory->rows_differ);
+}

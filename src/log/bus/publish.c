@@ -132,6 +132,7 @@ static trilha_status answer(trilha_bus *bus, trilha_preparation *p) {
   } else {
     result->duplicate = true;
     result->content = trilha_compare_content(bus, p);
+    memory->rows_differ = result->content == TRILHA_CONTENT_UNKNOWN && trilha_rows_differ(p);
   }
   trilha_status status = trilha_event_from_row(&memory->arena, &item->got, state, &memory->event, &result->error);
   if (status == TRILHA_OK) result->event = &memory->event;

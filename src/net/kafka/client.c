@@ -10,6 +10,7 @@
 #include "kafka/token.h"
 
 enum { SCRAM_FIXED_IN = 0x02060100, FIRST_WAIT_MS = 100, LEAVE_MS = 5000, LEAVE_POLL_MS = 10 };
+enum { CRASHES_SINCE = 0x02040000, CRASH_FIXED_IN = 0x020a0000 };
 enum { DESTROY_MS = 3000, UNLIMITED = -1 };
 
 static void set(rd_kafka_conf_t *conf, const char *name, const char *value, trilha_error *err) {
@@ -41,7 +42,7 @@ static void note_refused_login(trilha_kafka_client *client, const char *reason) 
   const bool old = mechanism != NULL && strncmp(mechanism, "SCRAM", 5) == 0 && rd_kafka_version() < SCRAM_FIXED_IN;
   trilha_error_set(&client->failure, TRILHA_UNAVAILABLE, "KAFKA_DENIED", "Kafka refused the login: %s; %s", reason,
                    old ? "SCRAM of librdkafka before 2.6.1 fails with Kafka 4 even with the right password: use PLAIN "
-                         "over TLS, or a newer librdkafka"
+                         "over TLS, or librdkafka 2.10 or later"
                        : "check kafka.sasl");
 }
 
@@ -62,6 +63,12 @@ static void on_error(rd_kafka_t *rk, int code, const char *reason, void *opaque)
     trilha_error_clear(&client->cause);
     trilha_error_set(&client->cause, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE", "%s", reason);
   }
+}
+
+const char *trilha_kafka_crashing_version(void) {
+  trilha_error ignored = {0};
+  if (trilha_rdkafka_load(&ignored) != TRILHA_OK) return NULL;
+  return rd_kafka_version() >= CRASHES_SINCE && rd_kafka_version() < CRASH_FIXED_IN ? rd_kafka_version_str() : NULL;
 }
 
 trilha_status trilha_kafka_configure(const trilha_kafka_settings *s, const char *const *defaults,

@@ -35,6 +35,8 @@ trilha_status trilha_kafka_admin_open(trilha_kafka_client *client, trilha_error 
 void trilha_kafka_client_close(trilha_kafka_client *client);
 /* Closes a member of a group, and waits only a few seconds for its coordinator. Returns whether that was enough. */
 bool trilha_kafka_client_leave(trilha_kafka_client *client);
+/* The loaded library's version if it crashes a consumer whose topic is recreated; else NULL. */
+const char *trilha_kafka_crashing_version(void);
 bool trilha_kafka_client_is_stopping(const trilha_kafka_client *client);
 /* Turns an error of librdkafka into KAFKA_DENIED or KAFKA_UNAVAILABLE; both are retriable. */
 trilha_status trilha_kafka_fail(rd_kafka_resp_err_t code, const char *doing, trilha_error *err);
@@ -44,11 +46,14 @@ trilha_status trilha_kafka_fail(rd_kafka_resp_err_t code, const char *doing, tri
 /* Fills one item for each topic of the settings. */
 trilha_status trilha_kafka_describe(trilha_kafka_client *admin, trilha_kafka_topic *topics,
                                     trilha_error *err) TRILHA_MUST_USE;
-/* The same through a client of its own. UNAVAILABLE (KAFKA_TOPIC_MISSING) unless each topic whose bit is set in
- * `needed` exists. */
+/* Only the configuration of the items, which must have their names. Without an answer, or without the DescribeConfigs
+ * permission, the values stay 0. */
+void trilha_kafka_describe_configurations(trilha_kafka_client *admin, trilha_kafka_topic *topics, int timeout_ms);
+/* As trilha_kafka_describe(), through a client of its own. UNAVAILABLE (KAFKA_TOPIC_MISSING) unless each topic whose
+ * bit is set in `needed` exists. */
 trilha_status trilha_kafka_require_topics(const trilha_kafka_settings *settings, uint64_t needed,
                                           trilha_kafka_topic *topics, trilha_error *err) TRILHA_MUST_USE;
-/* Returns one bit for each described topic that is compacted, and warns of those that are also in `logged`. */
+/* Returns one bit for each described topic that is compacted, and warns of those in `logged` that do not declare it. */
 uint64_t trilha_kafka_find_compacted(const trilha_kafka_settings *settings, const trilha_kafka_topic *topics,
                                      uint64_t logged, const trilha_diagnostics *diagnostics);
 /* UNAVAILABLE (KAFKA_TOPIC_MISSING) unless the described topic exists. */

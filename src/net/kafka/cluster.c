@@ -13,16 +13,17 @@ typedef struct request {
   rd_kafka_AdminOptions_t *options;
   rd_kafka_queue_t *queue;
   rd_kafka_event_t *answer;
+  int timeout_ms;
 } request;
 
-static request request_begin(trilha_kafka_client *admin, rd_kafka_admin_op_t operation) {
-  const request r = {rd_kafka_AdminOptions_new(admin->rk, operation), rd_kafka_queue_new(admin->rk), NULL};
-  rd_kafka_AdminOptions_set_request_timeout(r.options, TRILHA_KAFKA_REQUEST_MS, NULL, 0);
+static request request_begin(trilha_kafka_client *admin, rd_kafka_admin_op_t operation, int timeout_ms) {
+  const request r = {rd_kafka_AdminOptions_new(admin->rk, operation), rd_kafka_queue_new(admin->rk), NULL, timeout_ms};
+  rd_kafka_AdminOptions_set_request_timeout(r.options, timeout_ms, NULL, 0);
   return r;
 }
 
 static rd_kafka_resp_err_t request_wait(request *r) {
-  r->answer = rd_kafka_queue_poll(r->queue, 2 * TRILHA_KAFKA_REQUEST_MS);
+  r->answer = rd_kafka_queue_poll(r->queue, 2 * r->timeout_ms);
   return r->answer == NULL ? RD_KAFKA_RESP_ERR__TIMED_OUT : rd_kafka_event_error(r->answer);
 }
 
@@ -46,12 +47,11 @@ static void take_configuration(const rd_kafka_ConfigResource_t *resource, trilha
   }
 }
 
-/* A login without the DescribeConfigs permission still works: the values stay 0. */
-static void describe_configurations(trilha_kafka_client *admin, trilha_kafka_topic *topics) {
+void trilha_kafka_describe_configurations(trilha_kafka_client *admin, trilha_kafka_topic *topics, int timeout_ms) {
   const size_t count = admin->settings->topic_count;
   rd_kafka_ConfigResource_t *asked[TRILHA_KAFKA_TOPICS_MAX];
   for (size_t i = 0; i < count; i++) asked[i] = rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topics[i].name);
-  request r = request_begin(admin, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
+  request r = request_begin(admin, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS, timeout_ms);
   rd_kafka_DescribeConfigs(admin->rk, asked, count, r.options, r.queue);
   size_t answered = 0;
   const rd_kafka_ConfigResource_t **resources = NULL;
@@ -84,12 +84,14 @@ trilha_status trilha_kafka_describe(trilha_kafka_client *admin, trilha_kafka_top
     const rd_kafka_resp_err_t code = rd_kafka_metadata(admin->rk, 0, handle, &metadata, TRILHA_KAFKA_REQUEST_MS);
     rd_kafka_topic_destroy(handle);
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(code, "describing topics", err);
-    topics[i] = (trilha_kafka_topic){
-        .name = s->topics[i].name, .declared_partitions = s->topics[i].partitions, .brokers = metadata->broker_cnt};
+    topics[i] = (trilha_kafka_topic){.name = s->topics[i].name,
+                                     .declared_partitions = s->topics[i].partitions,
+                                     .brokers = metadata->broker_cnt,
+                                     .declared_compacted = s->topics[i].compacted};
     if (metadata->topic_cnt == 1) take_metadata(metadata->topics, &topics[i]);
     rd_kafka_metadata_destroy(metadata);
   }
-  describe_configurations(admin, topics);
+  trilha_kafka_describe_configurations(admin, topics, TRILHA_KAFKA_REQUEST_MS);
   return TRILHA_OK;
 }
 
@@ -117,12 +119,12 @@ uint64_t trilha_kafka_find_compacted(const trilha_kafka_settings *settings, cons
   uint64_t compacted = 0;
   for (size_t i = 0; i < settings->topic_count; i++) {
     compacted |= (uint64_t)topics[i].compacted << i;
-    if (!topics[i].compacted || (logged >> i & 1) == 0) continue;
+    if (!topics[i].compacted || settings->topics[i].compacted || (logged >> i & 1) == 0) continue;
     trilha_fields fields = {0};
     trilha_fields_string(&fields, "topic", topics[i].name);
     trilha_emit(diagnostics, TRILHA_WARNING, "kafka.topic_compacted",
                 "the topic is compacted, so Kafka deletes all but one event of each key, read or not; set its "
-                "cleanup.policy to delete",
+                "cleanup.policy to delete, or declare `compacted: true` for it",
                 &fields);
   }
   return compacted;
@@ -138,7 +140,7 @@ static trilha_status create_topic(trilha_kafka_client *admin, const trilha_kafka
   if (topic == NULL) return trilha_error_set(err, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID", "%s", why);
   rd_kafka_NewTopic_set_config(topic, "max.message.bytes", CREATED_MESSAGE_BYTES);
   rd_kafka_NewTopic_set_config(topic, "min.insync.replicas", replicas >= 3 ? "2" : "1");
-  request r = request_begin(admin, RD_KAFKA_ADMIN_OP_CREATETOPICS);
+  request r = request_begin(admin, RD_KAFKA_ADMIN_OP_CREATETOPICS, TRILHA_KAFKA_REQUEST_MS);
   rd_kafka_AdminOptions_set_operation_timeout(r.options, TRILHA_KAFKA_REQUEST_MS, NULL, 0);
   rd_kafka_CreateTopics(admin->rk, &topic, 1, r.options, r.queue);
   rd_kafka_resp_err_t code = request_wait(&r);

@@ -7,6 +7,7 @@
 
 enum { BATCH_BYTES = 1000000, REQUEST_FRAME_BYTES = 2048 };
 enum { WATCH_EVERY_MS = 50, CHECK_EVERY_MS = 5000, CHECK_AGAIN_MS = 500, CHECK_WAIT_MS = 250 };
+enum { POLICY_EVERY_MS = 30000, POLICY_AGAIN_MS = 1000, POLICY_WAIT_MS = 500 };
 enum { SLOW_MS = 1000, STALL_MS = 30000, DRAIN_MS = 250 };
 
 static bool is_needed(const trilha_kafka_link *link, size_t topic) {
@@ -37,6 +38,40 @@ static void record_partitions(trilha_kafka_link *link, size_t topic, int32_t fou
   for (int32_t i = 0; i < count; i++) t->partitions[i] = (trilha_kafka_link_partition){.topic = t, .number = i};
 }
 
+static bool would_lose_records(const trilha_kafka_link *link, size_t topic) {
+  return (link->compacted >> topic & 1) != 0 && !link->client.settings->topics[topic].compacted;
+}
+
+/* A topic without an answer keeps its last one. */
+static void note_policies(trilha_kafka_link *link, const trilha_kafka_topic *described) {
+  bool holds = false;
+  for (size_t i = 0; i < link->client.settings->topic_count; i++) {
+    if (described[i].max_message_bytes != 0)
+      link->compacted = (link->compacted & ~((uint64_t)1 << i)) | (uint64_t)described[i].compacted << i;
+    holds |= is_needed(link, i) && would_lose_records(link, i);
+  }
+  link->policies_at = trilha_deadline_in_ms(holds ? POLICY_AGAIN_MS : POLICY_EVERY_MS);
+}
+
+/* Whether the metadata has a topic that was missing. */
+static bool finds_a_topic(const trilha_kafka_link *link, const rd_kafka_metadata_t *metadata) {
+  for (const rd_kafka_metadata_topic_t *t = metadata->topics; t < metadata->topics + metadata->topic_cnt; t++)
+    for (size_t i = 0; t->partition_cnt > 0 && i < link->client.settings->topic_count; i++)
+      if (is_needed(link, i) && link->topics[i].found == 0 && strcmp(t->topic, link->topics[i].name) == 0) return true;
+  return false;
+}
+
+/* A topic can be altered or recreated as a compacted one at any time, and the metadata does not show that. */
+static void check_policies(trilha_kafka_link *link, const rd_kafka_metadata_t *metadata) {
+  const bool is_new = finds_a_topic(link, metadata);
+  if (!is_new && !trilha_deadline_passed(link->policies_at)) return;
+  const trilha_kafka_settings *s = link->client.settings;
+  trilha_kafka_topic described[TRILHA_KAFKA_TOPICS_MAX] = {0};
+  for (size_t i = 0; i < s->topic_count; i++) described[i].name = s->topics[i].name;
+  trilha_kafka_describe_configurations(&link->client, described, is_new ? TRILHA_KAFKA_REQUEST_MS : POLICY_WAIT_MS);
+  note_policies(link, described);
+}
+
 static void update_topic(trilha_kafka_link *link, size_t topic, int32_t found, bool denied) {
   trilha_kafka_link_topic *t = &link->topics[topic];
   if (found > 0 && t->count == 0) record_partitions(link, topic, found);
@@ -45,6 +80,8 @@ static void update_topic(trilha_kafka_link *link, size_t topic, int32_t found, b
     code = denied ? RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED : RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
   else if (found != t->count)
     code = RD_KAFKA_RESP_ERR_INVALID_PARTITIONS;
+  else if (would_lose_records(link, topic))
+    code = TRILHA_KAFKA_COMPACTED;
   /* librdkafka numbers the records of a topic that comes back from 0, and a broker could take them for repeats. */
   if (t->found == 0 && found > 0) link->must_renew = true;
   t->found = found;
@@ -79,6 +116,7 @@ static void check_topics(trilha_kafka_link *link) {
   const rd_kafka_resp_err_t code = rd_kafka_metadata(link->client.rk, 0, NULL, &metadata, CHECK_WAIT_MS);
   link->checked_ns = trilha_clock_monotonic_ns();
   if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return;
+  check_policies(link, metadata);
   for (int k = 0; k < metadata->topic_cnt; k++)
     for (size_t i = 0; i < link->client.settings->topic_count; i++)
       if (is_needed(link, i) && strcmp(metadata->topics[k].topic, link->topics[i].name) == 0)
@@ -149,7 +187,7 @@ trilha_status trilha_kafka_link_connect(trilha_kafka_link *link, trilha_error *e
   trilha_kafka_topic found[TRILHA_KAFKA_TOPICS_MAX] = {0};
   trilha_status status = trilha_kafka_require_topics(s, 0, found, err);
   if (status != TRILHA_OK) return status;
-  link->compacted = trilha_kafka_find_compacted(s, found, link->needed & ~link->compacted, link->diagnostics);
+  note_policies(link, found);
   trilha_error_clear(&link->client.failure);
   for (size_t i = 0; i < s->topic_count; i++) {
     if (!is_needed(link, i)) continue;

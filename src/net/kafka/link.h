@@ -80,7 +80,8 @@ typedef struct trilha_kafka_link {
 
   trilha_kafka_link_topic topics[TRILHA_KAFKA_TOPICS_MAX];
   trilha_kafka_link_partition *ready; /* those with queued records and no open batch */
-  uint64_t compacted;                 /* one bit for each such topic, as of the last connect */
+  uint64_t compacted;                 /* one bit for each such topic */
+  trilha_deadline policies_at;        /* when that is asked again */
   size_t runs, batches;               /* not reported yet; not answered yet */
   size_t batch_bytes, batch_records;  /* the most that librdkafka puts into one request */
   int64_t stall_ms;                   /* a batch without an answer is given up after this time */

@@ -56,4 +56,7 @@ void trilha_kafka_log_held(const trilha_kafka_link *link, trilha_kafka_link_topi
 /* After an acknowledgement: logs the end of a hold, once no partition of the topic has a fault. */
 void trilha_kafka_log_recovery(const trilha_kafka_link *link, trilha_kafka_link_topic *topic);
 
+/* The fault of a topic whose compaction is not declared. No Produce request is answered with this code. */
+#define TRILHA_KAFKA_COMPACTED RD_KAFKA_RESP_ERR_INVALID_CONFIG
+
 #endif

@@ -74,6 +74,12 @@ static void explain_fault(const trilha_kafka_link_topic *t, int32_t partition, r
                      "the topic %s has %d partitions instead of %d, which would move keys and break their order; when "
                      "its consumers have caught up, set `partitions: %d` for it and restart",
                      t->name, t->found, t->count, t->found);
+  else if (code == TRILHA_KAFKA_COMPACTED)
+    trilha_error_set(
+        err, TRILHA_UNAVAILABLE, "KAFKA_TOPIC_COMPACTED",
+        "the topic %s is compacted, so Kafka would delete all but the last message of each aggregate; set "
+        "its cleanup.policy to delete, or write `compacted: true` in its entry of kafka.topics and restart",
+        t->name);
   else if (code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
     trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_DENIED",
                      "the topic %s refuses this login with TOPIC_AUTHORIZATION_FAILED; add an ACL that allows Write",

@@ -2,6 +2,7 @@
 #include "kafka/settings.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/error.h"
 #include "json/json.h"
@@ -73,6 +74,12 @@ static int64_t number(parser *p, node parent, const char *name, int64_t most, in
     trilha_error_set(&p->error, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID",
                      "the Kafka setting %s must be a whole number up to %lld", name, (long long)most);
   return value;
+}
+
+/* Whether the value is this boolean, or its text. */
+static bool is_flag(node value, bool flag) {
+  return value != NULL && (value->type == (flag ? TRILHA_JSON_TRUE : TRILHA_JSON_FALSE) ||
+                           trilha_json_is(value, flag ? "true" : "false"));
 }
 
 /* A single text counts as a list of one. */
@@ -148,10 +155,12 @@ static void parse_token(parser *p, node sasl) {
 
 static void parse_security(parser *p, node root) {
   trilha_kafka_settings *s = p->s;
-  node tls = object(p, trilha_json_member(root, "tls"), "tls", "ca_file certificate_file key_file");
+  node given = trilha_json_member(root, "tls");
+  const bool is_boolean = is_flag(given, true) || is_flag(given, false);
+  node tls = is_boolean ? NULL : object(p, given, "tls", "ca_file certificate_file key_file");
   node sasl = object(p, trilha_json_member(root, "sasl"), "sasl",
                      "mechanism username password token_file token_command extensions");
-  s->tls = tls != NULL;
+  s->tls = tls != NULL || is_flag(given, true);
   s->ca_file = text(p, tls, "ca_file");
   s->certificate_file = text(p, tls, "certificate_file");
   s->key_file = text(p, tls, "key_file");
@@ -195,9 +204,34 @@ static void parse_properties(parser *p, node root) {
   }
 }
 
+/* The value that librdkafka gets: the last property of that name wins over the setting. */
+static const char *effective(const trilha_kafka_settings *s, const char *names, const char *setting) {
+  for (size_t i = 0; i < s->properties.count; i++) {
+    const char *property = s->properties.items[i].data;
+    const size_t size = strcspn(property, "=");
+    if (property[size] == '=' && is_listed(names, (trilha_text){property, size})) setting = property + size + 1;
+  }
+  return setting;
+}
+
+/* PLAIN and OAUTHBEARER send the secret itself. */
+static void require_tls(parser *p, node root) {
+  const trilha_kafka_settings *s = p->s;
+  const char *protocol = effective(s, "security.protocol", s->mechanism != NULL && !s->tls ? "sasl_plaintext" : "");
+  const char *mechanism = effective(s, "sasl.mechanism sasl.mechanisms", s->mechanism != NULL ? s->mechanism : "");
+  if (strcasecmp(protocol, "sasl_plaintext") == 0 && is_listed("PLAIN OAUTHBEARER", trilha_text_of(mechanism)) &&
+      !is_flag(trilha_json_member(root, "tls"), false))
+    refuse(p, "sasl",
+           "would send the password or token in clear text: write `tls: {}` for TLS, or `tls: false` to accept that");
+}
+
 static void parse_topic(parser *p, node value, trilha_kafka_topic_settings *topic) {
   static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
-  value = object(p, value, "topics", "name types partitions replicas");
+  value = object(p, value, "topics", "name types partitions replicas compacted");
+  node compacted = trilha_json_member(value, "compacted");
+  topic->compacted = is_flag(compacted, true);
+  if (compacted != NULL && !topic->compacted && !is_flag(compacted, false))
+    refuse(p, "topics.compacted", "must be true or false");
   topic->name = text(p, value, "name");
   topic->types = words(p, value, "types");
   topic->partitions = number(p, value, "partitions", TRILHA_KAFKA_PARTITIONS_MAX, 0);
@@ -265,6 +299,7 @@ trilha_status trilha_kafka_settings_parse(trilha_text json, trilha_kafka_setting
   parse_properties(&p, root);
   parse_topics(&p, root);
   parse_flows(&p, root);
+  require_tls(&p, root);
   trilha_json_document_free(document);
   if (p.error.status == TRILHA_OK)
     *ret_settings = p.s;

@@ -17,6 +17,7 @@ typedef struct trilha_kafka_topic_settings {
   const char *name;
   trilha_kafka_words types;     /* exact names, "prefix.*" or "*" */
   int64_t partitions, replicas; /* 0: not declared */
+  bool compacted;               /* its compaction is meant */
 } trilha_kafka_topic_settings;
 
 typedef struct trilha_kafka_start {

@@ -25,6 +25,10 @@ bool trilha_sending_failed_before(const trilha_sending *sending) {
   return sending->at == 0 && sending->lease->failed_us != 0;
 }
 
+int64_t trilha_sending_id_revision(const trilha_sending *sending) {
+  return sending->messages[sending->at].id_revision;
+}
+
 trilha_envelope trilha_sending_envelope(const trilha_sending *sending, size_t index,
                                         char occurred_at[TRILHA_TIMESTAMP_SIZE]) {
   return trilha_relay_envelope(sending, sending->at + index, occurred_at);

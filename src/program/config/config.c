@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/store_url.h"
+#include "base/url_origin.h"
 #include "config/config_internal.h"
 #include "config_schema.h" /* generated: docs/trilha.schema.json */
 #include "schema/schema.h"
@@ -438,9 +439,13 @@ void trilha_config_show(const trilha_config *config, trilha_setting setting, tri
   const trilha_config_value *value = &config->values[setting];
   const bool ledger_url =
       setting == TRILHA_SETTING_ERASURE_LEDGER && trilha_store_url_kind(value->text) != TRILHA_STORE_KIND_UNKNOWN;
-  if (setting == TRILHA_SETTING_STORE || setting == TRILHA_SETTING_KEY_DATABASE || ledger_url ||
-      setting == TRILHA_SETTING_OTLP_ENDPOINT || setting == TRILHA_SETTING_PROXY_URL) {
+  if (setting == TRILHA_SETTING_STORE || setting == TRILHA_SETTING_KEY_DATABASE || ledger_url) {
     trilha_config_show_url(value->text, out);
+    return;
+  }
+  if (setting == TRILHA_SETTING_OTLP_ENDPOINT || setting == TRILHA_SETTING_PROXY_URL ||
+      setting == TRILHA_SETTING_ACCESS_JWKS_URL) {
+    trilha_url_add_origin(out, value->text);
     return;
   }
   if (setting == TRILHA_SETTING_OTLP_HEADERS) {

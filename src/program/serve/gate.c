@@ -25,6 +25,10 @@ static trilha_status keys_of(const trilha_config *config, trilha_keys **ret_keys
     return trilha_error_set(err, TRILHA_INVALID, "ACCESS_KEYS_MISSING",
                             "the API needs a key to verify tokens: set serve.access.keys or serve.access.jwks_url (for "
                             "local development, trilha token issue creates a key)");
+  if (fetched && trilha_config_text(config, TRILHA_SETTING_ACCESS_ISSUER).size == 0)
+    return trilha_error_set(err, TRILHA_INVALID, "ACCESS_ISSUER_MISSING",
+                            "serve.access.jwks_url needs serve.access.issuer, because a provider may sign all its "
+                            "customers' tokens with the same keys: set it to the claim iss of your tokens");
   trilha_status status = trilha_keys_new(ret_keys, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     status = trilha_keys_add_file(*ret_keys, paths[i].data, err);
@@ -76,11 +80,6 @@ static trilha_status check_keys_fit(const trilha_config *config, const trilha_ga
 
 void trilha_gate_report(const trilha_gate *gate, const trilha_diagnostics *diagnostics) {
   trilha_keys_report(gate->rules->keys, gate->rules->token.algorithms, diagnostics);
-  if (gate->jwks != NULL && gate->rules->issuer == NULL)
-    trilha_emit(diagnostics, TRILHA_WARNING, "serve.issuer_unchecked",
-                "serve.access.jwks_url is set without serve.access.issuer: providers sign many customers' tokens with "
-                "the same keys, so set the issuer",
-                NULL);
 }
 
 trilha_status trilha_gate_rules_new(const trilha_config *config, trilha_gate_rules **ret_rules, trilha_error *err) {

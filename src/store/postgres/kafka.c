@@ -75,8 +75,7 @@ static void add_type_names(trilha_pg_parameters *p, const trilha_kafka_types *ty
 }
 
 static void add_anchors(trilha_pg_parameters *p, const trilha_kafka_anchors *a) {
-  const int64_t numbers[] = {a->checked.offset, a->checked.hash,    a->checked_end, a->last.offset,
-                             a->last.hash,      a->checked.seen_us, a->last.seen_us};
+  const int64_t numbers[] = {a->checked.offset, a->checked.hash, a->checked_end, a->last.offset, a->last.hash};
   add_numbers(p, numbers, sizeof numbers / sizeof *numbers);
 }
 
@@ -102,20 +101,19 @@ static trilha_status claim(trilha_store *store, const trilha_kafka_partition *pa
   trilha_pg_add_text(&p, member);
   const trilha_status status = write_one(store, trilha_sql_postgres_kafka_claim, &p, &r, err);
   if (status != TRILHA_OK) return status;
-  int64_t n[14];
-  for (int i = 0; i < 14; i++) n[i] = trilha_pg_get_i64(r, 0, i);
+  int64_t n[12];
+  for (int i = 0; i < 12; i++) n[i] = trilha_pg_get_i64(r, 0, i);
   *ret_state = (trilha_kafka_state){.next_offset = n[0],
                                     .end_offset = n[1],
                                     .attempt = n[2],
                                     .token = n[3],
                                     .moved_from = n[4],
                                     .replay_until = n[5],
-                                    .moved_us = n[6],
-                                    .anchors = {{n[7], n[8], n[12]}, n[9], {n[10], n[11], n[13]}},
-                                    .unreleased = trilha_pg_get_bool(r, 0, 14),
-                                    .in_kafka = trilha_pg_get_bool(r, 0, 15),
-                                    .offset_lost = trilha_pg_get_bool(r, 0, 16)};
-  trilha_restore_copy_text(ret_state->cluster, sizeof ret_state->cluster, trilha_pg_get_text(r, 0, 17));
+                                    .anchors = {{n[6], n[7]}, n[8], {n[9], n[10]}},
+                                    .stop = (trilha_kafka_stop)n[11],
+                                    .unreleased = trilha_pg_get_bool(r, 0, 12),
+                                    .in_kafka = trilha_pg_get_bool(r, 0, 13)};
+  trilha_restore_copy_text(ret_state->cluster, sizeof ret_state->cluster, trilha_pg_get_text(r, 0, 14));
   return TRILHA_OK;
 }
 

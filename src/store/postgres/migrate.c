@@ -55,9 +55,9 @@ trilha_status trilha_pg_check_schema(trilha_pg_store *s, bool allow_unmigrated, 
   trilha_status status = look_at_state(s, deadline, &state, err);
   if (status != TRILHA_OK) return status;
   if (!state.may_use)
-    return trilha_error_set(err, TRILHA_DENIED, "STORE_DENIED",
-                            "this role may not use the schema core: have the owner run `trilha grant ROLE --duty DUTY` "
-                            "(or, for every database of the cluster, GRANT trilha_writer TO it)");
+    return trilha_error_set(
+        err, TRILHA_DENIED, "STORE_DENIED",
+        "this role may not use the schema core: have the owner run `trilha grant ROLE --duty DUTY`");
   if (!state.has_book) return allow_unmigrated ? TRILHA_OK : refuse_uninitialized(&state, err);
   const trilha_pg_step queries[] = {{.sql = trilha_sql_postgres_migration_list, .once = true},
                                     {.sql = trilha_sql_postgres_store_alterations, .once = true}};

@@ -207,6 +207,7 @@ static trilha_status map_foreign(mapping *m, const char *name, const char *value
   }
   if (trilha_url_alike(name, "ssl") || trilha_url_alike(name, "requiressl")) {
     m->ssl = value;
+    m->skips_validation |= trilha_url_alike(name, "requiressl"); /* libpq's own name for sslmode=require */
     if (is_true(value) || is_false(value)) return TRILHA_OK;
     m->ssl = NULL;
     return look_up(ssl_modes, value) != NULL ? map_keyword(m, "sslmode", value, err)
@@ -245,13 +246,15 @@ static trilha_status refuse_unknown(const char *name, bool follows_password, tri
   return trilha_url_refuse(err, "unknown parameter '%.*s'; correct or remove it", (int)size, name);
 }
 
-/* In JDBC ssl=true verifies the server; in libpq it only encrypts. In Prisma sslcert is the server's CA. */
+/* ssl=true verifies the server, as in JDBC and node-postgres, unless another parameter asks for less. In Prisma sslcert
+ * is the server's CA. */
 static void finish_tls(const mapping *m) {
   const char *mode = m->sslmode == NULL ? "" : m->sslmode;
   bool is_strict = m->sslaccept != NULL && trilha_url_alike(m->sslaccept, "strict");
   bool asks_for_tls = m->ssl != NULL && is_true(m->ssl);
-  bool jdbc_verifies = m->dialect == TRILHA_URL_DIALECT_JDBC && !m->skips_validation && *mode == '\0';
-  if ((is_strict && strcmp(mode, "disable") != 0) || (asks_for_tls && jdbc_verifies))
+  bool accepts_any = m->skips_validation || (m->sslaccept != NULL && !is_strict);
+  bool verifies = asks_for_tls && !accepts_any && strcmp(mode, "require") != 0 && strcmp(mode, "verify-ca") != 0;
+  if ((is_strict && strcmp(mode, "disable") != 0) || verifies)
     trilha_pg_conninfo_add(m->out, "sslmode", "verify-full");
   else if (asks_for_tls && strncmp(mode, "verify", strlen("verify")) != 0)
     trilha_pg_conninfo_add(m->out, "sslmode", "require");

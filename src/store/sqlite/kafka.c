@@ -131,20 +131,19 @@ static trilha_status read_position(trilha_sqlite_connection *c, const trilha_kaf
   trilha_status status = prepare_for(c, trilha_sql_sqlite_kafka_position, partition, &find, err);
   if (status == TRILHA_OK) status = trilha_sqlite_step(c, find, &row, err);
   if (status != TRILHA_OK || !row) return status;
-  int64_t n[17];
-  for (int i = 0; i < 17; i++) n[i] = sqlite3_column_int64(find, i);
+  int64_t n[14];
+  for (int i = 0; i < 14; i++) n[i] = sqlite3_column_int64(find, i);
   *ret_state = (trilha_kafka_state){.next_offset = n[0],
                                     .end_offset = n[1],
                                     .attempt = n[2],
                                     .token = n[3],
                                     .moved_from = n[4],
                                     .replay_until = n[5],
-                                    .moved_us = n[6],
-                                    .anchors = {{n[7], n[8], n[12]}, n[9], {n[10], n[11], n[13]}},
-                                    .unreleased = n[14] != 0,
-                                    .in_kafka = n[15] != 0,
-                                    .offset_lost = n[16] != 0};
-  trilha_restore_copy_text(ret_state->cluster, sizeof ret_state->cluster, trilha_sqlite_borrow(find, 17));
+                                    .anchors = {{n[6], n[7]}, n[8], {n[9], n[10]}},
+                                    .stop = (trilha_kafka_stop)n[11],
+                                    .unreleased = n[12] != 0,
+                                    .in_kafka = n[13] != 0};
+  trilha_restore_copy_text(ret_state->cluster, sizeof ret_state->cluster, trilha_sqlite_borrow(find, 14));
   return TRILHA_OK;
 }
 
@@ -180,7 +179,7 @@ static trilha_status type_offsets(trilha_store *store, const trilha_kafka_partit
   return status;
 }
 
-/* Binds ?1 to ?14, ?21 and ?22 of the statements `start` and `advance`. */
+/* Binds ?1 to ?14 of the statements `start` and `advance`. */
 static trilha_status prepare_move(trilha_sqlite_connection *c, const char *sql, const trilha_kafka_move *move,
                                   sqlite3_stmt **ret, trilha_error *err) {
   const trilha_kafka_anchors *a = &move->anchors;
@@ -190,7 +189,6 @@ static trilha_status prepare_move(trilha_sqlite_connection *c, const char *sql, 
   const trilha_status status = prepare_for(c, sql, &move->partition, ret, err);
   if (status != TRILHA_OK) return status;
   bind_numbers(*ret, 5, numbers, sizeof numbers / sizeof *numbers);
-  bind_numbers(*ret, 21, (const int64_t[]){a->checked.seen_us, a->last.seen_us}, 2);
   return TRILHA_OK;
 }
 

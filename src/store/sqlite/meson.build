@@ -148,6 +148,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20270103122000_outbox_causes.sql',
     '../../../sql/sqlite/outbox/20270103235959_needs_0_3_0.sql',
     '../../../sql/sqlite/outbox/20270104110000_outbox_hidden_code.sql',
+    '../../../sql/sqlite/outbox/20270104150000_outbox_refusals.sql',
     '../../../sql/sqlite/outbox/20270104235959_needs_0_7_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

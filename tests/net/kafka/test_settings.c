@@ -10,6 +10,7 @@
 #include "kafka/settings.h"
 
 #define WITH(more) "{\"brokers\":\"b:1\",\"topics\":[{\"name\":\"t\",\"types\":[\"a.*\"]}]" more "}"
+#define LOGIN      ",\"sasl\":{\"username\":\"u\",\"password\":\"p\"}"
 
 static void a_faulty_setting_is_named(void **state) {
   static const char *const cases[][2] = {
@@ -29,6 +30,10 @@ static void a_faulty_setting_is_named(void **state) {
       {WITH(",\"sasl\":{\"token_file\":\"f\",\"token_command\":[\"c\"]}"), "either token_file or token_command"},
       {WITH(",\"sasl\":{\"mechanism\":\"PLAIN\",\"token_file\":\"f\"}"), "must be OAUTHBEARER"},
       {WITH(",\"sasl\":{\"token_file\":\"f\",\"extensions\":[\"auth=x\"]}"), "sasl.extensions"},
+      {WITH(LOGIN), "tls: false"},
+      {WITH(",\"sasl\":{\"token_file\":\"f\"}"), "tls: false"},
+      {WITH(LOGIN ",\"tls\":{},\"properties\":[\"security.protocol=SASL_PLAINTEXT\"]"), "tls: false"},
+      {WITH(",\"tls\":\"no\""), "tls must be an object"},
       {WITH(",\"forward\":{\"types\":[\"a.*\"]}"), "exact names"},
       {WITH(",\"forward\":{\"types\":[\"b.c\"]}"), "no topic takes the type b.c"},
       {WITH(",\"consume\":{}"), "consume.colonies"},
@@ -38,6 +43,24 @@ static void a_faulty_setting_is_named(void **state) {
     trilha_error error = {0};
     assert_int_equal(trilha_kafka_settings_parse(trilha_text_of(cases[i][0]), &settings, &error), TRILHA_USAGE);
     if (strstr(error.text, cases[i][1]) == NULL) fail_msg("%s: %s", cases[i][0], error.text);
+  }
+}
+
+static void a_login_needs_tls_unless_that_is_declined_or_the_password_is_not_sent(void **state) {
+  static const struct {
+    const char *json;
+    bool tls;
+  } cases[] = {{WITH(LOGIN ",\"tls\":false"), false},
+               {WITH(LOGIN ",\"tls\":\"false\""), false},
+               {WITH(LOGIN ",\"tls\":true"), true},
+               {WITH(LOGIN ",\"tls\":{}"), true},
+               {WITH(LOGIN ",\"properties\":[\"security.protocol=sasl_ssl\"]"), false},
+               {WITH(",\"sasl\":{\"mechanism\":\"SCRAM-SHA-256\",\"username\":\"u\",\"password\":\"p\"}"), false}};
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    trilha_kafka_settings *settings = NULL;
+    assert_int_equal(trilha_kafka_settings_parse(trilha_text_of(cases[i].json), &settings, NULL), TRILHA_OK);
+    assert_int_equal(settings->tls, cases[i].tls);
+    trilha_kafka_settings_free(settings);
   }
 }
 
@@ -69,8 +92,10 @@ static void a_key_is_the_aggregate_or_else_the_correlation(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_faulty_setting_is_named),
-                                     cmocka_unit_test(a_type_belongs_to_the_first_topic_that_lists_it),
-                                     cmocka_unit_test(a_key_is_the_aggregate_or_else_the_correlation)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_faulty_setting_is_named),
+      cmocka_unit_test(a_login_needs_tls_unless_that_is_declined_or_the_password_is_not_sent),
+      cmocka_unit_test(a_type_belongs_to_the_first_topic_that_lists_it),
+      cmocka_unit_test(a_key_is_the_aggregate_or_else_the_correlation)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,8 @@ foreach name : ['usage', 'environment', 'audit', 'backup', 'errors', 'publish', 
     depends : exe_trilha, timeout : 600)
 endforeach
 foreach store : ['sqlite', 'postgresql']
+  test('cli_repeats_' + store, python, args : [files('test_repeats.py'), exe_trilha], protocol : 'tap',
+    suite : store == 'sqlite' ? ['cli'] : ['cli', 'plain'], env : ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
   test('cli_retry_' + store, python, args : [files('test_retry.py'), exe_trilha], protocol : 'tap',
     suite : store == 'sqlite' ? ['cli'] : ['cli', 'plain'], env : ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
   test('cli_advice_' + store, python, args : [files('test_advice.py'), exe_trilha, libs_trilha.get_shared_lib()], protocol : 'tap',

@@ -55,8 +55,7 @@ def test_repeated_id_is_told_apart_by_content_and_warned_of_in_the_contract_word
         assert same.status == 0 and "with the same content" in same.out, same
         assert "Evento duplicado detectado, idempotência aplicada" in same.err
         other = store.publish({"pedido": "P-2"}, "--event-id", ID, "--json", **keyed)
-        assert other.status == 0 and json.loads(other.out)["content"] == "different", other
-        assert json.loads(other.out)["event"]["payload"] == {"pedido": "P-1"}
+        assert other.status == 1 and json.loads(other.out)["code"] == "EVENT_CONTENT_DIFFERS", other
         assert store.events()["total"] == 1
 
 

@@ -409,7 +409,7 @@ def the_role_for_operators_is_enough_for_the_service():
         failed(server)
         server.stop()
         role, owner = "ops_" + server.database.name, server.store.url
-        postgres_store.psql(owner, "-c", f"CREATE ROLE {role} LOGIN PASSWORD 'pw' IN ROLE trilha_operator")
+        postgres_store.psql(owner, "-c", f"CREATE ROLE {role} LOGIN PASSWORD 'pw'; SELECT core.trilha_grant('{role}', 'operator')")
         try:
             server.store.url = re.sub("//[^@/]*@", f"//{role}:pw@", owner)
             assert role in server.store.url

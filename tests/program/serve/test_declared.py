@@ -52,7 +52,13 @@ def test_statuses_reach_a_worker() -> None:
             shop.run("outbox", "correct", *SOURCE, first["ce-id"], shop.folder.write("new.json", "{}"), "--reason", "test")
             assert first["ce-id"] in shop.said and "WEBHOOK_REFUSED" in shop.said
             shop.run(*WORKER, *words)
-            assert (shop.requests.pop()["webhook-id"] == first["webhook-id"]) == ("--webhook" in words)
+            assert shop.requests.pop()["webhook-id"] == first["webhook-id"] + "_r2"
+            for answer in (500, 409):  # after a 500, only id_per_revision changes the id
+                shop.answer = answer
+                shop.run("outbox", "correct", *SOURCE, first["ce-id"], shop.folder.write("new.json", f'{{"n": {shop.answer}}}'), "--reason", "test")
+                shop.run(*WORKER, *words)
+            assert shop.requests[-1]["webhook-id"] == first["webhook-id"] + ("_r3" if "--webhook" in words else "_r4")
+            shop.requests.clear()
 
 
 def test_no_declared_setting_stops_a_worker_that_names_its_webhook() -> None:

@@ -70,7 +70,7 @@ class JwksServer(Server):
             make_certificate(self.store.path, "provider")
             self.provider = Provider(self.store.path)
             threading.Thread(target=self.provider.serve_forever, daemon=True).start()
-        self.settings["access"] = (f", keys: [], jwks_url: 'https://127.0.0.1:{self.provider.server_port}/keys'"
+        self.settings["access"] = (f", keys: [], jwks_url: 'https://127.0.0.1:{self.provider.server_port}/keys', issuer: idp"
                                    + (f", jwks_ca: {self.ca}" if self.ca else ""))
         super().configure(**changes)
         text = self.store.path / "trilha.yaml"
@@ -88,6 +88,9 @@ class JwksServer(Server):
         if self.provider:
             self.provider.shutdown()
             self.provider.server_close()
+
+    def issue(self, *words, key="dev.pem"):
+        return super().issue("--issuer", "idp", *words, key=key)
 
     def key(self, **more):
         return jwk_of(self.store.path / "dev.pem.pub", **more)
@@ -192,7 +195,7 @@ def test_a_provider_that_nobody_vouches_for_is_not_believed():
 def test_only_https_without_a_user_is_a_url():
     with Server() as server:
         for url in ("http://127.0.0.1/keys", "file:///etc/passwd", "https://ana:secret@127.0.0.1/keys", "ftp://x/keys", "https://"):
-            server.settings["access"] = f", jwks_url: '{url}'"
+            server.settings["access"] = f", issuer: idp, jwks_url: '{url}'"
             server.configure()
             outcome = server.store.run("config", "check")
             assert outcome.status == 3 and "secret" not in outcome.out + outcome.err, (url, outcome)

@@ -38,6 +38,8 @@ class Subscriber:
         self.types, self.start, self.backup = (PLACED, SEALED), "start", None
         self.stored = {"handled": [], "skipped": set(), "started": set(), "versions": set(), "read": set(), "waited": set()}  # goes back with its store
         self.lost_types, self.may_report = set(), False
+        self.offsets_vanished = False  # from then on a partition may stop, and the operator moves it
+        self.generation = 0  # how often the topic was recreated
         self.folder = world.folder / COLONY
         self.folder.mkdir()
         kind, own = world.store.kind, world.installation.template(world.program, world.store.kind)
@@ -102,8 +104,15 @@ class Subscriber:
         stored["started"] |= set(self.types)
         stored["waited"] |= set(filter(self.waits, self.owed()))  # still so if the forwarded copy arrives by another partition
         file.write_text("")
-        self.run("consume", "--colony", COLONY, *(word for name in self.types for word in ("--type", name)), "--from", self.start, "--once",
-                 *(("--group", stored["group"]) if stored.get("group") else ()), "--each", "--shell", "cat >> handled", may_fail=self.may_report, quiet=quiet)
+        group = ("--group", stored["group"]) if stored.get("group") else ()
+        words = ("consume", "--colony", COLONY, *(word for name in self.types for word in ("--type", name)), "--from", self.start, "--once",
+                 *group, "--each", "--shell", "cat >> handled")
+        if self.offsets_vanished and "--after current" in self.run(*words, may_fail=True, quiet=quiet).err:
+            generations = stored.get("generations", {})
+            to = "current" if generations.get(group, generations.get("last")) == self.generation else "start"
+            self.run("consumers", "move", "--colony", COLONY, *group, "--type", f"kafka:{self.topic.name}", "--after", to, "--reason", "it stopped")
+        self.run(*words, may_fail=self.may_report, quiet=quiet)
+        stored["generations"] = {**stored.get("generations", {}), group: self.generation, "last": self.generation}
         self.observe()  # a running service may have forwarded more
         for line in file.read_text().splitlines():
             self.handle(self.world.model.by_id[json.loads(line)["event_id"]], line)
@@ -272,6 +281,7 @@ def register_at_subscriber(world):
 @operation(when=is_usable, needs=FLOW, **OPTIONS)
 def lose_group_offsets(world):
     """The broker forgets the consumer group, as after `offsets.retention.minutes`."""
+    subscriber(world).offsets_vanished = True
     topic = subscriber(world).topic
     topic.delete_group(f"{topic.name}.{COLONY}")
 
@@ -287,10 +297,11 @@ def expire_records(world, partition):
 
 @operation(when=lambda world: is_usable(world) and not world.services, needs=FLOW, weight=0.7, **OPTIONS)
 def recreate_topic(world):
-    """Somebody deletes the topic and creates it again. The manual says that records which no consumer has seen then leave no trace."""
+    """Somebody deletes the topic and creates it again. Its partitions stop, and nobody knows how many records no consumer has seen."""
     other = subscriber(world)
     other.topic.delete()
     other.create_topic()
+    other.offsets_vanished, other.generation = True, other.generation + 1
     other.ends, other.lost_types, other.stored["recreated"] = [0] * broker.PARTITIONS, set(), True
     other.remove(other.records, detectable=False)
 

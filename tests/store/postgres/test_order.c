@@ -233,12 +233,13 @@ static void nothing_stored_can_be_changed_by_anybody(void **state) {
 
 static void make_role(const fixture *f, const char *kind, char role[96], char url[FIXTURE_URL_SIZE]) {
   snprintf(role, 96, "%s_%s", kind[0] == '\0' ? "colony" : kind, f->database);
-  fixture_run(f->sql, "CREATE ROLE %s LOGIN PASSWORD 'pw' %s%s", role, kind[0] == '\0' ? "" : "IN ROLE ", kind);
+  fixture_run(f->sql, "CREATE ROLE %s LOGIN PASSWORD 'pw'", role);
+  if (kind[0] != '\0') fixture_run(f->sql, "SELECT core.trilha_grant('%s', '%s')", role, kind);
   snprintf(url, FIXTURE_URL_SIZE, "postgresql://%s:pw@127.0.0.1:%d/%s", role, fixture_port(f->url), f->database);
 }
 
 static void drop_role(const fixture *f, const char *role) {
-  fixture_run(f->sql, "DROP ROLE %s", role);
+  fixture_run(f->sql, "DROP OWNED BY %s; DROP ROLE %s", role, role);
 }
 
 static void the_writer_role_appends_and_can_do_no_harm(void **state) {
@@ -261,7 +262,7 @@ static void the_writer_role_appends_and_can_do_no_harm(void **state) {
   };
   fixture *f = *state;
   char role[96], url[FIXTURE_URL_SIZE];
-  make_role(f, "trilha_writer", role, url);
+  make_role(f, "writer", role, url);
   trilha_store *store = fixture_open(url);
   assert_int_equal(fixture_append_one(store, 1), 1);
   const trilha_type_row type = {.tipo = TRILHA_TEXT("a"), .versao = TRILHA_TEXT("1.0.0"), .schema = TRILHA_TEXT("{}")};
@@ -285,7 +286,7 @@ static void the_reader_role_reads_and_no_more(void **state) {
   fixture *f = *state;
   char role[96], url[FIXTURE_URL_SIZE];
   fixture_append_one(f->store, 1);
-  make_role(f, "trilha_reader", role, url);
+  make_role(f, "reader", role, url);
   trilha_store *store = fixture_open(url);
   fixture_seen seen;
   fixture_read(store, 0, NULL, 10, &seen);
@@ -322,7 +323,7 @@ static void the_operator_role_sees_all_asks_for_a_reprocess_and_appends_nothing(
   fixture *f = *state;
   char role[96], url[FIXTURE_URL_SIZE];
   fixture_append_one(f->store, 1);
-  make_role(f, "trilha_operator", role, url);
+  make_role(f, "operator", role, url);
   trilha_store *store = fixture_open(url);
   fixture_seen seen;
   fixture_read(store, 0, NULL, 10, &seen);
@@ -359,7 +360,7 @@ static void core_is_closed_to_everybody_else(void **state) {
   trilha_store *store = NULL;
   trilha_error err = {0};
   assert_int_equal(fixture_try_open(url, false, &store, &err), TRILHA_DENIED);
-  assert_non_null(strstr(err.text, "GRANT trilha_writer"));
+  assert_non_null(strstr(err.text, "trilha grant"));
   drop_role(f, role);
 }
 

@@ -104,9 +104,9 @@ static int64_t backend_of(trilha_store *store) {
 /* A login that may do everything, except exceed its connection limit. */
 static void make_role(const fixture *f, int limit, char url[FIXTURE_URL_SIZE]) {
   fixture_run(f->sql,
-              "CREATE ROLE r_%s LOGIN PASSWORD 'pw' CONNECTION LIMIT %d IN ROLE trilha_writer, pg_read_all_data, "
-              "pg_write_all_data",
-              f->database, limit);
+              "CREATE ROLE r_%s LOGIN PASSWORD 'pw' CONNECTION LIMIT %d IN ROLE pg_read_all_data, pg_write_all_data; "
+              "SELECT core.trilha_grant('r_%s', 'writer')",
+              f->database, limit, f->database);
   snprintf(url, FIXTURE_URL_SIZE, "postgresql://r_%s:pw@127.0.0.1:%d/%s", f->database, fixture_port(f->url),
            f->database);
 }

@@ -11,15 +11,17 @@ type Start = 'start' | 'end' | number;
 export interface KafkaSettings {
   /** The bootstrap addresses, each as 'host:port'. */
   brokers: readonly string[];
-  /** The settings of TLS for the connections to the brokers. */
-  tls?: {
-    /** A PEM file with the certificates to trust. */
-    ca_file?: string;
-    /** A PEM file with the client's certificate. */
-    certificate_file?: string;
-    /** A private file with that certificate's key. */
-    key_file?: string;
-  };
+  /** The settings of TLS for the connections to the brokers. Without TLS, a PLAIN password or a token needs `false`. */
+  tls?:
+    | boolean
+    | {
+        /** A PEM file with the certificates to trust. */
+        ca_file?: string;
+        /** A PEM file with the client's certificate. */
+        certificate_file?: string;
+        /** A private file with that certificate's key. */
+        key_file?: string;
+      };
   /** With OAUTHBEARER, the token comes from a file or from a program's output, and is renewed before it expires. */
   sasl?:
     | {
@@ -61,6 +63,8 @@ export interface KafkaSettings {
     partitions?: number;
     /** The replication factor for `trilha kafka topics --create`. Default: up to 3. */
     replicas?: number;
+    /** Its compaction is meant. By default, messages for a compacted topic wait. */
+    compacted?: boolean;
   }[];
   /** The bus copies these types from its log to their topics. */
   forward?: {

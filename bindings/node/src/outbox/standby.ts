@@ -11,7 +11,7 @@ export const STANDBY_SETTINGS = `CASE WHEN ${HAS_STANDBY} THEN pg_catalog.set_co
   END AS settings`;
 
 const DURABLE = `SELECT pg_catalog.pg_current_xact_id_if_assigned()::text AS xid, pg_catalog.current_setting('transaction_read_only') AS read_only,
-  ${STANDBY_SETTINGS}`;
+  pg_catalog.current_setting('wal_level') AS wal_level, ${STANDBY_SETTINGS}`;
 
 /** @internal The function require_standby() of the log or of an outbox. Both names are checked identifiers. */
 export interface StandbyFunction {
@@ -20,15 +20,19 @@ export interface StandbyFunction {
 }
 
 /** A commit that wrote nothing would not wait, although the work that it found done may be missing on the standby. */
-async function writeWalRecord(connection: Connection): Promise<void> {
-  await connection.execute('SAVEPOINT trilha_wal_record');
-  try {
-    await connection.query("SELECT pg_catalog.pg_logical_emit_message(true, 'trilha', '')::text", []);
-  } catch {
-    // A hosted server may refuse that function.
-    await connection.execute('ROLLBACK TO SAVEPOINT trilha_wal_record');
-    await connection.query('SELECT pg_catalog.lo_unlink(pg_catalog.lo_create(0))::text', []);
+async function writeWalRecord(connection: Connection, walLevel: unknown): Promise<void> {
+  // Every logical replication slot would decode a message.
+  if (walLevel !== 'logical') {
+    await connection.execute('SAVEPOINT trilha_wal_record');
+    try {
+      await connection.query("SELECT pg_catalog.pg_logical_emit_message(true, 'trilha', '')::text", []);
+      return;
+    } catch {
+      // A hosted server may refuse that function.
+      await connection.execute('ROLLBACK TO SAVEPOINT trilha_wal_record');
+    }
   }
+  await connection.query('SELECT pg_catalog.lo_unlink(pg_catalog.lo_create(0))::text', []);
 }
 
 /** @internal One commit's wait for the standby. */
@@ -64,8 +68,8 @@ export class StandbyWait {
       if (way === 'function') {
         await connection.query(`SELECT ${this.#call}::text AS required`, []);
       } else {
-        const [{ xid, read_only: readOnly }] = await connection.query(DURABLE, []);
-        if (xid === null && readOnly === 'off') await writeWalRecord(connection);
+        const [{ xid, read_only: readOnly, wal_level: walLevel }] = await connection.query(DURABLE, []);
+        if (xid === null && readOnly === 'off') await writeWalRecord(connection, walLevel);
       }
     } catch (error) {
       throw databaseError('the commit', error);

@@ -47,7 +47,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -102,7 +106,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -157,7 +165,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -213,7 +225,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -268,7 +284,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -323,7 +343,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END

@@ -48,7 +48,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -103,7 +107,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END
@@ -158,7 +166,11 @@ BEGIN
             IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
                 unused := pg_catalog.set_config('synchronous_commit', 'on', true);
             END IF;
-            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         END IF;
     END IF;
 END

@@ -36,8 +36,11 @@ BEGIN
     FROM {{p}}producer_outbox v JOIN {{p}}outbox_destination d ON d.name = v.destination
     WHERE v.message_id = p_message AND v.status = 'Dispatched';
     outbox_correct.revision := outbox_correct.revision + 1;
-    INSERT INTO {{p}}outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, user_name, reason, diff, accepted, payload)
-    VALUES (p_message, m.aggregate_id, m.aggregate_sequence, outbox_correct.revision, p_user, p_reason, p_diff, outbox_correct.accepted, p_payload);
+    INSERT INTO {{p}}outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, user_name, reason, diff, accepted, payload, refused_by)
+    VALUES (p_message, m.aggregate_id, m.aggregate_sequence, outbox_correct.revision, p_user, p_reason, p_diff, outbox_correct.accepted, p_payload,
+        (SELECT bit_or(1::bigint << l.destination) FROM {{p}}outbox_lane l WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id
+            AND l.destination IN (SELECT d.destination FROM {{p}}outbox_destination d) AND l.state <> 'L' AND l.head_sequence = m.aggregate_sequence
+            AND {{p}}outbox_head_was_refused(l.destination, m.aggregate_id, m.aggregate_sequence, l.attempts)));
     -- Who held a lease that ran out may have sent what stood here before, and may wake up: nothing of it is settled any more.
     UPDATE {{p}}outbox_lane l SET state = 'R', attempts = l.attempts + 1, lease_owner = NULL, due_at = clock_timestamp()
     WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id AND l.state = 'L' AND l.head_sequence <= m.aggregate_sequence

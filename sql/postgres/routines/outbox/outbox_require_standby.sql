@@ -8,7 +8,11 @@ BEGIN
     IF current_setting('synchronous_commit') IN ('off', 'local') THEN PERFORM set_config('synchronous_commit', 'on', true); END IF;
     IF pg_current_xact_id_if_assigned() IS NULL AND NOT current_setting('transaction_read_only')::boolean THEN
         BEGIN
-            PERFORM pg_logical_emit_message(true, 'trilha', '');
+            IF current_setting('wal_level') = 'logical' THEN -- every replication slot would decode a message
+                PERFORM lo_unlink(lo_create(0));
+            ELSE
+                PERFORM pg_logical_emit_message(true, 'trilha', '');
+            END IF;
         EXCEPTION WHEN OTHERS THEN -- a hosted server may refuse that function
             PERFORM lo_unlink(lo_create(0));
         END;

@@ -31,28 +31,6 @@ void trilha_kafka_log_unavailable(const trilha_kafka_feed *f, trilha_kafka_assig
               "no leader answers for this partition; it is tried again, and the others are read", &fields);
 }
 
-void trilha_kafka_log_unverified(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t offset,
-                                 const char *text) {
-  trilha_fields fields = {0};
-  add_partition(&fields, partition);
-  trilha_fields_i64(&fields, "offset", offset);
-  trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.position_unverified", text, &fields);
-}
-
-/* A copy of a compacted topic has the same offsets only in the partitions that had no gaps. */
-void trilha_kafka_log_doubts(const trilha_kafka_feed *f) {
-  bool is_same[TRILHA_KAFKA_TOPICS_MAX] = {0};
-  const trilha_kafka_assigned *end = f->assigned + f->assigned_count;
-  for (const trilha_kafka_assigned *a = f->assigned; a < end; a++)
-    is_same[a->topic] |= a->doubt == TRILHA_KAFKA_OFFSET_EXPIRED && !is_compacted(f, a);
-  for (const trilha_kafka_assigned *a = f->assigned; a < end; a++)
-    if (a->doubt == TRILHA_KAFKA_UNVERIFIED && !is_same[a->topic])
-      trilha_kafka_log_unverified(
-          f, &a->at.partition, a->stored_next,
-          "the group's offset in Kafka is gone, and there is no handled record to compare; reading goes on, but if the "
-          "topic was recreated, records may be missing: go back with `trilha consumers move`, or have them sent again");
-}
-
 /* UNKNOWN: there is no anchor, or retention or compaction may have removed its record. */
 static trilha_status compare(trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_kafka_anchor anchor,
                              int timeout_ms, trilha_kafka_evidence *ret_evidence, trilha_error *err) {
@@ -85,30 +63,9 @@ trilha_status trilha_kafka_compare_anchors(trilha_kafka_feed *f, const trilha_ka
   return status;
 }
 
-static bool contradicts(const trilha_kafka_probed *record, trilha_kafka_anchor anchor) {
-  return anchor.seen_us != 0 && record->next_offset <= anchor.offset && record->written_ms > anchor.seen_us / 1000;
-}
-
-/* The oldest record is the least likely to look new only because its producer's clock is ahead. If the last
- * anchor is still there, all records before it existed when it was read, whatever their timestamps say. */
-trilha_status trilha_kafka_is_rewritten(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
-                                        int64_t passed, int64_t moved_us, trilha_kafka_evidence last,
-                                        bool *ret_rewritten, trilha_error *err) {
-  const trilha_kafka_anchor position = {.offset = passed - 1, .seen_us = moved_us};
-  trilha_kafka_probed oldest = {0};
-  const trilha_status status =
-      first < passed ? trilha_kafka_probe_record(f, a, first, TRILHA_KAFKA_REQUEST_MS, &oldest, err) : TRILHA_OK;
-  *ret_rewritten =
-      contradicts(&oldest, a->at.anchors.checked) ||
-      (last != TRILHA_KAFKA_SAME && (contradicts(&oldest, a->at.anchors.last) || contradicts(&oldest, position)));
-  return status;
-}
-
 void trilha_kafka_note_checked(trilha_kafka_assigned *a) {
   a->unstored |=
       a->at.anchors.checked.offset != a->at.anchors.last.offset || a->at.anchors.checked_end != a->at.end_offset;
-  const int64_t now_us = trilha_clock_wall_us();
-  if (now_us > a->at.anchors.last.seen_us) a->at.anchors.last.seen_us = now_us;
   a->at.anchors.checked = a->at.anchors.last;
   a->at.anchors.checked_end = a->at.end_offset;
   a->logged_unavailable = false;
@@ -116,11 +73,6 @@ void trilha_kafka_note_checked(trilha_kafka_assigned *a) {
 
 void trilha_kafka_note_delivery(trilha_kafka_assigned *a) {
   a->silent_at = trilha_deadline_in_ms(SILENCE_MS);
-}
-
-void trilha_kafka_begin_delivery(trilha_kafka_assigned *a) {
-  a->run_began_us = trilha_clock_wall_us();
-  trilha_kafka_note_delivery(a);
 }
 
 /* A long call counts as silence only for a compacted topic. Any other keeps its anchors until the periodic check. */
@@ -148,7 +100,7 @@ static void log_coordinator_unavailable(trilha_kafka_feed *f, const trilha_error
   trilha_fields_error(&fields, why);
   trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.coordinator_unavailable",
               "the group's offsets cannot be read; delivery goes on, but until the coordinator answers, Kafka's tools "
-              "show too much lag and a recreated topic may go unnoticed",
+              "show too much lag and a recreated topic may be noticed late",
               &fields);
 }
 
@@ -191,41 +143,6 @@ static trilha_status compare_briefly(trilha_kafka_feed *f, const trilha_kafka_as
   return status;
 }
 
-/* For a position that neither its older anchor nor the group's offset confirms. A finding goes into the anchors, where
- * the next claim finds it. */
-static trilha_status find_rewrite(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_kafka_evidence last,
-                                  bool *ret_rewritten, trilha_error *err) {
-  trilha_kafka_anchors *anchors = &a->at.anchors;
-  int64_t first = 0;
-  if (anchors->checked.offset < 0) { /* so that a record of the new topic does not become the only anchor */
-    anchors->checked = anchors->last;
-    a->unstored = true;
-  }
-  if (!is_compacted(f, a)) return TRILHA_OK;
-  trilha_status status =
-      trilha_kafka_probe_offset(f, &a->at.partition, RD_KAFKA_OFFSET_BEGINNING, CHECK_TIMEOUT_MS, &first, err);
-  if (status == TRILHA_OK)
-    status = trilha_kafka_is_rewritten(f, a, first, anchors->last.offset + 1, 0, last, ret_rewritten, err);
-  if (*ret_rewritten) anchors->checked = (trilha_kafka_anchor){.offset = first, .hash = TRILHA_KAFKA_REPLACED_RECORD};
-  return status;
-}
-
-/* The client fetches ahead, so the next record may be of a deleted topic. Passing it would skip the new topic's record
- * at that offset. */
-static trilha_status find_stale_record(trilha_kafka_feed *f, const trilha_kafka_assigned *a, bool *ret_stale,
-                                       trilha_error *err) {
-  for (const trilha_kafka_held *h = f->held; h < f->held + f->held_count; h++) {
-    if (h->from != a || h->message->err != RD_KAFKA_RESP_ERR_NO_ERROR) continue;
-    trilha_kafka_probed found = {0};
-    const trilha_status status =
-        trilha_kafka_probe_record(f, a, h->message->offset, TRILHA_KAFKA_REQUEST_MS, &found, err);
-    *ret_stale =
-        found.hash == TRILHA_KAFKA_NO_RECORD || found.written_ms != rd_kafka_message_timestamp(h->message, NULL);
-    return status;
-  }
-  return TRILHA_OK;
-}
-
 /* Without an answer nothing is delivered: the partition is claimed again, which repeats the check or reports the error.
  * A periodic check only tries later, so that one unreachable leader does not hold up the other partitions. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery) {
@@ -237,13 +154,10 @@ void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool bef
   if (a->state == TRILHA_KAFKA_READING) a->check_at = trilha_deadline_in_ms(TRILHA_KAFKA_CHECK_EVERY_MS);
   trilha_status status = before_delivery ? trilha_kafka_compare_anchors(f, a, TRILHA_KAFKA_REQUEST_MS, &found, &error)
                                          : compare_briefly(f, a, &found, &error);
-  bool differs = found.both == TRILHA_KAFKA_DIFFERENT, is_confirmed = true;
+  const bool differs = found.both == TRILHA_KAFKA_DIFFERENT;
+  bool is_confirmed = true;
   if (status == TRILHA_OK && !differs && found.older == TRILHA_KAFKA_UNKNOWN)
     is_confirmed = !a->offset_vanished && trilha_kafka_check_offsets(f, a, 1) && !a->offset_vanished;
-  if (!is_confirmed) status = find_rewrite(f, a, found.last, &differs, &error);
-  if (status == TRILHA_OK && !is_confirmed && !differs && before_delivery && found.last != TRILHA_KAFKA_SAME &&
-      is_compacted(f, a))
-    status = find_stale_record(f, a, &differs, &error);
   if (status != TRILHA_OK && !before_delivery)
     trilha_kafka_log_unavailable(f, a, &error);
   else if (status != TRILHA_OK || a->state == TRILHA_KAFKA_UNAVAILABLE || differs || a->offset_vanished)

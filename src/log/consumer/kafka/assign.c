@@ -86,15 +86,6 @@ void trilha_kafka_commit(trilha_kafka_feed *f) {
   if (is_needed && trilha_kafka_check_offsets(f, f->assigned, f->assigned_count)) commit(f, false);
 }
 
-/* The last anchor may be a record of the new topic, and then the next claim finds nothing wrong. An offset that was
- * never seen is left to that claim, because a rebalance often refuses a group's first commit. */
-static void log_if_moved_unchecked(const trilha_kafka_feed *f, const trilha_kafka_assigned *a) {
-  if (!a->offset_vanished || !a->at.in_kafka || a->stored_next == a->committed) return;
-  trilha_kafka_log_unverified(f, &a->at.partition, a->stored_next,
-                              "the group's offset in Kafka vanished during a delivery, as when a topic is recreated; "
-                              "unless the partition is now reset or stopped, go back with `trilha consumers move`");
-}
-
 trilha_status trilha_kafka_set_paused(trilha_kafka_feed *f, bool paused, trilha_error *err) {
   if (f->paused == paused) return TRILHA_OK;
   rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)f->assigned_count);
@@ -127,7 +118,6 @@ void trilha_kafka_give_up(trilha_kafka_feed *f) {
   for (size_t i = 0; i < f->assigned_count; i++) trilha_buffer_done(&f->assigned[i].entries);
   f->coordinator_at = trilha_deadline_in_ms(0); /* there is no later check to wait for */
   if (f->client.failure.status == TRILHA_OK) trilha_kafka_commit(f);
-  for (size_t i = 0; i < f->assigned_count; i++) log_if_moved_unchecked(f, &f->assigned[i]);
   trilha_kafka_forget_due(f);
   free(f->assigned);
   f->assigned = NULL;
@@ -241,7 +231,6 @@ static trilha_status take(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t 
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (f->assigned[i].state != TRILHA_KAFKA_WAITING)
       status = resume_if_available(f, &f->assigned[i], &found[i], &list->elems[i], ends[i], err);
-  trilha_kafka_log_doubts(f);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (f->assigned[i].state == TRILHA_KAFKA_READING) status = trilha_kafka_entries_load(f, &f->assigned[i], err);
   return status;

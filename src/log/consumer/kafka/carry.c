@@ -62,9 +62,10 @@ typedef struct progress {
   size_t partitions;
   int64_t *first, *end;        /* by partition */
   int64_t *next;               /* by type and partition, or NO_OFFSET */
+  int64_t *doubtful;           /* the same for groups whose offset in Kafka is gone, or whose records are */
+  bool *confirmed;             /* by type and partition: Kafka has the offset of a group that gave `next` */
   uint64_t read_here;          /* the types with an offset in some partition */
   rd_kafka_resp_err_t *faults; /* by partition */
-  bool warns;                  /* of a position that cannot be verified */
   bool lost;
 } progress;
 
@@ -75,13 +76,15 @@ static trilha_status read_bounds(progress *p, trilha_error *err) {
   const size_t partitions = topic->partitions == 0 ? 1 : (size_t)topic->partitions;
   const size_t cells = f->consumer->options.type_count * partitions;
   trilha_arena_reset(&f->arena);
-  p->first = trilha_arena_array(&f->arena, 2 * partitions + cells, sizeof *p->first);
+  p->first = trilha_arena_array(&f->arena, 2 * (partitions + cells), sizeof *p->first);
   p->faults = trilha_arena_array(&f->arena, partitions, sizeof *p->faults);
-  if (p->first == NULL || p->faults == NULL) return trilha_error_no_memory(err);
+  p->confirmed = trilha_arena_array(&f->arena, cells, sizeof *p->confirmed);
+  if (p->first == NULL || p->faults == NULL || p->confirmed == NULL) return trilha_error_no_memory(err);
   p->partitions = partitions;
   p->end = p->first + p->partitions;
   p->next = p->end + p->partitions;
-  for (size_t i = 0; i < cells; i++) p->next[i] = NO_OFFSET;
+  p->doubtful = p->next + cells;
+  for (size_t i = 0; i < 2 * cells; i++) p->next[i] = NO_OFFSET;
   if (topic->partitions == 0) return TRILHA_OK;
   trilha_status status =
       trilha_kafka_topic_offsets(&f->probe, topic, RD_KAFKA_OFFSET_BEGINNING, p->first, p->faults, err);
@@ -95,31 +98,35 @@ static trilha_status read_bounds(progress *p, trilha_error *err) {
   return status;
 }
 
-/* Whether the broker has other records than those that another group's position counts. */
-static trilha_status is_replaced(const progress *p, trilha_text grupo, const trilha_kafka_offset *o, bool *ret_replaced,
-                                 trilha_error *err) {
+/* What the broker says about another group's position. */
+typedef enum finding {
+  UNTESTED,  /* Kafka has never had its offset */
+  CONFIRMED, /* its offset would have vanished with its topic */
+  OFFSET_GONE,
+  REPLACED /* the broker has other records than those that it counts */
+} finding;
+
+static trilha_status examine(const progress *p, trilha_text grupo, const trilha_kafka_offset *o, finding *ret_finding,
+                             trilha_error *err) {
   const trilha_kafka_assigned a = {
-      .at = {.partition = {p->feed->consumer->options.colonia, grupo, o->topic, o->partition}, .anchors = o->anchors},
+      .at = {.partition = {p->feed->consumer->options.colonia, grupo, o->topic, o->partition},
+             .anchors = o->anchors,
+             .in_kafka = o->in_kafka},
       .topic = p->topic};
-  const int64_t passed = o->anchors.last.offset + 1;
   trilha_kafka_comparison found = {0};
-  trilha_status status = TRILHA_OK;
-  *ret_replaced = passed > p->end[o->partition];
-  if (*ret_replaced || passed == 0) return TRILHA_OK;
-  if (p->faults[o->partition] == 0) {
-    status = trilha_kafka_compare_anchors(p->feed, &a, TRILHA_KAFKA_REQUEST_MS, &found, err);
-    *ret_replaced = found.both == TRILHA_KAFKA_DIFFERENT;
-    if (status != TRILHA_OK || *ret_replaced || found.older != TRILHA_KAFKA_UNKNOWN) return status;
-    bool has_offset = false; /* it would have vanished with its topic */
-    status = trilha_kafka_probe_group_offset(p->feed, &a.at.partition, &has_offset, err);
-    if (status != TRILHA_OK || has_offset) return status;
-    status = trilha_kafka_is_rewritten(p->feed, &a, p->first[o->partition], passed, o->moved_us, found.last,
-                                       ret_replaced, err);
-  }
-  if (status == TRILHA_OK && !*ret_replaced && o->active && p->warns)
-    trilha_kafka_log_unverified(p->feed, &a.at.partition, o->next,
-                                "this group continues at another one's position, and no handled record can be "
-                                "compared; if the topic was recreated meanwhile, go back with `trilha consumers move`");
+  bool has_offset = false;
+  *ret_finding = o->anchors.last.offset >= p->end[o->partition] ? REPLACED : UNTESTED;
+  if (*ret_finding == REPLACED || !trilha_kafka_may_have_offset(&a.at)) return TRILHA_OK;
+  trilha_status status = p->faults[o->partition] != 0
+                             ? TRILHA_OK
+                             : trilha_kafka_compare_anchors(p->feed, &a, TRILHA_KAFKA_REQUEST_MS, &found, err);
+  if (status == TRILHA_OK) status = trilha_kafka_probe_group_offset(p->feed, &a.at.partition, &has_offset, err);
+  if (found.both == TRILHA_KAFKA_DIFFERENT)
+    *ret_finding = REPLACED;
+  else if (has_offset)
+    *ret_finding = CONFIRMED;
+  else if (o->in_kafka || found.older != TRILHA_KAFKA_SAME)
+    *ret_finding = OFFSET_GONE;
   return status;
 }
 
@@ -131,24 +138,35 @@ static bool counts(const progress *p, const trilha_kafka_history *h, const trilh
          trilha_has_bit(~h->shared | group->held, o->type);
 }
 
-/* Takes the highest offset of the groups that had a type in turn, and the lowest of those that share it. An offset in
- * a topic that was replaced since counts as 0. */
+/* Takes the highest offset of the groups that had a type in turn, and the lowest of those that share it. */
+static void merge(const trilha_kafka_history *h, size_t type, int64_t offset, int64_t *into) {
+  if (*into == NO_OFFSET || (trilha_has_bit(h->shared, type) ? offset < *into : offset > *into)) *into = offset;
+}
+
+/* The offset of a former group expires while its successor runs, so a doubtful offset counts only without a confirmed
+ * one. It then stops the partition. An offset in a topic that was replaced since counts as 0. */
 static trilha_status read_progress(progress *p, const trilha_kafka_history *h, trilha_error *err) {
   const trilha_kafka_offset *checked = NULL;
-  bool replaced = false;
+  finding found = UNTESTED;
   trilha_status status = read_bounds(p, err);
   for (size_t i = 0; status == TRILHA_OK && i < h->offset_count; i++) {
     const trilha_kafka_offset *o = &h->offsets[i];
     if (!counts(p, h, o)) continue;
     if (checked == NULL || checked->group != o->group || checked->partition != o->partition) {
       checked = o;
-      status = is_replaced(p, h->groups[o->group].name, o, &replaced, err);
+      status = examine(p, h->groups[o->group].name, o, &found, err);
     }
-    const int64_t offset = replaced || o->next > p->end[o->partition] ? 0 : o->next;
-    int64_t *next = &p->next[o->type * p->partitions + (size_t)o->partition];
-    if (*next == NO_OFFSET || (trilha_has_bit(h->shared, o->type) ? offset < *next : offset > *next)) *next = offset;
+    const size_t cell = o->type * p->partitions + (size_t)o->partition;
+    const int64_t offset = found == REPLACED || o->next > p->end[o->partition] ? 0 : o->next;
+    merge(h, o->type, offset, found == OFFSET_GONE || found == REPLACED ? &p->doubtful[cell] : &p->next[cell]);
+    p->confirmed[cell] |= found == CONFIRMED;
     p->read_here |= (uint64_t)1 << o->type;
-    p->lost |= replaced && o->active && o->end > o->next;
+    p->lost |= found == REPLACED && o->active && o->end > o->next;
+  }
+  const size_t cells = status == TRILHA_OK ? p->feed->consumer->options.type_count * p->partitions : 0;
+  for (size_t cell = 0; cell < cells; cell++) {
+    if (p->confirmed[cell]) p->doubtful[cell] = NO_OFFSET;
+    if (p->doubtful[cell] != NO_OFFSET) merge(h, cell / p->partitions, p->doubtful[cell], &p->next[cell]);
   }
   return status;
 }
@@ -160,10 +178,11 @@ static trilha_status store_progress(const progress *p, bool at_most_first, trilh
   for (size_t type = 0; type < c->options.type_count; type++) {
     for (size_t i = 0; trilha_has_bit(p->types, type) && i < p->partitions; i++) {
       int64_t next = p->next[type * p->partitions + i];
+      const bool stops = !at_most_first && p->doubtful[type * p->partitions + i] != NO_OFFSET;
       if (next == NO_OFFSET) next = trilha_has_bit(p->read_here, type) ? 0 : p->first[i];
       if (at_most_first && next > p->first[i]) next = p->first[i];
-      trilha_buffer_add_format(&rows, "%c{\"part\":%zu,\"next_offset\":%lld,\"tipo\":", rows.size == 0 ? '[' : ',', i,
-                               (long long)next);
+      trilha_buffer_add_format(&rows, "%c{\"part\":%zu,\"next_offset\":%lld,\"stops\":%s,\"tipo\":",
+                               rows.size == 0 ? '[' : ',', i, (long long)next, stops ? "true" : "false");
       trilha_json_write_string(&rows, c->types[type]);
       trilha_buffer_add_char(&rows, '}');
     }
@@ -181,7 +200,7 @@ trilha_status trilha_kafka_carry(trilha_kafka_feed *f, const trilha_kafka_histor
                                  trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (size_t topic = 0; status == TRILHA_OK && topic < f->settings->topic_count; topic++) {
-    progress p = {f, topic, types & trilha_kafka_types_of(f, topic), .warns = true};
+    progress p = {f, topic, types & trilha_kafka_types_of(f, topic)};
     if (p.types != 0) status = read_progress(&p, h, err);
     p.types = p.read_here;
     if (status == TRILHA_OK && p.types != 0) status = store_progress(&p, false, err);

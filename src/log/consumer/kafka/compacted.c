@@ -9,7 +9,8 @@ void trilha_kafka_note_compacted(trilha_store *store, const trilha_kafka_setting
   TRILHA_BUFFER_SCOPED json = {0};
   trilha_error ignored = {0};
   for (size_t i = 0; i < settings->topic_count; i++) {
-    const char *answer = compacted == NULL ? "null" : (*compacted >> i & 1) != 0 ? "true" : "false";
+    const bool loses = compacted != NULL && (*compacted >> i & 1) != 0 && !settings->topics[i].compacted;
+    const char *answer = compacted == NULL ? "null" : loses ? "true" : "false";
     trilha_buffer_add_format(&json, "%c\"%s\":%s", i == 0 ? '{' : ',', settings->topics[i].name, answer);
   }
   trilha_buffer_add_char(&json, '}');
@@ -45,7 +46,8 @@ static void ask(trilha_store *store, stored *s) {
   if (!answered) return;
   trilha_buffer_clear(&s->names);
   for (size_t i = 0; i < s->settings->topic_count; i++)
-    if (topics[i].compacted) trilha_buffer_append(&s->names, topics[i].name, strlen(topics[i].name) + 1);
+    if (topics[i].compacted && !topics[i].declared_compacted)
+      trilha_buffer_append(&s->names, topics[i].name, strlen(topics[i].name) + 1);
 }
 
 trilha_status trilha_kafka_list_compacted(trilha_store *store, const trilha_kafka_settings *settings, int64_t max_age_s,

@@ -26,12 +26,10 @@ static const trilha_kafka_item *item_of(const trilha_call *call, size_t index) {
   return d->items[(size_t)(call->due - d->due) + index];
 }
 
-trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_assigned *a, const trilha_kafka_item *item) {
+trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_item *item) {
   trilha_kafka_step step = {item->next_offset, item->record_us, {.offset = -1}};
-  /* The producer's clock may be ahead of ours, and then its earlier records must not look as if they came later. */
-  const int64_t seen_us = item->record_us > a->run_began_us ? item->record_us : a->run_began_us;
   if (item->message != NULL)
-    step.record = (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers), seen_us};
+    step.record = (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers)};
   return step;
 }
 
@@ -45,7 +43,7 @@ void trilha_kafka_apply_step(trilha_kafka_move *at, trilha_kafka_step step) {
 }
 
 static void pass(const dispatch *d, trilha_kafka_move *at, const trilha_kafka_item *item) {
-  if (!item->again) trilha_kafka_apply_step(at, trilha_kafka_step_over(d->from, item));
+  if (!item->again) trilha_kafka_apply_step(at, trilha_kafka_step_over(item));
 }
 
 static void pass_item(dispatch *d, const trilha_kafka_item *item) {
@@ -92,10 +90,9 @@ static void write_receipt(const trilha_kafka_move *move, trilha_buffer *out) {
       (long long)move->from_offset, (long long)move->next_offset, (long long)move->end_offset,
       (long long)move->record_us, move->in_kafka ? "true" : "false");
   const trilha_kafka_anchors *a = &move->anchors;
-  trilha_buffer_add_format(out, ",\"anchors\":[%lld,%lld,%lld,%lld,%lld,%lld,%lld],\"events\":[",
-                           (long long)a->checked.offset, (long long)a->checked.hash, (long long)a->checked_end,
-                           (long long)a->last.offset, (long long)a->last.hash, (long long)a->checked.seen_us,
-                           (long long)a->last.seen_us);
+  trilha_buffer_add_format(out, ",\"anchors\":[%lld,%lld,%lld,%lld,%lld],\"events\":[", (long long)a->checked.offset,
+                           (long long)a->checked.hash, (long long)a->checked_end, (long long)a->last.offset,
+                           (long long)a->last.hash);
   for (size_t i = 0; i < move->handled.count; i++) {
     char id[TRILHA_UUID_TEXT_SIZE];
     trilha_uuid_format(move->handled.ids[i], id);

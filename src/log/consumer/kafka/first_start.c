@@ -55,10 +55,16 @@ void trilha_kafka_check_start(const trilha_kafka_feed *f, const trilha_kafka_par
                               int64_t offset, int64_t first) {
   const bool is_recent = since_ms == f->created_ms && trilha_clock_wall_us() / 1000 - since_ms < RECENT_MS;
   if (since_ms == 0 || is_recent || first == 0 || offset != first) return;
-  trilha_kafka_log_unverified(
-      f, partition, offset,
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", partition->colonia);
+  trilha_fields_text(&fields, "topic", partition->topic);
+  trilha_fields_i64(&fields, "partition", partition->number);
+  trilha_fields_i64(&fields, "offset", offset);
+  trilha_emit(
+      &f->consumer->diagnostics, TRILHA_WARNING, "kafka.position_unverified",
       "the partition has no record left from before this consumer's first start; reading begins at the oldest one, and "
-      "any that retention has deleted since that start must be sent again");
+      "any that retention has deleted since that start must be sent again",
+      &fields);
 }
 
 trilha_status trilha_kafka_place_types(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,

@@ -22,9 +22,10 @@ typedef struct trilha_kafka_offset {
   size_t group; /* its index in the history */
   size_t type;
   trilha_text topic;
-  int64_t partition, next, end, moved_us;
+  int64_t partition, next, end;
   trilha_kafka_anchors anchors;
   bool active, retired;
+  bool in_kafka;   /* Kafka has had an offset of the group in this partition */
   bool is_source;  /* the colony has read the type in this topic */
   bool is_planned; /* a member stored it while standing by, and the group has never read the partition */
 } trilha_kafka_offset;

@@ -33,13 +33,6 @@ typedef enum trilha_kafka_progress {
   TRILHA_KAFKA_READING
 } trilha_kafka_progress;
 
-/* What a claim found out about a position whose offset in Kafka had vanished. */
-typedef enum trilha_kafka_doubt {
-  TRILHA_KAFKA_NO_DOUBT,       /* it had not vanished, or the topic is known to be another one */
-  TRILHA_KAFKA_OFFSET_EXPIRED, /* its records are the same */
-  TRILHA_KAFKA_UNVERIFIED      /* the topic may have been recreated */
-} trilha_kafka_doubt;
-
 /* How a position changes when it passes one or more records. */
 typedef struct trilha_kafka_step {
   int64_t next_offset, record_us;
@@ -60,19 +53,17 @@ typedef struct trilha_kafka_assigned {
   trilha_kafka_move at; /* as it will be stored next, without ids */
   size_t topic;         /* its index in the settings */
   trilha_kafka_progress state;
-  trilha_kafka_doubt doubt;
   int64_t stored_next, stored_end, committed;
   bool unstored;                               /* its anchors or `in_kafka` have changed */
   int64_t due_from[TRILHA_CONSUMER_TYPES_MAX]; /* for each of the consumer's types, the first offset to deliver */
   int64_t replay_until;                        /* an operator moved back from here: no earlier record is a repeat */
   trilha_deadline silent_at, check_at;         /* when its anchors are checked before a delivery, and without one */
-  int64_t run_began_us;                        /* by then the records of the current run existed */
   int64_t crashed_attempt;                     /* in which the previous holder died, on the first record; 0: none */
   size_t suspects;                             /* so many of the next events may have been in flight when it died */
   int64_t suspects_end;                        /* none from this offset on was */
   size_t pending_suspects;                     /* as `suspects`, of its pending records */
   bool logged_unavailable;                     /* since its leader last answered */
-  bool offset_vanished;                        /* from Kafka, while it was read */
+  bool offset_vanished;                        /* from Kafka, so none is committed */
   bool reached_end;
   bool none_pending; /* it is known to have no record that others of its key must wait for */
 
@@ -253,8 +244,7 @@ trilha_status trilha_kafka_place_types(trilha_kafka_feed *f, const trilha_kafka_
 
 /* probe.c */
 typedef struct trilha_kafka_probed {
-  int64_t hash;                    /* 0: no record is at the offset */
-  int64_t next_offset, written_ms; /* of the first record from the offset on; -1 and 0: there is none */
+  int64_t hash; /* 0: no record is at the offset */
 } trilha_kafka_probed;
 trilha_status trilha_kafka_probe_open(trilha_kafka_feed *f, trilha_error *err);
 void trilha_kafka_probe_close(trilha_kafka_feed *f);
@@ -297,12 +287,6 @@ typedef struct trilha_kafka_comparison {
 } trilha_kafka_comparison;
 trilha_status trilha_kafka_compare_anchors(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int timeout_ms,
                                            trilha_kafka_comparison *ret_found, trilha_error *err);
-/* Whether the oldest record, at `first` or later, was written after its offset had been read. The anchors' times show
- * that, and so does `moved_us` (0: unknown), at which the position reached `passed`. `last` is what the comparison of
- * the last anchor found. */
-trilha_status trilha_kafka_is_rewritten(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
-                                        int64_t passed, int64_t moved_us, trilha_kafka_evidence last,
-                                        bool *ret_rewritten, trilha_error *err);
 /* Whether a missing offset of the group is a reason for doubt. That holds for every position with a record to compare,
  * because the coordinator may have left its first commit unanswered. */
 bool trilha_kafka_may_have_offset(const trilha_kafka_move *at);
@@ -310,16 +294,11 @@ bool trilha_kafka_may_have_offset(const trilha_kafka_move *at);
  * an unavailable partition answers again. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery);
 void trilha_kafka_log_unavailable(const trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_error *why);
-void trilha_kafka_log_unverified(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t offset,
-                                 const char *text);
-/* Warns of the claimed partitions that are unverified, unless another one shows that their topic is the same. */
-void trilha_kafka_log_doubts(const trilha_kafka_feed *f);
 /* Marks those of the partitions whose offset in Kafka has vanished, and then sets must_retake. Returns false if the
  * coordinator did not answer, now or recently. */
 bool trilha_kafka_check_offsets(trilha_kafka_feed *f, trilha_kafka_assigned *partitions, size_t count);
 void trilha_kafka_note_checked(trilha_kafka_assigned *a);
-/* Call them before and after a run that moves the position. */
-void trilha_kafka_begin_delivery(trilha_kafka_assigned *a);
+/* Call them after and before a run that moves the position. */
 void trilha_kafka_end_delivery(const trilha_kafka_feed *f, trilha_kafka_assigned *a);
 void trilha_kafka_note_delivery(trilha_kafka_assigned *a);
 
@@ -405,7 +384,7 @@ trilha_status trilha_kafka_end_reprocess(const trilha_kafka_feed *f, const char 
 trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *ret_passed,
                                     trilha_error *err);
 
-trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_assigned *a, const trilha_kafka_item *item);
+trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_item *item);
 void trilha_kafka_apply_step(trilha_kafka_move *at, trilha_kafka_step step);
 /* The members of a receipt that name the position. */
 void trilha_kafka_receipt_add_position(trilha_buffer *out, const trilha_kafka_partition *partition, int64_t token);

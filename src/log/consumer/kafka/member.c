@@ -175,7 +175,7 @@ static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
   const bool moves = holds_progress(f, a);
   if (moves) trilha_kafka_check(f, a, true);
   if (f->must_retake) return TRILHA_OK;
-  if (moves) trilha_kafka_begin_delivery(a);
+  if (moves) trilha_kafka_note_delivery(a);
   note_end(f, a);
   trilha_status status = trilha_kafka_read_run(f, err);
   if (status != TRILHA_OK) return status;

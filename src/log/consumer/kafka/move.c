@@ -18,6 +18,7 @@ typedef struct move {
   int64_t which;     /* as for trilha_kafka_topic_offsets() */
   trilha_text grupo;
   bool ambiguous;
+  bool stays;          /* each partition keeps its position, which accepts the topic as it is */
   bool forgets;        /* the positions are removed */
   trilha_buffer found; /* with `forgets`: of trilha_kafka_moved */
   trilha_kafka_topic topic;
@@ -44,11 +45,14 @@ static trilha_status parse(move *m, trilha_error *err) {
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_POSITION_INVALID",
                             "an offset belongs to one partition: give the type as kafka:TOPIC/PARTITION");
   m->forgets = trilha_text_is(to, "forget");
-  if (m->offset >= 0 || m->forgets || trilha_text_is(to, "start") || trilha_text_is(to, "end")) return TRILHA_OK;
+  m->stays = trilha_text_is(to, "current");
+  if (m->offset >= 0 || m->forgets || m->stays || trilha_text_is(to, "start") || trilha_text_is(to, "end"))
+    return TRILHA_OK;
   int64_t us = 0;
   if (!trilha_moment_parse(to, trilha_clock_wall_us(), &us))
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_POSITION_INVALID",
-                            "the position must be start, end, forget, an offset, or %s", trilha_moment_expected(to));
+                            "the position must be start, end, current, forget, an offset, or %s",
+                            trilha_moment_expected(to));
   m->which = us > 0 ? (us + 999) / 1000 : RD_KAFKA_OFFSET_BEGINNING;
   return TRILHA_OK;
 }
@@ -201,6 +205,7 @@ trilha_status trilha_kafka_reposition(trilha_store *store, const trilha_kafka_se
                        : trilha_kafka_list_positions(store, options->colonia, (trilha_text){0}, note_previous, &m, err);
   for (int64_t i = 0; status == TRILHA_OK && !m.forgets && i < m.topic.partitions; i++) {
     if (m.partition >= 0 && m.partition != i) continue;
+    if (m.stays && m.previous[i] < m.end[i]) m.next[i] = m.previous[i];
     trilha_kafka_moved moved = {.grupo = m.grupo.data,
                                 .topic = m.topic.name,
                                 .partition = i,

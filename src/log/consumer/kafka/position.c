@@ -19,18 +19,46 @@ typedef struct resumption {
   trilha_error problem;
 } resumption;
 
+static void add_move(trilha_buffer *out, const trilha_kafka_partition *p) {
+  trilha_buffer_add_format(out, "trilha consumers move --colony %s%s%s --type kafka:%s/%lld", p->colonia.data,
+                           p->grupo.size == 0 ? "" : " --group ", p->grupo.data, p->topic.data, (long long)p->number);
+}
+
 static void stop(resumption *r, const char *code, int64_t lost, const char *why) {
   const trilha_kafka_partition *p = &r->a->at.partition;
-  trilha_error_set(
-      &r->problem, TRILHA_CORRUPT, code,
-      "partition %lld of %s (group %.100s) has the offsets %lld to %lld and is stopped at %lld: %s; to go "
-      "on with what is there, run `trilha consumers move --colony %s%s%s --type kafka:%s/%lld --after start "
-      "--reason TEXT`",
-      (long long)p->number, p->topic.data, r->feed->group, (long long)r->first, (long long)r->a->at.end_offset,
-      (long long)r->a->at.next_offset, why, p->colonia.data, p->grupo.size == 0 ? "" : " --group ", p->grupo.data,
-      p->topic.data, (long long)p->number);
+  TRILHA_BUFFER_SCOPED move = {0};
+  add_move(&move, p);
+  trilha_error_set(&r->problem, TRILHA_CORRUPT, code,
+                   "partition %lld of %s (group %.100s) has the offsets %lld to %lld and is stopped at %lld: %s; to go "
+                   "on with what is there, run `%s --after start --reason TEXT`",
+                   (long long)p->number, p->topic.data, r->feed->group, (long long)r->first,
+                   (long long)r->a->at.end_offset, (long long)r->a->at.next_offset, why,
+                   trilha_buffer_text(&move).data);
   r->start.problem = trilha_text_of(code);
   r->start.lost_records = lost;
+}
+
+/* Deleting a topic deletes its groups' offsets, but they also expire. Only a topic's id would tell the two apart, and
+ * librdkafka 2.0 has none. Even a replaced topic is not read unasked: the old one may have had records that nobody saw.
+ */
+static void stop_unverified(resumption *r, bool replaced) {
+  trilha_kafka_move *at = &r->a->at;
+  const char *code = replaced ? "KAFKA_TOPIC_REPLACED" : "KAFKA_OFFSET_GONE";
+  TRILHA_BUFFER_SCOPED move = {0};
+  add_move(&move, &at->partition);
+  trilha_error_set(&r->problem, TRILHA_CORRUPT, code,
+                   "%s. To read the topic again, run `%s --after start --reason TEXT`. To go on at offset %lld, run "
+                   "`%s --after current --reason TEXT`",
+                   replaced ? "the topic was recreated or truncated, and unread records may be gone"
+                            : "the group's offset in Kafka is gone: the topic was recreated, the offset expired, or "
+                              "group_prefix changed",
+                   trilha_buffer_text(&move).data, (long long)at->next_offset, trilha_buffer_text(&move).data);
+  r->start.problem = trilha_text_of(code);
+  r->a->offset_vanished = true; /* a commit would remove the evidence */
+  if (r->stored->end_offset > at->end_offset && r->stored->end_offset > at->anchors.checked_end)
+    at->anchors.checked_end = r->stored->end_offset;
+  if (replaced && at->anchors.checked_end > at->next_offset)
+    r->start.lost_records = at->anchors.checked_end - at->next_offset;
 }
 
 /* The stored offsets of all types mean nothing in other records. */
@@ -51,25 +79,6 @@ static void log_reset(const resumption *r, const char *text) {
   trilha_emit(&r->feed->consumer->diagnostics, TRILHA_WARNING, "kafka.position_reset", text, &fields);
 }
 
-/* Reads all of the new records, unless some of them, or some of the old ones, are known to be gone unread. */
-static void resume_replaced(resumption *r) {
-  trilha_kafka_move *at = &r->a->at;
-  int64_t known_end = at->anchors.checked_end;
-  if (r->stored->end_offset > at->end_offset && r->stored->end_offset > known_end) known_end = r->stored->end_offset;
-  if (known_end > at->next_offset) {
-    at->anchors.checked_end = known_end;
-    stop(r, "KAFKA_TOPIC_REPLACED", known_end - at->next_offset,
-         "the topic was recreated or truncated while it had unread records");
-  } else if (r->first > 0) {
-    stop(r, "KAFKA_TOPIC_REPLACED", 0, "the topic was recreated or truncated, and its first records are gone");
-  } else {
-    restart_at(r, 0);
-    log_reset(r,
-              "the topic was recreated or truncated, so the partition is read from its start; a record that was "
-              "written and removed while no consumer ran cannot be delivered");
-  }
-}
-
 /* Gives an anchor to a position that was seeded, moved or stored by release 0.2.0. */
 static trilha_status adopt_anchor(resumption *r, trilha_error *err) {
   trilha_kafka_move *at = &r->a->at;
@@ -85,32 +94,18 @@ static trilha_status adopt_anchor(resumption *r, trilha_error *err) {
   return status;
 }
 
-/* For a position without an anchor to compare, whose offset in Kafka has vanished. Deleting a topic does that, but
- * offsets also expire. The anchors keep a finding, because the next commit removes this evidence. */
-static trilha_status find_replacement(resumption *r, trilha_kafka_comparison *found, trilha_error *err) {
+/* An operator moved the position, and not forward. A move that only accepts a missing offset replays nothing. */
+static bool is_replay(const resumption *r) {
   const trilha_kafka_state *stored = r->stored;
-  trilha_kafka_move *at = &r->a->at;
-  bool replaced = stored->end_offset > at->end_offset;
-  const trilha_status status = replaced ? TRILHA_OK
-                                        : trilha_kafka_is_rewritten(r->feed, r->a, r->first, stored->next_offset,
-                                                                    stored->moved_us, found->last, &replaced, err);
-  if (status != TRILHA_OK || !replaced) return status;
-  found->both = TRILHA_KAFKA_DIFFERENT;
-  at->anchors.checked = at->anchors.last =
-      (trilha_kafka_anchor){.offset = r->first, .hash = TRILHA_KAFKA_REPLACED_RECORD};
-  return TRILHA_OK;
-}
-
-/* An operator moved the position, and not forward. */
-static bool is_replay(const trilha_kafka_state *stored) {
-  return stored->moved_from >= 0 && stored->moved_from >= stored->next_offset;
+  return stored->moved_from > stored->next_offset ||
+         (stored->moved_from == stored->next_offset && r->a->committed >= 0);
 }
 
 /* An operator's move accepts the topic and the cluster as they are. */
 static trilha_status resume_moved(resumption *r, bool same_records, trilha_error *err) {
   if (!same_records) {
     restart_at(r, r->stored->next_offset);
-  } else if (is_replay(r->stored)) {
+  } else if (is_replay(r)) {
     int64_t reached = r->stored->moved_from; /* a concurrent member may have finished records beyond its position */
     for (size_t i = 0; i < r->start.types.count; i++)
       if (r->offsets[i] > reached) reached = r->offsets[i]; /* the position was behind it for another type */
@@ -147,26 +142,28 @@ static trilha_status identify(resumption *r, trilha_error *err) {
   const trilha_kafka_state *stored = r->stored;
   const bool other_cluster = stored->cluster[0] != '\0' && !trilha_text_is(r->start.cluster, stored->cluster);
   const bool moved = stored->moved_from >= 0;
+  const bool awaits_move =
+      stored->stop == TRILHA_KAFKA_STOP_OFFSET_GONE || stored->stop == TRILHA_KAFKA_STOP_TOPIC_REPLACED;
   trilha_kafka_comparison found;
   trilha_status status = trilha_kafka_compare_anchors(r->feed, r->a, TRILHA_KAFKA_REQUEST_MS, &found, err);
-  const bool vanished = !other_cluster && trilha_kafka_may_have_offset(at) && r->a->committed < 0;
-  const bool in_doubt = vanished && found.both != TRILHA_KAFKA_DIFFERENT && found.older == TRILHA_KAFKA_UNKNOWN;
-  if (status == TRILHA_OK && in_doubt && !moved) status = find_replacement(r, &found, err);
+  /* The coordinator may have left the group's first commit unanswered. Then only the older anchor can tell. */
+  const bool expects_offset = at->in_kafka || (trilha_kafka_may_have_offset(at) && found.older != TRILHA_KAFKA_SAME);
+  const bool vanished = !other_cluster && expects_offset && r->a->committed < 0;
   if (status == TRILHA_OK && at->anchors.last.offset < 0 && !other_cluster && !moved) status = adopt_anchor(r, err);
   if (status != TRILHA_OK) return status;
   /* After a move back, only the anchor shows how long the partition was. */
   const bool is_shorter = stored->next_offset > at->end_offset || at->anchors.last.offset >= at->end_offset;
   const bool replaced = found.both == TRILHA_KAFKA_DIFFERENT || is_shorter;
   const bool foreign = other_cluster && (replaced || found.last != TRILHA_KAFKA_SAME);
-  if (vanished && !replaced) r->a->doubt = in_doubt ? TRILHA_KAFKA_UNVERIFIED : TRILHA_KAFKA_OFFSET_EXPIRED;
+  const bool reads_again = vanished && stored->moved_from > stored->next_offset && found.older != TRILHA_KAFKA_SAME;
   status = read_types(r, replaced, err);
   if (status != TRILHA_OK) return status;
-  if (moved) return resume_moved(r, !replaced && !foreign, err);
+  if (moved) return resume_moved(r, !replaced && !foreign && !reads_again, err);
   if (foreign) {
     stop(r, "KAFKA_CLUSTER_CHANGED", 0, "its position belongs to another Kafka cluster, so check kafka.brokers");
     r->start.cluster = trilha_text_of(stored->cluster);
-  } else if (replaced) {
-    resume_replaced(r);
+  } else if (replaced || vanished || awaits_move) {
+    stop_unverified(r, replaced || stored->stop == TRILHA_KAFKA_STOP_TOPIC_REPLACED);
   }
   return TRILHA_OK;
 }
@@ -176,7 +173,7 @@ static trilha_status identify(resumption *r, trilha_error *err) {
 static void check_range(resumption *r) {
   trilha_kafka_move *at = &r->a->at;
   if (r->problem.status != TRILHA_OK || at->next_offset >= r->first) return;
-  if (r->stored->offset_lost && r->a->committed == r->first) {
+  if (r->stored->stop == TRILHA_KAFKA_STOP_OFFSET_LOST && r->a->committed == r->first) {
     at->next_offset = r->first;
     log_reset(r, "the group's offset was reset in Kafka, which accepts the loss of the deleted records");
   } else {
@@ -192,7 +189,7 @@ static void note_stopped(resumption *r) {
   trilha_fields_i64(&fields, "lost_records", r->start.lost_records);
   trilha_fields_error(&fields, &r->problem);
   trilha_emit(&r->feed->consumer->diagnostics, TRILHA_ERROR, "kafka.partition_stopped",
-              "reading on would skip events, so this partition is stopped; the others continue", &fields);
+              "reading on could skip events, so this partition is stopped; the others continue", &fields);
   /* A former topic is left to the health checks: a job that is not configured for it must not fail. */
   if ((r->feed->configured >> r->a->topic & 1) != 0) trilha_error_copy(&r->feed->stopped, &r->problem);
 }
@@ -230,7 +227,8 @@ trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a
   next.marked_below = 0;
   next.stored_next = next.at.next_offset;
   next.stored_end = next.at.end_offset;
-  next.at.in_kafka = next.committed >= 0;
+  next.at.in_kafka = next.committed >= 0 || next.offset_vanished;
+  next.unstored |= next.at.in_kafka != stored->in_kafka;
   next.suspects_end = next.at.end_offset;
   next.state = r.problem.status == TRILHA_OK ? TRILHA_KAFKA_READING : TRILHA_KAFKA_STOPPED;
   next.check_at = trilha_deadline_in_ms(TRILHA_KAFKA_CHECK_EVERY_MS);

@@ -65,8 +65,6 @@ static trilha_status describe_message(rd_kafka_message_t *message, int64_t offse
                                       trilha_error *err) {
   if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF || trilha_kafka_is_out_of_range(message->err)) return TRILHA_OK;
   if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(message->err, "checking a record", err);
-  ret_probed->next_offset = message->offset;
-  ret_probed->written_ms = rd_kafka_message_timestamp(message, NULL);
   if (message->offset != offset) return TRILHA_OK;
   trilha_kafka_headers *headers = trilha_kafka_detach_headers(message);
   if (headers == NULL) return trilha_error_no_memory(err);
@@ -108,7 +106,7 @@ trilha_status trilha_kafka_probe_record(trilha_kafka_feed *f, const trilha_kafka
                                         int timeout_ms, trilha_kafka_probed *ret_probed, trilha_error *err) {
   const int32_t partition = (int32_t)a->at.partition.number;
   rd_kafka_topic_t *topic = topic_of(f, a);
-  *ret_probed = (trilha_kafka_probed){.next_offset = -1};
+  *ret_probed = (trilha_kafka_probed){0};
   if (trilha_kafka_client_is_stopping(&f->probe))
     return trilha_kafka_fail(RD_KAFKA_RESP_ERR__INTR, "checking a record", err);
   if (topic == NULL) return trilha_error_no_memory(err);

@@ -135,7 +135,7 @@ static trilha_status add_job(trilha_kafka_feed *f, trilha_kafka_assigned *a, con
   }
   job->from = a;
   job->tipo = c->types[trilha_consumer_type(c, job->event.tipo)];
-  job->step = trilha_kafka_step_over(a, item);
+  job->step = trilha_kafka_step_over(item);
   job->log_sequence = item->log_sequence;
   job->read_ns = trilha_clock_monotonic_ns();
   job->has_id = trilha_kafka_has_id(f, a, item);
@@ -149,7 +149,7 @@ static trilha_status add_job(trilha_kafka_feed *f, trilha_kafka_assigned *a, con
 
 /* A record that needs no call takes no slot of the window: it is passed together with the job before it. */
 static void add_passed(trilha_kafka_assigned *a, const trilha_kafka_item *item) {
-  const trilha_kafka_step step = trilha_kafka_step_over(a, item);
+  const trilha_kafka_step step = trilha_kafka_step_over(item);
   trilha_kafka_job *last = (trilha_kafka_job *)a->stream.last;
   if (last == NULL) {
     trilha_kafka_apply_step(&a->at, step);

@@ -55,7 +55,7 @@ struct trilha_kafka_producer {
 
 static void hold(trilha_kafka_producer *p, const trilha_error *why) {
   static const char *const codes[] = {"KAFKA_DENIED", "KAFKA_TOKEN_UNAVAILABLE", "KAFKA_TOPIC_MISSING",
-                                      "KAFKA_PARTITIONS_CHANGED"};
+                                      "KAFKA_PARTITIONS_CHANGED", "KAFKA_TOPIC_COMPACTED"};
   const char *code = "KAFKA_UNAVAILABLE";
   for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
     if (strcmp(why->code, codes[i]) == 0) code = codes[i];

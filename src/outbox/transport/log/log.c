@@ -81,10 +81,6 @@ static trilha_status keep_sequence(void *user, const trilha_event_row *row, tril
   return TRILHA_OK;
 }
 
-static bool differs(const trilha_publish_result *result) {
-  return result->duplicate && result->content == TRILHA_CONTENT_DIFFERENT;
-}
-
 /* A restore or a failover can undo the promotion of a delayed message, which then comes again under another aggregate
  * sequence. It is a duplicate if nothing else differs. */
 static trilha_status publish(trilha_bus *bus, trilha_store *log, trilha_publication publication,
@@ -92,7 +88,8 @@ static trilha_status publish(trilha_bus *bus, trilha_store *log, trilha_publicat
   unsigned char id[16];
   int64_t stored = 0;
   trilha_status status = trilha_bus_publish_enqueued(bus, &publication, &enqueued, 1, result, err);
-  if (status != TRILHA_OK || !differs(result) || !trilha_uuid_parse(publication.event_id, id)) return status;
+  if (status != TRILHA_OK || !trilha_bus_dropped_content(result) || !trilha_uuid_parse(publication.event_id, id))
+    return status;
   status = log->op->event_by_id(log, id, trilha_deadline_in_ms(LOOKUP_MS), keep_sequence, &stored, err);
   if (status != TRILHA_OK && status != TRILHA_NOT_FOUND) return status;
   if (stored == 0 || stored == publication.aggregate_sequence) return TRILHA_OK;
@@ -113,7 +110,7 @@ trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, cons
   trilha_error own = {0};
   trilha_status status =
       publish(bus, log, publication, (trilha_bus_enqueued){e->enqueued_at_us, outbox_id}, &result, &own);
-  if (status == TRILHA_OK && differs(&result))
+  if (status == TRILHA_OK && trilha_bus_dropped_content(&result))
     status = trilha_error_set(&own, TRILHA_CONFLICT, "EVENT_CONTENT_DIFFERS",
                               "the log already has an event with this id and different content");
   tell_cause(&own, &result, error);
@@ -161,7 +158,7 @@ static trilha_status publish_checked(trilha_bus *bus, batch *b, bool *ret_accept
   trilha_publish_result *result = results;
   for (size_t i = 0; i < b->count; i++) {
     if (b->reused[i]) continue;
-    ret_accepted[i] = result->status == TRILHA_OK && !differs(result);
+    ret_accepted[i] = result->status == TRILHA_OK && !trilha_bus_dropped_content(result);
     any_accepted |= ret_accepted[i];
     trilha_publish_result_done(result++);
   }

@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/exit.h"
+#include "base/url_origin.h"
 #include "os/os.h"
 #include "transport/webhook/webhook_internal.h"
 
@@ -18,7 +19,9 @@ enum { LOOK_MS = 1000, LOG_EVERY_MS = 60000, BREAKER_FAILURES = 5 /* the relay's
 static void tell(const trilha_webhook *w, trilha_level level, const char *name, const char *text,
                  const trilha_error *why) {
   trilha_fields fields = {0};
-  trilha_fields_string(&fields, "url", w->url);
+  TRILHA_BUFFER_SCOPED origin = {0};
+  trilha_url_add_origin(&origin, trilha_text_of(w->url));
+  trilha_fields_text(&fields, "url", trilha_buffer_text(&origin));
   if (why != NULL) trilha_fields_error(&fields, why);
   trilha_emit(&w->diagnostics, level, name, text, &fields);
 }

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/url_origin.h"
 #include "fetch/connection.h"
 #include "os/os.h"
 #include "relay/sending.h"
@@ -83,8 +84,8 @@ static void add_signature(trilha_webhook_request *r, trilha_text body) {
   trilha_webhook_handle *h = r->handle;
   trilha_text id = r->envelope->message_id;
   char revised[TRILHA_SIGNATURE_ID_BYTES_MAX];
-  if (r->webhook->id_per_revision && r->envelope->revision > 1) {
-    snprintf(revised, sizeof revised, "%.*s_r%lld", (int)id.size, id.data, (long long)r->envelope->revision);
+  if (r->id_revision > 1) {
+    snprintf(revised, sizeof revised, "%.*s_r%lld", (int)id.size, id.data, (long long)r->id_revision);
     id = trilha_text_of(revised);
   }
   int64_t at_s = trilha_clock_wall_us() / 1000000;
@@ -293,6 +294,8 @@ static void report_answer(trilha_webhook_request *r, long code) {
   curl_off_t duration_us = 0;
   curl_easy_getinfo(r->handle->easy, CURLINFO_TOTAL_TIME_T, &duration_us);
   const size_t kept = r->answer_bytes < TRILHA_ANSWER_BYTES_MAX ? r->answer_bytes : TRILHA_ANSWER_BYTES_MAX;
+  /* An error page often quotes the request, as in "Cannot POST /hook/TOKEN". */
+  if (r->body != NULL) trilha_url_mask(r->webhook->url, r->body, kept, kept < r->answer_bytes);
   r->failed_answer = (trilha_send_answer){code, duration_us / 1000, (trilha_text){r->body, r->body == NULL ? 0 : kept}};
   r->result.answer = &r->failed_answer;
 }

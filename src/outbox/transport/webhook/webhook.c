@@ -28,6 +28,7 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
   r->webhook = w;
   r->sending = sending;
   r->envelope = envelope;
+  r->id_revision = w->id_per_revision ? envelope->revision : trilha_sending_id_revision(sending);
   pthread_mutex_lock(&w->lock);
   bool alone = w->last == NULL; /* the thread takes all that is there: only the first has to wake it */
   if (alone)

@@ -74,6 +74,7 @@ typedef struct trilha_webhook_request {
   trilha_webhook *webhook;
   trilha_sending *sending;
   const trilha_envelope *envelope;
+  int64_t id_revision; /* the one that webhook-id names */
   trilha_webhook_handle *handle;
   trilha_webhook_route route;
   trilha_deadline deadline; /* of a request that began with a lookup */

@@ -147,7 +147,7 @@ static const trilha_cli_option move_options[] = {
     COLONY_AND_REASON,
     {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"the type whose cursor to move, or kafka:TOPIC[/PARTITION] (required)", "o tipo cujo cursor mover, ou kafka:TÓPICO[/PARTIÇÃO] (obrigatório)"}},
     {"group", 0, TRILHA_CLI_TEXT, false, 0, "GROUP", {"in Kafka, the colony's group, if it has several", "no Kafka, o grupo da colônia, se ela tiver vários"}},
-    {"after", 'a', TRILHA_CLI_TEXT, false, 0, "SEQUENCE|start|end", {"resume after this event; in Kafka, at this offset or time, or forget to remove the position (required)", "retomar após este evento; no Kafka, neste offset ou instante, ou forget para remover a posição (obrigatório)"}},
+    {"after", 'a', TRILHA_CLI_TEXT, false, 0, "SEQUENCE|start|end", {"resume after this event; in Kafka, at this offset or time, current to go on after a stop, or forget to remove the position (required)", "retomar após este evento; no Kafka, neste offset ou instante, current para continuar após uma parada, ou forget para remover a posição (obrigatório)"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_consumers_move =

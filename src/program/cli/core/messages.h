@@ -183,9 +183,6 @@
 #define SAY_REPEATED_SAME                                           \
   "already there as sequence %lld with the same content, event %s", \
       "já estava lá com a sequência %lld e o mesmo conteúdo, evento %s"
-#define SAY_REPEATED_DIFFERENT                                                                  \
-  "already there as sequence %lld with OTHER content; the stored event is unchanged; event %s", \
-      "já estava lá com a sequência %lld e OUTRO conteúdo; o evento gravado não mudou; evento %s"
 #define SAY_REPEATED_UNKNOWN                                                   \
   "already there as sequence %lld; the contents cannot be compared; event %s", \
       "já estava lá com a sequência %lld; não há como saber se o conteúdo é o mesmo; evento %s"

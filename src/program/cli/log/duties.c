@@ -80,12 +80,12 @@ static const trilha_cli_option revoke_options[] = {
 const trilha_cli_verb trilha_cli_verb_revoke =
   {.name = "revoke",
    .summary = {"take a duty in the log from a database role", "tirar de um papel do banco uma função no log"},
-   .explains = {"PostgreSQL: ROLE keeps only the privileges of its other duties in this database. ROLE may be one of the "
-                "cluster-wide roles trilha_writer, trilha_operator and trilha_reader, whose members then lose their "
-                "access here.",
-                "PostgreSQL: ROLE fica só com os privilégios das suas outras funções neste banco. ROLE pode ser um dos "
-                "papéis do cluster trilha_writer, trilha_operator e trilha_reader, cujos membros perdem então o acesso "
-                "aqui."},
+   .explains = {"PostgreSQL: ROLE keeps only the privileges of its other duties in this database. An installation from "
+                "before 0.8.0 also grants to the cluster-wide roles trilha_writer, trilha_operator and trilha_reader. "
+                "Revoke those, and their members lose their access here.",
+                "PostgreSQL: ROLE fica só com os privilégios das suas outras funções neste banco. Uma instalação anterior "
+                "à 0.8.0 também dá funções aos papéis do cluster trilha_writer, trilha_operator e trilha_reader. "
+                "Revogue-os, e seus membros perdem o acesso aqui."},
    .operands = "ROLE",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,

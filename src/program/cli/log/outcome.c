@@ -1,4 +1,6 @@
 /* cli/log/outcome: what became of one publication, told to people and to programs. */
+#include "base/error.h"
+#include "bus/bus.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/log/publish_internal.h"
@@ -33,14 +35,20 @@ static void ok_people(trilha_cli *cli, const trilha_publish_result *result) {
     trilha_cli_tell(cli, SAY_WOULD_PUBLISH, event->tipo, event->versao_schema, event->payload);
   } else if (!result->duplicate) {
     trilha_cli_tell(cli, SAY_PUBLISHED, event->tipo, sequence, event->event_id);
-  } else if (result->content == TRILHA_CONTENT_DIFFERENT) {
-    trilha_cli_tell(cli, SAY_REPEATED_DIFFERENT, sequence, event->event_id);
   } else if (result->content == TRILHA_CONTENT_SAME) {
     trilha_cli_tell(cli, SAY_REPEATED_SAME, sequence, event->event_id);
   } else {
     trilha_cli_tell(cli, SAY_REPEATED_UNKNOWN, sequence, event->event_id);
   }
   trilha_cli_puts(&cli->out, "\n");
+}
+
+void trilha_cli_refuse_other_content(trilha_publish_result *result) {
+  if (!trilha_bus_dropped_content(result)) return;
+  result->status = trilha_error_set(&result->error, TRILHA_CONFLICT, "EVENT_CONTENT_DIFFERS",
+                                    "the event %s is already stored with other content, as sequence %lld, so this one "
+                                    "was not published: give it an id of its own",
+                                    result->event->event_id, (long long)result->event->sequence_number);
 }
 
 void trilha_cli_outcome_ok(trilha_cli *cli, int64_t line, const trilha_publish_result *result) {

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "cli/core/input_messages.h"
 #include "cli/core/messages.h"
 #include "cli/log/publish_internal.h"
@@ -149,6 +150,10 @@ static int publish_one(trilha_cli *cli, const trilha_cli_args *args, const char 
   trilha_status outcome = cli->dry_run ? trilha_publish_check(handle, &publication, &result, &error)
                                        : trilha_publish(handle, &publication, &result, &error);
   if (outcome == TRILHA_OK) {
+    trilha_cli_refuse_other_content(&result);
+    outcome = trilha_error_copy(&error, &result.error);
+  }
+  if (outcome == TRILHA_OK) {
     trilha_cli_outcome_ok(cli, 0, &result);
   } else {
     trilha_cli_outcome_failed(cli, 0, &error, &result);
@@ -224,12 +229,12 @@ const trilha_cli_verb trilha_cli_verb_publish =
                 "relatada com seu número e o resto é publicado; um resultado por linha; código de saída 1 se "
                 "alguma falhou."},
    .manual = "A payload may have 1 MiB. A timestamp is kept to 1/100 s. After a timeout, publish again with the same "
-             "--event-id: the stored event is returned, and the command reports if its content differs.\n"
+             "--event-id: the stored event is returned, and the command fails if its content differs.\n"
              "With --ndjson a line may have 2 MiB, empty lines are skipped, and unknown members are refused. Lines are "
              "published in batches that share a transaction. What has been read is published before the command waits "
              "for more. A store that cannot be written ends the run, and Ctrl-C ends it after the current batch.\n"
              "With --json, a result has line and status. A success also has sequence_number, event_id, duplicate and "
-             "content (new, same, different or unknown). A failure has code, text, retriable and errors, a list of "
+             "content (new, same or unknown). A failure has code, text, retriable and errors, a list of "
              "instance_pointer, schema_pointer, keyword and text. Without --ndjson there is no line, and event holds "
              "the stored event.",
    .operands = "[FILE]",

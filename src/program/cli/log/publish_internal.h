@@ -35,6 +35,9 @@ void trilha_cli_outcome_failed(trilha_cli *cli, int64_t line, const trilha_error
 void trilha_cli_show_refusal(trilha_cli *cli, trilha_cli_output *to, const trilha_error *error,
                              const trilha_publish_result *result);
 
+/* Turns the result into CONFLICT (EVENT_CONTENT_DIFFERS) if its id was stored with other content. */
+void trilha_cli_refuse_other_content(trilha_publish_result *result);
+
 /* publish_stream.c */
 int trilha_cli_publish_stream(trilha_cli *cli, trilha *handle, int fd);
 

@@ -75,6 +75,7 @@ static void publish_batch(stream *s) {
     for (size_t i = 0; i < s->count; i++) {
       const trilha_cli_request *request = &s->requests[i];
       if (request->error.status == TRILHA_OK) {
+        trilha_cli_refuse_other_content(&results[at]);
         tell_result(s, request, &results[at]);
         trilha_publish_result_done(&results[at++]);
       } else {

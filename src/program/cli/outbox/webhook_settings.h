@@ -39,8 +39,8 @@ void trilha_cli_webhook_settings_free(trilha_cli_webhook_settings *settings);
       "com --webhook: status que geram dead letter de imediato, como 400,404-406, ou none; padrão " \
       "400,413,415,422"}}, \
     {"id-per-revision", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
-     {"with --webhook: a corrected message gets a new webhook-id, for receivers that drop repeats by it", \
-      "com --webhook: uma mensagem corrigida ganha novo webhook-id, para receptores que descartam repetições por ele"}}
+     {"with --webhook: every correction gets a new webhook-id, also if an earlier revision may have been applied", \
+      "com --webhook: toda correção ganha novo webhook-id, mesmo que uma revisão anterior possa ter sido aplicada"}}
 /* clang-format on */
 
 #endif

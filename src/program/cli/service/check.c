@@ -11,9 +11,11 @@
 #include "base/error.h"
 #include "cli/consumer/exec.h"
 #include "cli/service/plan.h"
+#include "config/kafka.h"
 #include "redaction/redaction.h"
 #include "serve/serve.h"
 #include "trilha/inspect.h"
+#include "trilha/kafka.h"
 
 typedef struct checker {
   trilha_check_visit visit;
@@ -147,6 +149,15 @@ static void check_shared_settings(checker *c, const trilha_config *config) {
   trilha_keyring_free(keyring);
 }
 
+/* Commands and applications read this section too, so it must be valid even if no part does. */
+static void check_kafka(checker *c, const trilha_config *config) {
+  TRILHA_BUFFER_SCOPED settings = {0};
+  trilha_error error = {0};
+  if (trilha_config_kafka(config, &settings, &error) == TRILHA_OK && settings.size > 0 &&
+      trilha_kafka_check_settings(trilha_buffer_text(&settings), &error) == TRILHA_USAGE)
+    report(c, "kafka", NULL, TRILHA_USAGE, &error);
+}
+
 size_t trilha_check_parts(const trilha_cli *cli, trilha_config *config, trilha_diagnostics sink,
                           trilha_check_visit visit, void *user) {
   checker c = {visit, user, 0};
@@ -163,5 +174,6 @@ size_t trilha_check_parts(const trilha_cli *cli, trilha_config *config, trilha_d
     report(&c, plan.parts[i]->part.name, NULL, status, &error);
   }
   trilha_plan_done(&plan);
+  if (c.problems == 0) check_kafka(&c, config); /* a part may have reported it */
   return c.problems;
 }

@@ -33,7 +33,10 @@ trilha_status trilha_pg_rights_compare(trilha_pg_rights *r, trilha_pg_connection
   if (trilha_pg_get_bool(state, 0, HAS_DUTY_TABLE))
     status = trilha_pg_install_query(c, trilha_sql_install_missing_roles, &marks, NULL, &r->missing_roles, err);
   else
-    marks.recorded = r->outbox == NULL ? trilha_sql_install_recorded_none : trilha_sql_install_recorded_by_functions;
+    marks.recorded =
+        r->outbox == NULL ? trilha_sql_install_recorded_by_shared_roles : trilha_sql_install_recorded_by_functions;
+  if (marks.recorded == NULL && migrating && r->outbox == NULL)
+    marks.recorded = trilha_sql_install_recorded_before_upgrade;
   if (marks.recorded == trilha_sql_install_recorded_by_functions)
     status = trilha_pg_install_query(c, trilha_sql_install_assumed_duties, &marks, NULL, &r->assumed_duties, err);
   TRILHA_PG_PARAMETERS_SCOPED p;

@@ -132,7 +132,7 @@ static const char *text_of(trilha_text mark, const trilha_pg_marks *marks) {
       {"schema", "core", marks->outbox},
       {"n", "trilha_", "outbox_"},
       {"lock", "7526741208934106113", "7526741208934106114"}, /* arbitrary; every version must use the same keys */
-      {"shared", "true", "false"},
+      {"is_log", "true", "false"},
       {"duties", "'writer', 'operator', 'reader'", "'producer', 'relay', 'consumer', 'operator', 'reader'"},
   };
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
@@ -182,7 +182,6 @@ void trilha_pg_fill(trilha_buffer *out, const char *sql, const trilha_pg_marks *
 }
 
 void trilha_pg_add_rights_step(trilha_buffer *out, const char *outbox) {
-  if (outbox == NULL) trilha_buffer_add_format(out, "%s;\n\n", trilha_sql_install_shared_roles);
   trilha_pg_fill(out, trilha_sql_install_repair, &(trilha_pg_marks){.outbox = outbox});
   trilha_buffer_add_char(out, ';');
 }

@@ -11,7 +11,19 @@ static void read_id(const PGresult *r, int row, int column, char out[TRILHA_UUID
   if (trilha_pg_get_uuid(r, row, column, id)) trilha_uuid_format(id, out);
 }
 
-enum { NUMBERING = 17, SENT_SEQUENCE, SENT_PREVIOUS }; /* columns of fetch and fetch_renumbered */
+enum {
+  REVISION = 13,
+  NUMBERING = 17,
+  SENT_SEQUENCE,
+  SENT_PREVIOUS,
+  ID_REVISION
+}; /* columns of fetch and fetch_in_full */
+
+static bool needs_full_fetch(const PGresult *r) {
+  for (int row = 0; row < PQntuples(r); row++)
+    if (!PQgetisnull(r, row, REVISION)) return true;
+  return PQntuples(r) > 0 && trilha_pg_get_i64(r, 0, NUMBERING) < 0;
+}
 
 static void read_row(const PGresult *r, int row, trilha_outbox_row *out) {
   *out = (trilha_outbox_row){.lane = (size_t)trilha_pg_get_i64(r, row, 0),
@@ -24,7 +36,7 @@ static void read_row(const PGresult *r, int row, trilha_outbox_row *out) {
                              .traceparent = trilha_pg_get_text(r, row, 10),
                              .occurred_at_us = trilha_pg_get_time(r, row, 11),
                              .payload = trilha_pg_get_text(r, row, 12),
-                             .revision = PQgetisnull(r, row, 13) ? 1 : trilha_pg_get_i64(r, row, 13),
+                             .revision = PQgetisnull(r, row, REVISION) ? 1 : trilha_pg_get_i64(r, row, REVISION),
                              .guarded = trilha_pg_get_bool(r, row, 14),
                              .held_by = trilha_pg_get_text(r, row, 15)};
   out->created_at_us = PQgetisnull(r, row, 16) ? out->occurred_at_us : trilha_pg_get_time(r, row, 16);
@@ -32,6 +44,7 @@ static void read_row(const PGresult *r, int row, trilha_outbox_row *out) {
   if (PQnfields(r) > SENT_SEQUENCE) {
     out->sent_sequence = trilha_pg_get_i64(r, row, SENT_SEQUENCE);
     out->sent_previous = trilha_pg_get_i64(r, row, SENT_PREVIOUS);
+    out->id_revision = trilha_pg_get_i64(r, row, ID_REVISION);
   }
   read_id(r, row, 3, out->message_id);
   read_id(r, row, 8, out->correlation_id);
@@ -101,10 +114,10 @@ trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text des
   add_identities(&p, leases, count);
   trilha_status status =
       trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_fetch, &p, &r, err);
-  if (status == TRILHA_OK && PQntuples(r) > 0 && trilha_pg_get_i64(r, 0, NUMBERING) < 0) {
+  if (status == TRILHA_OK && needs_full_fetch(r)) {
     trilha_pg_clear(&r);
-    status = trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_fetch_renumbered, &p,
-                                         &r, err);
+    status =
+        trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_fetch_in_full, &p, &r, err);
   }
   if (status != TRILHA_OK) return status;
   if (trilha_arena_take_in(arena, r, leave_result)) return visit_rows(r, visit, user, err);

@@ -22,6 +22,7 @@ static trilha_status read_row(sqlite3_stmt *row, trilha_arena *arena, trilha_out
   out->occurred_at_us = trilha_timestamp_clamp(sqlite3_column_int64(row, 9));
   out->revision = sqlite3_column_int64(row, 11);
   out->created_at_us = sqlite3_column_int64(row, 13);
+  out->id_revision = sqlite3_column_int64(row, 14);
   static const int columns[] = {2, 3, 4, 5, 8, 10, 12};
   trilha_text *const texts[] = {&out->company_id,  &out->message_type, &out->version, &out->origin,
                                 &out->traceparent, &out->payload,      &out->held_by};

@@ -19,7 +19,7 @@ public sealed class WebhookOptions
     /// <summary>By default the body is the whole event. With false it is only the payload, and the attributes are headers, which the signature does not cover.</summary>
     public bool Structured { get; set; } = true;
 
-    /// <summary>Gives a corrected message another <c>webhook-id</c>, for a receiver that drops repeats by that header.</summary>
+    /// <summary>Gives every correction its own <c>webhook-id</c>, not only one whose earlier attempts were all refused.</summary>
     public bool IdPerRevision { get; set; }
 
     /// <summary>A PEM file with the authorities to trust, in place of the system's.</summary>
