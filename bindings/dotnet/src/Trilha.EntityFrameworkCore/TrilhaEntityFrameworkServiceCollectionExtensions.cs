@@ -4,6 +4,7 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata.Conventions.Infrastructure;
 using Microsoft.EntityFrameworkCore.Migrations;
 using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.EntityFrameworkCore.Update;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Trilha;
 
@@ -53,7 +54,13 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
             );
         }
 
-        services.AddScoped<IInterceptor, CommandInterceptor>().AddSingleton<IInterceptor, ConflictInterceptor>();
+        services.AddScoped<IInterceptor, CommandInterceptor>().AddScoped<IInterceptor, ConflictInterceptor>();
+        services.Decorate<IRelationalDatabaseFacadeDependencies>(
+            (inner, provider) => new WatchedFacade(inner, Link(provider))
+        );
+        services.Decorate<IModificationCommandBatchFactory>(
+            (inner, provider) => new ComparingBatchFactory(inner, Link(provider))
+        );
         if (services.Any(service => service.ServiceType.Assembly.GetName().Name == ContextLink.Sqlite))
             services.AddSingleton<IInterceptor, SqliteLeftovers.OfNewFile>();
         services.Replace(ServiceDescriptor.Singleton<IRelationalTransactionFactory, OutboxTransactionFactory>());

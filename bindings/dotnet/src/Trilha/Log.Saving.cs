@@ -30,19 +30,6 @@ internal static partial class Log
     public static partial void EventsCleared(this ILogger logger, IEnumerable<string> eventTypes);
 
     [LoggerMessage(
-        105,
-        LogLevel.Warning,
-        "The handler of {MessageName} {MessageId} disposed a {ContextType} with unsaved changes, which are lost. "
-            + "Trilha saves only the context of the handler's scope, so inject that one instead of a factory."
-    )]
-    public static partial void ContextDisposedUnsaved(
-        this ILogger logger,
-        string messageName,
-        Guid messageId,
-        string contextType
-    );
-
-    [LoggerMessage(
         106,
         LogLevel.Warning,
         "A disposed {ContextType} may have had unsaved changes or events: looking for them failed with {ExceptionType}. "

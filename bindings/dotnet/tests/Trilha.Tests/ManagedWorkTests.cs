@@ -58,23 +58,6 @@ public class ManagedWorkTests
         app.AssertSaved();
     }
 
-    [Theory, EveryCase]
-    public async Task A_second_context_that_a_handler_disposes_unsaved_is_reported(bool pooled, bool changes)
-    {
-        await using App app = new(Store.Sqlite) { Pooled = pooled, Register = services => services.AddTrilhaTesting() };
-        app.Handle = async call =>
-        {
-            await using var scope = app.Host.Services.CreateAsyncScope();
-            var order = await scope.ServiceProvider.GetRequiredService<PurchasingDb>().Orders.SingleAsync();
-            if (changes)
-                order.Name = "lost";
-        };
-        await app.Db().Save(Order.Approved("a"));
-        await app.Tester.DeliverAsync();
-        Assert.Equal(changes, app.Logged("disposed a PurchasingDb with unsaved changes"));
-        Assert.False(app.Logged("looking for them failed"));
-    }
-
     [Fact]
     public async Task A_row_that_is_added_after_the_last_save_is_saved_too()
     {

@@ -4,9 +4,48 @@ using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
-/// <summary>Tells a running delivery which version of which row its failed save expected. A rollback would change the entries before the delivery sees them.</summary>
-internal sealed class ConflictInterceptor : SaveChangesInterceptor
+/// <summary>Follows the saves of a running delivery, and reports their conflicts to it. A rollback would change the entries before the delivery sees them.</summary>
+internal sealed class ConflictInterceptor(ContextLink link) : SaveChangesInterceptor
 {
+    public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
+    {
+        link.HasSaved = true;
+        if (Delivery.Current is not null)
+            link.Comparisons.BeginSave();
+        return result;
+    }
+
+    public override ValueTask<InterceptionResult<int>> SavingChangesAsync(
+        DbContextEventData eventData,
+        InterceptionResult<int> result,
+        CancellationToken cancellationToken = default
+    ) => new(SavingChanges(eventData, result));
+
+    public override int SavedChanges(SaveChangesCompletedEventData eventData, int result)
+    {
+        if (link.GuardedDelivery is not null)
+            link.Comparisons.Saved(link.Outbox!.Record!.Span);
+        return result;
+    }
+
+    public override ValueTask<int> SavedChangesAsync(
+        SaveChangesCompletedEventData eventData,
+        int result,
+        CancellationToken cancellationToken = default
+    ) => new(SavedChanges(eventData, result));
+
+    public override void SaveChangesFailed(DbContextErrorEventData eventData) =>
+        HandlerStatements.Failed(link, eventData.Exception);
+
+    public override Task SaveChangesFailedAsync(
+        DbContextErrorEventData eventData,
+        CancellationToken cancellationToken = default
+    )
+    {
+        SaveChangesFailed(eventData);
+        return Task.CompletedTask;
+    }
+
     public override InterceptionResult ThrowingConcurrencyException(
         ConcurrencyExceptionEventData eventData,
         InterceptionResult result
@@ -15,25 +54,21 @@ internal sealed class ConflictInterceptor : SaveChangesInterceptor
         if (Delivery.Current is not { } delivery)
             return result;
         HashCode version = new();
-        foreach (var entry in eventData.Entries.Select(TrackedEntities.Unwrap))
+        var entries = eventData.Entries.Select(TrackedEntities.Unwrap).ToList();
+        foreach (var entry in entries)
         {
             version.Add(entry.EntityType.Name);
             var countsKey = !IsUnread(entry);
             foreach (var property in entry.EntityType.GetFlattenedProperties())
             {
-                if (!property.IsConcurrencyToken && !(countsKey && property.IsPrimaryKey()))
-                    continue;
-                // The stored value, because an array or an object may be a new instance in each call.
-                var expected = entry.GetOriginalValue(property);
-                if (property.GetTypeMapping().Converter is { } converter)
-                    expected = converter.ConvertToProvider(expected);
-                if (expected is byte[] bytes)
-                    version.AddBytes(bytes);
-                else
-                    version.Add(expected);
+                if (property.IsConcurrencyToken || (countsKey && property.IsPrimaryKey()))
+                    ComparableColumns.AddOriginal(ref version, entry, property);
             }
         }
-        delivery.NoteConflict(eventData.Exception, version.ToHashCode());
+        var comparison = link.GuardedDelivery is null ? null : link.Comparisons.Find(entries);
+        foreach (var (entry, property) in comparison?.Originals ?? [])
+            ComparableColumns.AddOriginal(ref version, entry, property);
+        delivery.NoteConflict(eventData.Exception, version.ToHashCode(), comparison?.IsExpected);
         return result;
     }
 

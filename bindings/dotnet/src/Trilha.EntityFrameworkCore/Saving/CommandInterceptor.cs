@@ -10,11 +10,30 @@ internal sealed class CommandInterceptor(ContextLink link) : DbCommandIntercepto
     {
         if (eventData.CommandSource == CommandSource.SaveChanges)
             link.UsedOutbox?.ReportRequest?.AddTo(result);
+        HandlerStatements.Starting(link, eventData);
         return result;
     }
 
+    public override DbDataReader ReaderExecuted(
+        DbCommand command,
+        CommandExecutedEventData eventData,
+        DbDataReader result
+    )
+    {
+        HandlerStatements.Ended(link, eventData);
+        return result;
+    }
+
+    public override ValueTask<DbDataReader> ReaderExecutedAsync(
+        DbCommand command,
+        CommandExecutedEventData eventData,
+        DbDataReader result,
+        CancellationToken cancellationToken = default
+    ) => new(ReaderExecuted(command, eventData, result));
+
     public override int NonQueryExecuted(DbCommand command, CommandExecutedEventData eventData, int result)
     {
+        HandlerStatements.Ended(link, eventData);
         FollowSavepoints(eventData, hasFailed: false);
         return result;
     }
@@ -26,14 +45,22 @@ internal sealed class CommandInterceptor(ContextLink link) : DbCommandIntercepto
         CancellationToken cancellationToken = default
     ) => new(NonQueryExecuted(command, eventData, result));
 
-    public override void CommandFailed(DbCommand command, CommandErrorEventData eventData) =>
+    public override void CommandFailed(DbCommand command, CommandErrorEventData eventData)
+    {
+        if (eventData.CommandSource != CommandSource.SaveChanges)
+            HandlerStatements.Failed(link, eventData.Exception);
         FollowSavepoints(eventData, hasFailed: true);
+    }
 
     public override Task CommandFailedAsync(
         DbCommand command,
         CommandErrorEventData eventData,
         CancellationToken cancellationToken = default
-    ) => CommandCanceledAsync(command, eventData, cancellationToken);
+    )
+    {
+        CommandFailed(command, eventData);
+        return Task.CompletedTask;
+    }
 
     public override void CommandCanceled(DbCommand command, CommandEndEventData eventData) =>
         FollowSavepoints(eventData, hasFailed: true);

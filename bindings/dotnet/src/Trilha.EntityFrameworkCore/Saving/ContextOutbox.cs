@@ -71,6 +71,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     )
     {
         CheckWrite();
+        ContextTenancy.CheckSave(context, entries);
         SaveBatch? batch = null;
         try
         {

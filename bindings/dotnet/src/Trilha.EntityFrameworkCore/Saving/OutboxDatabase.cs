@@ -57,6 +57,8 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             var own = running.Context.GetService<ContextLink>().NoteUse();
             if (own.Module is { Tenant: not null } or { Company: not null })
                 own.Pending!.Querying(queried);
+            if (TenantCheck.Current is not null)
+                own.LastQuery = running;
             if (reload is not null && own.UsedPending is { } pending)
                 pending.Undo.ReadingDatabaseValues(pending.Entities.Find(reload.Key, [.. running.Parameters.Values]));
             if (ScopeWatcher.Current is { } scope)

@@ -274,12 +274,11 @@ internal sealed class PendingMessages
             if (Producer.Host.IsFirstReport((context.GetType(), error.GetType())))
                 Producer.Host.Logger.DisposedContextNotChecked(context.GetType().Name, error.GetType());
         }
-        if (delivery is not null && Entities.HasUnsavedRows)
-            Producer.Host.Logger.ContextDisposedUnsaved(
-                delivery.Context.Name,
-                delivery.Context.MessageId,
-                context.GetType().Name
-            );
+        if (
+            delivery is not null
+            && (Entities.HasUnsavedRows || Tracker.Messages.Any(message => !message.IsCleared && !message.IsGivenUp))
+        )
+            delivery.Fail(delivery.LeftUnsaved(context));
         endings.Log(Dropped.TakeMissingFrom([]), Producer.Host.Logger.MessagesDropped);
         // Another context may have stored a cleared event.
         Forget(message => message.IsCleared || (isRoutine && WasReported(message)));

@@ -134,6 +134,8 @@ internal sealed class TrackedEntities(DbContext context)
             // A query creates Pending too, because a context that is being disposed can no longer find its logger.
             if (link.Pending is { } pending && !fromQuery)
                 pending.StateChanged(entry, oldState);
+            if (fromQuery && Delivery.Current is not null)
+                link.Comparisons.NoteQueried(entry);
             base.StateChanged(entry, oldState, fromQuery);
         }
     }

@@ -1,6 +1,7 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Migrations;
+using Microsoft.EntityFrameworkCore.Update;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Trilha;
@@ -30,6 +31,11 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         if (!context.Database.IsRelational())
             return CheckInMemory(link, scope.GetRequiredService<TrilhaHost>(), isStandIn: standIn is not null);
         link.RequireDecorated<IMigrationsModelDiffer>();
+        if (
+            module is { Handlers.Count: > 0, IsolationLevel: System.Data.IsolationLevel.Unspecified }
+            && link.Provider != ContextLink.Sqlite
+        )
+            link.RequireDecorated<IModificationCommandBatchFactory>();
         if (standIn is null)
         {
             CheckMigrations(module, context);
@@ -79,31 +85,15 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         IServiceProvider scope,
         Func<TransactionRecord?, Task> work,
         CancellationToken cancellationToken
-    )
-    {
-        var (own, delivery) = (scope.GetRequiredService<TContext>(), Delivery.Current!);
-        return ManagedTransaction.RunAsync(
-            ContextLink.OutboxOf(own),
+    ) =>
+        ManagedTransaction.RunAsync(
+            ContextLink.OutboxOf(scope.GetRequiredService<TContext>()),
             retry: false,
-            async record =>
-            {
-                await work(record).ConfigureAwait(false);
-                if (
-                    delivery
-                        .UsedContexts.Cast<ContextLink>()
-                        .FirstOrDefault(link => link.Context != own && link.HasUnsavedChangesOf(delivery))
-                    is not { } other
-                )
-                    return;
-                var name = typeof(TContext).Name;
-                throw new InvalidOperationException(
-                    $"The handler left unsaved changes in a {other.Context.GetType().Name}, but Trilha saves only the {name} of its scope. "
-                        + $"Call Handle in the module whose data it changes, and register an interface of the context as `services => services.GetRequiredService<{name}>()`."
-                );
-            },
+            work,
             cancellationToken
         );
-    }
+
+    public TenantTraits TraitsOf(object context) => context is DbContext own ? ContextTenancy.TraitsOf(own) : default;
 
     /// <summary>Opens the connection outside a request, and returns the call that closes it.</summary>
     /// <remarks>The application's interceptors run first, because one may supply the password. One that needs a tenant fails here, and Trilha's SQL can do without it.</remarks>

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -10,6 +11,7 @@ namespace Trilha;
 /// <summary>Connects one context to its module and host. It resolves EF Core's services late, because many of them depend on it.</summary>
 internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions options, ProviderName providerName)
     : IResettableService,
+        IUsedContext,
         IDisposable
 {
     public const string Sqlite = "Microsoft.EntityFrameworkCore.Sqlite";
@@ -20,8 +22,26 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
 
     private readonly HashSet<Type> decorated = [];
     private Delivery? usedIn;
+    private RowComparisons? comparisons;
 
     public DbContext Context => current.Context;
+
+    object IUsedContext.Instance => Context;
+
+    /// <summary>The running delivery, if this context is in its transaction and must lose no update there.</summary>
+    public Delivery? GuardedDelivery =>
+        Delivery.Current is { } delivery && delivery.Guards(UsedOutbox?.Record) ? delivery : null;
+
+    public RowComparisons Comparisons => comparisons ??= new();
+
+    /// <summary>The latest query that began under a <see cref="TenantCheck"/>.</summary>
+    public QueryContext? LastQuery { get; set; }
+
+    /// <summary>Whether the application has begun a save since the context was created or taken from its pool.</summary>
+    public bool HasSaved { get; set; }
+
+    /// <summary>Set once its handler has returned without awaiting it.</summary>
+    public bool IsStopped { get; private set; }
 
     public string? Provider => providerName.Value;
 
@@ -113,13 +133,34 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     }
 
     public bool HasUnsavedChangesOf(Delivery delivery) =>
-        usedIn == delivery && UsedOutbox?.AllowsSeparateTransaction != true && Context.ChangeTracker.HasChanges();
+        usedIn == delivery && !MayKeepChanges && Context.ChangeTracker.HasChanges();
+
+    public bool StopIfBusyIn(TransactionRecord transaction)
+    {
+        if (UsedOutbox?.Record != transaction)
+            return false;
+        try
+        {
+            Context.GetService<IConcurrencyDetector>().EnterCriticalSection().Dispose();
+            return false;
+        }
+        catch (InvalidOperationException error) when (error is not ObjectDisposedException)
+        {
+            return IsStopped = true;
+        }
+    }
+
+    // Its save may have failed, and a write that commits by itself is the application's to give up.
+    private bool MayKeepChanges => HasSaved && UsedOutbox?.AllowsSeparateTransaction == true;
 
     public void ResetState()
     {
         // The context of a delivery's own scope ends after the transaction, so only a handler's other contexts count.
-        UsedPending?.Close(Delivery.Current is { Context.OpenTransaction: not null } running ? running : null);
+        UsedPending?.Close(Delivery.Current is { IsHandling: true } running && !MayKeepChanges ? running : null);
         usedIn = null;
+        comparisons = null;
+        LastQuery = null;
+        HasSaved = IsStopped = false;
         UsedPending = null;
         UsedOutbox = null;
     }

@@ -1,3 +1,4 @@
+using System.Data;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
@@ -36,16 +37,18 @@ internal static class ManagedTransaction
 
         var strategy = outbox.Context.Database.CreateExecutionStrategy();
         var checkpoint = retry && strategy.RetriesOnFailure ? new TrackerCheckpoint(outbox) : null;
+        var level = retry ? outbox.Module.IsolationLevel : Delivery.Current!.Guard.Level;
         if (!retry)
             strategy = new SingleAttempt(outbox.Context, strategy.RetriesOnFailure);
         var due = await strategy
-            .ExecuteAsync(token => AttemptAsync(outbox, checkpoint, work, token), cancellationToken)
+            .ExecuteAsync(token => AttemptAsync(outbox, level, checkpoint, work, token), cancellationToken)
             .ConfigureAwait(false);
         await PostCommitEvent.RunAsync(due, async: true).ConfigureAwait(false);
     }
 
     private static async Task<IReadOnlyList<PostCommitEvent>> AttemptAsync(
         ContextOutbox outbox,
+        IsolationLevel level,
         TrackerCheckpoint? checkpoint,
         Func<TransactionRecord?, Task> work,
         CancellationToken cancellationToken
@@ -53,9 +56,7 @@ internal static class ManagedTransaction
     {
         checkpoint?.BeginAttempt();
         var transaction = (OutboxTransaction)
-            await outbox
-                .Connection!.BeginTransactionAsync(outbox.Module.IsolationLevel, cancellationToken)
-                .ConfigureAwait(false);
+            await outbox.Connection!.BeginTransactionAsync(level, cancellationToken).ConfigureAwait(false);
         await using var ending = transaction.ConfigureAwait(false);
         transaction.Record.IsManaged = true;
         outbox.Involve(transaction.Record);

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
+using System.Data;
 using System.Data.Common;
 using System.Diagnostics;
+using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Trilha;
@@ -17,9 +19,14 @@ internal sealed class Delivery(
 
     private static readonly ActivitySource Activities = new("Trilha", OutboxSchema.CurrentRelease);
     private static readonly TimeSpan AbortDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan BusyPollInterval = TimeSpan.FromMilliseconds(20);
     private static readonly AsyncLocal<Delivery?> Ambient = new();
 
     private TransactionRecord? transaction;
+    private TenantCheck? tenantCheck;
+    private Exception? failure;
+    private bool isMismatch;
+    private bool changesLevel;
     private bool ended;
     private Type? runningHandler;
     private (Exception Error, int Version)? staleRow;
@@ -38,7 +45,13 @@ internal sealed class Delivery(
     public IHandlerSlot? Slot { get; init; }
 
     /// <summary>The DbContexts that were created or queried during the delivery.</summary>
-    public ConcurrentQueue<object> UsedContexts { get; } = [];
+    public ConcurrentQueue<IUsedContext> UsedContexts { get; } = [];
+
+    /// <summary>All tries of an attempt share it.</summary>
+    public LostUpdateGuard Guard { get; private init; } = new(destination, context.Name);
+
+    /// <summary>Whether the handlers are running. Middleware and the final save are not part of that.</summary>
+    public bool IsHandling { get; private set; }
 
     private ModuleDefinition Module => destination.Module;
 
@@ -49,21 +62,81 @@ internal sealed class Delivery(
     {
         if (Current is not { transaction: { IsActive: true } own } delivery || own.Transaction == used)
             return;
-        throw new InvalidOperationException(
+        InvalidOperationException refusal = new(
             $"The handler of {delivery.Context.Name} writes outside its transaction, so a retry would repeat the write. Use the {delivery.Module.ContextType.Name} of the handler's own scope, "
                 + "or MessageContext.Transaction. If the write is meant to commit by itself, call AllowSeparateTransaction() on its context."
         );
+        delivery.Fail(refusal);
+        throw refusal;
     }
 
-    /// <summary>Records which version of which row a failed save expected, as a hash.</summary>
-    public void NoteConflict(Exception error, int version) => staleRow = (error, version);
+    /// <summary>Whether writes in this transaction need the guard. SQLite has one writer, and an explicit isolation level is the application's choice.</summary>
+    public bool Guards(TransactionRecord? record) =>
+        record is { IsActive: true }
+        && record == transaction
+        && record.Dialect == Dialect.Postgres
+        && Module.IsolationLevel == IsolationLevel.Unspecified
+        && failure is null;
+
+    /// <summary>Makes this try fail with that error, even if the application catches it. It has no effect after the commit.</summary>
+    public void Fail(Exception error)
+    {
+        failure ??= error;
+        transaction?.Doom();
+    }
+
+    /// <summary>Ends this try like a lost race, because the guard has chosen another isolation level.</summary>
+    public void Repeat(Exception conflict)
+    {
+        changesLevel |= failure is null;
+        Fail(conflict);
+    }
+
+    /// <summary>A statement of the handler has taken a lock.</summary>
+    public void NoteLock()
+    {
+        if (Guard.NoteLock())
+            Repeat(new DBConcurrencyException("The handler takes a lock, so it runs again at READ COMMITTED."));
+    }
+
+    /// <summary>The handler takes the transaction, for SQL that Trilha does not see.</summary>
+    public void NoteOwnSql()
+    {
+        Guard.HasOwnSql = true;
+        if (OwnContext() is { } own)
+            TenantCheck.Current?.Use(Module, own);
+    }
+
+    public InvalidOperationException LeftUnsaved(object other)
+    {
+        var name = Module.ContextType.Name;
+        return new(
+            $"The handler left unsaved changes in a {other.GetType().Name}, but Trilha saves only the {name} of its scope. Inject that one instead of a factory, "
+                + $"call Handle in the module whose data it changes, and register an interface of the context as `services => services.GetRequiredService<{name}>()`. "
+                + "To discard the changes, call ChangeTracker.Clear()."
+        );
+    }
+
+    /// <summary>Records a conflict of a save.</summary>
+    /// <param name="error">The save's exception.</param>
+    /// <param name="version">A hash of the row and the values that the save expected.</param>
+    /// <param name="isExpected">Null if the save had only the application's own conditions. Otherwise, whether the application may resolve the conflict.</param>
+    public void NoteConflict(Exception error, int version, bool? isExpected)
+    {
+        if (failure is not null)
+            return;
+        staleRow = (error, version);
+        isMismatch = isExpected is not null;
+        if (isExpected == false)
+            Fail(error);
+    }
 
     /// <summary>Returns when the effect is committed. A failure is logged and passed to the hooks, unless <paramref name="isWithdrawn"/> says that it costs no attempt.</summary>
     public async Task RunAsync(Func<bool> isWithdrawn)
     {
         using var activity = StartActivity();
         using var logScope = host.Logger.BeginScope(
-            new Dictionary<string, object> { ["MessageId"] = context.MessageId, ["TenantId"] = context.TenantId }
+            new Dictionary<string, object> { ["MessageId"] = context.MessageId, ["TenantId"] = context.Tenant }
         );
         var producer = host.Modules.FirstOrDefault(module => module.Name == context.Origin) ?? Module;
         context.Json = producer.Json;
@@ -77,10 +150,11 @@ internal sealed class Delivery(
         await destination
             .Conflicts.RunAsync(
                 mayRepeat =>
-                    new Delivery(host, destination, context, cancellationToken) { Abandoned = Abandoned }.TryAsync(
-                        mayRepeat,
-                        OnFailure
-                    ),
+                    new Delivery(host, destination, context, cancellationToken)
+                    {
+                        Abandoned = Abandoned,
+                        Guard = Guard,
+                    }.TryAsync(mayRepeat, OnFailure),
                 Slot,
                 cancellationToken
             )
@@ -108,6 +182,10 @@ internal sealed class Delivery(
     private async Task<bool> TryAsync(Predicate<Conflict> mayRepeat, Action<Exception, Type?> onFailure)
     {
         Ambient.Value = this;
+        Guard.BeginCall();
+        var work = destination.Transport is null ? TenantWork.Handler : TenantWork.Transport;
+        tenantCheck = new(host, work, context.Name, context.Tenant, context.CompanyId) { OnRefusal = Fail };
+        tenantCheck.Begin();
         var scope = host.Scopes.CreateAsyncScope();
         await using var disposing = scope.ConfigureAwait(false);
         context.Scope = scope.ServiceProvider;
@@ -124,10 +202,15 @@ internal sealed class Delivery(
                 && !cancellationToken.IsCancellationRequested
                 && DatabaseErrors.FindConflict(error) is { } cause
                 && mayRepeat(
-                    new(DatabaseErrors.IsProvenRace(cause), staleRow?.Error == cause ? staleRow?.Version : null)
+                    new(
+                        changesLevel || DatabaseErrors.IsProvenRace(cause),
+                        staleRow?.Error == cause ? staleRow?.Version : null
+                    )
                 )
             )
             {
+                if (isMismatch && staleRow is { } stale && DatabaseErrors.FindConflict(error) == stale.Error)
+                    Guard.NoteMismatch(stale.Version);
                 host.Logger.ConflictRepeated(destination.Name, context.Name, context.MessageId);
                 return false;
             }
@@ -137,6 +220,7 @@ internal sealed class Delivery(
         finally
         {
             ended = true;
+            tenantCheck.End();
         }
     }
 
@@ -173,14 +257,7 @@ internal sealed class Delivery(
     {
         if (index == Module.Middleware.Count)
         {
-            await (
-                destination.Transport is { } transport
-                    ? ((IOutboxTransport)context.Services.GetRequiredService(transport)).SendAsync(
-                        context,
-                        cancellationToken
-                    )
-                    : HandleAsync()
-            ).ConfigureAwait(false);
+            await (destination.Transport is { } transport ? SendAsync(transport) : HandleAsync()).ConfigureAwait(false);
             return;
         }
         var type = Module.Middleware[index];
@@ -201,6 +278,16 @@ internal sealed class Delivery(
                 : throw new InvalidOperationException(
                     $"{type.Name} called next() twice. The relay retries, with a new scope."
                 );
+    }
+
+    private async Task SendAsync(Type type)
+    {
+        TenantCheck.Current?.BeginHandlers(Module, null);
+        var transport = (IOutboxTransport)context.Services.GetRequiredService(type);
+        await AsyncVoidContext
+            .RunAsync(() => transport.SendAsync(context, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
+        ThrowIfFailed();
     }
 
     private async Task HandleAsync()
@@ -226,6 +313,11 @@ internal sealed class Delivery(
                         Abandoned
                     )
                     .ConfigureAwait(false);
+            }
+            catch (Exception error) when (failure is not null && error != failure)
+            {
+                // Whatever followed, such as the handler's rejection of the message, rests on an error that it should not have caught.
+                ThrowIfFailed();
             }
             catch (Exception error) when (outcome is null && DatabaseErrors.IsUnavailable(error))
             {
@@ -317,23 +409,67 @@ internal sealed class Delivery(
             // The scope stays until then, because a pool would give its context to another user.
             await handlers.ConfigureAwait(false);
         }
+        if (
+            Guards(record)
+            && await Guard.HasLockedAfterSnapshotAsync(record!.Session(async: true, Abandoned)).ConfigureAwait(false)
+        )
+            NoteLock();
+        ThrowIfFailed();
     }
 
     private async Task InvokeHandlersAsync(List<Subscription> due)
     {
-        foreach (var (message, handler, json) in due)
+        var own = OwnContext();
+        TenantCheck.Current?.BeginHandlers(Module, own);
+        IsHandling = true;
+        try
         {
-            runningHandler = handler.Handler;
-            await handler
-                .Invoke(
-                    context.Services.GetRequiredService(handler.Handler),
-                    context.Read(message.Type, json),
-                    context,
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
+            foreach (var (message, handler, json) in due)
+            {
+                runningHandler = handler.Handler;
+                var instance = context.Services.GetRequiredService(handler.Handler);
+                var payload = context.Read(message.Type, json);
+                await AsyncVoidContext
+                    .RunAsync(() => handler.Invoke(instance, payload, context, cancellationToken), cancellationToken)
+                    .ConfigureAwait(false);
+                ThrowIfFailed();
+            }
         }
+        finally
+        {
+            IsHandling = false;
+            await StopUnawaitedWorkAsync().ConfigureAwait(false);
+        }
+        ThrowIfFailed();
         runningHandler = null;
+        TenantCheck.Current?.EndHandlers();
+        if (UsedContexts.FirstOrDefault(used => used.Instance != own && used.HasUnsavedChangesOf(this)) is { } other)
+            throw LeftUnsaved(other.Instance);
+    }
+
+    // The rollback must wait, because Npgsql can hang if two flows use one connection.
+    private async Task StopUnawaitedWorkAsync()
+    {
+        while (transaction is not null && UsedContexts.Any(used => used.StopIfBusyIn(transaction)))
+        {
+            Fail(
+                new InvalidOperationException(
+                    $"The handler of {context.Name} ended while its context was still running a statement. Await every call that uses the context."
+                )
+            );
+            await Task.Delay(BusyPollInterval, CancellationToken.None).ConfigureAwait(false);
+        }
+    }
+
+    private object? OwnContext() =>
+        Module.ContextType == typeof(DbConnection)
+            ? transaction?.Transaction.Connection
+            : context.Services.GetRequiredService(Module.ContextType);
+
+    private void ThrowIfFailed()
+    {
+        if (failure is not null)
+            ExceptionDispatchInfo.Throw(failure);
     }
 
     // A key can be an e-mail address or a tax id, so only one that looks generated is logged. The C library has the same rule.
@@ -356,11 +492,11 @@ internal sealed class Delivery(
             context.Name,
             context.Aggregate.Type,
             KeyForLog(context.Aggregate.Key),
-            context.TenantId == "default" ? "" : $" of tenant {context.TenantId}",
+            context.Tenant == "default" ? "" : $" of tenant {context.Tenant}",
             destination.NameHandlersOf(context, handler),
             context.Attempt,
             context.MessageId,
-            context.TenantId
+            context.Tenant
         );
         foreach (var hook in Module.FailureHooks)
         {

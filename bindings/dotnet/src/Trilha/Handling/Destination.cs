@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text.Json;
 
 namespace Trilha;
@@ -14,6 +15,9 @@ internal sealed record Destination(
 )
 {
     public ConflictQueue Conflicts { get; } = new();
+
+    /// <summary>By message name.</summary>
+    public ConcurrentDictionary<string, HandlerHabit> Habits { get; } = new();
 
     /// <summary>Whether it has only handlers that are moving here, and so needs no route yet.</summary>
     public bool MayLackRoute =>

@@ -22,7 +22,15 @@ public sealed class MessageContext
     public string Destination { get; init; } = "";
 
     /// <summary>The tenant.</summary>
-    public string TenantId { get; init; } = "default";
+    public string TenantId
+    {
+        get
+        {
+            TenantCheck.Current?.NoteRead();
+            return Tenant;
+        }
+        init => Tenant = value;
+    }
 
     /// <summary>A subdivision of the tenant.</summary>
     public string? CompanyId { get; init; }
@@ -66,14 +74,20 @@ public sealed class MessageContext
     /// <exception cref="InvalidOperationException">Middleware, a transport and the InMemory provider have none.</exception>
     public DbTransaction Transaction
     {
-        get =>
-            OpenTransaction
-            ?? throw new InvalidOperationException(
-                "Only a running handler on a relational database has a transaction."
-            );
+        get
+        {
+            var open = OpenTransaction
+                ?? throw new InvalidOperationException(
+                    "Only a running handler on a relational database has a transaction."
+                );
+            Delivery.Current?.NoteOwnSql();
+            return open;
+        }
         init => OpenTransaction = value;
     }
 
+    /// <summary>For Trilha's own use, which must not count as the application's.</summary>
+    internal string Tenant { get; private init; } = "default";
     internal IServiceProvider? Scope { get; set; }
     internal DbTransaction? OpenTransaction { get; set; }
     internal JsonSerializerOptions Json { get; set; } = JsonSerializerOptions.Web;

@@ -47,7 +47,7 @@ internal sealed class AdoDatabase(Func<IServiceProvider, DbConnection> createCon
                 async session =>
                 {
                     var transaction = await session
-                        .Connection.BeginTransactionAsync(module.IsolationLevel, cancellationToken)
+                        .Connection.BeginTransactionAsync(Delivery.Current!.Guard.Level, cancellationToken)
                         .ConfigureAwait(false);
                     await using var ending = transaction.ConfigureAwait(false);
                     var record = TransactionRecord.Begin(session.Dialect, session.Connection, transaction);

@@ -20,6 +20,8 @@ internal interface IModuleDatabase
     /// <summary>Whether the application allows its data in logs. Null if the database has no such setting. It does not throw.</summary>
     bool? LogsSensitiveData(IServiceProvider scope) => null;
 
+    TenantTraits TraitsOf(object context) => default;
+
     /// <summary>Runs work on an open connection, outside any delivery.</summary>
     Task<T> ConnectAsync<T>(IServiceProvider scope, Func<Session, Task<T>> work, CancellationToken cancellationToken);
 

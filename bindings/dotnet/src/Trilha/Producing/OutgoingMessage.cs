@@ -29,7 +29,7 @@ internal sealed record MessageHeaders(
             tenant,
             options?.CompanyId
                 ?? FindCompany(module, context, tenant)
-                ?? (cause?.TenantId == tenant ? cause.CompanyId : null),
+                ?? (cause?.Tenant == tenant ? cause.CompanyId : null),
             options?.CorrelationId
                 ?? cause?.CorrelationId
                 ?? (activity is null ? Guid.NewGuid() : Guid.Parse(activity.TraceId.ToHexString())),
@@ -42,8 +42,8 @@ internal sealed record MessageHeaders(
 
     public static string? FindTenant(ModuleDefinition module, object context) =>
         module.Tenant?.Invoke(context) is { } own && !string.IsNullOrWhiteSpace(own)
-            ? own
-            : Delivery.Current?.Context.TenantId ?? (module.Tenant is null ? DefaultTenant : null);
+            ? TenantCheck.Current?.TenantOfMessages(module, context) ?? own
+            : Delivery.Current?.Context.Tenant ?? (module.Tenant is null ? DefaultTenant : null);
 
     // A company belongs to its tenant, so the context's company does not go with a message for another one.
     private static string? FindCompany(ModuleDefinition module, object context, string tenant) =>

@@ -95,7 +95,7 @@ internal static class CloudEvent
             ("revision", message.Revision.ToString(CultureInfo.InvariantCulture)),
             ("correlationid", message.CorrelationId.ToString()),
             ("causationid", message.CausationId?.ToString()),
-            ("tenantid", message.TenantId),
+            ("tenantid", message.Tenant),
             ("companyid", message.CompanyId),
             ("traceparent", message.TraceParent),
         ];

@@ -116,7 +116,7 @@ internal abstract class Dialect
     {
         object[] identity =
         [
-            message.TenantId,
+            message.Tenant,
             consumer,
             message.MessageId.ToString(),
             Convert.ToHexStringLower(SHA256.HashData(message.Payload.Span)),

@@ -14,5 +14,12 @@ public sealed class AfterCommitContext
     public IServiceProvider Services { get; }
 
     /// <summary>The tenant of the context that saved, if it had one.</summary>
-    public string? TenantId { get; }
+    public string? TenantId
+    {
+        get
+        {
+            TenantCheck.Current?.NoteRead();
+            return field;
+        }
+    }
 }

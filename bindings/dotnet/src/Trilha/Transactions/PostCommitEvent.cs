@@ -54,6 +54,14 @@ internal sealed record PostCommitEvent(Producer Producer, object Event, string? 
 
     private async Task RunAsync(Listener listener)
     {
+        TenantCheck tenantCheck = new(
+            Producer.Host,
+            TenantWork.AfterCommit,
+            Event.GetType().Name,
+            TenantId ?? MessageHeaders.DefaultTenant,
+            null
+        );
+        tenantCheck.Begin();
         try
         {
             if (Depth.Value > DepthMax)
@@ -68,6 +76,10 @@ internal sealed record PostCommitEvent(Producer Producer, object Event, string? 
         catch (Exception error)
         {
             Producer.Host.Logger.EventHandlerFailed(await ForLogAsync(error).ConfigureAwait(false), Event.GetType());
+        }
+        finally
+        {
+            tenantCheck.End();
         }
     }
 

@@ -1,0 +1,84 @@
+using System.Collections;
+using System.Collections.Frozen;
+using System.Text.Json;
+using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.EntityFrameworkCore.Update;
+
+namespace Trilha;
+
+/// <summary>Knows which original values PostgreSQL can compare with their columns.</summary>
+internal static class ComparableColumns
+{
+    // By the first word of the type's name. Others have no equality, as json and xml, or a loose one, as box.
+    private static readonly FrozenSet<string> Types = (
+        "bigint bit bool boolean bytea char character cidr citext date daterange decimal double float4 float8 hstore inet int int2 int4 int4range int8 int8range "
+        + "integer interval jsonb ltree macaddr money numeric numrange real smallint text time timestamp timestamptz timetz tsrange tstzrange uuid varbit varchar"
+    )
+        .Split(' ')
+        .ToFrozenSet(StringComparer.OrdinalIgnoreCase);
+
+    public static bool CanCompare(IUpdateEntry read, IProperty property, RelationalTypeMapping mapping)
+    {
+        var name = mapping.StoreType.AsSpan();
+        var isEnum =
+            (Nullable.GetUnderlyingType(property.ClrType) ?? property.ClrType).IsEnum && mapping.Converter is null;
+        if (
+            !isEnum
+            && !Types
+                .GetAlternateLookup<ReadOnlySpan<char>>()
+                .Contains(name.IndexOfAny(" ([") is >= 0 and var end ? name[..end] : name)
+        )
+            return false;
+        if (!read.CanHaveOriginalValue(property))
+            return false;
+        var original = read.GetOriginalValue(property);
+        // The members of a complex value that was null have their types' defaults as originals, and NULL in their columns.
+        if (
+            IsInOptionalValue(property)
+            && original is ValueType
+            && original.Equals(Activator.CreateInstance(property.ClrType))
+        )
+            return false;
+        // A converter that encrypts gives another result each time.
+        return mapping.Converter?.ConvertToProvider(original) is not ((string or byte[]) and var stored)
+            || StructuralComparisons.StructuralEqualityComparer.Equals(
+                stored,
+                mapping.Converter.ConvertToProvider(original)
+            );
+    }
+
+    /// <summary>Without a comparer that copies it, an object that was changed in place is its own original.</summary>
+    public static bool MayHaveLostOriginal(IUpdateEntry read, IUpdateEntry written, IProperty property) =>
+        read.GetOriginalValue(property) is not (null or string or ValueType) and var original
+        && ReferenceEquals(original, written.GetCurrentValue(property));
+
+    /// <summary>Hashes the stored form, because an array or an object is a new instance in each call.</summary>
+    public static void AddOriginal(ref HashCode hash, IUpdateEntry read, IProperty property)
+    {
+        var value = read.GetOriginalValue(property);
+        Add(
+            ref hash,
+            property.GetTypeMapping().Converter is { } converter ? converter.ConvertToProvider(value) : value
+        );
+    }
+
+    private static bool IsInOptionalValue(IPropertyBase member) =>
+        member.DeclaringType is IComplexType { ComplexProperty: var holder }
+        && (holder.IsNullable || IsInOptionalValue(holder));
+
+    private static void Add(ref HashCode hash, object? value)
+    {
+        if (value is byte[] bytes)
+            hash.AddBytes(bytes);
+        else if (value is IEnumerable items and not string)
+        {
+            foreach (var item in items)
+                Add(ref hash, item);
+        }
+        else if (value is ValueType and not JsonElement)
+            hash.Add(value);
+        else
+            hash.Add((value is JsonDocument document ? document.RootElement : value)?.ToString());
+    }
+}
