@@ -24,6 +24,12 @@ public class LostUpdateTests
         ["table splitting"] = Of(db => db.Set<Detail>(), (_, row) => row.Count++, row => row.Count),
         ["base table"] = Of(db => db.Savings, (_, row) => row.Count++, row => row.Count),
         ["derived table"] = Of(db => db.Savings, (_, row) => row.Interest++, row => row.Interest),
+        ["one table for a hierarchy"] = Of(db => db.CreditCards, (_, row) => row.Limit++, row => row.Limit),
+        ["with a message"] = Of(
+            db => db.Stats,
+            (db, row) => db.Enqueue(new Exported($"{++row.Count}"), row),
+            row => row.Count
+        ),
         ["Update"] = Of(db => db.Savings, (db, row) => db.Update(row).Entity.Count++, row => row.Count),
         ["jsonb"] = OfDocument(row => row.Jsonb = Next(row.Jsonb), row => int.Parse(row.Jsonb), 0),
         ["row version"] = Of(
@@ -148,6 +154,20 @@ public class LostUpdateTests
             row => row.OptionalComplex?.Count ?? 0,
             1
         ),
+        ["after a rollback to a savepoint"] = Of(
+            db => db.Stats,
+            (db, row) =>
+            {
+                var (read, transaction) = (row.Count, db.Database.CurrentTransaction);
+                transaction?.CreateSavepoint("trial");
+                row.Count = -1;
+                db.SaveChanges();
+                transaction?.RollbackToSavepoint("trial");
+                row.Count = read + 1;
+            },
+            row => row.Count,
+            1
+        ),
         ["json"] = OfDocument(row => row.Json = Next(row.Json), row => int.Parse(row.Json), 1),
         ["encrypted"] = OfDocument(row => row.Secret = Next(row.Secret), row => int.Parse(row.Secret), 1),
         ["owned as JSON"] = OfDocument(row => row.Owned.Count++, row => row.Owned.Count, 1),
@@ -210,8 +230,8 @@ public class LostUpdateTests
 
         await DeliverAsync(app, 1);
         Assert.Equal(2, form.Count(app.Get<StatsDb>()));
-        // The call that loses to the rival can be the one that finds the uncomparable write.
-        Assert.Equal(form.ExtraCalls == 1 ? 2 : 2 + form.ExtraCalls, app.Calls.Count);
+        // The call that loses to the rival can be the one that finds the uncomparable write, if that write is its first.
+        Assert.Equal(form.ExtraCalls == 1 && !name.Contains("savepoint") ? 2 : 2 + form.ExtraCalls, app.Calls.Count);
 
         rivals = 1;
         app.Calls.Clear();
@@ -223,6 +243,7 @@ public class LostUpdateTests
         await DeliverAsync(app, 2);
         Assert.Equal((6, 2), (form.Count(app.Get<StatsDb>()), app.Calls.Count));
         Assert.Empty(app.Failures);
+        Assert.DoesNotContain(app.Log, line => line.StartsWith("Warning") && line.Contains("essage"));
     }
 
     [Theory, MemberData(nameof(Names))]
@@ -280,6 +301,16 @@ public class LostUpdateTests
                 "json" when db.Documents.Single() is var document => (document, document.Owned.Count),
                 _ => (db.Savings.Single(), db.Savings.Single().Interest),
             };
+    }
+
+    [Fact]
+    public async Task Deleting_a_derived_row_and_its_links_takes_one_call()
+    {
+        await using var app = Create();
+        app.Handle = async call =>
+            StatsDb.Of(call).Remove(await StatsDb.Of(call).CreditCards.Include(each => each.Labels).SingleAsync());
+        await DeliverAsync(app, 1);
+        Assert.Equal((0, 1), (app.Get<StatsDb>().CreditCards.Count(), app.Calls.Count));
     }
 
     [Fact]

@@ -255,8 +255,10 @@ internal sealed class PendingMessages
     {
         Tracker.Leave();
         var isRoutine = true;
+        var hasUnsavedRows = false;
         try
         {
+            hasUnsavedRows = delivery is not null && Entities.HasAnyChange();
             Tracker.Observe();
             foreach (
                 var source in Tracker.Sources.Where(source => source.Entry.EntityState == EntityState.Detached).ToList()
@@ -265,8 +267,6 @@ internal sealed class PendingMessages
             Dropped.Remember(Tracker.Messages.Where(message => message.IsGivenUp));
             EarlierFailure.Remember(Tracker.Sources);
             isRoutine = MayEndRoutinely();
-            if (delivery is not null)
-                Entities.DetectChanges();
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
@@ -276,7 +276,11 @@ internal sealed class PendingMessages
         }
         if (
             delivery is not null
-            && (Entities.HasUnsavedRows || Tracker.Messages.Any(message => !message.IsCleared && !message.IsGivenUp))
+            && (
+                hasUnsavedRows
+                || Entities.HasUnsavedRows
+                || Tracker.Messages.Any(message => !message.IsCleared && !message.IsGivenUp)
+            )
         )
             delivery.Fail(delivery.LeftUnsaved(context));
         endings.Log(Dropped.TakeMissingFrom([]), Producer.Host.Logger.MessagesDropped);

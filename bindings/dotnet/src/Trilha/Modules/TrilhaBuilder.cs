@@ -211,6 +211,7 @@ public sealed class TrilhaBuilder<TContext>
     }
 
     /// <summary>Sets the isolation level of handlers and of <c>ExecuteInTransactionAsync</c>. The default is the driver's.</summary>
+    /// <remarks>Without this call, a handler on PostgreSQL runs again if a value that it overwrites has changed since it read it. With it, only the level protects handlers.</remarks>
     public TrilhaBuilder<TContext> UseIsolationLevel(IsolationLevel level)
     {
         module.IsolationLevel = level;

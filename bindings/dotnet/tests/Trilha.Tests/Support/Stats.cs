@@ -60,6 +60,22 @@ public class Savings : Account
     public int Interest { get; set; }
 }
 
+public class Card
+{
+    public int Id { get; set; }
+    public List<Label> Labels { get; } = [];
+}
+
+public class CreditCard : Card
+{
+    public int Limit { get; set; }
+}
+
+public class Label
+{
+    public int Id { get; set; }
+}
+
 public class Ticket
 {
     public int Id { get; set; }
@@ -91,6 +107,7 @@ public class StatsDb(DbContextOptions<StatsDb> options) : DbContext(options)
     public DbSet<Document> Documents => Set<Document>();
     public DbSet<Account> Accounts => Set<Account>();
     public DbSet<Savings> Savings => Set<Savings>();
+    public DbSet<CreditCard> CreditCards => Set<CreditCard>();
     public DbSet<Ticket> Tickets => Set<Ticket>();
     public DbSet<Versioned> Versioned => Set<Versioned>();
     public DbSet<Revised> Revised => Set<Revised>();
@@ -102,7 +119,8 @@ public class StatsDb(DbContextOptions<StatsDb> options) : DbContext(options)
                 .AddDbContext<StatsDb>(options => options.UseNpgsql(app.Database.ConnectionString + app.Settings))
                 .AddTrilha<StatsDb>("stats", t =>
                 {
-                    t.Message<Approved>("counted")
+                    t.Message<Exported>("reported", to: "elsewhere")
+                        .Message<Approved>("counted")
                         .Handle<Approved, Scripted>()
                         .OnFailure((_, error) => app.Failures.Enqueue(error));
                     configure?.Invoke(t);
@@ -113,7 +131,14 @@ public class StatsDb(DbContextOptions<StatsDb> options) : DbContext(options)
     public void Create()
     {
         this.GetService<IRelationalDatabaseCreator>().CreateTables();
-        AddRange(new Stat(), new Document(), new Savings(), new Versioned(), new Revised());
+        AddRange(
+            new Stat(),
+            new Document(),
+            new Savings(),
+            new Versioned(),
+            new Revised(),
+            new CreditCard { Labels = { new() } }
+        );
         SaveChanges();
         ChangeTracker.Clear();
     }
@@ -150,6 +175,7 @@ public class StatsDb(DbContextOptions<StatsDb> options) : DbContext(options)
         document.OwnsOne(each => each.Owned).ToJson();
         document.ComplexProperty(each => each.Complex).ToJson();
 
+        modelBuilder.Entity<Card>().HasMany(each => each.Labels).WithMany();
         modelBuilder.Entity<Account>().UseTptMappingStrategy();
         modelBuilder.Entity<Ticket>().HasOne<Account>().WithMany().HasForeignKey(each => each.AccountId);
     }
