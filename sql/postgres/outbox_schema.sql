@@ -393,6 +393,11 @@ CREATE FUNCTION billing.outbox_hide_error_text() RETURNS trigger
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_hint() RETURNS void
     LANGUAGE sql;
+CREATE FUNCTION billing.outbox_history(OUT epoch text, OUT restoring boolean, OUT unchecked boolean, OUT has_messages boolean, OUT erases boolean, OUT has_log boolean, OUT inherited_until_us bigint, OUT unrecorded_move boolean, OUT server_us bigint, OUT workers_without_ledger bigint) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_hold(p_destination text) RETURNS text
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -469,6 +474,10 @@ CREATE FUNCTION billing.outbox_import_still(p_name text) RETURNS void
 CREATE FUNCTION billing.outbox_import_table(p_mapping jsonb) RETURNS text
     LANGUAGE sql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_inherited_until() RETURNS timestamp with time zone
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on';
 CREATE FUNCTION billing.outbox_is_conflict(p_code text, p_text text) RETURNS boolean
     LANGUAGE sql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -522,6 +531,17 @@ CREATE FUNCTION billing.outbox_lease_report(p_destination smallint, p_tenant tex
     LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_lease_state(p_destination smallint, p_tenant text, p_at timestamp with time zone) RETURNS TABLE(paused boolean, probe_at timestamp with time zone, failing boolean, outage_since timestamp with time zone, tenant_paused boolean, has_breaker boolean, throttled boolean, attended boolean, is_free boolean)
     LANGUAGE sql STABLE;
+CREATE FUNCTION billing.outbox_ledger_checked(p_epoch text, p_erases boolean, p_user text, p_reason text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_ledger_compare(p_erasures jsonb, OUT recorded boolean, OUT pending bigint, OUT unlisted bigint) RETURNS record
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_log_erases(p_versions bigint) RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_losses() RETURNS TABLE(destination text, messages bigint, purged_aggregates bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -558,6 +578,9 @@ CREATE FUNCTION billing.outbox_messages_in_state(p_status text, p_limit bigint) 
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_move_record() RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_never_purged(p_older_ms bigint) RETURNS boolean
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1103,6 +1126,14 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_jump_rule_get()', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_jump_rule_set(bigint, bigint, text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_last_jump()', '', 'EXECUTE', ''),
+    ('table', 'outbox_ledger_check', 'operator', 'SELECT', ''),
+    ('function', 'outbox_inherited_until()', '', 'EXECUTE', ''),
+    ('function', 'outbox_history()', 'relay,operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_log_erases(bigint)', 'relay,operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_move_record()', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_ledger_checked(text, boolean, text, text)', 'relay,operator', 'EXECUTE', ''),
+    ('function', 'outbox_ledger_compare(jsonb)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_worker_set_ledger(text, boolean)', 'relay', 'EXECUTE', ''),
     ('sequence', 'outbox_highest_purged', '', 'USAGE', ''),
     ('table', 'outbox_purge_queue', '', 'SELECT', ''),
     ('table', 'outbox_purge_schedule', '', 'SELECT', ''),
@@ -1145,7 +1176,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_subject_message(uuid, uuid)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_subject_erase(uuid, bigint, text, text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'inbox_subject_rows(uuid, text, jsonb)', 'operator', 'EXECUTE', ''),
-    ('function', 'outbox_subject_pending(jsonb)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_subject_pending(jsonb)', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_subject_applied(jsonb)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_worker_died(text, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_end_expired_leases(text, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
@@ -1510,6 +1541,9 @@ CREATE FUNCTION billing.outbox_worker_quota_scope(p_worker text, p_per_thread bo
 CREATE FUNCTION billing.outbox_worker_set_hung(p_worker text, p_calls jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_worker_set_ledger(p_worker text, p_has_ledger boolean) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_workers() RETURNS TABLE(worker text, status text, destinations text, threads bigint, leases bigint, started_at timestamp with time zone, seen_at timestamp with time zone, expected_by timestamp with time zone, drain_at timestamp with time zone, drain_user text, drain_reason text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1772,7 +1806,8 @@ CREATE TABLE billing.outbox_worker (
     holds jsonb DEFAULT '{}'::jsonb NOT NULL,
     tenant_quota bigint,
     quota_per_thread boolean,
-    hung_calls jsonb
+    hung_calls jsonb,
+    has_ledger boolean
 )
 WITH (fillfactor='50');
 CREATE VIEW billing.outbox_destination_unused AS
@@ -1879,6 +1914,15 @@ CREATE SEQUENCE billing.outbox_lease_token
     NO MINVALUE
     NO MAXVALUE
     CACHE 1;
+CREATE TABLE billing.outbox_ledger_check (
+    id smallint NOT NULL,
+    erases boolean NOT NULL,
+    epoch text,
+    at timestamp with time zone NOT NULL,
+    loss_accepted_by text,
+    reason text,
+    CONSTRAINT outbox_ledger_check_one CHECK ((id = 1))
+);
 CREATE TABLE billing.outbox_operation (
     id bigint NOT NULL,
     at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
@@ -2128,7 +2172,8 @@ CREATE TABLE billing.outbox_tenant_pause (
     tenant_id text NOT NULL COLLATE pg_catalog."C",
     paused_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
     user_name text NOT NULL,
-    reason text NOT NULL
+    reason text NOT NULL,
+    everywhere boolean DEFAULT false NOT NULL
 );
 CREATE TABLE billing.outbox_total (
     id smallint NOT NULL,
@@ -2230,6 +2275,8 @@ ALTER TABLE ONLY billing.outbox_jump_rule
     ADD CONSTRAINT outbox_jump_rule_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_lane_key
     ADD CONSTRAINT outbox_lane_key_pkey PRIMARY KEY (aggregate_id, destination);
+ALTER TABLE ONLY billing.outbox_ledger_check
+    ADD CONSTRAINT outbox_ledger_check_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_lost
     ADD CONSTRAINT outbox_lost_pkey PRIMARY KEY (destination, aggregate_id, aggregate_sequence);
 ALTER TABLE ONLY billing.outbox_message

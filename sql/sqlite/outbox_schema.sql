@@ -392,6 +392,13 @@ CREATE TABLE billing_outbox_destination (
 CREATE TRIGGER billing_outbox_destination_forgets_tenants AFTER UPDATE OF name ON billing_outbox_destination BEGIN
     DELETE FROM billing_outbox_tenant_breaker WHERE destination = OLD.destination;
     DELETE FROM billing_outbox_tenant_pause WHERE destination = OLD.destination;
+    INSERT INTO billing_outbox_tenant_pause (destination, tenant_id, paused_us, user_name, reason, everywhere)
+    SELECT NEW.destination, tenant_id, min(paused_us), user_name, reason, 1 FROM billing_outbox_tenant_pause WHERE everywhere GROUP BY tenant_id;
+END;
+
+CREATE TRIGGER billing_outbox_destination_inherits_pauses AFTER INSERT ON billing_outbox_destination BEGIN
+    INSERT INTO billing_outbox_tenant_pause (destination, tenant_id, paused_us, user_name, reason, everywhere)
+    SELECT NEW.destination, tenant_id, min(paused_us), user_name, reason, 1 FROM billing_outbox_tenant_pause WHERE everywhere GROUP BY tenant_id;
 END;
 
 CREATE TRIGGER billing_outbox_destination_taken_over AFTER UPDATE OF name ON billing_outbox_destination BEGIN
@@ -746,6 +753,15 @@ WHEN NEW.failed_us IS NOT NULL AND NEW.failed_us IS NOT OLD.failed_us BEGIN
     DELETE FROM billing_outbox_erased_conflict WHERE destination = NEW.destination AND aggregate_id = NEW.aggregate_id;
     UPDATE billing_outbox_conflict SET step = step WHERE destination = NEW.destination AND aggregate_id = NEW.aggregate_id;
 END;
+
+CREATE TABLE billing_outbox_ledger_check (
+    id               INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
+    erases           INTEGER NOT NULL, -- the log has an erasure, or a type with a subject
+    epoch            TEXT,             -- in which the outbox had all of the ledger's erasures: its last step 'copied' or 'started'
+    at_us            INTEGER NOT NULL,
+    loss_accepted_by TEXT,             -- with the reason: who went on without the ledger in that epoch
+    reason           TEXT
+) STRICT;
 
 CREATE TABLE billing_outbox_lost (
     destination        INTEGER NOT NULL,
@@ -1107,6 +1123,14 @@ CREATE TABLE billing_outbox_restore_step (
     reason           TEXT    NOT NULL
 ) STRICT;
 
+CREATE TRIGGER billing_outbox_copy_dates_delayed AFTER INSERT ON billing_outbox_restore_step WHEN NEW.action = 'copied' BEGIN
+    UPDATE billing_outbox_state SET copied_delayed_us = (SELECT max(written_us) FROM billing_outbox_delayed);
+END;
+
+CREATE TRIGGER billing_outbox_copy_releases AFTER INSERT ON billing_outbox_restore_step WHEN NEW.action IN ('started', 'finished', 'acknowledged') BEGIN
+    UPDATE billing_outbox_lane SET due_us = NEW.at_us, error_code = NULL, error_text = NULL WHERE state = 'R' AND error_code = 'COPY_HELD';
+END;
+
 CREATE TRIGGER billing_outbox_restore_step_no_delete BEFORE DELETE ON billing_outbox_restore_step BEGIN
     SELECT RAISE(ABORT, 'outbox_restore_step is insert-only: DELETE refused');
 END;
@@ -1223,7 +1247,7 @@ CREATE TABLE billing_outbox_state (
     id               INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
     dispatch_held    INTEGER NOT NULL DEFAULT 0, -- while 1, claims return nothing
     minimum_sequence INTEGER NOT NULL DEFAULT 1  -- no message gets a lower aggregate_sequence
-, outbox_id INTEGER NOT NULL DEFAULT 1, first_sequence INTEGER NOT NULL DEFAULT 1) STRICT;
+, outbox_id INTEGER NOT NULL DEFAULT 1, first_sequence INTEGER NOT NULL DEFAULT 1, copied_delayed_us INTEGER) STRICT;
 
 CREATE TRIGGER billing_outbox_restore_renumbers AFTER UPDATE OF dispatch_held ON billing_outbox_state
 WHEN NOT NEW.dispatch_held AND EXISTS (SELECT 1 FROM billing_outbox_restore_open) BEGIN
@@ -1321,7 +1345,7 @@ CREATE TABLE billing_outbox_tenant_pause (
     tenant_id   TEXT    NOT NULL,
     paused_us   INTEGER NOT NULL,
     user_name   TEXT    NOT NULL,
-    reason      TEXT    NOT NULL,
+    reason      TEXT    NOT NULL, everywhere INTEGER NOT NULL DEFAULT 0,
     CONSTRAINT outbox_tenant_pause_pkey PRIMARY KEY (destination, tenant_id)
 ) STRICT, WITHOUT ROWID;
 
@@ -1376,7 +1400,7 @@ CREATE TABLE billing_outbox_worker (
     drain_user   TEXT,
     drain_reason TEXT,
     holds        TEXT NOT NULL DEFAULT '{}' -- JSON: of each destination why its lanes are left alone, '' when they are not
-, tenant_quota INTEGER, quota_per_thread INTEGER, hung_calls TEXT) STRICT, WITHOUT ROWID;
+, tenant_quota INTEGER, quota_per_thread INTEGER, hung_calls TEXT, has_ledger INTEGER) STRICT, WITHOUT ROWID;
 
 CREATE VIEW billing_producer_outbox AS
 SELECT m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_id, m.message_type, d.name AS destination,

@@ -101,6 +101,8 @@ class World(contextlib.ExitStack):
     def is_blocked(self, lane):
         """Whether an outside cause keeps the lane's head from its destination."""
         head = self.model.by_id.get(lane.get("message_id"))
+        if lane.get("held") == "COPY_HELD":
+            return head in self.model.inherited
         return self.commands_may_fail() or (lane["destination"] == WEBHOOK and any(not head or cause.blocks(head) for cause in self.causes.values()))
 
     def eventually(self, check):
@@ -220,6 +222,8 @@ class World(contextlib.ExitStack):
         result = self.run("worker", "run", "--source", outbox, "--destination", destination, "--once", *self.transport(destination), **more)
         sent = [call for call in self.model.calls[first:] if (call.item.outbox, call.sink) in self.model.paused]
         require(not sent or self.services, 0, "a worker sends to a paused destination", sent)
+        inherited = [call for call in self.model.calls[first:] if call.item in self.model.inherited and call.sink == destination]
+        require(not inherited, 2, "a copy sends a message that it inherited", inherited)
         return result
 
     def handler(self, colony, timeout_s=100):

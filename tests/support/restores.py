@@ -52,7 +52,10 @@ class Scene(contextlib.ExitStack):
                 source.backup(target)
             return copy
         copy = self.backup(name)
-        copy.restore("acknowledge")
+        for schema, in copy.sql("SELECT pronamespace::regnamespace FROM pg_proc WHERE proname = 'outbox_restore_apply'"):
+            copy.sql(f"SELECT {schema}.outbox_restore_apply('acknowledged', 'test', 'test', 0, NULL, NULL, NULL, NULL, NULL)")
+        if copy.sql("SELECT 1 FROM pg_proc WHERE proname = 'restore_apply'"):
+            copy.sql("SELECT core.restore_apply('acknowledged', 'test', 'test', 0)")
         return copy
 
     def receiver(self):

@@ -89,6 +89,10 @@ export const TEXTS = [
     'a credencial de serviço % não tem concessão para % no tenant %: `trilha service grant`, e depois %',
   ],
   [
+    "this database is a copy, and the message is its original's: `trilha restore acknowledge` sends it, and `trilha restore detach` deletes it",
+    'este banco é uma cópia, e a mensagem é do original: `trilha restore acknowledge` a envia, e `trilha restore detach` a exclui',
+  ],
+  [
     '% still delivers %: stop it, then `trilha outbox take` (`trilha outbox paths` lists what is held)',
     '% ainda entrega %: pare-o, e depois `trilha outbox take` (`trilha outbox paths` lista o que está retido)',
   ],

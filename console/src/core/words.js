@@ -148,6 +148,16 @@ export function heldBecause(code) {
       );
     case 'PATH_HELD':
       return t('Another dispatcher delivers this type.', 'Outro despachante entrega este tipo.');
+    case 'COPY_HELD':
+      return t(
+        'This database is a copy, and the message is its original’s. “trilha restore acknowledge” sends it; in staging, “trilha restore detach” deletes it.',
+        'Este banco é uma cópia, e a mensagem é do original. “trilha restore acknowledge” a envia; em homologação, “trilha restore detach” a exclui.',
+      );
+    case 'ERASURE_NOT_APPLIED':
+      return t(
+        'The database may have lost an erasure. Run “trilha subject reapply”.',
+        'O banco pode ter perdido um apagamento. Execute “trilha subject reapply”.',
+      );
     case 'DISPATCH_HELD':
       return t('A restore is in progress.', 'Há uma restauração em andamento.');
     case 'TENANT_PAUSED':

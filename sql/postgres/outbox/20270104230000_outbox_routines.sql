@@ -669,6 +669,56 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_enqueue_delayed.sql 430ce74a464b25cf5adb7f2a0b5fd0b86bb9d4c91a2873aab58978d1bc9aa24f
+
+-- Writes a message that is not sent before due_at. It replaces the tenant's waiting message with the same delay_key, and `replaced` says whether there was one.
+-- Runs in the caller's transaction, and locks only its own row. No text here may hold a backslash, and the caller's collation must not decide a comparison.
+CREATE OR REPLACE FUNCTION {{p}}outbox_enqueue_delayed(tenant_id text, aggregate_type text, aggregate_key text, message_type text, version text, payload text,
+    origin text, correlation_id uuid, due_at timestamptz, delay_key text DEFAULT NULL, message_id uuid DEFAULT NULL, company_id text DEFAULT NULL,
+    causation_id uuid DEFAULT NULL, traceparent text DEFAULT NULL, occurred_at timestamptz DEFAULT NULL) RETURNS {{p}}outbox_delayed_enqueued
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    id CONSTANT uuid := coalesce(outbox_enqueue_delayed.message_id, {{p}}outbox_message_id());
+    at timestamptz := clock_timestamp();
+    targets bigint; -- parameters are read as outbox_enqueue_delayed.NAME: bare names are columns
+    enqueued {{p}}outbox_delayed_enqueued;
+BEGIN
+    PERFORM {{p}}outbox_message_check(outbox_enqueue_delayed.tenant_id, outbox_enqueue_delayed.aggregate_type, outbox_enqueue_delayed.aggregate_key,
+        outbox_enqueue_delayed.message_type, outbox_enqueue_delayed.version, outbox_enqueue_delayed.payload, outbox_enqueue_delayed.origin,
+        outbox_enqueue_delayed.correlation_id, outbox_enqueue_delayed.company_id, outbox_enqueue_delayed.traceparent, outbox_enqueue_delayed.occurred_at);
+    IF (outbox_enqueue_delayed.due_at BETWEEN '1970-01-01 00:00:00+00' AND at + interval '876600 hours') IS NOT TRUE THEN
+        RAISE EXCEPTION 'due_at must be a time from 1970 to 100 years from now' USING ERRCODE = 'TL001';
+    ELSIF char_length(outbox_enqueue_delayed.delay_key) NOT BETWEEN 1 AND 255 THEN
+        RAISE EXCEPTION 'delay_key must have 1 to 255 characters or be NULL' USING ERRCODE = 'TL001';
+    END IF;
+    SELECT r.destinations INTO targets FROM {{p}}outbox_routing r WHERE r.lowest <= outbox_enqueue_delayed.message_type COLLATE "C" ORDER BY r.lowest DESC LIMIT 1;
+    IF targets IS NULL THEN targets := {{p}}outbox_route_search(outbox_enqueue_delayed.message_type COLLATE "C"); END IF;
+    -- It needs no sequence, but it may be the first write since the database's identity changed.
+    IF coalesce(current_setting('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, true), '') = '' THEN
+        PERFORM {{p}}outbox_identity_notice();
+        at := clock_timestamp(); -- a copy takes a message from before that record for its original's
+    END IF;
+    INSERT INTO {{p}}outbox_delayed AS d (message_id, due_at, written_at, destinations, tenant_id, delay_key, company_id, aggregate_type, aggregate_key,
+        message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at, payload)
+    VALUES (id, outbox_enqueue_delayed.due_at, at, targets, outbox_enqueue_delayed.tenant_id, outbox_enqueue_delayed.delay_key, outbox_enqueue_delayed.company_id,
+        outbox_enqueue_delayed.aggregate_type, outbox_enqueue_delayed.aggregate_key, outbox_enqueue_delayed.message_type, outbox_enqueue_delayed.version,
+        outbox_enqueue_delayed.origin, outbox_enqueue_delayed.correlation_id, outbox_enqueue_delayed.causation_id, outbox_enqueue_delayed.traceparent,
+        coalesce(outbox_enqueue_delayed.occurred_at, greatest(outbox_enqueue_delayed.due_at, at)), outbox_enqueue_delayed.payload)
+    ON CONFLICT (tenant_id, delay_key) WHERE delay_key IS NOT NULL DO UPDATE SET message_id = id, due_at = excluded.due_at, written_at = at,
+        destinations = targets, replacements = d.replacements + 1, revision = 1, id_taken = false, company_id = excluded.company_id,
+        aggregate_type = excluded.aggregate_type, aggregate_key = excluded.aggregate_key, message_type = excluded.message_type, version = excluded.version,
+        origin = excluded.origin, correlation_id = excluded.correlation_id, causation_id = excluded.causation_id, traceparent = excluded.traceparent,
+        occurred_at = excluded.occurred_at, payload = excluded.payload
+    RETURNING d.message_id, d.due_at, d.replacements > 0 INTO enqueued;
+    -- After the insert, which has waited for a promotion of the same id.
+    IF outbox_enqueue_delayed.message_id IS NOT NULL THEN
+        PERFORM {{p}}outbox_refuse_message_id() FROM {{p}}outbox_message m WHERE m.message_id = id;
+    END IF;
+    RETURN enqueued;
+END
+$$;
+
 -- source: outbox/outbox_fetch.sql b0891a3b910ddb9619402cc82a2efc23479bbc18d2b4fd32b6f4ad3388ae1f55
 
 -- The messages of leased lanes from their heads on, at most p_run of each, lane by lane in their order. Outside the claim's transaction and before any
@@ -743,6 +793,36 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_head_was_refused(p_destination smallint, 
         AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation o WHERE o.aggregate_id = p_aggregate AND o.action = 'trilha.outbox-message.resent' OFFSET 0)
 $$;
 
+-- source: outbox/outbox_history.sql 8bfad79acc6ec6373c405248eb36d9a8455c44b4fe25158b12d7f5b6a6848d5b
+
+-- What a relay must know of this database's past; store/history.h describes the columns. An epoch ends with each change of identity, and with each
+-- `restore begin`. No locks. Reads small tables, and one row each of the messages, the delayed messages and the erasures.
+CREATE OR REPLACE FUNCTION {{p}}outbox_history(OUT epoch text, OUT restoring boolean, OUT unchecked boolean, OUT has_messages boolean, OUT erases boolean,
+    OUT has_log boolean, OUT inherited_until_us bigint, OUT unrecorded_move boolean, OUT server_us bigint, OUT workers_without_ledger bigint)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET jit = off AS $$
+DECLARE
+    present CONSTANT text := {{p}}outbox_restore_identity();
+    answered CONSTANT bigint := (SELECT max(s.id) FROM {{p}}outbox_restore_step s WHERE s.action IN ('installed', 'finished', 'acknowledged'));
+    unnoticed CONSTANT boolean := {{p}}outbox_identity_difference({{p}}outbox_identity_known(), present) IS NOT NULL;
+    -- A copy of an empty template is a new outbox.
+    changed CONSTANT boolean := unnoticed OR EXISTS (SELECT FROM {{p}}outbox_identity_change c WHERE c.after_step >= answered AND c.newest_at IS NOT NULL
+        AND (c.next_sequence IS NOT NULL OR {{p}}outbox_identity_difference(c.previous, c.identity) <> 'database'));
+    checked {{p}}outbox_ledger_check;
+BEGIN
+    SELECT c.* INTO checked FROM {{p}}outbox_ledger_check c;
+    epoch := concat_ws(', ', present, 'restore ' || (SELECT max(s.id) FROM {{p}}outbox_restore_step s WHERE s.action = 'started'));
+    restoring := EXISTS (SELECT FROM {{p}}outbox_restore_open);
+    unchecked := (changed OR restoring) AND checked.epoch IS DISTINCT FROM epoch;
+    IF unchecked THEN has_messages := EXISTS (SELECT FROM {{p}}outbox_message) OR EXISTS (SELECT FROM {{p}}outbox_delayed); END IF;
+    erases := checked.erases IS TRUE OR EXISTS (SELECT FROM {{p}}outbox_subject_erasure);
+    has_log := EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = 'core' AND c.relname = 'subject_key');
+    IF changed THEN inherited_until_us := {{p}}outbox_to_us({{p}}outbox_inherited_until()); END IF;
+    unrecorded_move := unnoticed AND ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL;
+    server_us := {{p}}outbox_to_us(pg_postmaster_start_time());
+    SELECT count(*) INTO workers_without_ledger FROM {{p}}outbox_worker w WHERE w.expected_by >= clock_timestamp() AND w.has_ledger IS NOT TRUE;
+END
+$$;
+
 -- source: outbox/outbox_id_revision.sql 7b97338993501d6459594ee960a6b5b68924b47966e72c0251566ed3debc7dcf
 
 -- A message's last correction before which the destination had refused every attempt; NULL: there is none. No locks. Index: outbox_revision_pkey.
@@ -750,6 +830,24 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_id_revision(p_destination smallint, p_agg
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     SELECT max(r.revision) FROM {{p}}outbox_revision r
     WHERE r.aggregate_id = p_aggregate AND r.aggregate_sequence = p_sequence AND (r.refused_by >> p_destination) & 1 = 1
+$$;
+
+-- source: outbox/outbox_inherited_until.sql 8a9fb94dcd44b56f34d5e02570ecf6383f8ae2ec81837b692cf7a42c3f4724cd
+
+-- In a copy that nobody has answered, the time up to which its messages are the original's. NULL: it is no such copy.
+-- A copy differs by more than the timeline, and its move was not announced. Every writer records the change before it dates its message, so without a record
+-- all messages are inherited. No locks. Reads three small tables.
+CREATE OR REPLACE FUNCTION {{p}}outbox_inherited_until() RETURNS timestamptz LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+BEGIN
+    IF {{p}}outbox_identity_difference({{p}}outbox_identity_known(), {{p}}outbox_restore_identity()) <> 'timeline'
+        AND ({{p}}outbox_jump_rule_get()).announced_until IS NULL THEN
+        RETURN '9999-12-31 00:00:00+00';
+    END IF;
+    RETURN (SELECT greatest(c.at - interval '1 us', c.newest_at) FROM {{p}}outbox_identity_change c
+        WHERE c.after_step >= (SELECT max(s.id) FROM {{p}}outbox_restore_step s WHERE s.action IN ('installed', 'started', 'finished', 'acknowledged'))
+            AND c.next_sequence IS NOT NULL AND {{p}}outbox_identity_difference(c.previous, c.identity) <> 'timeline'
+        ORDER BY c.generation DESC, c.at LIMIT 1);
+END
 $$;
 
 -- source: outbox/outbox_lanes.sql af191703160c2c94274417337623a58c66be51f53fee94aca1a4de340e239fd0
@@ -829,6 +927,89 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lanes(p_tenant text, p_destination text, 
         l.tenant_id, l.aggregate_type, l.aggregate_key, l.name
 $$;
 
+-- source: outbox/outbox_ledger_checked.sql 1b2572400bab0335db2a4934135947dea402c2e5d45ba3096fa6b69526d97d64
+
+-- Records that the outbox has the ledger's erasures in that epoch or, with p_user, that their loss is accepted. A NULL epoch records only p_erases.
+-- Locks the row of outbox_ledger_check.
+CREATE OR REPLACE FUNCTION {{p}}outbox_ledger_checked(p_epoch text, p_erases boolean, p_user text, p_reason text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    INSERT INTO {{p}}outbox_ledger_check AS c (id, erases, epoch, at, loss_accepted_by, reason) VALUES (1, p_erases, p_epoch, clock_timestamp(), p_user, p_reason)
+    ON CONFLICT (id) DO UPDATE SET erases = c.erases OR p_erases, epoch = coalesce(p_epoch, c.epoch), at = excluded.at,
+        loss_accepted_by = CASE WHEN p_epoch IS NULL THEN c.loss_accepted_by ELSE p_user END, reason = CASE WHEN p_epoch IS NULL THEN c.reason ELSE p_reason END
+$$;
+
+-- source: outbox/outbox_ledger_compare.sql 245b7a11abb6fd8769d8009a2feb55e2cb02e082870f5e153147824b13365cbb
+
+-- Compares the outbox with a ledger, for a relay that cannot read the log. p_erasures is a JSON array of [subject id, time in microseconds, key store].
+-- Installations may share a ledger, so if the outbox has `recorded` some of its erasures, only those of their key stores can be `pending`.
+-- `unlisted` counts the outbox's erasures that the ledger lacks. No locks. Reads outbox_subject_erasure, and as outbox_subject_pending does.
+CREATE OR REPLACE FUNCTION {{p}}outbox_ledger_compare(p_erasures jsonb, OUT recorded boolean, OUT pending bigint, OUT unlisted bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET jit = off AS $$
+    WITH line AS MATERIALIZED (SELECT e, (e ->> 0) COLLATE "C" AS id, e ->> 2 AS store FROM jsonb_array_elements(p_erasures) e),
+    own AS MATERIALIZED (SELECT DISTINCT l.store FROM line l JOIN {{p}}outbox_subject_erasure x ON x.subject_id = l.id)
+    SELECT EXISTS (TABLE own),
+        {{p}}outbox_subject_pending((SELECT jsonb_agg(l.e) FROM line l WHERE l.store IN (TABLE own) OR NOT EXISTS (TABLE own))),
+        (SELECT count(*) FROM {{p}}outbox_subject_erasure x WHERE NOT EXISTS (SELECT FROM line l WHERE l.id = x.subject_id))
+$$;
+
+-- source: outbox/outbox_log_erases.sql 45e4289af5d3ad20fdb0fb49de1f4f3b7bc4045a4e8319f59775d2958f8a332c
+
+-- Whether the event log in this database has a type that seals, or the key of a subject. False if the outbox's owner may not read the log.
+-- No locks. Reads the newest p_versions type versions, and two keys: the first row of subject_key is the key of subject ids.
+CREATE OR REPLACE FUNCTION {{p}}outbox_log_erases(p_versions bigint) RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    erases boolean;
+BEGIN
+    EXECUTE 'SELECT EXISTS (SELECT FROM core.subject_key OFFSET 1)
+        OR EXISTS (SELECT FROM (SELECT t.schema FROM core.event_type_version t ORDER BY t.seq DESC LIMIT $2) v WHERE v.schema ~ $1)'
+    INTO erases USING '"selar"[[:space:]]*:', p_versions;
+    RETURN erases;
+EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
+    RETURN false;
+END
+$$;
+
+-- source: outbox/outbox_message_get.sql ca9937ac87ad69ca220b4319e6fb37337aa5f58b6c418cc3db0f1063b9bc3117
+
+-- One message; a row for each of its destinations. Of the payload only size and digest: it is the producer's own data. dispatched_revision
+-- is the revision that was current when the destination acknowledged: a correction is refused while a lease on the message lives.
+CREATE OR REPLACE FUNCTION {{p}}outbox_message_get(p_message uuid)
+    RETURNS TABLE (tenant_id text, company_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text,
+        version text, origin text, correlation_id uuid, causation_id uuid, traceparent text, occurred_at timestamptz, created_at timestamptz,
+        payload_bytes bigint, payload_sha256 text, revision bigint, destination text, status text, attempts bigint,
+        next_attempt_at timestamptz, lease_until timestamptz, dispatched_at timestamptz, dispatched_revision bigint, received_at timestamptz,
+        applied_at timestamptz, said text, said_at timestamptz, held text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.version, m.origin,
+        m.correlation_id, m.causation_id, m.traceparent, m.occurred_at, m.created_at, octet_length(coalesce(c.payload, m.payload))::bigint,
+        encode(sha256(convert_to(coalesce(c.payload, m.payload), 'UTF8')), 'hex'), coalesce(c.revision, 1),
+        v.destination, v.status, v.attempts, CASE WHEN v.next_attempt_at < '9999-12-31 00:00:00+00' THEN v.next_attempt_at END, v.lease_until, a.delivered_at,
+        CASE WHEN a.delivered_at IS NOT NULL THEN coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
+            WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence AND r.at <= a.delivered_at), 1) END,
+        (SELECT min(f.stated_at) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+            AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Received'),
+        (SELECT min(f.stated_at) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+            AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
+        s.fact, s.recorded_at,
+        CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN (SELECT l.error_code FROM {{p}}outbox_lane l
+                WHERE l.destination = d.destination AND l.tenant_id = m.tenant_id AND l.state <> 'X' AND l.due_at = v.next_attempt_at AND l.aggregate_id = m.aggregate_id)
+            WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp()
+                THEN coalesce({{p}}outbox_tenant_holds(d.name) ->> m.tenant_id, {{p}}outbox_hold(d.name)) END
+    FROM {{p}}outbox_message m
+    JOIN {{p}}producer_outbox v ON v.message_id = m.message_id
+    JOIN {{p}}outbox_destination d ON d.name = v.destination
+    LEFT JOIN LATERAL (SELECT r.payload, r.revision FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence
+        ORDER BY r.revision DESC LIMIT 1) c ON true
+    LEFT JOIN LATERAL (SELECT x.delivered_at FROM {{p}}outbox_delivery x WHERE x.aggregate_id = m.aggregate_id AND x.destination = d.destination
+        AND m.aggregate_sequence BETWEEN x.sequence_from AND x.sequence_to ORDER BY x.sequence_from DESC LIMIT 1) a ON true
+    LEFT JOIN LATERAL (SELECT f.fact, f.recorded_at FROM {{p}}outbox_receipt f
+        WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
+        AND f.destination = d.destination ORDER BY f.id DESC LIMIT 1) s ON true
+    WHERE m.message_id = p_message ORDER BY v.destination
+$$;
+
 -- source: outbox/outbox_messages.sql d410a9ff7a1de2dbf0fd43ab3157596e5c8022fa6af2da3bb32dd254c5262f87
 
 -- Messages with an id from p_low to p_high; a NULL filter matches all. p_ids is a JSON array that limits the search to
@@ -882,6 +1063,15 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_move_record.sql 014e88a32c81a716b8ac071d665de599d2b40ad427c64d072719fd1b3bc0a63a
+
+-- Records an announced move as its first write would, so that an idle outbox does not look like a copy once the announcement has expired. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_move_record() RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL THEN PERFORM {{p}}outbox_identity_notice(); END IF;
+END
+$$;
+
 -- source: outbox/outbox_renew.sql 4ff0cc5a65bdc553ef3e2b2f92e450eb4e85275a4c46bfd4a7e31537c9682026
 
 -- Renews a lane's lease.
@@ -918,7 +1108,112 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_settle_lanes.sql 15fa761144044a4bd1a0e31e966a29ae134d1bdf97fca832c4602cdda0f8cc57
+-- source: outbox/outbox_restore_apply.sql 5b4169caaf4a1183bfe71f3309a506429125e83a0dbdc2460ef10c1c458f7e8f
+
+-- Applies and records one step; the library has checked that it is allowed now. Only for the outbox's owner. Steps are serialised by the table's lock.
+-- Producers wait for nothing here. 'started' scans outbox_aggregate. The steps wake the lanes that a copy held, and read every lane for that.
+-- 'started' with p_next NULL jumps as far as a failover would.
+CREATE OR REPLACE FUNCTION {{p}}outbox_restore_apply(p_action text, p_user text, p_reason text, p_next bigint, p_grants text, p_destination text, p_unsettled bigint,
+    p_missing bigint, p_highest bigint) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+DECLARE
+    minimum bigint;
+    newest timestamptz;
+    last_grant bigint;
+BEGIN
+    LOCK TABLE {{p}}outbox_restore_step IN SHARE ROW EXCLUSIVE MODE;
+    PERFORM {{p}}outbox_restore_sequences(true);
+    IF p_action = 'started' THEN
+        IF p_next IS NULL THEN p_next := {{p}}outbox_jump_target({{p}}outbox_last_jump()); END IF;
+        SELECT greatest(p_next, max(a.last_sequence) + 1), max(a.last_created_at) INTO p_next, newest FROM {{p}}outbox_aggregate a;
+        newest := coalesce((SELECT s.newest_at FROM {{p}}outbox_restore_state() s), newest);
+        SELECT max(c.id) INTO last_grant FROM {{p}}outbox_service_change c;
+    ELSIF p_action = 'finished' THEN
+        PERFORM {{p}}outbox_identity_notice(); -- a failover during the restore
+    END IF;
+    IF p_action IN ('started', 'finished') THEN
+        p_next := greatest(p_next, (SELECT max(c.next_sequence) FROM {{p}}outbox_identity_change c));
+        UPDATE {{p}}outbox_state s SET dispatch_held = (p_action = 'started'), minimum_sequence = greatest(s.minimum_sequence, p_next) WHERE s.id = 1
+        RETURNING s.minimum_sequence INTO STRICT minimum;
+        UPDATE {{p}}outbox_lane SET state = 'R', lease_owner = NULL, due_at = clock_timestamp() WHERE state = 'L';
+    END IF;
+    IF p_action IN ('started', 'finished', 'acknowledged') THEN
+        UPDATE {{p}}outbox_lane l SET due_at = clock_timestamp(), error_code = NULL, error_text = NULL WHERE l.state = 'R' AND l.error_code = 'COPY_HELD';
+        IF FOUND THEN PERFORM {{p}}outbox_hint(); END IF;
+    END IF;
+    IF p_action = 'finished' THEN
+        IF p_grants = 'revoke' THEN
+            LOCK TABLE {{p}}outbox_service_change IN SHARE ROW EXCLUSIVE MODE;
+            INSERT INTO {{p}}outbox_service_change (action, credential, destination, tenant_id, company_id, operation, user_name, reason)
+            SELECT 'trilha.service-grant.revoked', g.credential, g.destination, g.tenant_id, g.company_id, g.operation, p_user, p_reason
+            FROM {{p}}outbox_restore_grant g;
+        END IF;
+        PERFORM {{p}}outbox_hint();
+    END IF;
+    INSERT INTO {{p}}outbox_restore_step (id, action, identity, next_sequence, newest_at, last_grant, destination, unsettled, missing, highest_sequence,
+        grants, user_name, reason)
+    VALUES ((SELECT coalesce(max(s.id), 0) + 1 FROM {{p}}outbox_restore_step s), p_action, {{p}}outbox_restore_identity(), minimum, newest, last_grant,
+        p_destination, p_unsettled, p_missing, p_highest, p_grants, p_user, p_reason);
+END
+$$;
+
+-- source: outbox/outbox_route_add.sql dabd4bf631adda7ea1a555cd3272f1ebf54a31086ba34f93b0b499084c158064
+
+-- Messages that are in the outbox keep the destinations they were enqueued with.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_add(type_pattern text, destination_name text) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+#variable_conflict use_column
+DECLARE
+    d smallint;
+BEGIN
+    LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE; -- two that add a destination at once
+    SELECT t.destination INTO d FROM {{p}}outbox_destination t WHERE t.name = outbox_route_add.destination_name;
+    IF d IS NULL THEN
+        SELECT min(n) INTO d FROM generate_series(0, 62) n WHERE NOT EXISTS (SELECT 1 FROM {{p}}outbox_destination t WHERE t.destination = n);
+        IF d IS NULL THEN
+            d := {{p}}outbox_destination_take_over(outbox_route_add.destination_name);
+        ELSE
+            INSERT INTO {{p}}outbox_destination (destination, name) VALUES (d, outbox_route_add.destination_name);
+        END IF;
+        PERFORM FROM {{p}}outbox_state s FOR SHARE; -- a tenant's pause that runs now sees the destination, or is seen here
+        INSERT INTO {{p}}outbox_tenant_pause (destination, tenant_id, paused_at, user_name, reason, everywhere)
+        SELECT DISTINCT ON (p.tenant_id) d, p.tenant_id, p.paused_at, p.user_name, p.reason, true FROM {{p}}outbox_tenant_pause p WHERE p.everywhere
+        ORDER BY p.tenant_id, p.paused_at;
+    END IF;
+    INSERT INTO {{p}}outbox_route (type_pattern, destination) VALUES (outbox_route_add.type_pattern, d) ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
+    VALUES (outbox_route_add.type_pattern, outbox_route_add.destination_name) ON CONFLICT DO NOTHING;
+END
+$$;
+
+-- source: outbox/outbox_set_tenant_paused.sql 36bbabc1751c1c154b77190befe98fedf4b6e1d0e2a81f545904ee6391de0130
+
+-- Pauses or resumes a tenant at a destination, or with NULL at every destination, also at those that are added later.
+-- Returns at how many that changed something, and whether the outbox has an aggregate of the tenant. Locks outbox_state's row, as a destination's pause does.
+CREATE OR REPLACE FUNCTION {{p}}outbox_set_tenant_paused(p_tenant text, p_destination text, p_paused boolean, p_user text, p_reason text)
+    RETURNS TABLE (changed bigint, known boolean) LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    chosen smallint;
+BEGIN
+    IF coalesce(p_tenant, '') = '' OR p_paused IS NULL THEN RAISE EXCEPTION 'p_tenant and p_paused are required' USING ERRCODE = '22023'; END IF;
+    IF p_destination IS NOT NULL OR NOT EXISTS (SELECT FROM {{p}}outbox_destination) THEN chosen := {{p}}outbox_destination_number(p_destination); END IF;
+    PERFORM FROM {{p}}outbox_state s FOR UPDATE;
+    WITH paused AS (INSERT INTO {{p}}outbox_tenant_pause (destination, tenant_id, user_name, reason) SELECT d.destination, p_tenant, p_user, p_reason
+        FROM {{p}}outbox_destination d WHERE p_paused AND d.destination = coalesce(chosen, d.destination) ON CONFLICT DO NOTHING RETURNING destination),
+    resumed AS (DELETE FROM {{p}}outbox_tenant_pause p
+        WHERE NOT p_paused AND p.tenant_id = p_tenant COLLATE "C" AND p.destination = coalesce(chosen, p.destination) RETURNING p.destination)
+    INSERT INTO {{p}}outbox_upkeep (action, subject, user_name, reason)
+    SELECT CASE WHEN p_paused THEN 'trilha.outbox-destination.paused' ELSE 'trilha.outbox-destination.resumed' END, d.name || ' for tenant ' || p_tenant, p_user, p_reason
+    FROM {{p}}outbox_destination d WHERE d.destination IN (TABLE paused UNION ALL TABLE resumed) ORDER BY d.destination;
+    GET DIAGNOSTICS changed = ROW_COUNT;
+    UPDATE {{p}}outbox_tenant_pause p SET everywhere = true WHERE p_paused AND p_destination IS NULL AND p.tenant_id = p_tenant COLLATE "C" AND NOT p.everywhere;
+    known := EXISTS (SELECT FROM {{p}}outbox_aggregate a WHERE a.tenant_id = p_tenant COLLATE "C");
+    IF NOT known AND p_paused THEN RAISE WARNING 'this outbox has no message of that tenant: check the spelling'; END IF;
+    IF changed > 0 THEN PERFORM {{p}}outbox_hint(); END IF;
+    RETURN NEXT;
+END
+$$;
+
+-- source: outbox/outbox_settle_lanes.sql a88a41b7c743debbce8fd482a715f24fbf0e7928dba2a9a4f730d9f9e4539cc6
 
 -- Ends leases. The arrays have one entry for each lane, and so has the result. False means that the lease is no longer
 -- this worker's: nothing of that lane was changed, and its next owner sends the messages again.
@@ -1082,6 +1377,15 @@ BEGIN
         WHERE p_outcomes[x.place] IN ('failed', 'spared', 'dead');
         FOREACH i IN ARRAY places LOOP
             CONTINUE WHEN p_outcomes[i] <> 'held';
+            IF p_codes[i] = 'COPY_HELD' THEN
+                -- The lock makes a later step of a restore wake this lane. A step that runs now may need the lanes, so this one goes on instead of waiting.
+                BEGIN
+                    LOCK TABLE {{p}}outbox_restore_step IN ROW EXCLUSIVE MODE NOWAIT;
+                    IF {{p}}outbox_inherited_until() IS NOT NULL THEN asides := asides || i; END IF;
+                EXCEPTION WHEN lock_not_available THEN NULL;
+                END;
+                CONTINUE;
+            END IF;
             -- The path's row stays locked, so that whoever takes it over wakes this lane too. Without a row, the lane goes on.
             PERFORM 1
             FROM {{p}}outbox_path h
@@ -1208,6 +1512,14 @@ BEGIN
     ON CONFLICT (worker) DO NOTHING;
     RETURN false;
 END
+$$;
+
+-- source: outbox/outbox_worker_set_ledger.sql be5464778b320358920bfc07d1de117d5708aa588c9765a30198e5869159c573
+
+-- Records whether a worker can read the erasure ledger. Locks its row.
+CREATE OR REPLACE FUNCTION {{p}}outbox_worker_set_ledger(p_worker text, p_has_ledger boolean) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE {{p}}outbox_worker w SET has_ledger = p_has_ledger WHERE w.worker = p_worker
 $$;
 
 -- source: outbox/outbox_attempts.sql d7a9c146638b2018b8e804d18d1e2e73c78aea7eed1e5c4aa208a6a6cc88d604

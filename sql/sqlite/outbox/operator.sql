@@ -34,7 +34,8 @@ SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate
     (SELECT min(f.stated_us) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
         AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
     s.fact, s.recorded_us,
-    CASE WHEN v.next_attempt_us >= 253402214400000000 THEN 'PATH_HELD' WHEN v.next_attempt_us IS NOT NULL OR v.lease_until_us <= ?2
+    CASE WHEN v.next_attempt_us >= 253402214400000000 THEN (SELECT l.error_code FROM {{p}}outbox_lane l WHERE l.destination = d.destination AND l.aggregate_id = m.aggregate_id)
+        WHEN v.next_attempt_us IS NOT NULL OR v.lease_until_us <= ?2
         THEN (SELECT coalesce(h.stop, (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = d.destination AND t.tenant_id = m.tenant_id), h.code)
             FROM hold h WHERE h.name = d.name) END
 FROM {{p}}outbox_message m

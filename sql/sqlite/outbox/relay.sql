@@ -252,3 +252,7 @@ WHERE destination = ?1 AND state <> 'X' AND state <> 'L' AND due_us > ?9 AND due
 UPDATE {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_due SET due_us = min(failed_us, ?9)
 WHERE destination = ?1 AND tenant_id = ?2 AND state <> 'X' AND state <> 'L' AND due_us > ?9 AND due_us < 253402214400000000 AND failed_us IS NOT NULL
     AND (spared OR attempts = 0);
+
+-- name: copy_unanswered
+-- A row if this file is a backup, and no restore has begun or been acknowledged since. Reads outbox_restore_step, which is small.
+SELECT 1 WHERE (SELECT action FROM {{p}}outbox_restore_step WHERE action IN ('copied', 'started', 'finished', 'acknowledged') ORDER BY id DESC LIMIT 1) = 'copied';

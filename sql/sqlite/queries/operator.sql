@@ -233,6 +233,7 @@ FROM {{p}}outbox_destination d WHERE d.name = coalesce(?2, d.name)
 SELECT changes(), EXISTS (SELECT 1 FROM {{p}}outbox_aggregate a WHERE a.tenant_id = ?1) FROM {{p}}outbox_destination d WHERE d.name = coalesce(?2, d.name) LIMIT 1;
 INSERT OR IGNORE INTO {{p}}outbox_tenant_pause (destination, tenant_id, paused_us, user_name, reason)
 SELECT d.destination, ?1, ?20, ?4, ?5 FROM {{p}}outbox_destination d WHERE d.name = coalesce(?2, d.name) AND ?3;
+UPDATE {{p}}outbox_tenant_pause SET everywhere = 1 WHERE ?3 AND ?2 IS NULL AND tenant_id = ?1;
 DELETE FROM {{p}}outbox_tenant_pause WHERE NOT ?3 AND tenant_id = ?1 AND destination IN (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = coalesce(?2, d.name));
 
 -- name: outages

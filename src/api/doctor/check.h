@@ -5,6 +5,8 @@
 #include "doctor/doctor.h"
 #include "doctor/instances.h"
 #include "trilha/delivery.h"
+#include "trilha/inspect.h"
+#include "trilha/restore.h"
 
 /* For the conversion "%.*s". */
 #define TEXT_ARGUMENTS(text) (int)(text).size, (text).data == NULL ? "" : (text).data
@@ -172,6 +174,11 @@ void trilha_doctor_receiver(trilha_doctor *d);
 /* Either of the two. */
 void trilha_doctor_rights(trilha_doctor *d);
 void trilha_doctor_restore(trilha_doctor *d);
+void trilha_doctor_fix_restore_step(trilha_doctor *d, const char *step);
+/* holds.c */
+void trilha_doctor_fix_reapply(trilha_doctor *d);
+/* Reports an outbox's wait for the erasure ledger, and the workers that lack it. Returns what it read. */
+trilha_outbox_holds trilha_doctor_holds(trilha_doctor *d, const trilha_restore_state *state);
 void trilha_doctor_counters(trilha_doctor *d);
 void trilha_doctor_growth(trilha_doctor *d);
 

@@ -348,13 +348,24 @@ static void report_held(trilha_doctor *d, const trilha_outbox_blocked_group *gro
   }
   d->about.kind = "lanes_held";
   if (trilha_text_is(group->code, "ERASURE_NOT_APPLIED")) {
-    fix_for(d, "outbox lanes");
+    trilha_doctor_fix_reapply(d);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "messages to %.*s wait for the erasure ledger (ERASURE_NOT_APPLIED). Run `trilha subject "
+                         "reapply` with the keyring and the ledger",
+                         "mensagens para %.*s esperam o livro de apagamentos (ERASURE_NOT_APPLIED). Execute `trilha "
+                         "subject reapply` com o arquivo de chaves e o livro",
+                         TEXT_ARGUMENTS(group->destination));
+    return;
+  }
+  if (trilha_text_is(group->code, "COPY_HELD")) {
+    trilha_doctor_fix_restore_step(d, "restore acknowledge --reason 'nothing was lost'");
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
-        "messages to %.*s wait for the erasure ledger (ERASURE_NOT_APPLIED). The worker's log names the obstacle. If "
-        "it lasts, run `trilha subject reapply`, then finish or acknowledge the restore",
-        "mensagens para %.*s esperam o registro de apagamentos (ERASURE_NOT_APPLIED). O log do worker indica o "
-        "obstáculo. Se ele persistir, execute `trilha subject reapply` e conclua ou reconheça a restauração",
+        "this database is a copy, so inherited messages to %.*s wait (COPY_HELD). If it replaces the original and lost "
+        "nothing, run `trilha restore acknowledge --reason TEXT`. In staging, run `trilha restore detach` instead",
+        "este banco é uma cópia, e mensagens herdadas para %.*s esperam (COPY_HELD). Se ele substitui o original e "
+        "nada perdeu, execute `trilha restore acknowledge --reason TEXT`. Em homologação, execute `trilha restore "
+        "detach` em vez disto",
         TEXT_ARGUMENTS(group->destination));
     return;
   }

@@ -132,7 +132,7 @@ void trilha_doctor_rights(trilha_doctor *d) {
 /* --- restore and counters ------------------------------------------------------------------------------------- */
 
 /* The steps of a restore are for the whole database, so an outbox in the store is not named. */
-static void fix_by_restore_step(trilha_doctor *d, const char *step) {
+void trilha_doctor_fix_restore_step(trilha_doctor *d, const char *step) {
   const trilha_doctor_outbox *where = d->where;
   const char *store = d->options->store_url;
   if (where != NULL && (!where->is_declared || (store != NULL && strcmp(where->url, store) == 0))) d->where = NULL;
@@ -238,8 +238,9 @@ static void report_unreadable_identity(trilha_doctor *d, const char *identity) {
 void trilha_doctor_restore(trilha_doctor *d) {
   trilha_restore_state state = {0};
   if (!read_restore_state(d, &state)) return;
+  const trilha_outbox_holds holds = trilha_doctor_holds(d, &state);
   if (state.unused_backup) {
-    fix_by_restore_step(d, "restore begin --reason 'database restored'");
+    trilha_doctor_fix_restore_step(d, "restore begin --reason 'database restored'");
     trilha_doctor_report(
         d, TRILHA_FINDING_OK,
         "this file is a backup with data up to %s. Before an application uses it, begin a restore",
@@ -250,8 +251,8 @@ void trilha_doctor_restore(trilha_doctor *d) {
   if (state.in_progress || state.identity_changed) trilha_doctor_receiver(d);
   if (state.in_progress) {
     if (d->outbox != NULL && !d->options->quick) report_destinations(d);
-    fix_by_restore_step(d,
-                        has_reconciling_below(d) ? "restore status" : "restore finish --reason 'restore reconciled'");
+    trilha_doctor_fix_restore_step(
+        d, has_reconciling_below(d) ? "restore status" : "restore finish --reason 'restore reconciled'");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "a restore began at %s and holds all delivery. Reconcile each destination (`trilha restore "
                          "status`), then finish it",
@@ -259,14 +260,17 @@ void trilha_doctor_restore(trilha_doctor *d) {
                          "status`) e conclua-a",
                          state.started_at);
   } else if (state.identity_changed) {
-    fix_by_restore_step(d, "restore begin --reason 'database restored'");
+    trilha_doctor_fix_restore_step(d, "restore begin --reason 'database restored'");
+    if (holds.is_copy)
+      trilha_doctor_evidence(d, "It is a copy, so the messages that it inherited wait until then (COPY_HELD)",
+                             "É uma cópia, e as mensagens herdadas esperam até lá (COPY_HELD)");
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
-        "the database was restored, promoted or moved. What was written after %s may be lost. Delivery goes on. To "
+        "the database was restored, promoted or moved. What was written after %s may be lost. To "
         "list what was lost, begin a restore, reconcile each destination and finish it. If nothing was lost, run "
         "`trilha restore acknowledge --reason TEXT` instead",
-        "o banco foi restaurado, promovido ou movido. O que foi gravado após %s pode ter sido perdido. A entrega "
-        "continua. Para listar o que foi perdido, inicie uma restauração, concilie cada destino e conclua-a. Se nada "
+        "o banco foi restaurado, promovido ou movido. O que foi gravado após %s pode ter sido perdido. "
+        "Para listar o que foi perdido, inicie uma restauração, concilie cada destino e conclua-a. Se nada "
         "foi perdido, execute `trilha restore acknowledge --reason TEXT` em vez disto",
         state.newest_at);
   }

@@ -1,7 +1,7 @@
 /* jobs/erasures: gives a hosted relay its erasure ledger.
  *
- * Without a log in the handle, the option `erasures` says how to open one. That happens only after the database has
- * changed, so ordinary delivery does not depend on the log. */
+ * Without a log in the handle, the option `erasures` says how to open one. It is opened only for a comparison
+ * with the ledger, so ordinary delivery does not depend on it. */
 #include "jobs/hosted.h"
 #include "redaction/keyring_text.h"
 #include "redaction/redaction.h"
@@ -74,8 +74,7 @@ trilha_status trilha_hosted_read_ledger(trilha_hosted *hosted, trilha_relay_ledg
   const bool has_keys = e->keyring != NULL || e->keys.data != NULL;
   if (status != TRILHA_OK || (!has_keys && e->ledger.size == 0)) return status;
   check_keyring(hosted);
-  /* Without keys it can only warn, so it has no reason to wait. */
-  *ret_ledger =
-      (trilha_relay_ledger){.open = open_log, .user = hosted, .erasure_ledger = has_keys ? e->ledger.data : NULL};
+  *ret_ledger = (trilha_relay_ledger){
+      .open = open_log, .user = hosted, .erasure_ledger = e->ledger.size == 0 ? NULL : e->ledger.data};
   return TRILHA_OK;
 }

@@ -33,8 +33,10 @@ struct trilha {
 trilha_status trilha_handle_measure(trilha *handle, const trilha_otlp_options *options, trilha_variable_lookup lookup,
                                     void *user, trilha_error *err) TRILHA_MUST_USE;
 
-/* Makes a new relay apply the ledger, unless that names no log or its log has no ledger. */
+/* Makes a new relay apply the ledger, unless that names no log. */
 void trilha_handle_give_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger);
+/* After a sweep: ends the outbox's wait for the ledger if it has all of its erasures. A failure leaves it waiting. */
+void trilha_handle_check_outbox(trilha *log, trilha_outbox *outbox);
 /* Feeds a new consumer from Kafka if the settings say so; frees it after an error. */
 trilha_status trilha_handle_feed(trilha *handle, trilha_consumer *take_consumer, trilha_consumer **ret_consumer,
                                  trilha_error *err) TRILHA_MUST_USE;

@@ -4,6 +4,7 @@
 #include "base/store_url.h"
 #include "lib/handle.h"
 #include "outbox/outbox.h"
+#include "store/history.h"
 #include "store/operator.h"
 #include "store/postgres/restore.h"
 
@@ -174,4 +175,15 @@ trilha_status trilha_inspect_growth(trilha *log, trilha_outbox *outbox, trilha_t
   if (outbox != NULL) return trilha_statement_on_outbox(outbox->store, call, error);
   const trilha_status status = trilha_handle_check(log, error);
   return status == TRILHA_OK ? trilha_statement_on_log(log->store, call, error) : status;
+}
+
+trilha_status trilha_inspect_holds(trilha_outbox *outbox, trilha_outbox_holds *ret_holds, trilha_error *error) {
+  if (outbox == NULL || ret_holds == NULL) return trilha_outbox_missing(error, "the outbox and ret_holds");
+  trilha_outbox_history history;
+  const trilha_status status = trilha_outbox_history_read(outbox->store, true, &history, error);
+  if (status != TRILHA_OK) return status;
+  *ret_holds = (trilha_outbox_holds){.awaits_ledger = trilha_history_awaits_ledger(&history),
+                                     .is_copy = history.inherited_until_us != 0,
+                                     .workers_without_ledger = history.erases ? history.workers_without_ledger : 0};
+  return TRILHA_OK;
 }

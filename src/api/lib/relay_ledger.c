@@ -1,71 +1,139 @@
-/* lib/relay_ledger: applies a log's erasure ledger to the outbox of a relay, and decides whether delivery waits. */
+/* lib/relay_ledger: compares an outbox with the erasure ledger, applies what it lacks, and decides whether its delivery
+ * waits (store/history.h).
+ *
+ * After a change of the database, an installation that erases needs proof that nothing is lost. Without a change, only
+ * proof of a loss holds delivery, so an ordinary start does not depend on the log or the ledger. */
 #include "base/error.h"
 #include "lib/handle.h"
+#include "outbox/outbox.h"
+#include "person/person.h"
 #include "relay/relay.h"
+#include "store/history.h"
+#include "store/operator.h"
 
-/* A sweep's record has only a code. Whatever needs an operator, such as a right, is not listed. A missing migration is:
- * every deployment passes through that state. */
-static bool is_transient(const char *code) {
-  static const char *const codes[] = {
-      "COMMIT_UNKNOWN",    "DEADLINE_PASSED",      "MESSAGE_NOT_ERASED",   "OUTCOME_UNKNOWN",       "REGISTRY_TIMEOUT",
-      "STORE_BUSY",        "STORE_COMMIT_UNKNOWN", "STORE_CONNECTIONS",    "STORE_CONTENTION",      "STORE_OUTDATED",
-      "STORE_READ_ONLY",   "STORE_REPLACED",       "STORE_SCHEMA_CHANGED", "STORE_SESSION_CHANGED", "STORE_TIMEOUT",
-      "STORE_UNAVAILABLE", "STORE_UNREACHABLE"};
-  for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
-    if (strcmp(code, codes[i]) == 0) return true;
-  return false;
+typedef struct comparison {
+  trilha_outbox *outbox;
+  trilha_outbox_history history; /* read first, so that a failover during the comparison voids its record */
+  bool erases;                   /* by the log or the ledger */
+  bool is_behind;                /* the log or the outbox lacks an erasure */
+  int64_t applied;
+  trilha_error cause; /* why the outbox is not known to have every erasure */
+} comparison;
+
+static trilha_text user_of(const trilha *log) {
+  return trilha_text_of(log->user == NULL ? "unknown" : log->user);
 }
 
-static const char SOURCE[] = "this relay"; /* no schema has this name */
+static trilha_status sweep(trilha *log, trilha_outbox *outbox, bool dry_run, int64_t *ret_pending, trilha_error *err) {
+  trilha_person_source source = {.name = "of this relay", .outbox = outbox};
+  const trilha_person_parts parts = {.log = log->store, .bus = log->bus, .sources = &source, .source_count = 1};
+  return trilha_person_sweep(&parts, user_of(log), dry_run, ret_pending, err);
+}
 
-/* A sweep also visits the other outboxes of the log's database. Their failures must not hold this one. */
-static trilha_status note_obstacle(void *waits, const trilha_subject_record *record) {
-  if (record->code == NULL || record->source == NULL || strcmp(record->source, SOURCE) != 0) return TRILHA_OK;
-  *(bool *)waits |= is_transient(record->code);
+static trilha_status record(const comparison *c, bool has_all, trilha_error *err) {
+  const trilha_sql_history_ledger_checked_params params = {.epoch = trilha_text_of(has_all ? c->history.epoch : NULL),
+                                                           .erases = c->erases};
+  if (!(has_all && c->history.unchecked) && (c->history.erases || !c->erases)) return TRILHA_OK;
+  return trilha_statement_on_outbox(c->outbox->store, trilha_sql_history_ledger_checked(&params), err);
+}
+
+void trilha_handle_check_outbox(trilha *log, trilha_outbox *outbox) {
+  comparison c = {.outbox = outbox};
+  trilha_ledger_check check = {0};
+  int64_t pending = 0;
+  if (outbox == NULL || trilha_outbox_history_read(outbox->store, false, &c.history, &c.cause) != TRILHA_OK) return;
+  if (!c.history.unchecked && c.history.erases) return;
+  /* A log that knows of no erasures proves nothing for an outbox that does: it may be another installation's. */
+  const bool has_all = trilha_sealer_check_ledger(log->sealer, &check, &c.cause) == TRILHA_OK &&
+                       (check.erases || !c.history.erases) &&
+                       sweep(log, outbox, true, &pending, &c.cause) == TRILHA_OK && pending == 0;
+  c.erases = check.erases;
+  (void)!record(&c, has_all, &(trilha_error){0});
+}
+
+/* --- a relay -------------------------------------------------------------------------------------------------- */
+
+/* The sweep is worth running without the ledger too: the log may have erasures that the outbox has lost. */
+static void compare_with_log(comparison *c, trilha *log) {
+  trilha_ledger_check check = {0};
+  int64_t pending = 0;
+  if (trilha_handle_check(log, &c->cause) != TRILHA_OK) return;
+  const trilha_status followed =
+      trilha_sealer_follow_ledger(log->sealer, user_of(log), c->history.unchecked, &c->applied, &check, &c->cause);
+  c->erases = check.erases;
+  c->is_behind = followed != TRILHA_OK && check.is_behind;
+  if (followed == TRILHA_OK && !check.erases && c->history.erases)
+    trilha_error_set(&c->cause, TRILHA_CONFLICT, "ERASURE_LEDGER_FOREIGN",
+                     "the relay's event log has no erasures or subjects, so it is not the one that erases here");
+  if (sweep(log, c->outbox, true, &pending, &c->cause) != TRILHA_OK || pending == 0) return;
+  if (sweep(log, c->outbox, false, &pending, &c->cause) != TRILHA_OK)
+    c->is_behind = true;
+  else if (pending > c->applied)
+    c->applied = pending;
+}
+
+static trilha_status keep_row(void *user, const trilha_sql_history_ledger_compare_row *row, trilha_error *err) {
+  *(trilha_sql_history_ledger_compare_row *)user = *row;
   return TRILHA_OK;
 }
 
-/* Returns whether another try may succeed. The sweep is worth running without the ledger too: the log may have erasures
- * that the outbox has lost. */
-static bool apply_with(trilha *log, const trilha_outbox_options *outbox, int64_t *count, trilha_error *cause) {
-  bool waits = false;
-  int64_t swept = 0;
-  const trilha_subject_source source = {SOURCE, outbox->url, outbox->schema};
-  const trilha_subject_scope scope = {
-      .sources = &source, .source_count = 1, .visit = note_obstacle, .user = &waits, .skip_inaccessible = true};
-  const trilha_text user = trilha_text_of(log->user == NULL ? "unknown" : log->user);
-  trilha_status reapplied = trilha_handle_check(log, cause);
-  if (reapplied == TRILHA_OK) reapplied = trilha_sealer_reapply(log->sealer, user, true, count, cause);
-  if (is_transient(cause->code)) return true;
-  trilha_error own = {0};
-  const trilha_status status = trilha_erasures_sweep(log, &scope, false, &swept, &own);
-  if (swept > *count) *count = swept;
-  if (reapplied != TRILHA_OK || status == TRILHA_OK) return false;
-  *cause = own;
-  return waits || is_transient(own.code);
+/* For a log that is unreachable, or closed to the relay's login. Returns whether the outbox has all erasures. */
+static bool compare_with_file(comparison *c, const char *ledger) {
+  TRILHA_BUFFER_SCOPED erasures = {0};
+  trilha_sql_history_ledger_compare_row found = {0};
+  if (!trilha_ledger_list_erasures(ledger, &erasures)) return false;
+  const trilha_sql_history_ledger_compare_params params = {.erasures = trilha_buffer_text(&erasures)};
+  if (trilha_statement_on_outbox(c->outbox->store, trilha_sql_history_ledger_compare(&params, keep_row, &found),
+                                 &(trilha_error){0}) != TRILHA_OK)
+    return false;
+  /* Until the outbox has one of them, the erasures may be another installation's, which only the log can tell. */
+  c->is_behind = found.pending != 0 && (found.recorded || c->cause.retriable || c->history.unchecked);
+  return found.pending == 0 && found.unlisted == 0;
 }
 
-static trilha_status apply(const trilha_relay_ledger *ledger, const trilha_outbox_options *outbox, trilha_error *err) {
+/* The other outboxes of the log's database went back too, and their relays may have no ledger. */
+static void sweep_others(trilha *log) {
+  const trilha_subject_scope scope = {.skip_inaccessible = true};
+  (void)!trilha_erasures_sweep(log, &scope, false, NULL, &(trilha_error){0});
+}
+
+static trilha_status compare(comparison *c, const trilha_relay_ledger *ledger, bool *has_ledger, trilha_error *err) {
   trilha *log = ledger->log;
-  trilha_error cause = {0};
-  int64_t count = 0;
-  const trilha_status opened = log != NULL ? TRILHA_OK : ledger->open(ledger->user, &log, &cause);
-  if (opened != TRILHA_OK) trilha_error_set(&cause, opened, "LOG_NOT_OPEN", "the event log could not be opened");
-  const bool waits = opened == TRILHA_OK ? apply_with(log, outbox, &count, &cause) : is_transient(cause.code);
-  const bool has_erasures =
-      cause.status != TRILHA_OK &&
-      trilha_ledger_may_have_erasures(opened == TRILHA_OK ? trilha_sealer_ledger(log->sealer) : ledger->erasure_ledger);
+  const char *name = log != NULL ? trilha_sealer_ledger(log->sealer) : ledger->erasure_ledger;
+  if (!c->history.unchecked && !c->history.erases && log == NULL && !trilha_ledger_may_have_erasures(name))
+    return TRILHA_OK;
+  const trilha_status opened = log != NULL ? TRILHA_OK : ledger->open(ledger->user, &log, &c->cause);
+  if (opened != TRILHA_OK) trilha_error_set(&c->cause, opened, "LOG_NOT_OPEN", "the event log could not be opened");
+  if (opened == TRILHA_OK) compare_with_log(c, log);
+  bool has_all = c->cause.status == TRILHA_OK;
+  if (has_all && c->history.unchecked && c->erases) sweep_others(log);
   if (ledger->log == NULL) trilha_close(log);
-  if (opened == TRILHA_NOT_FOUND && !has_erasures) return TRILHA_OK; /* an installation without a log */
-  if (waits && has_erasures)
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
-                            "the database has changed, so delivery waits until the erasure ledger is applied: %s",
-                            cause.text);
-  trilha_ledger_log_applied(&outbox->diagnostics, count, &cause);
-  return TRILHA_OK;
+  *has_ledger = !trilha_ledger_is_lost(&c->cause);
+  if (!has_all && *has_ledger && !c->is_behind) has_all = compare_with_file(c, name);
+  const trilha_status status = record(c, has_all, err);
+  const bool waits = c->is_behind || (c->history.unchecked && (c->history.erases || c->erases));
+  if (status != TRILHA_OK || has_all || !waits) return status;
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
+                          "the database %s an erasure: run `trilha subject reapply` with the keyring and the ledger. "
+                          "The relay could not apply it: %s",
+                          c->is_behind ? "lacks" : "has changed and may have lost", c->cause.text);
+}
+
+static trilha_status apply(const trilha_relay_ledger *ledger, const trilha_outbox_options *where, bool *has_ledger,
+                           trilha_error *err) {
+  const trilha_outbox_options quiet = {.url = where->url, .schema = where->schema};
+  comparison c = {0};
+  trilha_status status = trilha_outbox_open(&quiet, &c.outbox, err);
+  if (status == TRILHA_OK) status = trilha_outbox_history_read(c.outbox->store, true, &c.history, err);
+  if (status == TRILHA_OK) status = compare(&c, ledger, has_ledger, err);
+  trilha_outbox_close(c.outbox);
+  trilha_ledger_log_applied(&where->diagnostics, c.applied);
+  return status;
 }
 
 void trilha_handle_give_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger) {
-  if (ledger->log != NULL ? trilha_sealer_ledger(ledger->log->sealer) != NULL : ledger->open != NULL)
-    trilha_relay_set_ledger(relay, ledger, apply);
+  if (ledger->log != NULL && trilha_sealer_ledger(ledger->log->sealer) != NULL)
+    trilha_relay_set_ledger(relay, ledger, true, apply);
+  else if (ledger->open != NULL && ledger->log == NULL)
+    trilha_relay_set_ledger(relay, ledger, ledger->erasure_ledger != NULL, apply);
 }

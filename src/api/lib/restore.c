@@ -6,7 +6,7 @@
 static trilha_status apply_erasures(void *user, const trilha_restore_step *step, int64_t *count, trilha_error *err) {
   const trilha *handle = user;
   if (step->dry_run) {
-    const bool needs_ledger = strcmp(step->action, "finished") == 0 && !step->accept_ledger_loss;
+    const bool needs_ledger = strcmp(step->action, "started") != 0 && !step->accept_ledger_loss;
     return needs_ledger ? trilha_sealer_check_finish(handle->sealer, err) : TRILHA_OK;
   }
   return trilha_sealer_restore(handle->sealer, step->action, step->user, step->reason, step->accept_ledger_loss, count,

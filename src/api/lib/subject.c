@@ -196,6 +196,7 @@ trilha_status trilha_erasure_ledger_rebuild(trilha *handle, trilha_text user, tr
   int64_t unused = 0;
   trilha_status status = trilha_handle_check(handle, error);
   if (status == TRILHA_OK) status = check_reason(reason, error);
+  if (status == TRILHA_OK) status = trilha_sealer_start_ledger(handle->sealer, error);
   if (status != TRILHA_OK) return status;
   return trilha_sealer_rebuild_ledger(handle->sealer, user_or_default(handle, user), reason,
                                       ret_count == NULL ? &unused : ret_count, error);

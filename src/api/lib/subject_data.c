@@ -97,6 +97,8 @@ trilha_status trilha_erasures_sweep(trilha *handle, const trilha_subject_scope *
   if (status == TRILHA_OK)
     status = trilha_person_sweep(&o.parts, trilha_text_of(handle->user == NULL ? "unknown" : handle->user), dry_run,
                                  &pending, error);
+  for (size_t i = 0; !dry_run && i < o.parts.source_count; i++)
+    trilha_handle_check_outbox(handle, o.parts.sources[i].outbox);
   if (ret_pending != NULL) *ret_pending = pending;
   return status;
 }

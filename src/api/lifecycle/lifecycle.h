@@ -7,7 +7,7 @@
 /* Applies the erasure ledger during a step, and adds to *count. */
 typedef struct trilha_restore_erasures {
   trilha_status (*apply)(void *user, const trilha_restore_step *step, int64_t *count,
-                         trilha_error *err); /* may be NULL */
+                         trilha_error *err); /* NULL for an outbox */
   void *user;
 } trilha_restore_erasures;
 

@@ -3,6 +3,8 @@
 
 #include "base/error.h"
 #include "lifecycle/lifecycle.h"
+#include "store/history.h"
+#include "store/operator.h"
 
 enum { UNSETTLED_PAGE = 5000, CLOCKS_APART_S_MAX = 300 };
 #define CLOCK_EARLIEST_US INT64_C(1704067200000000) /* 2024, before the first release */
@@ -116,9 +118,25 @@ static trilha_status apply(trilha_restore *restore, const trilha_restore_step *s
   return restore->op->check_rights == NULL ? TRILHA_OK : restore->op->check_rights(restore->target, err);
 }
 
+/* An outbox cannot read the ledger, so it needs the record that a sweep leaves. A dry run comes before that sweep. */
+static trilha_status require_swept(trilha_outbox_store *outbox, const trilha_restore_step *step, trilha_error *err) {
+  trilha_outbox_history history;
+  if (step->dry_run) return TRILHA_OK;
+  const trilha_status status = trilha_outbox_history_read(outbox, false, &history, err);
+  if (status != TRILHA_OK || !history.unchecked || !history.erases) return status;
+  const trilha_sql_history_ledger_checked_params accepted = {
+      .epoch = trilha_text_of(history.epoch), .erases = true, .loss_accepted_by = step->user, .reason = step->reason};
+  if (step->accept_ledger_loss)
+    return trilha_statement_on_outbox(outbox, trilha_sql_history_ledger_checked(&accepted), err);
+  if (strcmp(step->action, "started") == 0 || !history.has_messages) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_CONFLICT, "ERASURE_NOT_APPLIED",
+                          "the outbox may have lost an erasure: apply the ledger with `trilha subject reapply` or, if "
+                          "it is lost, pass --accept-ledger-loss");
+}
+
 static trilha_status apply_erasures(trilha_restore *restore, const trilha_restore_step *step, trilha_error *err) {
   int64_t count = 0;
-  if (restore->erasures.apply == NULL) return TRILHA_OK;
+  if (restore->target.outbox != NULL) return require_swept(restore->target.outbox, step, err);
   const trilha_status status = restore->erasures.apply(restore->erasures.user, step, &count, err);
   restore->erasures_applied += count;
   return status;
@@ -172,8 +190,9 @@ trilha_status trilha_restore_acknowledge(trilha_restore *restore, const trilha_r
     return trilha_error_set(error, TRILHA_CONFLICT, "RESTORE_IN_PROGRESS",
                             "a restore is in progress: end it with `trilha restore finish`");
   step.next_sequence = 0;
-  status = apply(restore, &step, error);
-  return status == TRILHA_OK ? apply_erasures(restore, &step, error) : status;
+  /* The erasures come first, because nothing waits for them afterwards. */
+  if (state.identity_changed && options->detached == 0) status = apply_erasures(restore, &step, error);
+  return status == TRILHA_OK ? apply(restore, &step, error) : status;
 }
 
 /* --- the rule for jumps --------------------------------------------------------------------------------------- */

@@ -335,8 +335,8 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
   trilha_consumer_begin_takeover(c);
   while (!ended && !atomic_load(&c->stopping)) {
     trilha_error_clear(&own);
-    trilha_sealer_follow_database(trilha_bus_sealer(c->bus), c->options.colonia);
-    status = c->feed != NULL ? trilha_kafka_take_part(c, &own) : stand_by(c, &own);
+    status = trilha_sealer_follow_database(trilha_bus_sealer(c->bus), c->options.colonia, &own);
+    if (status == TRILHA_OK) status = c->feed != NULL ? trilha_kafka_take_part(c, &own) : stand_by(c, &own);
     if (status == TRILHA_OK && c->lease.token != 0) status = hold(c, &p, &own);
     trilha_consumer_end_retry(c);
     if (c->stalled_until != NULL) {
@@ -348,7 +348,7 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
       ended = c->options.once && !atomic_load(&c->lost) && !atomic_load(&c->paused);
       continue;
     }
-    ended = !passes_by_itself(&own);
+    ended = !passes_by_itself(&own) || (c->options.once && strcmp(own.code, "ERASURE_NOT_APPLIED") == 0);
     if (ended) break;
     if (!atomic_load(&c->stopping)) say_retry(c, &own);
     trilha_consumer_pause(c, RETRY_MS);

@@ -139,7 +139,7 @@ static trilha_status require_complete(trilha_erasures *list, trilha_error *err) 
 
 /* --- applying all of it ------------------------------------------------------------------------------------ */
 
-typedef enum occasion { OPERATOR_ASKS, RESTORE_BEGINS, RELAY_FOLLOWS, CONSUMER_FOLLOWS } occasion;
+typedef enum occasion { OPERATOR_ASKS, RESTORE_BEGINS, PROCESS_FOLLOWS } occasion;
 
 /* A backup from before the first erasure or sealed event cannot show that a ledger ever existed, yet its outboxes may
  * have the payloads of people who were erased later. An installation that has never erased looks the same. So this
@@ -164,7 +164,7 @@ static trilha_status warn_without_ledger(trilha_sealer *sealer, occasion when, t
                              "backup, that is fine. Otherwise their data is back: supply the ledger, and run "
                              "`trilha subject reapply` before the workers start",
                              name == NULL ? "or configured" : "at ", name == NULL ? "" : name);
-  const bool warns = when != RELAY_FOLLOWS || may_be_own || (kinds.size != 0 && !match.exists);
+  const bool warns = when != PROCESS_FOLLOWS || may_be_own;
   status = trilha_buffer_check(&message, err);
   if (status == TRILHA_OK)
     trilha_emit(&sealer->parts.store_options.diagnostics, warns ? TRILHA_WARNING : TRILHA_INFO, "seal.ledger_absent",
@@ -182,8 +182,7 @@ static trilha_status reapply(trilha_sealer *sealer, trilha_text user, occasion w
     if (status == TRILHA_OK) status = trilha_erasures_open(&list, sealer, err);
   }
   if (status != TRILHA_OK) return status;
-  if (list.index.wrapped[0] == '\0')
-    return when != CONSUMER_FOLLOWS ? warn_without_ledger(sealer, when, err) : TRILHA_OK;
+  if (list.index.wrapped[0] == '\0') return warn_without_ledger(sealer, when, err);
   status = trilha_ledger_need(sealer, err);
   if (status == TRILHA_OK) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
   if (status != TRILHA_OK) return status;
@@ -213,53 +212,75 @@ static trilha_status reapply(trilha_sealer *sealer, trilha_text user, occasion w
 
 trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, bool for_relay, int64_t *ret_count,
                                     trilha_error *err) {
-  return reapply(sealer, user, for_relay ? RELAY_FOLLOWS : OPERATOR_ASKS, ret_count, err);
+  return reapply(sealer, user, for_relay ? PROCESS_FOLLOWS : OPERATOR_ASKS, ret_count, err);
 }
 
 const char *trilha_sealer_ledger(const trilha_sealer *sealer) {
   return sealer->ledger;
 }
 
-void trilha_ledger_log_applied(const trilha_diagnostics *sink, int64_t count, const trilha_error *cause) {
-  trilha_fields fields = {0};
-  if (cause->status != TRILHA_OK) {
-    trilha_fields_error(&fields, cause);
-    trilha_emit(sink, TRILHA_WARNING, "seal.ledger_not_applied",
-                "the database has changed, and the erasure ledger could not be applied, so erased data may be back and "
-                "be sent: run "
-                "`trilha subject reapply` with the keyring, the ledger and an operator's login",
-                &fields);
-  } else if (count > 0) {
-    trilha_fields_i64(&fields, "erasures", count);
-    trilha_emit(sink, TRILHA_WARNING, "seal.ledger_applied", "the database had lost erasures, which were applied again",
-                &fields);
-  }
-}
-
-void trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text user) {
-  if (sealer == NULL) return;
-  trilha_store *log = sealer->parts.log;
-  trilha_restore_state state = {0};
-  trilha_error cause = {0};
-  int64_t count = 0;
-  if (sealer->ledger == NULL || log->op->restore->state((trilha_restore_target){.log = log}, &state, NULL) != TRILHA_OK)
-    return;
-  pthread_mutex_lock(&sealer->mutex);
-  const bool is_due = trilha_restore_is_unattended(&state, sealer->followed_identity);
-  if (is_due) memcpy(sealer->followed_identity, state.current_identity, sizeof sealer->followed_identity);
-  pthread_mutex_unlock(&sealer->mutex);
-  if (!is_due) return;
-  const trilha_status status = reapply(sealer, user, CONSUMER_FOLLOWS, &count, &cause);
-  trilha_ledger_log_applied(&sealer->parts.store_options.diagnostics, count, &cause);
-  pthread_mutex_lock(&sealer->mutex);
-  if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT) sealer->followed_identity[0] = '\0';
-  pthread_mutex_unlock(&sealer->mutex);
-}
-
-static bool is_ledger_loss(const trilha_error *error) {
+bool trilha_ledger_is_lost(const trilha_error *error) {
   return strcmp(error->code, "ERASURE_LEDGER_MISSING") == 0 || strcmp(error->code, "ERASURE_LEDGER_FOREIGN") == 0 ||
          strcmp(error->code, "ERASURE_LEDGER_INCOMPLETE") == 0;
 }
+
+/* --- comparing --------------------------------------------------------------------------------------------- */
+
+/* A database from before its first sealed value cannot show that the ledger ever existed. Its outboxes may still have
+ * the payloads of people who were erased later, so a type with a subject is reason enough to ask for it. */
+static trilha_status check_without_index(trilha_sealer *sealer, trilha_ledger_check *check, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED kinds = {0};
+  trilha_ledger_match match = {0};
+  trilha_status status = trilha_sealer_kinds(sealer, &kinds, err);
+  check->erases = kinds.size != 0;
+  if (status == TRILHA_OK && sealer->ledger != NULL) status = trilha_ledger_match_log(sealer, &match, err);
+  check->has_work = check->is_behind = match.erasing.wrapped[0] != '\0';
+  const bool may_be_own = match.has_erasure && match.is_unidentified;
+  check->erases |= check->is_behind || may_be_own;
+  if (status != TRILHA_OK || !check->erases || match.header.wrapped[0] != '\0') return status;
+  if (may_be_own)
+    return trilha_error_set(err, TRILHA_CONFLICT, "ERASURE_LEDGER_FOREIGN",
+                            "this database has no registered type by which the ledger %s could identify it. If its "
+                            "erasures are this database's, erase those people again",
+                            trilha_ledger_name(sealer));
+  status = trilha_ledger_need(sealer, err);
+  if (status != TRILHA_OK) return status;
+  return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
+                          "the erasure ledger %s is missing. Supply it or, if nobody was ever erased, create it with "
+                          "`trilha subject ledger --rebuild`",
+                          trilha_ledger_name(sealer));
+}
+
+static trilha_status check_with_index(trilha_erasures *list, trilha_ledger_check *check, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED mentions = {0};
+  check->erases = check->has_keys = true;
+  trilha_status status = trilha_ledger_need(list->sealer, err);
+  if (status == TRILHA_OK) status = trilha_erasures_load(list, (trilha_ledger_mark){0}, err);
+  if (status == TRILHA_OK) status = require_present(list, err);
+  if (status == TRILHA_OK) status = trilha_mentions_only_in_ledger(list, &mentions, err);
+  if (status == TRILHA_OK) status = trilha_erasures_load_tail(list, err);
+  if (status == TRILHA_OK) status = trilha_erasures_examine(list, NULL, err);
+  if (status != TRILHA_OK) return status;
+  trilha_erasures_keep_pending(list);
+  check->is_behind = mentions.size != 0;
+  check->has_work = check->is_behind || trilha_erasures_size(list) != 0;
+  for (size_t i = 0; i < trilha_erasures_size(list); i++) check->is_behind |= trilha_erasures_at(list, i)->key_left;
+  return check->is_behind ? TRILHA_OK : require_complete(list, err);
+}
+
+trilha_status trilha_sealer_check_ledger(trilha_sealer *sealer, trilha_ledger_check *ret_check, trilha_error *err) {
+  TRILHA_ERASURES_SCOPED list = {0};
+  *ret_check = (trilha_ledger_check){0};
+  trilha_status status = trilha_erasures_open(&list, sealer, err);
+  if (status == TRILHA_OK)
+    status = list.index.wrapped[0] == '\0' ? check_without_index(sealer, ret_check, err)
+                                           : check_with_index(&list, ret_check, err);
+  if (status != TRILHA_OK || !ret_check->is_behind) return status;
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
+                          "the database lacks an erasure that its ledger has: run `trilha subject reapply`");
+}
+
+/* --- the steps of a restore -------------------------------------------------------------------------------- */
 
 /* Records that the restore in progress has passed the check of the ledger or, without `put`, reads whether it has. */
 static trilha_status checked_restore(trilha_store *log, bool put, bool *ret_checked, trilha_error *err) {
@@ -271,7 +292,7 @@ static trilha_status checked_restore(trilha_store *log, bool put, bool *ret_chec
   const trilha_statement_call call =
       put ? trilha_sql_state_put(&checked) : trilha_sql_state_get_into(&wanted, &recorded);
   if (status == TRILHA_OK) status = trilha_statement_run(log, call, err);
-  *ret_checked = recorded.size != 0 && strcmp(recorded.data, state.started_at) == 0;
+  *ret_checked = state.in_progress && recorded.size != 0 && strcmp(recorded.data, state.started_at) == 0;
   return status;
 }
 
@@ -290,24 +311,19 @@ trilha_status trilha_sealer_check_finish(trilha_sealer *sealer, trilha_error *er
 
 trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, trilha_text user, trilha_text reason,
                                     bool accept_loss, int64_t *count, trilha_error *err) {
-  const bool acknowledges = strcmp(step, "acknowledged") == 0, begins = strcmp(step, "started") == 0;
+  const bool begins = strcmp(step, "started") == 0;
   trilha_error own = {0};
   int64_t applied = 0;
-  bool checked = acknowledges; /* the operator states that nothing was lost */
-  if (acknowledges && sealer->ledger == NULL) {
-    (void)!warn_without_ledger(sealer, OPERATOR_ASKS, NULL);
-    return TRILHA_OK;
-  }
+  bool checked = false;
   trilha_status status = reapply(sealer, user, begins ? RESTORE_BEGINS : OPERATOR_ASKS, &applied, &own);
   *count += applied;
-  if (status != TRILHA_OK && !is_ledger_loss(&own)) return trilha_error_copy(err, &own);
+  if (status != TRILHA_OK && !trilha_ledger_is_lost(&own)) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && accept_loss) {
     status = trilha_ledger_audit(sealer, "trilha.ledger.loss-accepted", user, reason, 0, err);
     /* The loss is accepted even where no ledger can be written; the check of the keys goes on reporting that. */
     if (status == TRILHA_OK) (void)!trilha_sealer_rebuild_ledger(sealer, user, reason, &applied, NULL);
   } else if (status != TRILHA_OK) {
-    if (acknowledges) trilha_ledger_log_applied(&sealer->parts.store_options.diagnostics, 0, &own);
-    status = begins || acknowledges ? TRILHA_OK : checked_restore(sealer->parts.log, false, &checked, err);
+    status = begins ? TRILHA_OK : checked_restore(sealer->parts.log, false, &checked, err);
     return status != TRILHA_OK || checked ? status : trilha_error_copy(err, &own);
   }
   return status == TRILHA_OK && begins ? checked_restore(sealer->parts.log, true, &checked, err) : status;

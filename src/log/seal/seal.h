@@ -132,10 +132,33 @@ trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, boo
 const char *trilha_sealer_ledger(const trilha_sealer *sealer);
 /* Whether that is a readable file with an erasure, or a database, which is not opened. */
 bool trilha_ledger_may_have_erasures(const char *ledger);
-/* Applies the ledger once for each unattended change of the log's database, and logs the result. Thread-safe. */
-void trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text user);
-/* Logs the result of applying the ledger without an operator. */
-void trilha_ledger_log_applied(const trilha_diagnostics *sink, int64_t count, const trilha_error *cause);
+/* Appends a ledger file's erasures as a JSON array of [id, time in microseconds, key store], with the ids that an
+ * outbox records. False: the file is missing, unreadable or no ledger, or the ledger is a database. */
+bool trilha_ledger_list_erasures(const char *ledger, trilha_buffer *json);
+
+typedef struct trilha_ledger_check {
+  bool erases;    /* the log has a type with a subject, or subject keys */
+  bool has_keys;  /* something was sealed or erased */
+  bool has_work;  /* applying the ledger would change something */
+  bool is_behind; /* the database lacks an erasure of the ledger */
+} trilha_ledger_check;
+/* OK if the log has every erasure of its ledger, or never erases. UNAVAILABLE (ERASURE_NOT_APPLIED), an error of
+ * trilha_ledger_is_lost(), or the store's. It changes nothing, and needs no keyring. */
+trilha_status trilha_sealer_check_ledger(trilha_sealer *sealer, trilha_ledger_check *ret_check,
+                                         trilha_error *err) TRILHA_MUST_USE;
+/* The same, after applying the ledger if there is a reason: the check found one, or the database has `changed`. */
+trilha_status trilha_sealer_follow_ledger(trilha_sealer *sealer, trilha_text user, bool changed, int64_t *ret_count,
+                                          trilha_ledger_check *ret_check, trilha_error *err) TRILHA_MUST_USE;
+/* Whether the error says that the ledger is missing, foreign or incomplete. */
+bool trilha_ledger_is_lost(const trilha_error *error);
+/* Before a consumer reads: applies the ledger at its first call, and once for each unattended change of the log's
+ * database. UNAVAILABLE (ERASURE_NOT_APPLIED) if the colony could otherwise open erased values. Thread-safe. */
+trilha_status trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text colony,
+                                            trilha_error *err) TRILHA_MUST_USE;
+/* Starts the ledger of a log that has types with subjects, but has sealed and erased nothing. */
+trilha_status trilha_sealer_start_ledger(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+/* Logs that the ledger was applied without an operator. */
+void trilha_ledger_log_applied(const trilha_diagnostics *sink, int64_t count);
 /* INVALID (SUBJECT_AMBIGUOUS) if an id of the request looks like a number that a spreadsheet changed, and names a
  * subject only because its form drops punctuation. A forced request passes, and so does a spelling that was published.
  */
@@ -146,7 +169,7 @@ trilha_status trilha_sealer_rebuild_ledger(trilha_sealer *sealer, trilha_text us
 /* The ledger's part in a step of a restore; adds to *count. The step is "started", "finished" or "acknowledged". */
 trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, trilha_text user, trilha_text reason,
                                     bool accept_loss, int64_t *count, trilha_error *err) TRILHA_MUST_USE;
-/* Fails if the restore in progress cannot be finished for lack of its ledger. Changes nothing. */
+/* Fails if a restore cannot be finished or acknowledged for lack of its ledger. Changes nothing. */
 trilha_status trilha_sealer_check_finish(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_rotate(trilha_sealer *sealer, const trilha_rotation_options *options,
                                    trilha_rotation *ret_rotation, trilha_error *err) TRILHA_MUST_USE;

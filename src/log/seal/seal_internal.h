@@ -185,6 +185,7 @@ struct trilha_sealer {
   int64_t wrapping_checked_ns;
   trilha_buffer kinds; /* trilha_subject_kind of the registry at kinds_revision */
   int64_t kinds_revision, kinds_checked_ns;
+  bool has_followed;           /* a consumer has compared the ledger; under the mutex */
   char followed_identity[128]; /* of the changed database to which the ledger was applied; under the mutex */
 
   int64_t grants_checked_ns;

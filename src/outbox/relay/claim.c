@@ -288,7 +288,7 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
   }
   *ret_count = group->count;
   enter_group(round, group, true);
-  if (!trilha_relay_trusts_lease(round->worker, group->leases)) trilha_relay_give_back(round);
+  if (!trilha_relay_trusts_group(round->worker, group)) trilha_relay_give_back(round);
   /* Before the admitted suspect begins, or its crash would count against the postponed ones. */
   return group->has_postponed ? trilha_relay_settle(round, err) : TRILHA_OK;
 }

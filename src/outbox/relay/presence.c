@@ -4,6 +4,7 @@
 #include "json/json.h"
 #include "relay/relay_internal.h"
 #include "store/guarantee.h"
+#include "store/operator.h"
 
 enum { BEATS_MISSED_MAX = 3 }; /* then, and when a send's time-out is over too, the relay counts as silent */
 
@@ -47,9 +48,14 @@ static void now_told(trilha_relay *relay, const trilha_relay_counts *since) {
   relay->told.leases_lost += since->leases_lost;
 }
 
-/* What each transport guarantees, once for each relay. */
+/* What each transport guarantees, and whether the relay has its erasure ledger, once for each relay. */
 static void declare(trilha_relay *relay, trilha_outbox_store *store) {
   if (atomic_exchange(&relay->declared, true)) return;
+  const trilha_sql_history_worker_ledger_params ledger = {.worker = owner_of(relay),
+                                                          .has_ledger = !atomic_load(&relay->misses_ledger)};
+  if (relay->names_ledger &&
+      trilha_statement_on_outbox(store, trilha_sql_history_worker_ledger(&ledger), &(trilha_error){0}) != TRILHA_OK)
+    atomic_store(&relay->declared, false);
   for (size_t i = 0; i < relay->options.transport_count; i++) {
     const trilha_transport *t = &relay->transports[i];
     const trilha_handler_declaration said = {

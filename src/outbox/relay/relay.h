@@ -31,11 +31,14 @@ typedef trilha_status (*trilha_relay_send_heads)(void *user, const trilha_envelo
 /* Before it runs, for the transport at that index, which has `send` and no `send_batch`. */
 void trilha_relay_batch_heads(trilha_relay *relay, size_t transport, trilha_relay_send_heads send);
 
-/* Applies the erasure ledger to the outbox. After an error the relay claims nothing, and calls it again. */
+/* Compares the outbox with the erasure ledger, and applies what it lacks. After an error the relay claims nothing, and
+ * calls it again. *has_ledger becomes false if the ledger is not where it should be. */
 typedef trilha_status (*trilha_relay_eraser)(const trilha_relay_ledger *ledger, const trilha_outbox_options *outbox,
-                                             trilha_error *err);
-/* Before it runs. `apply` is then called before anything is sent from a database whose identity has changed. */
-void trilha_relay_set_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger, trilha_relay_eraser apply);
+                                             bool *has_ledger, trilha_error *err);
+/* Before it runs. `apply` is then called before anything is sent from a database whose identity has changed and, if the
+ * ledger has a location (`is_named`), at each start of the relay or of the database server. */
+void trilha_relay_set_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger, bool is_named,
+                             trilha_relay_eraser apply);
 
 /* reservations.c has the transitions. */
 typedef enum trilha_reservation_state {

@@ -14,6 +14,7 @@
 #include "policy/policy.h"
 #include "policy/schedule.h"
 #include "relay/relay.h"
+#include "store/history.h"
 #include "store/watcher.h"
 
 enum {
@@ -160,6 +161,7 @@ struct trilha_relay_group {
   int64_t youngest_ms, oldest_ms;  /* the ages of its youngest fresh head, and of its oldest head that is no retry */
   uint64_t closed_before;          /* the round's `closed`, when it was claimed */
   bool has_suspect, has_postponed; /* a suspect was admitted; one was not */
+  int64_t inherited_until_us;      /* in a copy, its messages from up to then are not sent; 0: none */
 };
 
 /* Threads for a transport that sends one at a call. */
@@ -269,10 +271,12 @@ typedef struct trilha_relay_promotion { /* of delayed messages */
 } trilha_relay_promotion;
 
 typedef struct trilha_relay_erasures { /* erasures.c */
-  bool due;          /* the worker claims nothing until it has compared the database's identity again */
-  bool knows_server; /* it has done so since a lease of `server_us` */
+  bool due;                            /* the worker claims nothing until it has read the database's history again */
+  bool knows_server;                   /* it has done so since `server_us` started, and since its last error */
+  bool compared;                       /* it has compared the ledger with the outbox on that server */
+  bool in_copy;                        /* the database had inherited messages at that time */
   int64_t server_us;
-  char identity[128]; /* of the database to which it last applied the ledger */
+  char epoch[TRILHA_EPOCH_SIZE]; /* in which it last compared the ledger */
 } trilha_relay_erasures;
 
 struct trilha_relay_worker {
@@ -326,7 +330,10 @@ struct trilha_relay {
   atomic_int offers[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* the most reservations of each transport, now */
 
   trilha_relay_ledger ledger;
-  trilha_relay_eraser apply_ledger; /* NULL: it has none */
+  trilha_relay_eraser apply_ledger; /* NULL: it cannot look for one */
+  bool names_ledger;                /* the ledger has a location */
+  atomic_bool misses_ledger;        /* and is not there */
+  atomic_bool copy_told;            /* that it holds inherited messages, once */
 
   bool hosted, restarts;                                /* trilha_relay_host() */
   atomic_bool unrouted[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport */
@@ -380,8 +387,11 @@ trilha_status trilha_relay_adopt(trilha_relay_round *round, trilha_error *err) T
 trilha_deadline trilha_relay_reservations_end(const trilha_relay_worker *worker);
 
 /* erasures.c */
-/* Whether what was read under this lease may be sent. If not, the worker's `erasures` are due. */
-bool trilha_relay_trusts_lease(trilha_relay_worker *worker, const trilha_lane_lease *lease);
+/* Whether what the group has read may be sent. If not, the worker's `erasures` are due. Marks what a copy inherited. */
+bool trilha_relay_trusts_group(trilha_relay_worker *worker, trilha_relay_group *group);
+static inline bool trilha_relay_is_inherited(const trilha_sending *lane, size_t at) {
+  return lane->group->inherited_until_us != 0 && lane->messages[at].created_at_us <= lane->group->inherited_until_us;
+}
 /* When they are due, and the worker holds no lane. */
 trilha_status trilha_relay_apply_erasures(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
 

@@ -200,8 +200,34 @@ bool trilha_relay_is_held(const trilha_sending *lane) {
   return round->transport->capacity != NULL && round->transport->capacity(round->transport->user, &again_ms) == 0;
 }
 
-/* Another dispatcher has the message's type: two live paths would repeat its effect. The lane is put aside until the
- * path is taken over (requirement O25). */
+/* The lane leaves the claims until whoever ends the hold wakes it. Its result has the hold's code. */
+static void finish_as_held(trilha_sending *lane) {
+  const trilha_outbox_row *row = &lane->messages[lane->at];
+  lane->outcome.kind = TRILHA_LANE_HELD;
+  lane->outcome.last = row;
+  lane->outcome.next_sequence = row->aggregate_sequence;
+  lane->outcome.code = trilha_text_of(lane->result.error.code);
+  lane->outcome.text = trilha_text_of(lane->result.error.text);
+  trilha_relay_finish(lane);
+}
+
+/* The original sends this message too, or has cancelled it. */
+static void hold_inherited(trilha_sending *lane) {
+  trilha_relay *relay = lane->round->worker->relay;
+  trilha_error_clear(&lane->result.error);
+  trilha_error_set(&lane->result.error, TRILHA_CONFLICT, "COPY_HELD",
+                   "this database is a copy, and the message is its original's: `trilha restore acknowledge` sends it, "
+                   "and `trilha restore detach` deletes it");
+  if (!atomic_exchange(&relay->copy_told, true)) {
+    trilha_fields fields = {0};
+    trilha_fields_error(&fields, &lane->result.error);
+    trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.copy_held",
+                "inherited messages wait, and so do those behind them; other messages are delivered", &fields);
+  }
+  finish_as_held(lane);
+}
+
+/* Another dispatcher has the message's type: two live paths would repeat its effect. */
 static void put_aside(trilha_sending *lane) {
   const trilha_outbox_row *row = &lane->messages[lane->at];
   trilha_relay *relay = lane->round->worker->relay;
@@ -211,11 +237,6 @@ static void put_aside(trilha_sending *lane) {
                    "%.*s still delivers %.*s: stop it, then `trilha outbox take` (`trilha outbox paths` lists what is "
                    "held)",
                    (int)row->held_by.size, row->held_by.data, (int)row->message_type.size, row->message_type.data);
-  lane->outcome.kind = TRILHA_LANE_HELD;
-  lane->outcome.last = row;
-  lane->outcome.next_sequence = row->aggregate_sequence;
-  lane->outcome.code = trilha_text_of(why->code);
-  lane->outcome.text = trilha_text_of(why->text);
   if (!atomic_exchange(&relay->path_told, true)) {
     trilha_fields fields = {0};
     trilha_fields_text(&fields, "holder", row->held_by);
@@ -225,7 +246,7 @@ static void put_aside(trilha_sending *lane) {
                 "are held until `trilha outbox take`",
                 &fields);
   }
-  trilha_relay_finish(lane);
+  finish_as_held(lane);
 }
 
 /* SQLite keeps bytes that are no text as a text, and an id of any length: no destination gets what only looks like a
@@ -259,6 +280,8 @@ static bool dispatch_next(trilha_relay_round *round, size_t others) {
   trilha_sending *lane = trilha_relay_take(&round->waiting);
   if (trilha_relay_stops(round->worker->relay) || trilha_relay_is_held(lane))
     give_back(lane);
+  else if (trilha_relay_is_inherited(lane, lane->at))
+    hold_inherited(lane);
   else if (lane->messages[lane->at].held_by.data != NULL)
     put_aside(lane);
   else if (trilha_relay_is_malformed(lane, lane->at))

@@ -273,7 +273,7 @@ static void log_wait(const trilha_relay_worker *w, const trilha_error *why) {
   else
     trilha_emit(sink, TRILHA_WARNING, "relay.store_away",
                 strcmp(why->code, "ERASURE_NOT_APPLIED") == 0
-                    ? "the erasure ledger is not applied yet; the relay keeps retrying"
+                    ? "delivery waits until the erasure ledger is applied; the relay keeps checking"
                     : "the outbox's database is unavailable; the relay keeps retrying",
                 &fields);
 }
@@ -319,7 +319,7 @@ static bool may_apply_erasures(const trilha_relay_worker *w) {
 
 static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
   trilha_relay *relay = w->relay;
-  w->erasures = (trilha_relay_erasures){.due = relay->apply_ledger != NULL};
+  w->erasures = (trilha_relay_erasures){.due = true};
   while (!trilha_relay_stops(relay) || may_hold_leases(w)) {
     trilha_error own = {0};
     trilha_status status = w->store == NULL ? open_store(w, &own) : TRILHA_OK;

@@ -143,6 +143,8 @@ def test_a_restore_holds_promotion_and_a_message_that_is_promoted_twice_has_one_
         [waiting] = listed(restored)
         assert restored.run("restore", "reconcile", *receiver.inbox).out == f"{waiting['message_id']} Delayed\n0 unsettled, 0 missing from the outbox\n"
         restored.restore("finish")
+        deliver_all(unattended)
+        unattended.restore("acknowledge")
         for db in (restored, unattended):
             deliver_all(db)
             assert db.number("SELECT max(aggregate_sequence) FROM {p}outbox_message") > 10**9 and lanes(db) == [] and listed(db) == []
@@ -177,7 +179,7 @@ def test_an_erasure_reaches_a_waiting_message_and_one_that_was_promoted_after_it
         export = parsed(log.run("subject", "export", "ana", "--tenant", "acme", "--reason", "request").out)
         found = [r for r in export if r.get("kind") == "message"]
         assert len(found) == 2 and all(r["delayed"] for r in found) and ANA in [r.get("payload") for r in found], export
-        missed = scene.backup()
+        missed = scene.snapshot()
         log.erase("ana", "--tenant", "acme")
         assert not readable()
         delay(db, {**ANA, "text": "she is back"}, tipo="demand")
@@ -186,12 +188,11 @@ def test_an_erasure_reaches_a_waiting_message_and_one_that_was_promoted_after_it
         assert log.opened() == [("apagado", {"kind": "road"}), ("completo", BIA), ("apagado", shared), ("completo", {**ANA, "text": "she is back"})]
         assert not readable() and (not db.is_sqlite or (db.sql("PRAGMA wal_checkpoint(TRUNCATE)") and b"Azaleia" not in db.path.read_bytes()))
 
-        # An outbox that the erasure did not reach: the log compares it with the time of writing, and so does a later sweep.
+        # An outbox that the erasure did not reach: its relay compares it with the time of writing.
         missed.sql("DELETE FROM {p}outbox_delayed WHERE payload NOT LIKE '%Azaleia%'", f"UPDATE {{p}}outbox_delayed SET message_id = '{CORRELATION}'")
+        missed.sql("UPDATE {p}outbox_state SET minimum_sequence = 100")
         promote(missed)
         assert log.opened()[-1] == ("apagado", {"kind": "road"})
-        scene.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "missed", "store": missed.url, "schema": "billing"}]}))
-        log.run("subject", "reapply")
         assert "Azaleia" not in str(missed.sql("SELECT * FROM {p}outbox_message"))
 
 

@@ -42,8 +42,7 @@ def test_a_backup_in_use_jumps_by_itself_and_is_reported_until_somebody_answers(
         restored.enqueue("x1", "x2")
         restored.enqueue("z1", key="born-later")
         assert "identity changed" in deliver(restored, *receiver.worker).err
-        (_, _, jump), (_, _, following) = [row for row in receiver.booked() if row[0] in ("x1", "x2")]
-        assert jump > CLOCK and following == jump + 1 and "z1" in receiver.names() and lanes(restored) == []
+        assert "z1" in receiver.names() and [lane["held"] for lane in lanes(restored)] == ["COPY_HELD"]
         numbers = restored.publish(2)
         assert numbers[0] > CLOCK and numbers[1] == numbers[0] + 1
         assert [int(event["sequence_number"]) for event in parsed(restored.run("events", "replay", "--after", str(seen)).out)] == numbers
@@ -52,6 +51,9 @@ def test_a_backup_in_use_jumps_by_itself_and_is_reported_until_somebody_answers(
         for step in ("status", "begin"):
             assert {name: part["newest_at"] for name, part in restored.restore(step).items() if part["identity_changed"]} == before
         assert not any(part["identity_changed"] or part["newest_at"] for part in restored.restore("finish").values())
+        deliver(restored, *receiver.worker)
+        (_, _, jump), (_, _, following) = [row for row in receiver.booked() if row[0] in ("x1", "x2")]
+        assert jump > CLOCK and following == jump + 1 and lanes(restored) == []
 
         moved.restore("acknowledge")  # before the first write, so the numbers stay small
         moved.enqueue("m2")

@@ -64,9 +64,11 @@ def test_an_empty_ledger_database_is_no_ledger():
 def test_a_worker_that_finds_no_ledger_after_a_failover_logs_that_without_a_warning():
     with Scene() as scene:
         copy = before_an_erasure(scene)
+        scene.app = copy
+        other = scene.backup("other")
         (scene.folder.path / "keys.erasures").unlink()
         assert "ledger" not in copy.run(*SEND, **KEYS).err
-        assert ABSENT in copy.run(*SEND, "--verbose", **KEYS).err
+        assert ABSENT in other.run(*SEND, "--verbose", **KEYS).err
 
 
 def test_an_installation_that_never_erased_stays_quiet():
@@ -104,8 +106,12 @@ def test_a_ledger_that_cannot_be_matched_to_the_backup_is_reported():
         kind = {"tipo": "later", "versao": "1.0.0", "schema": {"type": "object", "x-redacao": "manter"}}
         scene.app.run("registry", "apply", scene.folder.write("later.json", json.dumps(kind)))
         erase(scene.app)
-        for step in (SEND, ("restore", "begin", *WHY)):
-            assert "erase those people again" in copy.run(*step, **KEYS).err, step
+        for step, status in ((SEND, 4), (("restore", "begin", *WHY), 0)):
+            assert "erase those people again" in copy.run(*step, status=status, **KEYS).err, step
+        assert "ERASURE_NOT_APPLIED" in copy.run("restore", "finish", *WHY, status=1, **KEYS).err
+        erase(copy)
+        copy.run("restore", "finish", *WHY, **KEYS)
+        assert STREET not in copy.run(*SEND, **KEYS).out
 
 
 def with_an_outbox_elsewhere(scene):

@@ -2,11 +2,13 @@
 import contextlib
 import json
 import socket
-from collections.abc import Iterator
+import subprocess
+from collections.abc import Callable, Iterator
 
 from subject_data import ACME, BILLING, SECRET, STRICT, WORKER, enqueue, holding
 from support import lossy_server, tap, wait_until
 from support.lifecycle import Database
+from support.program import Outcome
 from support.restores import Scene
 from support.sealed_log import ANA, BIA, Log, logins
 from support.server import KIND
@@ -24,9 +26,25 @@ def with_messages(scene: Scene) -> Log:
     return log
 
 
-def after_a_lost_erasure(scene: Scene) -> Log:
+def promoted(scene: Scene, name: str = "standby") -> Database:
+    """A copy whose identity has changed, and which holds no inherited message: it stands for a promoted standby."""
+    if KIND == "postgresql":
+        scene.app.run("restore", "announce", "--for", "1h", "--reason", "test")
+        copy = scene.database(name)
+        dump = subprocess.run(["pg_dump", "--no-sync", scene.app.url], check=True, capture_output=True).stdout
+        subprocess.run(["psql", "-Xq1", "-v", "ON_ERROR_STOP=1", copy.url], input=dump, check=True, capture_output=True)
+        return copy
+    copy = scene.snapshot(name)
+    copy.sql("INSERT INTO {p}outbox_restore_step (at_us, action, newest_us, user_name, reason) VALUES (1, 'copied', 1, 'test', 'test')",
+             "UPDATE {p}outbox_state SET copied_delayed_us = NULL")
+    if "log" in copy.restore("status"):
+        copy.sql("INSERT INTO {core}restore_step (at_us, action, newest_us, user_name) VALUES (1, 'copied', 1, 'test')")
+    return copy
+
+
+def after_a_lost_erasure(scene: Scene, make_copy: Callable[[Scene], Database] = promoted) -> Log:
     log = with_messages(scene)
-    copy = scene.backup()
+    copy = make_copy(scene)
     log.erase("ana", *ACME)
     log.db = copy
     assert holding(copy)
@@ -71,7 +89,7 @@ def test_the_workers_of_a_service_apply_the_ledger_side_by_side() -> None:
         log = after_a_lost_erasure(scene)
         with serving(log, log.db.url):
             await_erased_delivery(log, "erp", "crm")
-        assert "ledger_not_applied" not in text_of(log, "serve.log"), text_of(log, "serve.log")
+        assert "seal.ledger_applied" in text_of(log, "serve.log"), text_of(log, "serve.log")
 
 
 def test_only_a_changed_outbox_waits_for_an_unreachable_log() -> None:
@@ -96,24 +114,43 @@ def unreachable_log(log: Log, **settings: str) -> Iterator[tuple[str, ...]]:
         yield ("worker", "run", "--config", "far.yaml", "--source", "billing", "--stdout", "--destination")
 
 
-def test_a_keyring_without_an_erasure_waits_for_no_log() -> None:
+def waits(outcome: Outcome) -> bool:
+    return outcome.status != 0 and "ERASURE_NOT_APPLIED" in outcome.err and "trilha subject reapply" in outcome.err and not outcome.out
+
+
+def once(db: Database, destination: str = "erp", **env: str) -> Outcome:
+    return db.folder.run(*WORKER, destination, "--stdout", TRILHA_STORE=db.url, **env)
+
+
+def test_a_ledger_without_a_lost_erasure_is_enough_while_the_log_is_unreachable() -> None:
     with Scene() as scene:
         log = with_messages(scene)
-        log.db = scene.backup()
+        log.erase("ana", *ACME)
+        log.db = promoted(scene)
         with unreachable_log(log) as worker:
+            (log.folder.path / "keys.erasures").rename(log.folder.path / "away")
+            assert waits(log.folder.run(*worker, "erp", "--once", **log.env))
+            (log.folder.path / "away").rename(log.folder.path / "keys.erasures")
             assert BIA["text"] in log.folder.run(*worker, "erp", "--once", **log.env).out
-            (log.folder.path / "keys.erasures").unlink()
-            assert BIA["text"] in log.folder.run(*worker, "crm", "--once", **log.env).out
 
 
-def test_a_missing_log_holds_nothing() -> None:
+def test_a_missing_log_does_not_release_a_lost_erasure() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene)
         with unreachable_log(log, store="sqlite:absent.db") as worker:
-            done = log.folder.run(*worker, "crm", "--once", **log.env)
-            assert BIA["text"] in done.out and "subject reapply" in done.err, done
-            done = log.folder.run(*worker, "crm", "--once", **log.env, TRILHA_ERASURE_LEDGER="absent")
-            assert done.status == 0 and "subject reapply" not in done.err, done
+            assert waits(log.folder.run(*worker, "crm", "--once", **log.env))
+
+
+def test_an_installation_that_never_erases_needs_no_ledger() -> None:
+    with Scene() as scene:
+        scene.app.install_log()
+        scene.app.install()
+        scene.app.run("outbox", "route", *BILLING, "*", "crm")
+        scene.app.run("keyring", "add", "keys", "--kid", "one")
+        scene.app.enqueue("invoice")
+        copy = promoted(scene)
+        assert "invoice" in once(copy).out and "invoice" in once(copy, "crm", TRILHA_KEYRING="file:keys").out
+        copy.restore("acknowledge")
 
 
 def test_delivery_waits_for_the_migration_of_the_log_and_then_sends_the_erased_form() -> None:
@@ -150,7 +187,7 @@ def test_doctor_names_a_wait_for_the_ledger_and_its_advice_ends_it() -> None:
 
 def test_the_lease_of_a_dead_worker_holds_the_others_only_until_it_expires() -> None:
     with Scene() as scene:
-        log = after_a_lost_erasure(scene)
+        log = after_a_lost_erasure(scene, Scene.snapshot)
         log.db.run(*WORKER, "crm", "--timeout", "1", "--lease", "7", "--exec", "sh", "-c", "kill -9 $PPID", status=-9)
         log.run(*SEND)
         await_erased_delivery(log, "erp")
@@ -163,21 +200,111 @@ def test_a_consumer_destroys_the_key_again_and_appends_the_tombstone() -> None:
         assert len(log.tombstones()) == 1 and log.keys()["ledger_pending"] == 0
 
 
-def test_without_the_ledger_a_worker_and_an_acknowledgement_warn_and_go_on() -> None:
+def test_a_consumer_that_opens_sealed_fields_waits_without_the_ledger() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene)
-        assert "subject reapply" in log.run(*SEND, TRILHA_ERASURE_LEDGER="absent").err and BIA["text"] in text_of(log, "erp")
-        assert "subject reapply" in log.db.run("restore", "acknowledge", "--reason", "test").err
-        assert "subject reapply" in scene.backup("other").run("restore", "acknowledge", "--reason", "test", TRILHA_ERASURE_LEDGER="absent").err
+        waited = log.folder.run("consume", "--colony", "open", "--type", "demand", "--from", "start", "--once", "--each", "--shell", "cat",
+                                TRILHA_STORE=log.db.url, TRILHA_ERASURE_LEDGER="absent", **log.env)
+        assert waited.status != 0 and "ERASURE_NOT_APPLIED" in waited.err and SECRET not in waited.out, waited
+        assert [state for state, _ in log.consume("closed", TRILHA_ERASURE_LEDGER="absent")] == ["redigido"]
+
+
+def test_a_plain_copy_is_compared_with_the_ledger_at_the_start() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene, Scene.snapshot)
+        assert "applied again" in log.run(*SEND).err
+        await_erased_delivery(log, "erp")
+    with Scene() as scene:
+        assert [state for state, _ in after_a_lost_erasure(scene, Scene.snapshot).consume("open")] == ["apagado"]
+
+
+def test_a_worker_without_the_ledger_waits_until_an_operator_applies_it() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        assert waits(once(log.db)) and waits(once(log.db, TRILHA_ERASURE_LEDGER="absent", **log.env))
+        for command in ("status", "doctor"):
+            shown = log.folder.run(command, TRILHA_STORE=log.db.url)
+            assert "ERASURE_NOT_APPLIED" in shown.out + shown.err and "trilha subject reapply" in shown.out + shown.err, shown
+        process = log.db.start(*(word for word in SEND if word != "--once"), stderr="worker.log")
+        try:
+            wait_until(lambda: "ERASURE_NOT_APPLIED" in text_of(log, "worker.log"), "the worker waits")
+            log.run("subject", "reapply")
+            await_erased_delivery(log, "erp")
+        finally:
+            process.terminate()
+            process.communicate()
+
+
+def test_a_worker_with_the_ledger_releases_those_without_it() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        log.run(*SEND)
+        sent = once(log.db, "crm").out
+        assert BIA["text"] in sent and SECRET not in sent
+
+
+def test_an_outbox_in_another_database_remembers_that_the_installation_erases() -> None:
+    with Scene() as scene:
+        log = Log(scene, STRICT)
+        scene.app = scene.database("shop")
+        scene.app.install()
+        log.folder.write("erasing.yaml", json.dumps({"store": log.db.url, "sources": [{"name": "billing", "store": scene.app.url, "schema": "billing"}]}))
+        for key, payload in enumerate((ANA, BIA)):
+            enqueue(scene.app, payload, key=str(key))
+        log.erase("bia", *ACME, "--config", "erasing.yaml")
+        copy = promoted(scene)
+        log.erase("ana", *ACME, "--config", "erasing.yaml")
+        assert waits(once(copy))
+
+
+def test_an_acknowledgement_needs_the_ledger_or_an_accepted_loss() -> None:
+    acknowledge = ("restore", "acknowledge", "--reason", "test")
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene, Scene.backup)
+        for words in ((), BILLING):
+            refused = log.folder.run(*acknowledge, *words, TRILHA_STORE=log.db.url)
+            assert refused.status != 0 and "--accept-ledger-loss" in refused.err, refused
+        assert all(part["identity_changed"] for part in log.db.restore("status").values()) and waits(once(log.db))
+        log.run(*acknowledge)
+        log.db.run(*SEND)
+        await_erased_delivery(log, "erp")
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene, Scene.backup)
+        log.db.run(*acknowledge, "--accept-ledger-loss")
+        assert SECRET in once(log.db).out and log.db.sql("SELECT reason FROM {p}outbox_ledger_check") == [("test",)]
+
+
+def test_doctor_names_a_worker_without_the_ledger_before_any_failover() -> None:
+    def reports(log: Log) -> bool:
+        return "lacks the erasure ledger" in log.folder.run("doctor", TRILHA_STORE=log.db.url).out
+
+    with Scene() as scene:
+        log = Log(scene, STRICT)
+        log.db.install()
+        for number, (env, lacks) in enumerate((({}, True), (log.env, True), (log.env, False))):
+            if not lacks:
+                log.run("subject", "ledger", "--rebuild", "--reason", "first use")
+            enqueue(log.db, BIA)
+            process = log.db.start(*(word for word in SEND if word != "--once"), stderr="worker.log", **env)
+            try:
+                wait_until(lambda number=number: text_of(log, "erp").count("\n") > number, "the worker delivers")
+                wait_until(lambda lacks=lacks: reports(log) == lacks, "doctor knows whether the worker has the ledger")
+            finally:
+                process.terminate()
+                process.communicate()
 
 
 @tap.only_if(KIND == "postgresql")
-def test_a_login_that_may_not_erase_reports_that_and_delivers() -> None:
+def test_a_login_that_may_not_erase_waits_only_if_an_erasure_is_lost() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene)
-        with logins(log.db) as found:
-            log.run("outbox", "grant", *BILLING, found["writer"].sql("SELECT current_user")[0][0], "--duty", "relay")
-            assert "subject reapply" in found["writer"].run(*SEND, **log.env).err and BIA["text"] in text_of(log, "erp")
+        intact = promoted(scene, "intact")
+        for database, is_lost in ((log.db, True), (intact, False)):
+            with logins(database) as found:
+                login = found["writer"].sql("SELECT current_user")[0][0]
+                database.run("outbox", "grant", *BILLING, login, "--duty", "relay")
+                outcome = once(found["writer"], **log.env)
+                assert waits(outcome) if is_lost else BIA["text"] in outcome.out and SECRET not in outcome.out, outcome
 
 
 @tap.only_if(KIND == "postgresql")

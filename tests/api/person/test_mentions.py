@@ -99,9 +99,11 @@ def test_a_later_message_stays_whole_also_after_a_later_erasure_without_the_flag
         assert emptied(copy) == {"earlier"}
 
 
-def test_a_worker_sends_the_emptied_form_after_a_failover():
+def test_a_worker_empties_the_messages_of_a_changed_database_and_sends_that_form():
     with Scene() as scene:
         log = after_a_lost_erasure(scene)
+        assert not log.run(*WORKER, "erp", "--stdout").out and not holding(log.db, STREET)
+        log.run("restore", "acknowledge", "--reason", "test")
         sent = log.run(*WORKER, "erp", "--stdout").out
         assert "trilha_apagado" in sent and STREET not in sent and not holding(log.db, STREET), sent
 

@@ -1,7 +1,7 @@
 """The erasure ledger and the keyring are lost."""
 import health
 import properties
-from model import SEALED, Violation, require
+from model import OUTBOXES, SEALED, WEBHOOK, Violation, require
 from operations.deploys import REFUSED_RELOAD
 from registry import operation
 from world import Cause
@@ -29,13 +29,30 @@ def lose_ledger(world):
 
 def run_with_ledger(world, *words):
     """Runs a step of a restore. The operator looks for a missing ledger only if the step asks for it."""
+    if words[1] == "finish" and LOST_LEDGER not in world.causes and not (world.folder / "keys.erasures").exists():
+        words = (*words, "--accept-ledger-loss")  # nothing was ever sealed or erased
     if LOST_LEDGER in world.causes:
         result = world.run(*words, may_fail=True)
         if not result.returncode and "ledger" not in result.stderr:
             return
         require("ledger" in result.stderr.lower(), 0, f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text)
         world.causes.pop(LOST_LEDGER).remove()
-    world.run(*words)
+        run_with_ledger(world, *words)
+    else:
+        world.run(*words)
+
+
+def await_ledger(world):
+    """Without the ledger, nothing is sent from a changed database. The operator finds it, or creates the first one."""
+    calls = len(world.model.calls)
+    for outbox in OUTBOXES if not world.services else ():
+        result = world.deliver(outbox, WEBHOOK, may_fail=True)
+        require(len(world.model.calls) == calls and (not result.returncode or result.code == "ERASURE_NOT_APPLIED"), 4,
+                "a worker without the ledger does not wait after the database has changed", result.text)
+    if LOST_LEDGER in world.causes:
+        world.causes.pop(LOST_LEDGER).remove()
+    if not (world.folder / "keys.erasures").exists():
+        world.run("subject", "ledger", "--rebuild", "--reason", "nobody was erased")
 
 
 def erase_with_ledger(world, erase):

@@ -34,6 +34,7 @@ class Moment:
             self.items = {item: {name: copy.copy(getattr(item, name)) for name in ITEM_FIELDS} for item in model.items}
             self.fields = {name: copy.deepcopy(getattr(model, name)) for name in MODEL_FIELDS}
             self.done = {sink: set(items) for sink, items in model.done.items()}
+            self.inherited = set(model.inherited)
             self.calls, self.doubts, self.erasures = list(model.calls), set(model.doubts), model.erasures
 
     def go_back(self, world):
@@ -52,6 +53,7 @@ class Moment:
         model.allow_repeats(*COLONIES)
         model.doubts |= self.doubts | {"service"}  # the copy may list instances that are gone
         model.held = False
+        model.inherited = set(self.inherited)
         world.state["the log was empty"] = not self.done.get(LOG)
         for name in (KILLED, WENT_BACK):
             world.causes.pop(name, None)
@@ -128,10 +130,14 @@ def restore(world, procedure):
     if procedure == "none":
         if isinstance(saved, stores.Postgresql) and world.state["the log was empty"]:  # the manual calls such a copy a new log
             world.state["numbers given out"].clear()
-        go_on_unattended(world, moment, noticed=method == "tool" or world.store.kind == "postgresql")
+        noticed = method == "tool" or world.store.kind == "postgresql"
+        if noticed:
+            world.model.inherited = {item for item in moment.items if item.outbox}
+        go_on_unattended(world, moment, noticed)
         return
     keys.run_with_ledger(world, "restore", "begin", *REASON)
     world.model.held = True
+    world.model.inherited.clear()
     world.causes[WENT_BACK] = Cause(lambda: follow_advice(world), shows="restore", may_show=AFTERMATH, obstacles=obstacles(world))
     if procedure == "complete":
         del world.causes[WENT_BACK]
@@ -147,11 +153,17 @@ def obstacles(world):
 
 
 def go_on_unattended(world, moment, noticed):
-    """Only the erasures are applied at once, as the manual demands after every failover."""
+    """A worker applies the ledger by itself, or waits without it. The operator applies it too, for the commands that read sealed fields."""
     def repair_late():
         keys.run_with_ledger(world, "restore", "begin", *REASON)
+        world.model.inherited.clear()
         complete(world, "--since", "1d")
-    if world.model.erasures != moment.erasures:
+    if noticed and not (world.folder / "keys.erasures").exists():
+        keys.await_ledger(world)
+    elif world.model.erasures != moment.erasures and keys.LOST_LEDGER not in world.causes:
+        for outbox in OUTBOXES:
+            world.deliver(outbox, WEBHOOK)
+    if noticed or world.model.erasures != moment.erasures:
         keys.run_with_ledger(world, "subject", "reapply")
     if not any(item.type == SEALED for item in moment.done.get(LOG, ())):
         world.state["subject ids may be new"] = True
@@ -209,6 +221,9 @@ def fill_in_a_step(world, finding):
     elif words[1:3] in (["restore", "begin"], ["restore", "finish"]):
         keys.run_with_ledger(world, *words[1:])
         world.model.held = words[2] == "begin"
+        world.model.inherited.clear()
+    elif words[1:3] == ["restore", "acknowledge"] and world.model.inherited:
+        pass  # data was lost, so the operator follows the check `restore`
     else:
         return False
     return True
@@ -309,7 +324,7 @@ def on_a_copy(world):
 
 @operation(when=works, weight=0.5, maintenance=True, detach=(True, False))
 def clone(world, detach):
-    """Staging gets a copy and production's configuration. It publishes and archives; if it is detached, it also delivers, consumes and erases."""
+    """Staging gets a copy and production's configuration. It publishes and archives; if it is detached, it also consumes and erases."""
     with services_stopped(world), on_a_copy(world):
         if detach:
             name = world.run("restore", "detach").stdout.splitlines()[0].removeprefix("dry run on ")
@@ -321,6 +336,11 @@ def clone(world, detach):
                 world.consume(colony)
             require(len(world.model.calls) == calls, 2, "a detached copy delivered what it inherited", world.model.calls[calls:])
             world.run("subject", "erase", "ana", "--tenant", "acme", "--force", "--yes", *REASON, may_fail=True)
+        else:
+            calls = len(world.model.calls)
+            for outbox in OUTBOXES:
+                world.deliver(outbox, WEBHOOK, may_fail=True)
+            require(len(world.model.calls) == calls, 2, "a copy sends a message that it inherited", world.model.calls[calls:])
         strangers = [Item(0, PLACED, "acme", "a", "ana", None, ()) for _ in range(2)]
         world.run("publish", "--ndjson", input="".join(json.dumps(world.request(item)) + "\n" for item in strangers))
         if archive.location(world):

@@ -7,7 +7,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_enqueue_delayed(tenant_id text, aggregate
 #variable_conflict use_column
 DECLARE
     id CONSTANT uuid := coalesce(outbox_enqueue_delayed.message_id, {{p}}outbox_message_id());
-    at CONSTANT timestamptz := clock_timestamp();
+    at timestamptz := clock_timestamp();
     targets bigint; -- parameters are read as outbox_enqueue_delayed.NAME: bare names are columns
     enqueued {{p}}outbox_delayed_enqueued;
 BEGIN
@@ -22,7 +22,10 @@ BEGIN
     SELECT r.destinations INTO targets FROM {{p}}outbox_routing r WHERE r.lowest <= outbox_enqueue_delayed.message_type COLLATE "C" ORDER BY r.lowest DESC LIMIT 1;
     IF targets IS NULL THEN targets := {{p}}outbox_route_search(outbox_enqueue_delayed.message_type COLLATE "C"); END IF;
     -- It needs no sequence, but it may be the first write since the database's identity changed.
-    IF coalesce(current_setting('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, true), '') = '' THEN PERFORM {{p}}outbox_identity_notice(); END IF;
+    IF coalesce(current_setting('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, true), '') = '' THEN
+        PERFORM {{p}}outbox_identity_notice();
+        at := clock_timestamp(); -- a copy takes a message from before that record for its original's
+    END IF;
     INSERT INTO {{p}}outbox_delayed AS d (message_id, due_at, written_at, destinations, tenant_id, delay_key, company_id, aggregate_type, aggregate_key,
         message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at, payload)
     VALUES (id, outbox_enqueue_delayed.due_at, at, targets, outbox_enqueue_delayed.tenant_id, outbox_enqueue_delayed.delay_key, outbox_enqueue_delayed.company_id,

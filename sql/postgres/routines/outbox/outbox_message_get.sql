@@ -18,7 +18,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_message_get(p_message uuid)
         (SELECT min(f.stated_at) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
             AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
         s.fact, s.recorded_at,
-        CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN 'PATH_HELD'
+        CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN (SELECT l.error_code FROM {{p}}outbox_lane l
+                WHERE l.destination = d.destination AND l.tenant_id = m.tenant_id AND l.state <> 'X' AND l.due_at = v.next_attempt_at AND l.aggregate_id = m.aggregate_id)
             WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp()
                 THEN coalesce({{p}}outbox_tenant_holds(d.name) ->> m.tenant_id, {{p}}outbox_hold(d.name)) END
     FROM {{p}}outbox_message m

@@ -1,5 +1,5 @@
 -- Applies and records one step; the library has checked that it is allowed now. Only for the outbox's owner. Steps are serialised by the table's lock.
--- Producers wait for nothing here. 'started' scans outbox_aggregate.
+-- Producers wait for nothing here. 'started' scans outbox_aggregate. The steps wake the lanes that a copy held, and read every lane for that.
 -- 'started' with p_next NULL jumps as far as a failover would.
 CREATE OR REPLACE FUNCTION {{p}}outbox_restore_apply(p_action text, p_user text, p_reason text, p_next bigint, p_grants text, p_destination text, p_unsettled bigint,
     p_missing bigint, p_highest bigint) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
@@ -23,6 +23,10 @@ BEGIN
         UPDATE {{p}}outbox_state s SET dispatch_held = (p_action = 'started'), minimum_sequence = greatest(s.minimum_sequence, p_next) WHERE s.id = 1
         RETURNING s.minimum_sequence INTO STRICT minimum;
         UPDATE {{p}}outbox_lane SET state = 'R', lease_owner = NULL, due_at = clock_timestamp() WHERE state = 'L';
+    END IF;
+    IF p_action IN ('started', 'finished', 'acknowledged') THEN
+        UPDATE {{p}}outbox_lane l SET due_at = clock_timestamp(), error_code = NULL, error_text = NULL WHERE l.state = 'R' AND l.error_code = 'COPY_HELD';
+        IF FOUND THEN PERFORM {{p}}outbox_hint(); END IF;
     END IF;
     IF p_action = 'finished' THEN
         IF p_grants = 'revoke' THEN

@@ -160,6 +160,15 @@ BEGIN
         WHERE p_outcomes[x.place] IN ('failed', 'spared', 'dead');
         FOREACH i IN ARRAY places LOOP
             CONTINUE WHEN p_outcomes[i] <> 'held';
+            IF p_codes[i] = 'COPY_HELD' THEN
+                -- The lock makes a later step of a restore wake this lane. A step that runs now may need the lanes, so this one goes on instead of waiting.
+                BEGIN
+                    LOCK TABLE {{p}}outbox_restore_step IN ROW EXCLUSIVE MODE NOWAIT;
+                    IF {{p}}outbox_inherited_until() IS NOT NULL THEN asides := asides || i; END IF;
+                EXCEPTION WHEN lock_not_available THEN NULL;
+                END;
+                CONTINUE;
+            END IF;
             -- The path's row stays locked, so that whoever takes it over wakes this lane too. Without a row, the lane goes on.
             PERFORM 1
             FROM {{p}}outbox_path h

@@ -93,6 +93,7 @@ static const explained explanations[] = {
     {"WINDOW_INVALID", "os prazos configurados são incompatíveis entre si", {NULL, NULL}},
     {"WORKER_NOT_FOUND", "nenhum worker com esse nome está registrado", {NULL, NULL}},
     {"SOURCE_NOT_FOUND", "a configuração não registra essa fonte", {NULL, NULL}},
+    {"COPY_HELD", "este banco é uma cópia, e a mensagem é do original", {NULL, NULL}},
     {"PATH_HELD", "outro despachante ainda entrega esse tipo", {NULL, NULL}},
     {"PATH_HELD_BY_OTHER", "outro despachante já detém esses tipos", {NULL, NULL}},
     {"PATH_NOT_HELD", "ninguém detém esses tipos", {NULL, NULL}},

@@ -17,19 +17,21 @@ typedef struct lane_rows {
   trilha_cli_rows rows;
   trilha_cli_table *narrow; /* NULL: the rows have all columns */
   int64_t last;
-  bool path, gone, open, route, restore, paused, tenant, other;
+  bool path, copy, ledger, gone, open, route, restore, paused, tenant, other;
 } lane_rows;
 
 static void note_hold(lane_rows *l, trilha_text held) {
   if (held.data == NULL) return;
-  bool *seen = trilha_text_is(held, "PATH_HELD")            ? &l->path
-               : trilha_text_is(held, "ENDPOINT_GONE")      ? &l->gone
-               : trilha_text_is(held, "BREAKER_OPEN")       ? &l->open
-               : trilha_text_is(held, "ROUTE_REMOVED")      ? &l->route
-               : trilha_text_is(held, "DISPATCH_HELD")      ? &l->restore
-               : trilha_text_is(held, "DESTINATION_PAUSED") ? &l->paused
-               : trilha_text_is(held, "TENANT_PAUSED")      ? &l->tenant
-                                                            : &l->other;
+  bool *seen = trilha_text_is(held, "PATH_HELD")             ? &l->path
+               : trilha_text_is(held, "COPY_HELD")           ? &l->copy
+               : trilha_text_is(held, "ERASURE_NOT_APPLIED") ? &l->ledger
+               : trilha_text_is(held, "ENDPOINT_GONE")       ? &l->gone
+               : trilha_text_is(held, "BREAKER_OPEN")        ? &l->open
+               : trilha_text_is(held, "ROUTE_REMOVED")       ? &l->route
+               : trilha_text_is(held, "DISPATCH_HELD")       ? &l->restore
+               : trilha_text_is(held, "DESTINATION_PAUSED")  ? &l->paused
+               : trilha_text_is(held, "TENANT_PAUSED")       ? &l->tenant
+                                                             : &l->other;
   *seen = true;
 }
 
@@ -43,6 +45,8 @@ static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *
     trilha_cli_hint(cli, "an operator paused the tenant: `trilha outbox resume --tenant ID --reason TEXT` ends that",
                     "um operador pausou o tenant: `trilha outbox resume --tenant ID --reason TEXT` encerra a pausa");
   if (l->path) trilha_cli_hint(cli, SAY_HELD_PATH);
+  if (l->copy) trilha_cli_hint(cli, SAY_HELD_COPY);
+  if (l->ledger) trilha_cli_hint(cli, SAY_HELD_LEDGER);
   if (l->gone) trilha_cli_hint(cli, SAY_HELD_GONE);
   if (l->open) trilha_cli_hint(cli, SAY_HELD_OPEN);
   if (l->open) trilha_cli_hint_refusals(cli, outbox);

@@ -120,7 +120,7 @@ static trilha_status detach(trilha_cli *cli, const trilha_cli_part *part, void *
 /* Last, so that after a failure the copy is still recognised. A restore in progress is left for `finish`. */
 static trilha_status acknowledge(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   const detachment *d = user;
-  const trilha_restore_options options = {.user = d->options.user, .reason = d->options.reason};
+  const trilha_restore_options options = {.user = d->options.user, .reason = d->options.reason, .detached = true};
   trilha_restore_state state = {0};
   trilha_status status = trilha_restore_status(part->restore, &state, error);
   if (status != TRILHA_OK || state.in_progress || !state.identity_changed) return status;

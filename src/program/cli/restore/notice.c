@@ -2,6 +2,7 @@
 #include "cli/restore/notice.h"
 
 #include "base/diagnostics.h"
+#include "trilha/inspect.h"
 #include "trilha/restore.h"
 
 #define SAY_IDENTITY_CHANGED                                                                                        \
@@ -26,6 +27,10 @@ void trilha_cli_hint_restore(trilha_cli *cli, trilha_outbox *outbox) {
     trilha_cli_hint(cli, SAY_HELD_RESTORE);
   else if (state.identity_changed)
     trilha_cli_hint(cli, SAY_IDENTITY_CHANGED);
+  trilha_outbox_holds holds = {0};
+  if (state.in_progress || !state.identity_changed || trilha_inspect_holds(outbox, &holds, NULL) != TRILHA_OK) return;
+  if (holds.awaits_ledger) trilha_cli_hint(cli, SAY_HELD_LEDGER);
+  if (holds.is_copy) trilha_cli_hint(cli, SAY_HELD_COPY);
 }
 
 bool trilha_cli_log_restore(const trilha_outbox_options *options, const char *source) {

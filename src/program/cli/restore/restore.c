@@ -13,6 +13,7 @@
 #include "cli/subject/records.h"
 #include "cli/subject/subject.h"
 #include "trilha/delivery.h"
+#include "trilha/inspect.h"
 
 /* clang-format off */
 #define SAY_IDLE        "no restore in progress\n", "nenhuma restauração em andamento\n"
@@ -163,9 +164,45 @@ static trilha_status begin(trilha_cli *cli, const trilha_cli_part *part, void *u
   return after_step(cli, part, erase_payloads_early(cli, part, status), error);
 }
 
+/* The step itself reports an outbox that cannot be read. */
+static bool awaits_ledger(const trilha_cli_part *part) {
+  trilha_outbox_holds holds = {0};
+  return part->outbox != NULL && trilha_inspect_holds(part->outbox, &holds, NULL) == TRILHA_OK && holds.awaits_ledger;
+}
+
+/* Refuses as the outbox's step would, before any part is released. */
+static trilha_status require_swept(const trilha_cli_part *part, const request *r, trilha_error *error) {
+  if (r->options.accept_ledger_loss || !awaits_ledger(part)) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_CONFLICT, "ERASURE_NOT_APPLIED",
+                          "%s may have lost an erasure: repeat this with the event log, the keyring and the erasure "
+                          "ledger, or run `trilha subject reapply` first. If the ledger is lost, or nobody was ever "
+                          "erased, pass --accept-ledger-loss",
+                          part->name);
+}
+
+/* A failure leaves the outbox waiting for the ledger, which refuses the step. */
+static void reapply(trilha_cli *cli, const request *r) {
+  trilha *log = NULL;
+  int64_t count = 0;
+  if (trilha_cli_open_log_of_outbox(cli, &log, &(trilha_error){0}) == TRILHA_OK &&
+      trilha_erasures_reapply(log, r->options.user, &count, &(trilha_error){0}) == TRILHA_OK && count != 0)
+    trilha_cli_say(cli, SAY_REAPPLIED, (long long)count);
+  trilha_close(log);
+}
+
+static trilha_status prepare_acknowledge(trilha_cli *cli, const trilha_cli_part *part, void *user,
+                                         trilha_error *error) {
+  const request *r = user;
+  if (!awaits_ledger(part)) return TRILHA_OK;
+  reapply(cli, r);
+  (void)!erase_payloads(cli, part, false, &(trilha_error){0});
+  return require_swept(part, r, error);
+}
+
 static trilha_status acknowledge(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
-  trilha_status status = trilha_restore_acknowledge(part->restore, &((request *)user)->options, error);
-  return erase_payloads_early(cli, part, status) == TRILHA_OK ? show(cli, part, NULL, error) : status;
+  /* Before the step, which ends the relays' wait. */
+  (void)!erase_payloads_early(cli, part, TRILHA_OK);
+  return after_step(cli, part, trilha_restore_acknowledge(part->restore, &((request *)user)->options, error), error);
 }
 
 typedef struct warning {
@@ -226,7 +263,11 @@ static trilha_status prepare_finish(trilha_cli *cli, const trilha_cli_part *part
   if (status != TRILHA_OK || !state.in_progress) return status;
   if (!r->covers_log)
     status = trilha_cli_subject_require_ledger(cli, &r->options, r->has_log || part->others_left_out, error);
-  return status == TRILHA_OK ? erase_payloads(cli, part, false, error) : after_step(cli, part, status, error);
+  if (status != TRILHA_OK) return after_step(cli, part, status, error);
+  /* The log's own step comes later, and an outbox is compared only with a log that has the ledger's erasures. */
+  if (r->covers_log && awaits_ledger(part)) reapply(cli, r);
+  status = erase_payloads(cli, part, false, error);
+  return status == TRILHA_OK ? require_swept(part, r, error) : status;
 }
 
 /* Holding a part is always safe, so begin goes on after a failure. The other steps leave the remaining parts as they
@@ -235,6 +276,8 @@ static int check_and_run(trilha_cli *cli, const trilha_cli_args *args, trilha_cl
   r->call = step == begin ? trilha_restore_begin : step == finish ? trilha_restore_finish : trilha_restore_acknowledge;
   int exit_status = trilha_cli_check_parts(cli, args, check, r);
   if (exit_status == TRILHA_EXIT_OK && step == finish) exit_status = trilha_cli_each_part(cli, args, prepare_finish, r);
+  if (exit_status == TRILHA_EXIT_OK && step == acknowledge)
+    exit_status = trilha_cli_each_part(cli, args, prepare_acknowledge, r);
   if (exit_status != TRILHA_EXIT_OK) return exit_status;
   exit_status =
       step == begin ? trilha_cli_each_part(cli, args, step, r) : trilha_cli_each_part_until_failure(cli, args, step, r);
@@ -358,7 +401,7 @@ const trilha_cli_verb trilha_cli_verb_restore_finish =
    .examples = {{"trilha restore finish --grants confirm --reason 'destinations reconciled'", {"keep the grants", "manter as concessões"}}},
    .run = run_finish};
 
-static const trilha_cli_option acknowledge_options[] = {ONE_OUTBOX, REASON, TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option acknowledge_options[] = {ONE_OUTBOX, REASON, LEDGER_LOSS, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_restore_acknowledge =
   {.noun = "restore",
@@ -366,9 +409,11 @@ const trilha_cli_verb trilha_cli_verb_restore_acknowledge =
    .summary = {"confirm that a move of the database lost nothing", "confirmar que uma mudança do banco nada perdeu"},
    .explains = {"For a clean failover, pg_upgrade, a dump and reload, or logical replication. Records the new identity, which ends the alert, and moves "
                 "sequences that are behind their tables. Before the first write, it also keeps sequence numbers from jumping. "
+                "The messages that a copy inherited are then sent. If people are erased, it needs the keyring and the erasure ledger. "
                 "If committed data may have been lost, run 'trilha restore begin' instead.",
                 "Para failover limpo, pg_upgrade, dump e recarga, ou replicação lógica. Anota a nova identidade, o que encerra o alerta, e avança "
                 "sequências atrás de suas tabelas. Antes da primeira escrita, também evita o salto dos números de sequência. "
+                "As mensagens que uma cópia herdou são então enviadas. Se há apagamento de pessoas, exige o arquivo de chaves e o livro de apagamentos. "
                 "Se dados confirmados podem ter sido perdidos, execute 'trilha restore begin'."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,

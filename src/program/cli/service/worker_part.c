@@ -108,19 +108,19 @@ static trilha_status open_for_ledger(void *part, trilha **ret_log, trilha_error 
   return trilha_part_open_own_log(part, ret_log, error);
 }
 
-/* Erasing a message takes the keyring. The log is opened only when it is needed, so delivery does not depend on it. */
+/* The log is opened only when it is needed, so delivery does not depend on it. Without a ledger, it can still show
+ * after a failover that the installation erases. */
 static trilha_status find_ledger(trilha_part *part, trilha_relay_ledger *ret_ledger, trilha_error *error) {
   worker *w = part->state;
   const trilha_config *service = part->foreground == NULL ? part->config : NULL;
   const char *keyring = service == NULL ? part->cli->keyring : trilha_config_text(service, TRILHA_SETTING_KEYRING).data;
   trilha_cli_find_ledger(part->cli, service, keyring, &w->ledger);
   const trilha_status status = trilha_buffer_check(&w->ledger, error);
-  if (status != TRILHA_OK || (keyring == NULL && w->ledger.size == 0)) return status;
-  /* Without the keyring it can only warn, so it has no reason to wait. */
-  *ret_ledger = (trilha_relay_ledger){.log = part->log,
+  if (status != TRILHA_OK) return status;
+  *ret_ledger = (trilha_relay_ledger){.log = w->ledger.size == 0 ? NULL : part->log,
                                       .open = open_for_ledger,
                                       .user = part,
-                                      .erasure_ledger = keyring == NULL ? NULL : w->ledger.data};
+                                      .erasure_ledger = w->ledger.size == 0 ? NULL : w->ledger.data};
   return TRILHA_OK;
 }
 

@@ -4,7 +4,7 @@
 #include "base/uuid.h"
 #include "store/sqlite/outbox/outbox.h"
 
-static const int64_t LANE_ASIDE_US = INT64_C(253402214400000000); /* 9999-12-31: until a path is taken over */
+static const int64_t LANE_ASIDE_US = INT64_C(253402214400000000); /* 9999-12-31: until its hold ends */
 
 /* --- fetch ------------------------------------------------------------------------------------------------------- */
 
@@ -206,14 +206,16 @@ static trilha_status is_held(trilha_sqlite_connection *c, const char *prefix, co
   TRILHA_SQLITE_SCOPED *look = NULL;
   *ret_held = false;
   if (outcome->kind != TRILHA_LANE_HELD) return TRILHA_OK;
-  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_held_by, &look, err);
+  const bool by_copy = trilha_text_is(outcome->code, "COPY_HELD");
+  const char *query = by_copy ? trilha_sql_sqlite_outbox_copy_unanswered : trilha_sql_sqlite_outbox_held_by;
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, query, &look, err);
   if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(look, 1, outcome->lease->aggregate_id);
-  sqlite3_bind_int64(look, 2, outcome->next_sequence);
+  if (!by_copy) sqlite3_bind_int64(look, 1, outcome->lease->aggregate_id);
+  if (!by_copy) sqlite3_bind_int64(look, 2, outcome->next_sequence);
   return trilha_sqlite_step(c, look, ret_held, err);
 }
 
-/* A lane that was put aside is woken by whoever takes the path over; else it is due now, or after its pause. */
+/* A lane that was put aside is woken by whoever ends its hold; else it is due now, or after its pause. */
 static int64_t due_after(const trilha_lane_outcome *outcome, bool aside, int64_t now_us) {
   if (aside) return LANE_ASIDE_US;
   return now_us + outcome->delay_ms * 1000;

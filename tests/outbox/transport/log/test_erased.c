@@ -13,6 +13,7 @@
 #include "trilha/backup.h"
 #include "trilha/private/bindings.h"
 #include "trilha/relay.h"
+#include "trilha/restore.h"
 #include "trilha/subject.h"
 
 #define SEALED "{\"x-redacao\":{\"selar\":{\"titular\":\"/who\"}}}"
@@ -65,6 +66,22 @@ static void a_subscriber_gets_only_the_kept_fields_of_a_message_from_before_the_
   assert_non_null(strstr(got.payload, "ana"));
 }
 
+/* The backup then looks like its original, as a copied file does, and holds no message. */
+static void acknowledge(const char *path) {
+  char url[256];
+  (void)snprintf(url, sizeof url, "sqlite:%s", path);
+  const trilha_outbox_options where = {.url = url, .schema = "billing"};
+  const trilha_restore_options options = {
+      .user = TRILHA_TEXT("test"), .reason = TRILHA_TEXT("test"), .accept_ledger_loss = true};
+  trilha_outbox *outbox = NULL;
+  trilha_restore *restore = NULL;
+  assert_int_equal(trilha_outbox_open(&where, &outbox, NULL), TRILHA_OK);
+  assert_int_equal(trilha_restore_of_outbox(outbox, &restore, NULL), TRILHA_OK);
+  assert_int_equal(trilha_restore_acknowledge(restore, &options, NULL), TRILHA_OK);
+  trilha_restore_free(restore);
+  trilha_outbox_close(outbox);
+}
+
 /* Leaves a message about Ana in a backup from before her erasure. */
 static void lose_an_erasure(const trilha_fixture *f, const char *path) {
   const trilha_backup_options backup = {.store_url = f->url, .destination = path};
@@ -84,6 +101,7 @@ static void lose_an_erasure(const trilha_fixture *f, const char *path) {
   trilha_producer_run(&producer, "COMMIT");
   trilha_producer_close(&producer);
   assert_int_equal(trilha_backup(&backup, NULL, NULL), TRILHA_OK);
+  acknowledge(path);
   assert_int_equal(trilha_subject_erase(f->handle, &request, NULL, NULL), TRILHA_OK);
 }
 

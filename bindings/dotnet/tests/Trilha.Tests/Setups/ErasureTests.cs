@@ -44,18 +44,24 @@ public class ErasureTests
             options.Keyring = ledger == Ledger.WithoutKeyring ? null : keyring;
             options.ErasureLedger = ledger == Ledger.BesideTheKeyring ? null : $"{folder}/ledger";
         });
-        await app.DeliveredAsync();
         var applies = ledger != Ledger.WithoutKeyring;
+        await app.UntilAsync(() => app.Logged(applies ? "relay.copy_held" : "relay.store_away"));
+        Assert.Empty(app.Calls);
+        Assert.Equal(applies, app.Logged("seal.ledger_applied"));
+        Assert.Equal(!applies, app.Logged("relay.keyring_unusable"));
+
+        if (ledger != Ledger.BesideTheKeyring)
+            File.Copy($"{folder}/ledger", $"{folder}/keys.erasures");
+        Run("restore", "acknowledge", "--reason", "test", "--keyring", keyring, "--store", copy.ConnectionString);
+        await app.DeliveredAsync();
         Assert.Equal(
-            [new(applies ? null : "ana", "first"), new("bia", "second")],
+            [new(null, "first"), new("bia", "second")],
             app.Calls.Select(call => call.Context.Read<Complained>())
         );
-        Assert.Equal(!applies, app.Logged("relay.keyring_unusable"));
-        await app.UntilAsync(() => app.Logged(applies ? "seal.ledger_applied" : "seal.ledger_not_applied"));
     }
 
     [Theory, EveryCase]
-    public async Task A_relay_that_cannot_apply_the_ledger_warns_and_delivers(Obstacle obstacle)
+    public async Task A_relay_that_cannot_apply_the_ledger_sends_nothing(Obstacle obstacle)
     {
         var folder = Directory.CreateTempSubdirectory().FullName;
         await using App original = new(Store.Postgres, audited: true)
@@ -75,9 +81,9 @@ public class ErasureTests
         if (obstacle == Obstacle.NoKeyringFile)
             File.Delete($"{folder}/keys");
         await app.StartRelayAsync(options => options.Keyring = $"file:{folder}/keys");
-        await app.DeliveredAsync();
-        Assert.Equal(2, app.Calls.Count);
-        await app.UntilAsync(() => app.Logged("seal.ledger_not_applied"));
+        await app.UntilAsync(() => app.Logged("relay.store_away"));
+        Assert.Empty(app.Calls);
+        Assert.False(app.Logged("relay.copy_held"));
     }
 
     [Fact]
@@ -174,7 +180,7 @@ public class ErasureTests
     private static void Run(params string[] arguments) =>
         TestDatabase.Run(TestDatabase.Folder("Build") + "/trilha", arguments);
 
-    // A copy has another identity, as a promoted standby has.
+    // A copy has another identity, as a promoted standby has. It also holds its messages until that is acknowledged.
     private static TestDatabase Copy(TestDatabase original)
     {
         var copy = TestDatabase.Missing(original.Store);

@@ -1,0 +1,169 @@
+# lifecycle: a copy holds the messages that it inherited, and those behind them, until an operator answers.
+import contextlib
+import json
+import sqlite3
+import subprocess
+
+from support import lossy_server, tap, wait_until
+from support.lifecycle import Database
+from support.restores import BILLING, Scene, detach, lanes, on_postgresql
+from support.server import KIND
+from support.stores import CORRELATION, parsed
+
+WORKER = ("worker", "run", *BILLING, "--destination", "erp")
+
+
+def delay(db: Database, name: str, key: str) -> None:
+    """A reminder that is due already."""
+    values = f"""'acme', 'order', '{key}', 'pedido.criado', '1.0.0', '{{"pedido":"{name}"}}', 'billing', '{CORRELATION}', '2020-01-01T00:00:00Z'"""
+    columns = "tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id, due_at"
+    db.sql(f"INSERT INTO {{p}}outbox_enqueue_delayed ({columns}) VALUES ({values})" if db.is_sqlite else f"SELECT {{p}}outbox_enqueue_delayed({values})")
+
+
+def names(text: str) -> list[str]:
+    return [line.split('"pedido":"')[1].split('"')[0] for line in text.splitlines()]
+
+
+def sent(db: Database) -> list[str]:
+    return names(db.folder.run(*WORKER, "--stdout", "--once", TRILHA_STORE=db.url).out)
+
+
+def production(scene: Scene) -> Database:
+    scene.app.install()
+    scene.app.enqueue("invoice", key="a")
+    delay(scene.app, "reminder", "b")
+    return scene.app
+
+
+def dumped(scene: Scene) -> Database:
+    if KIND == "sqlite":
+        return scene.backup()
+    copy = scene.database("staging")
+    dump = subprocess.run(["pg_dump", "--no-sync", scene.app.url], check=True, capture_output=True).stdout
+    subprocess.run(["psql", "-Xq1", "-v", "ON_ERROR_STOP=1", copy.url], input=dump, check=True, capture_output=True)
+    return copy
+
+
+def test_inherited_messages_and_those_behind_them_wait_and_others_flow() -> None:
+    with Scene() as scene:
+        production(scene)
+        copy = dumped(scene)
+        delay(copy, "new reminder", "c")
+        copy.enqueue("behind", key="a")
+        copy.enqueue("other", key="d")
+        assert sorted(sent(copy)) == ["new reminder", "other"]
+        assert [lane["held"] for lane in lanes(copy)] == ["COPY_HELD"] * 2
+        for command in (("status",), ("doctor",), ("outbox", "lanes", *BILLING)):
+            shown = copy.folder.run(*command, TRILHA_STORE=copy.url)
+            assert "COPY_HELD" in shown.out + shown.err and "trilha restore acknowledge" in shown.out + shown.err, shown
+        assert "COPY_HELD" in copy.run("outbox", "show", *BILLING, lanes(copy)[0]["message_id"], "--json").out
+        copy.restore("acknowledge")
+        assert [name for name in sent(copy) if name != "reminder"] == ["invoice", "behind"] and not lanes(copy)
+
+
+def test_a_copy_that_nobody_has_written_to_sends_nothing_until_its_restore_is_finished() -> None:
+    with Scene() as scene:
+        production(scene)
+        copy = scene.backup()
+        assert sent(copy) == []
+        copy.restore("begin")
+        assert sent(copy) == []
+        copy.restore("finish")
+        assert sorted(sent(copy)) == ["invoice", "reminder"]
+
+
+def test_a_detached_copy_has_nothing_left_to_hold() -> None:
+    with Scene() as scene:
+        production(scene)
+        copy = scene.backup()
+        assert sent(copy) == []
+        detach(copy, "--force")
+        copy.enqueue("new", key="a")
+        assert sent(copy) == ["new"]
+
+
+def test_a_running_worker_goes_on_after_the_acknowledgement() -> None:
+    with Scene() as scene:
+        production(scene)
+        copy, got = scene.backup(), scene.folder.path / "got"
+        got.write_text("")
+        worker = copy.start(*WORKER, "--exec", "sh", "-c", "cat >> got", stderr="worker.log")
+        try:
+            wait_until(lambda: [lane.get("held") for lane in lanes(copy)] == ["COPY_HELD"] * 2, "both lanes are held")
+            copy.enqueue("other", key="c")
+            wait_until(lambda: names(got.read_text()) == ["other"], "a new message is sent")
+            copy.restore("acknowledge")
+            wait_until(lambda: sorted(names(got.read_text())) == ["invoice", "other", "reminder"], "the inherited messages are sent")
+        finally:
+            worker.terminate()
+            worker.communicate()
+        assert copy.number("SELECT count(*) FROM {p}outbox_attempt") == 0
+
+
+def test_a_resend_in_a_copy_waits_too() -> None:
+    with Scene() as scene:
+        assert len(sent(production(scene))) == 2
+        copy = scene.backup()
+        copy.run("outbox", "resend", *BILLING, "--destination", "erp", "--since", "1d", "--reason", "test", "--yes")
+        assert sent(copy) == [] and len(lanes(copy)) == 2
+
+
+def test_a_copy_of_an_unanswered_copy_holds_the_messages_of_both() -> None:
+    with Scene() as scene:
+        production(scene)
+        scene.app = scene.backup("first")
+        scene.app.enqueue("of the first copy", key="c")
+        second = scene.backup("second")
+        second.enqueue("own", key="d")
+        assert sent(second) == ["own"]
+
+
+def test_a_copy_of_an_empty_template_holds_nothing() -> None:
+    with Scene() as scene:
+        scene.app.install()
+        copy = scene.backup()
+        delay(copy, "reminder", "b")
+        copy.enqueue("invoice")
+        assert sorted(sent(copy)) == ["invoice", "reminder"]
+
+
+@tap.only_if(KIND == "sqlite")
+def test_a_moved_file_holds_nothing() -> None:
+    with Scene() as scene:
+        production(scene)
+        with contextlib.closing(sqlite3.connect(scene.app.path)) as db:
+            db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        (scene.folder.path / "moved").mkdir()
+        scene.app.path.rename(scene.folder.path / "moved/app.db")
+        assert sorted(sent(scene.database("moved/app"))) == ["invoice", "reminder"]
+
+
+@on_postgresql
+def test_an_announced_move_holds_nothing_even_after_the_announcement_has_ended() -> None:
+    with Scene() as scene:
+        scene.app.install()
+        scene.app.enqueue("first", key="a")
+        scene.app.run("outbox", "route", *BILLING, "*", "crm")
+        scene.app.enqueue("second", key="b")
+        scene.app.run("restore", "announce", "--for", "1h", "--reason", "major upgrade")
+        moved = dumped(scene)
+        assert sorted(sent(moved)) == ["first", "second"]
+        moved.run("restore", "announce", "--for", "0s", "--reason", "done")
+        assert names(moved.run(*WORKER[:-1], "crm", "--stdout", "--once").out) == ["second"]
+
+
+@on_postgresql
+def test_a_promoted_standby_holds_nothing() -> None:
+    with Scene() as scene, lossy_server.cleanup:
+        server = lossy_server.Server()
+        scene.app = Database(scene.folder, server.direct)
+        production(scene)
+        server.copy()
+        server.fail_over()
+        promoted = Database(scene.folder, server.at("/" + server.direct.split("/")[3].split("?")[0]).url)
+        assert sorted(sent(promoted)) == ["invoice", "reminder"]
+        assert not any("COPY_HELD" in json.dumps(row) for row in parsed(promoted.folder.run("doctor", "--json", TRILHA_STORE=promoted.url).out))
+
+
+if __name__ == "__main__":
+    tap.run(globals())
