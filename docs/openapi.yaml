@@ -3011,7 +3011,7 @@ components:
           minLength: 1
           maxLength: 40
           description: >-
-            The consumer resumes after this sequence, or at start or end. For a partition it is the next offset to read, start, end, a time, or forget.
+            The consumer resumes after this sequence, or at start or end. For a partition it is the next offset to read, start, end, current, a time, or forget.
         reason: {type: string, minLength: 1, maxLength: 2000}
         dry_run: {type: boolean, default: true}
     CursorMoved:

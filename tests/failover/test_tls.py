@@ -48,7 +48,8 @@ def check_verification(**library):
             return outcome.status == 0
 
         services = str(folder.write("services", "[strict]\nsslrootcert=system\n"))
-        queries = ("ssl=true", "ssl=1", "sslaccept=strict", "sslmode=verify-full", "sslmode=verify-ca", "sslrootcert=system", "sslrootcert=system&sslmode=require")
+        queries = ("ssl=true", "ssl=1", "sslaccept=strict", "sslmode=verify-full", "sslmode=verify-ca", "sslrootcert=system",
+                   "sslrootcert=system&sslmode=require")
         for text, variables in (*((f"{url}?{query}", {}) for query in queries), (npgsql + "VerifyFull", {}), (f"jdbc:{url}?ssl=true", {}),
                                 (url, {"PGSSLROOTCERT": "system"}), (url, {"PGSSLMODE": "verify-full"}),
                                 (url + "?service=strict", {"PGSERVICEFILE": services})):
@@ -57,7 +58,8 @@ def check_verification(**library):
             assert not connects(text, str(folder.path / "absent"), **variables), text
             assert not connects(text.replace("127.0.0.1", "localhost"), trusted, **variables), text
         assert connects(npgsql.replace("127.0.0.1", "localhost") + "VerifyCA", trusted) and not connects(npgsql + "VerifyCA", other)
-        for text in (url, url + "?sslmode=require", url + "?ssl=true&sslmode=require", url + "?requiressl=1", npgsql + "Require", url + "?sslaccept=accept_invalid_certs"):
+        for text in (url, url + "?sslmode=require", url + "?ssl=true&sslmode=require", url + "?requiressl=1", npgsql + "Require",
+                     url + "?sslaccept=accept_invalid_certs"):
             assert connects(text, other), text
         assert folder.run("events", "list", TRILHA_STORE=url + "?sslrootcert=system&sslmode=disable", **library).status == 2
 

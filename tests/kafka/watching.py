@@ -150,8 +150,11 @@ def test_a_compacted_topic_holds_its_producers_and_is_a_problem_in_every_view():
         sender.install_outbox()
         sender.enqueue([("k", {"pedido": "a"})])
         sender.publish(["a"])
-        starts = (sender.run("kafka", "forward", "--once"), sender.ok("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka", "--once"))
-        assert all("KAFKA_TOPIC_COMPACTED" in each.err for each in starts) and not topic.records(), starts
+        forwarder = sender.spawn("kafka", "forward")
+        until(lambda: "KAFKA_TOPIC_COMPACTED" in sender.log(), sender.log)
+        sender.stop(forwarder)
+        assert "KAFKA_TOPIC_COMPACTED" in sender.ok("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka", "--once").err
+        assert not topic.records()
         assert receiver.ok(*ONCE).err.count("kafka.topic_compacted") == 1
         receiver.write("trilha.yaml", f"store: '{receiver.url}'")  # like a health probe of Node, it now has only the stored answer
         assert reports(receiver) == 1

@@ -33,7 +33,7 @@ def test_a_later_upgrade_stops_this_release_only_if_it_says_so():
         assert_refused(site, "29990101000000_adds_a_table")  # a migration tool has not finished the upgrade
 
         record(site, f"29990101000001_needs_{major}_{minor}_{patch}")
-        extended = "SELECT has_table_privilege('public', 'core.audit_log', 'SELECT') AS kept, count(*) AS n FROM core.trilha_duty"
+        extended = "SELECT has_table_privilege('public', 'core.audit_log', 'SELECT') AS kept, count(*) AS n FROM core.trilha_duty WHERE duty = 'later'"
         if site.postgres:  # what the later release's manifests give, and a duty that this one does not know
             site.execute("GRANT SELECT ON core.audit_log TO PUBLIC; INSERT INTO core.trilha_duty VALUES ('a dropped role', 'later')")
         assert {row["what"] for row in site.upgrade()} == {"present"}

@@ -12,4 +12,5 @@ SELECT l.destination, l.aggregate_id, l.head_sequence FROM {{p}}outbox_lane l WH
         FROM {{p}}outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (l.aggregate_id, l.head_sequence, l.destination))
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation o WHERE o.aggregate_id = l.aggregate_id AND o.action = 'trilha.outbox-message.resent');
 
-INSERT INTO {{p}}outbox_public_cause (code_pattern) VALUES ('KAFKA_TOPIC_COMPACTED');
+-- The id puts it before the rule that hides all other texts.
+INSERT INTO {{p}}outbox_public_cause (id, code_pattern) SELECT min(id) - 1, 'KAFKA_TOPIC_COMPACTED' FROM {{p}}outbox_public_cause;

@@ -237,7 +237,7 @@ static void what_is_sent_to_a_collector_along_with_the_rest_is_never_shown(void 
   shown_as(TRILHA_SETTING_OTLP_HEADERS, "api-key=geheim", "****");
   shown_as(TRILHA_SETTING_OTLP_ENDPOINT, "https://u:geheim@host:4318/in", "https://host:4318");
   shown_as(TRILHA_SETTING_OTLP_ENDPOINT, "https://u:ge/heim@host:4318", "https://****");
-  shown_as(TRILHA_SETTING_OTLP_ENDPOINT, "https://[::1]:4318?key=geheim", "https://[::1]:4318");
+  shown_as(TRILHA_SETTING_OTLP_ENDPOINT, "https://[::1]:4318/geheim", "https://[::1]:4318");
   shown_as(TRILHA_SETTING_OTLP_ENDPOINT, "http://127.0.0.1:4318", "http://127.0.0.1:4318");
   trilha_config_sources none = {0};
   trilha_config *config = loaded(&none);

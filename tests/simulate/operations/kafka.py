@@ -107,7 +107,7 @@ class Subscriber:
         group = ("--group", stored["group"]) if stored.get("group") else ()
         words = ("consume", "--colony", COLONY, *(word for name in self.types for word in ("--type", name)), "--from", self.start, "--once",
                  *group, "--each", "--shell", "cat >> handled")
-        if self.offsets_vanished and "--after current" in self.run(*words, may_fail=True, quiet=quiet).err:
+        if self.offsets_vanished and "--after current" in self.run(*words, may_fail=True, quiet=quiet).text:
             generations = stored.get("generations", {})
             to = "current" if generations.get(group, generations.get("last")) == self.generation else "start"
             self.run("consumers", "move", "--colony", COLONY, *group, "--type", f"kafka:{self.topic.name}", "--after", to, "--reason", "it stopped")
