@@ -42,7 +42,7 @@ public class PayloadTests
         ["Invoice.Cents"] = new Invoice { Local = 12 },
         ["Invoice.IsOpen"] = new Invoice { IsOpen = false },
         ["Stamped.Id"] = new Stamped(),
-        ["Box`1.Value"] = new Box<string>("secret \ud83d"),
+        ["Value (text that is cut inside a character; cut it with StringInfo)"] = new Box<string>("secret \ud83d"),
     };
 
     public static TheoryData<string> Types => [.. LossesOfTypes.Keys];

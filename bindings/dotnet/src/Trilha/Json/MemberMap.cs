@@ -9,7 +9,7 @@ namespace Trilha;
 /// <summary>A value of an object, with the contract by which it is written, if it is.</summary>
 internal sealed record Member(string Name, Func<object, object?> Get, JsonTypeInfo? Contract);
 
-/// <summary>A class's members, sorted by how they reach a handler. Those that the application ignores or converts by itself are left out.</summary>
+/// <summary>A class's members, sorted by how they reach a handler. Those that the application ignores are left out.</summary>
 internal sealed class MemberMap
 {
     private static readonly ConditionalWeakTable<object, MemberMap> Known = [];
@@ -20,6 +20,12 @@ internal sealed class MemberMap
         var read = written.FindAll(each => MessageJson.IsRead(contract!, each));
         Carried = MembersOf(read);
         Computed = MembersOf(written.Except(read));
+        Converted =
+        [
+            .. from property in read
+            where property.CustomConverter is not null || ContractOf(property.PropertyType, property.Options) is null
+            select property.Get!,
+        ];
         IsOpaque = contract is not null && StateField.IsFramework(type) && StateField.AllOf(type).Count == 0;
         CarriesNothing = read.Count == 0;
         Uncarried =
@@ -48,6 +54,9 @@ internal sealed class MemberMap
 
     /// <summary>Written, and computed again by the handler's copy.</summary>
     public Member[] Computed { get; }
+
+    /// <summary>The getters of the members that a converter of the application writes and reads.</summary>
+    public Func<object, object?>[] Converted { get; }
 
     /// <summary>The other properties that a handler can call.</summary>
     public Member[] Unwritten { get; }

@@ -5,17 +5,21 @@ using System.Text.Json.Serialization.Metadata;
 namespace Trilha;
 
 /// <summary>Finds, without an instance, a member whose value cannot arrive. <see cref="ReadBack"/> finds what only a real message shows.</summary>
-internal sealed class MessageShape(JsonSerializerOptions options)
+internal sealed class MessageShape(JsonSerializerOptions options, bool isRead)
 {
-    private static readonly ConditionalWeakTable<JsonTypeInfo, StrongBox<string?>> Known = [];
+    private static readonly ConditionalWeakTable<JsonTypeInfo, StrongBox<string?>> Known = [],
+        KnownUntyped = [];
 
     private readonly HashSet<Type> seen = [];
 
     /// <summary>Returns the member's path below the type, such as <c>.Lines.Total</c>.</summary>
-    public static string? FindLoss(Type type, JsonSerializerOptions options) =>
-        Known
-            .GetValue(options.GetTypeInfo(type), static info =>
-                new(new MessageShape(info.Options).Visit(info.Type, ""))
+    /// <remarks>A value that arrives as plain JSON is not read as its class, so it only needs to be written.</remarks>
+    public static string? FindLoss(Type type, JsonSerializerOptions options, bool isRead = true) =>
+        (isRead ? Known : KnownUntyped)
+            .GetOrAdd(
+                options.GetTypeInfo(type),
+                static (info, isRead) => new(new MessageShape(info.Options, isRead).Visit(info.Type, "")),
+                isRead
             )
             .Value;
 
@@ -30,7 +34,7 @@ internal sealed class MessageShape(JsonSerializerOptions options)
             return null;
         if (info.ElementType is { } element)
         {
-            if (StateField.IsFramework(type) && type.Name.Contains("Stack", StringComparison.Ordinal))
+            if (isRead && StateField.IsFramework(type) && type.Name.Contains("Stack", StringComparison.Ordinal))
                 return $"{path} (a stack, which is read in reverse)";
             return MemberMap.Of(type).Uncarried.FirstOrDefault(each => IsNeverRead(each, type)) is { } extra
                 ? $"{path}.{extra.Name}"
@@ -49,8 +53,9 @@ internal sealed class MessageShape(JsonSerializerOptions options)
     private string? VisitMembers(JsonTypeInfo info, string path)
     {
         var members = MemberMap.Of(info);
+        var arrivesEmpty = members.CarriesNothing && (isRead || members.Computed.Length == 0);
         var lost = members.Uncarried.FirstOrDefault(each =>
-            IsNeverRead(each, info.Type) || (members.CarriesNothing && each.Property is null)
+            IsNeverRead(each, info.Type) || (arrivesEmpty && each.Property is null)
         );
         return lost is null
             ? members

@@ -80,7 +80,7 @@ internal sealed class PayloadNames
         {
             throw new MessageRejectedException(
                 $"{type.Type.Name}{path} would keep its default value, because no name in the payload is read into it. "
-                    + "Set the producer's naming policy with UseJson, or give the member [JsonPropertyName] and make it public. Then retry the dead letter."
+                    + "Set the producer's naming policy with UseJson, or give the member [JsonPropertyName] and make it public. If payloads may omit it, make it nullable. Then retry the dead letter."
             )
             {
                 Code = "MESSAGE_UNREADABLE",

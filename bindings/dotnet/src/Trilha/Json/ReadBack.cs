@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Collections.Concurrent;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
@@ -12,6 +13,12 @@ namespace Trilha;
 internal sealed record Difference(string Path, bool IsLoss = true)
 {
     public static readonly Difference Here = new("");
+
+    /// <summary>JSON replaces half of a surrogate pair, as a cut through an emoji leaves it.</summary>
+    public static Difference Of(object value) =>
+        value is string text && Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text)) != text
+            ? new(" (text that is cut inside a character; cut it with StringInfo)")
+            : Here;
 
     public Difference In(string member) => this with { Path = $".{member}{Path}" };
 }
@@ -66,10 +73,14 @@ internal sealed class ReadBack(bool comparesComputed)
             _ => null,
         };
 
+    // What is computed from a value that the application's converter has changed, changes with it.
+    private static bool IsConverted(object sent, object read, MemberMap members) =>
+        Array.Exists(members.Converted, get => !Equals(get(sent), get(read)));
+
     // A member of the type object arrives as JSON, which only its value's class can show to be whole.
     private static Difference? FindInUntyped(object value, JsonSerializerOptions options, int depth = 0)
     {
-        if (MessageShape.FindLoss(value.GetType(), options) is { } lost)
+        if (MessageShape.FindLoss(value.GetType(), options, isRead: false) is { } lost)
             return new(lost);
         var items = value is IDictionary entries ? entries.Values : value as ICollection;
         if (items is null || depth > DepthMax || options.GetTypeInfo(value.GetType()).ElementType != typeof(object))
@@ -87,7 +98,7 @@ internal sealed class ReadBack(bool comparesComputed)
         if (contract?.Type == typeof(object) && sent is not null)
             return FindInUntyped(sent, contract.Options);
         if (sent is not null && read is not null && AreEqualScalars(sent, read) is { } equal)
-            return equal ? null : Difference.Here;
+            return equal ? null : Difference.Of(sent);
         if (
             IsAncestor(sent)
             || ancestors.Count > DepthMax
@@ -151,7 +162,7 @@ internal sealed class ReadBack(bool comparesComputed)
                     }
                 );
         }
-        if (showsPrivateState || comparesComputed)
+        if (showsPrivateState || (comparesComputed && members.Computed.Length > 0 && !IsConverted(sent, read, members)))
             found = Worse(found, CompareGetters(sent, read, members.Computed, mayThrow: true));
         return showsPrivateState ? Worse(found, CompareGetters(sent, read, members.Unwritten, mayThrow: true)) : found;
     }

@@ -3,7 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Trilha;
 
 /// <summary>Stops the start if messages would be done without a class that is registered as their handler, middleware or transport.</summary>
-/// <remarks>A delivery resolves the declared class, so anything else that is registered under its interface never runs.</remarks>
+/// <remarks>A delivery resolves the declared class, so anything else that is registered under its interface never runs, unless the interface itself is declared.</remarks>
 internal sealed class IgnoredSetup(IServiceCollection services)
 {
     private static readonly Type[] Contracts =
@@ -18,13 +18,16 @@ internal sealed class IgnoredSetup(IServiceCollection services)
         // A process that only produces may share its registrations with one that delivers.
         if (host.Destinations.Count == 0)
             return;
-        var declared = host.Modules.SelectMany(module => module.Components).Select(DefinitionOf).ToHashSet();
+        var components = host.Modules.SelectMany(module => module.Components).ToList();
+        var declared = components.Select(DefinitionOf).ToHashSet();
         foreach (var service in services.Where(each => !each.IsKeyedService && IsContract(each.ServiceType)))
         {
             var contract = service.ServiceType.UnderlyingSystemType;
+            if (components.Exists(each => each == contract || DefinitionOf(each) == contract))
+                continue;
             var type = service.ImplementationType
                 ?? service.ImplementationInstance?.GetType()
-                ?? await FindProductAsync(host, service).ConfigureAwait(false);
+                ?? await FindProductAsync(host, service, components).ConfigureAwait(false);
             if (type is null || declared.Contains(DefinitionOf(type)) || IsInjected(contract, declared))
                 continue;
             if (IsDeliveredHere(host, contract))
@@ -38,14 +41,17 @@ internal sealed class IgnoredSetup(IServiceCollection services)
         }
     }
 
-    // A factory may only forward to a declared class. One that needs a delivery's tenant cannot be judged.
-    private static async Task<Type?> FindProductAsync(TrilhaHost host, ServiceDescriptor service)
+    // A factory may only forward to a declared class, or to what replaces it. One that needs a delivery's tenant cannot be judged.
+    private static async Task<Type?> FindProductAsync(TrilhaHost host, ServiceDescriptor service, List<Type> components)
     {
         var scope = host.Scopes.CreateAsyncScope();
         await using var disposing = scope.ConfigureAwait(false);
         try
         {
-            return service.ImplementationFactory!(scope.ServiceProvider).GetType();
+            var product = service.ImplementationFactory!(scope.ServiceProvider).GetType();
+            return components.Find(each =>
+                product.IsSubclassOf(each) && scope.ServiceProvider.GetService(each)?.GetType() == product
+            ) ?? product;
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
