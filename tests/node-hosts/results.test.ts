@@ -84,3 +84,14 @@ test('results: each query of Drizzle in a returned array runs once, whether or n
     await shop.has(`${note}?!`, 1, 0);
   }
 });
+
+test('results: a query of Drizzle that the application keeps runs for each handler or transaction that returns it', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const db = drizzle({ client: shop.pool });
+  const kept = db.insert(pgTable('effect', { note: text('note') })).values({ note: 'kept' });
+  await transaction(db, () => [kept]);
+  await kept;
+  await transaction(db, () => [kept]);
+  assert.deepEqual(await deliver(shop, db, { billing: () => kept, mail: () => [kept] }), []);
+  await shop.has('kept', 5, 0);
+});

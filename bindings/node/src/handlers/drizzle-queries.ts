@@ -1,5 +1,7 @@
 // A query of Drizzle runs again each time that it is awaited, and does not record that it has run. So its classes are
 // observed, to complete the queries that a handler returns without repeating those that it has awaited itself.
+import { findFrame } from '../outbox/scope.js';
+import { currentDelivery } from './delivery.js';
 
 type Method = (this: object, ...values: unknown[]) => unknown;
 type Members = Record<string, Method | undefined>;
@@ -12,8 +14,10 @@ interface Database {
   execute?(sql: string): object;
 }
 
-/** By query: its last run. */
-const runs = new WeakMap<object, Promise<unknown>>();
+type Runs = WeakMap<object, Promise<unknown>>;
+
+/** By delivery or transaction, since an application may keep a query and return it from each. Then by query: its last run. */
+const runs = new WeakMap<object, Runs>();
 /** Prototypes of databases and of queries. */
 const observed = new WeakSet<object>();
 const EXECUTED = Promise.resolve();
@@ -29,6 +33,13 @@ const SAMPLES: ((db: Database) => object | undefined)[] = [
   (db) => db.execute?.('SELECT 1'),
 ];
 
+function currentRuns(): Runs | undefined {
+  const owner = currentDelivery() ?? findFrame(() => true)?.scope;
+  if (owner === undefined) return undefined;
+  if (!runs.has(owner)) runs.set(owner, new WeakMap());
+  return runs.get(owner);
+}
+
 function observeClass(prototype: Members): void {
   const { then, _prepare: prepare } = prototype;
   if (observed.has(prototype) || then === undefined) return;
@@ -37,13 +48,13 @@ function observeClass(prototype: Members): void {
     void Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
   define('then', function (onValue, onError) {
     const run = then.call(this) as Promise<unknown>;
-    runs.set(this, run);
+    currentRuns()?.set(this, run);
     return run.then(onValue as undefined, onError as undefined);
   });
   // execute(), run() and all() are members of each instance, and call this method.
   if (prepare === undefined) return;
   define('_prepare', function (...values) {
-    runs.set(this, EXECUTED);
+    currentRuns()?.set(this, EXECUTED);
     return prepare.apply(this, values);
   });
 }
@@ -72,7 +83,10 @@ export function observeDrizzleQueries(db: unknown): void {
   }
 }
 
-/** @internal Like Promise.resolve(), but a query of Drizzle that has run does not run again. */
+/** @internal Like Promise.resolve(), but a query of Drizzle that the caller's code has run does not run again. */
 export function runOnce(thenable: unknown): Promise<unknown> {
-  return runs.get(thenable as object) ?? Promise.resolve(thenable);
+  const own = observed.has(Object.getPrototypeOf(thenable) as object) ? currentRuns() : undefined;
+  if (own === undefined) return Promise.resolve(thenable);
+  // A handler that loses a race is called again in the same delivery.
+  return (own.get(thenable as object) ?? Promise.resolve(thenable)).finally(() => own.delete(thenable as object));
 }
