@@ -468,6 +468,24 @@ test('handlers that are never called and routes without a handler are logged, an
   assert.match(warnings('relay.route_missing').join(), /'mial' has a handler but no route/);
 });
 
+test('two classes with one minified name, and two instances under tokens of their own, each get an event', async (t) => {
+  const called: string[] = [];
+  class Notifier {
+    constructor(readonly channel = 'none') {}
+    @Subscribe('a', 'c')
+    handle() {
+      called.push(this.channel);
+    }
+  }
+  const minified = () => Object.defineProperty(class extends Notifier {}, 'name', { value: 't' });
+  const configured = ['mail', 'sms'].map((provide) => ({ provide, useFactory: () => new Notifier(provide) }));
+  const { bus } = await start(t, { providers: [minified(), minified(), ...configured] });
+  await bus.publish({ tipo: 'a', origem: 'D-1', payload: { n: 0 } });
+  await bus.waitForDeliveries();
+  assert.deepEqual(called.sort(), ['mail', 'none', 'none', 'sms']);
+  await assert.rejects(start(t, { providers: [Notifier, configured[0]] }), /would get each event twice/);
+});
+
 test('the exception filter maps errors to statuses, and a controller can return an event', async (t) => {
   @Controller()
   class Orders {

@@ -13,6 +13,7 @@ import { noteAmbientSource } from '../outbox/ambient.js';
 import { clearInterval, setInterval } from '../foundation/timers.js';
 import {
   type DeclaredHandler,
+  areCopies,
   classOf,
   handlersOfClasses,
   handlersOfEnhancers,
@@ -231,15 +232,15 @@ export class DeclaredHandlers {
 
   /** Refuses handlers that would miss their events or messages, or get them twice. */
   #refuseMistakes(): void {
-    const handlersOf = new Map<object, Handler[]>();
+    const handlersOf = new Map<object, DeclaredHandler[]>();
     for (const each of this.all) {
       const { declaration, handler } = each;
       const others = handlersOf.get(declaration) ?? [];
-      if (receivesEvents(each) && others.some(({ name }) => name === handler.name))
+      if (receivesEvents(each) && others.some((other) => areCopies(each, other)))
         throw invalidArgument(
           `${handler.name} would get each event twice, because its class is provided twice: provide it in one module, and export it`,
         );
-      handlersOf.set(declaration, [...others, handler]);
+      handlersOf.set(declaration, [...others, each]);
     }
     const refuse = (found: { handler: Handler }[], fix: string): void => {
       if (found.length > 0) throw invalidArgument(`${found[0].handler.name} would never be called: ${fix}`);

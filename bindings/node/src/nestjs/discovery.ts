@@ -12,6 +12,10 @@ export interface DeclaredHandler<Kind = Declaration['kind']> {
   handler: Handler;
   /** Calls the method with other arguments than a Handler's. */
   call: (delivery: Delivery, ...values: unknown[]) => unknown;
+  /** Of its class, which a minified name does not identify. */
+  prototype: object;
+  /** Only of a value or a factory's result, which the application may have set up in a way of its own. */
+  token: unknown;
 }
 
 type Instance = Record<string | symbol, (...values: unknown[]) => unknown>;
@@ -43,7 +47,7 @@ function handlerOf(
   provider: InstanceWrapper,
   className: string,
   name: string | symbol,
-): Omit<DeclaredHandler, 'declaration'> {
+): Pick<DeclaredHandler, 'handler' | 'call'> {
   const call: DeclaredHandler['call'] = (delivery, ...values) =>
     provider.isDependencyTreeStatic() && !provider.isTransient
       ? (provider.instance as Instance)[name](...values)
@@ -54,15 +58,21 @@ function handlerOf(
 
 /** As with Nest's own decorators, a method that overrides a decorated one needs the decorator again. */
 function handlersOf(provider: InstanceWrapper, prototype: object | null | undefined): DeclaredHandler[] {
+  if (!prototype) return [];
+  const token = classOf(provider) ? undefined : provider.token;
   const found: DeclaredHandler[] = [];
   const seen = new Set<string | symbol>();
-  for (let own = prototype; own && own !== Object.prototype; own = Object.getPrototypeOf(own) as object | null) {
+  for (
+    let own: object | null = prototype;
+    own && own !== Object.prototype;
+    own = Object.getPrototypeOf(own) as object | null
+  ) {
     for (const name of Reflect.ownKeys(own).filter((key) => !seen.has(key))) {
       seen.add(name);
       const declarations = declarationsOf(own, name);
       if (declarations.length === 0) continue;
-      const method = handlerOf(provider, prototype?.constructor.name as string, name);
-      found.push(...declarations.map((declaration) => ({ declaration, ...method })));
+      const method = handlerOf(provider, prototype.constructor.name, name);
+      found.push(...declarations.map((declaration) => ({ declaration, prototype, token, ...method })));
     }
   }
   return found;
@@ -114,6 +124,12 @@ export function handlersOfValues(modules: ModulesContainer): DeclaredHandler[] {
     seen.add(identityOf(instance));
     return classOf(provider) ? [] : handlers;
   });
+}
+
+/** @internal Whether two handlers of one declaration come from a class that is provided twice. Instances that the application made under two tokens differ. */
+export function areCopies(one: DeclaredHandler, other: DeclaredHandler): boolean {
+  const areOwnInstances = one.token !== undefined && other.token !== undefined && one.token !== other.token;
+  return one.prototype === other.prototype && !areOwnInstances;
 }
 
 /** @internal */
