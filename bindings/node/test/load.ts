@@ -52,8 +52,18 @@ class Load implements OnApplicationBootstrap {
 @Module({ imports: [EventBusModule.forRoot(JSON.parse(process.argv[2]))], providers: [Load] })
 class AppModule {}
 
+/** Repeats the signal once the bus has begun to close, as npm does. */
+function echoSignal({ session }: EventBusService): void {
+  const close = session.close.bind(session);
+  session.close = (...values) => {
+    process.kill(process.pid, 'SIGINT');
+    return close(...values);
+  };
+}
+
 void NestFactory.createApplicationContext(AppModule, { logger: ['error'] }).then((app) => {
   if (process.argv[4] === 'hooks') app.enableShutdownHooks();
   if (process.argv[4] === 'a removed listener') process.on('SIGTERM', process.abort).off('SIGTERM', process.abort);
+  if (process.argv[4] === 'an echo') echoSignal(app.get(EventBusService));
   process.send?.('hooked');
 });

@@ -79,6 +79,7 @@ for (const [signal, hooks] of [
   ['SIGTERM', 'hooks'],
   ['SIGTERM', 'no hooks'],
   ['SIGINT', 'no hooks'],
+  ['SIGINT', 'an echo'],
   ['SIGTERM', 'a removed listener'],
 ] as const)
   test(`${signal} with ${hooks} delivers every stored event, releases the lease and repeats nothing`, async (t) => {
