@@ -111,6 +111,10 @@ internal sealed class EntityChange
             _ => HasNewValues(entry) || entry.EntityType.GetFlattenedComplexProperties().Any(entry.IsModified),
         };
 
+    /// <summary>Leaves out the unchanged owned entities that a save adds to its rows, because they share a table with a changed one.</summary>
+    public static bool IsWrittenOnPurpose(IUpdateEntry entry) =>
+        IsWritten(entry) && (!entry.EntityType.IsOwned() || AltersRow(entry));
+
     public static bool HasNewValues(IUpdateEntry entry) =>
         entry.EntityType.GetFlattenedProperties().Any(property => HasNewValue(entry, property));
 

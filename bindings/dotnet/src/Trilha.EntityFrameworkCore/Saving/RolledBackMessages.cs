@@ -33,20 +33,12 @@ internal static class RolledBackMessages
     /// <summary>Notes a dropped message whose entity still has the values, as after Attach(), so that a later Update() would store them.</summary>
     public static void Dropped(PendingMessage message)
     {
-        foreach (var row in message.Work?.Rows ?? [])
-        {
-            if (
-                row is { WasReset: true, IsUndone: false, Change.IsOnlyStamps: false }
-                && row.Change.IsHeldBy(row.Entry)
-            )
-            {
-                if (row.Entry.EntityState != EntityState.Detached)
-                    Stored.GetOrCreateValue(TrackedEntities.EntityOf(row.Entry))[message.Value.GetType()] = (
-                        NeverStored,
-                        row.Change
-                    );
-            }
-        }
+        foreach (var row in message.Work?.Rows.Where(KeepsValues) ?? [])
+            Stored.GetOrCreateValue(TrackedEntities.EntityOf(row.Entry))[message.Value.GetType()] = (NeverStored, row.Change);
+
+        static bool KeepsValues(WorkRow row) =>
+            row is { WasReset: true, IsUndone: false, Change.IsOnlyStamps: false, Entry.EntityState: not EntityState.Detached }
+            && row.Change.IsHeldBy(row.Entry);
     }
 
     /// <summary>The entity no longer holds changes that rolled back.</summary>
@@ -102,7 +94,7 @@ internal static class RolledBackMessages
             // An audit entry or a plain key names its entity only by text, so it counts for every row.
             foreach (var row in own is null ? batch.Rows : entities.DependentsOf(own))
             {
-                if (EntityChange.IsWritten(row))
+                if (EntityChange.IsWrittenOnPurpose(row))
                     yield return (row, type, null);
             }
         }

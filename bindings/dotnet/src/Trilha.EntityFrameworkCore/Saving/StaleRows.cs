@@ -24,7 +24,7 @@ internal sealed class StaleRows
         {
             if (span is not null)
             {
-                rows ??= batch.Rows.ToDictionary(row => row, row => row.EntityState);
+                rows ??= batch.Rows.Where(EntityChange.IsWrittenOnPurpose).Distinct().ToDictionary(row => row, row => row.EntityState);
                 stored[SubjectOf(message)] = new(span, rows, message.Change);
             }
             else if (stored.Count > 0)

@@ -305,19 +305,19 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
                 throw new WorkFailure(isTransient: false);
             })
         );
-        await RecoverAsync(edit);
+        await RecoverAsync(edit, wasSaved: false);
     }
 
     private async Task RollBack(Edit edit)
     {
-        await db
+        var wasSaved = await db
             .Database.CreateExecutionStrategy()
             .ExecuteAsync(async () =>
             {
                 await using var transaction = await db.Database.BeginTransactionAsync();
-                await ApplyAndPerhapsSaveAsync(edit);
+                return await ApplyAndPerhapsSaveAsync(edit);
             });
-        await RecoverAsync(edit);
+        await RecoverAsync(edit, wasSaved);
     }
 
     private Task RollBackToSavepoint(Edit edit) =>
@@ -327,12 +327,12 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
             {
                 await using var transaction = await db.Database.BeginTransactionAsync();
                 await dice.Either(() => transaction.CreateSavepoint("a"), () => transaction.CreateSavepointAsync("a"));
-                await ApplyAndPerhapsSaveAsync(edit);
+                var wasSaved = await ApplyAndPerhapsSaveAsync(edit);
                 await dice.Either(
                     () => transaction.RollbackToSavepoint("a"),
                     () => transaction.RollbackToSavepointAsync("a")
                 );
-                await RecoverAsync(edit);
+                await RecoverAsync(edit, wasSaved);
                 await transaction.CommitAsync();
             });
 
@@ -371,13 +371,13 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         Send(RaisedAfterLastSave = edit, message);
     }
 
-    private async Task ApplyAndPerhapsSaveAsync(Edit edit)
+    private async Task<bool> ApplyAndPerhapsSaveAsync(Edit edit)
     {
         Apply(edit);
         if (dice.OneIn(2))
-            return;
-        Expect(Promise.ExactOrRefused);
+            return false;
         await SaveAsync();
+        return true;
     }
 
     private async Task ConflictAsync(Edit edit)
@@ -398,7 +398,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
     }
 
     // What a catch block does after a rollback.
-    private async Task RecoverAsync(Edit edit)
+    private async Task RecoverAsync(Edit edit, bool wasSaved)
     {
         switch (dice.Next(3))
         {
@@ -409,7 +409,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
             case 1:
                 Steps.Add("overwrite");
                 edit.Form.Set(edit.Field, "failed");
-                await GoOnAsync(null, edit is { IsTraceable: true, Channel: Channel.Event }, isOverwritten: true);
+                await GoOnAsync(null, !wasSaved && edit is { IsTraceable: true, Channel: Channel.Event }, isOverwritten: true);
                 break;
             default:
                 await GoOnAsync(edit, isProvable: false);
