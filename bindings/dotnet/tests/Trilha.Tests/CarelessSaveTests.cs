@@ -211,6 +211,21 @@ public class CarelessSaveTests
         await AssertRefused(app, db);
     }
 
+    [Theory, EveryCase]
+    public async Task A_commit_is_refused_until_the_message_after_its_last_save_is_saved(Store store, Channel channel)
+    {
+        await using App app = new(store);
+        var (db, order) = await StoredOrder(app);
+        await using var transaction = await db.Database.BeginTransactionAsync();
+        order.Name = "approved";
+        await db.SaveChangesAsync();
+        Send(db, order, channel, "approved");
+        await transaction.CommitAsync().IsRefused("Call SaveChanges again before Commit");
+        await db.SaveChangesAsync();
+        await transaction.CommitAsync();
+        Assert.Equal(["approved"], app.Messages);
+    }
+
     internal static void Send(DbContext db, Order order, Channel channel, string note)
     {
         if (channel == Channel.Event)

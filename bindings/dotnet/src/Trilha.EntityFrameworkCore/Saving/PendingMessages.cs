@@ -147,13 +147,15 @@ internal sealed class PendingMessages
         || Tracker.Observe().Count > 0
         || Events.HasLostEvents;
 
-    /// <summary>Refuses a commit that would leave behind what was enqueued in its transaction. A message whose row is also unsaved stays with that row.</summary>
+    /// <summary>Refuses a commit that would leave behind what was enqueued or raised in its transaction. A message whose row is also unsaved stays with that row.</summary>
     public void RequireSaved()
     {
+        if (Tracker.IsSaving)
+            return;
         var unsaved = Tracker.Enqueued.FirstOrDefault(message =>
             message is { Span.Outcome: not SpanOutcome.RolledBack, HasFailed: false, Change: null }
-        );
-        if (unsaved is null || Tracker.IsSaving)
+        ) ?? FindLateEvent();
+        if (unsaved is null)
             return;
         throw new InvalidOperationException(
             $"{unsaved.Value.GetType().Name} was added after the transaction's last save, so its rows would commit without it. "
@@ -311,6 +313,19 @@ internal sealed class PendingMessages
                 message.Work?.Rows is [{ IsUndone: true, Stored: null or ChangeExtent.Nothing }]
                 && !EntityChange.Exists(message.Source!.Entry)
             );
+    }
+
+    // An event that waits beside any unsaved row may belong to that row.
+    private PendingMessage? FindLateEvent()
+    {
+        var late = Tracker
+            .Observe()
+            .SelectMany(source => source.Events)
+            .FirstOrDefault(message =>
+                message is { Span.Outcome: SpanOutcome.Intact, State: MessageState.Waiting, Work: null, Change: null }
+                && Module.IsDurable(message.Value)
+            );
+        return late is not null && !Entities.HasAnyChange() ? late : null;
     }
 
     private bool MayLeadToEvents(IUpdateEntry entry) =>

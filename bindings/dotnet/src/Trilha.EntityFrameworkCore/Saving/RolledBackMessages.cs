@@ -34,10 +34,19 @@ internal static class RolledBackMessages
     public static void Dropped(PendingMessage message)
     {
         foreach (var row in message.Work?.Rows.Where(KeepsValues) ?? [])
-            Stored.GetOrCreateValue(TrackedEntities.EntityOf(row.Entry))[message.Value.GetType()] = (NeverStored, row.Change);
+            Stored.GetOrCreateValue(TrackedEntities.EntityOf(row.Entry))[message.Value.GetType()] = (
+                NeverStored,
+                row.Change
+            );
 
         static bool KeepsValues(WorkRow row) =>
-            row is { WasReset: true, IsUndone: false, Change.IsOnlyStamps: false, Entry.EntityState: not EntityState.Detached }
+            row
+                is {
+                    WasReset: true,
+                    IsUndone: false,
+                    Change.IsOnlyStamps: false,
+                    Entry.EntityState: not EntityState.Detached
+                }
             && row.Change.IsHeldBy(row.Entry);
     }
 

@@ -24,7 +24,10 @@ internal sealed class StaleRows
         {
             if (span is not null)
             {
-                rows ??= batch.Rows.Where(EntityChange.IsWrittenOnPurpose).Distinct().ToDictionary(row => row, row => row.EntityState);
+                rows ??= batch
+                    .Rows.Where(EntityChange.IsWrittenOnPurpose)
+                    .Distinct()
+                    .ToDictionary(row => row, row => row.EntityState);
                 stored[SubjectOf(message)] = new(span, rows, message.Change);
             }
             else if (stored.Count > 0)

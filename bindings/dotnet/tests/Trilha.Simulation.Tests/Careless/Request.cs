@@ -409,7 +409,11 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
             case 1:
                 Steps.Add("overwrite");
                 edit.Form.Set(edit.Field, "failed");
-                await GoOnAsync(null, !wasSaved && edit is { IsTraceable: true, Channel: Channel.Event }, isOverwritten: true);
+                await GoOnAsync(
+                    null,
+                    !wasSaved && edit is { IsTraceable: true, Channel: Channel.Event },
+                    isOverwritten: true
+                );
                 break;
             default:
                 await GoOnAsync(edit, isProvable: false);
