@@ -1,6 +1,5 @@
-// The guide's recipes for nestjs-cls and typeorm-transactional, and the mistakes beside them.
+// The guide's recipes for nestjs-cls and typeorm-transactional, with a runner and with the plain client.
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { test } from 'node:test';
 import { ClsPluginTransactional, Propagation, TransactionHost, Transactional } from '@nestjs-cls/transactional';
@@ -12,7 +11,7 @@ import { openBus } from 'trilha';
 import { EventBusModule } from 'trilha/nestjs';
 import { Inbox, type TransactionRunner, afterCommit, allowSeparateCommit, transaction } from 'trilha/outbox';
 import * as patching from 'typeorm-transactional';
-import { INBOX, STORES, Shop, faultsOf, ignore, keepsWorkTogether, message, received, undo } from './shop.ts';
+import { INBOX, STORES, Shop, ignore, keepsWorkTogether, message, received, undo } from './shop.ts';
 
 interface Ambient {
   db: object;
@@ -101,20 +100,13 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
         transactional(() => place().then(caught)),
         { code: 'TRANSACTION_ABORTED' },
       );
-      const request = shop.file ? () => transaction(runner, () => transactional(place)) : () => transactional(place);
-      await Promise.all(Array.from({ length: 12 }, request));
+      await Promise.all(Array.from({ length: 12 }, () => transactional(place)));
       await shop.has('joined', 12, 24);
 
-      const published = transactional(() => shop.outbox.publish(runner.tx, EVENT));
-      await (shop.file ? assert.rejects(published, /call outbox.enqueue\(\)/) : published);
-      await assert.rejects(
-        transactional(() => transaction(runner, (tx) => afterCommit(tx, undo))),
-        /does not report its commit/,
-      );
-      await assert.rejects(
-        transactional(() => new Inbox(runner, INBOX).process(received('n'), undo)),
-        /of its own/,
-      );
+      await transactional(() => shop.outbox.publish(EVENT));
+      // On SQLite, Trilha runs the ORM's own transactions.
+      const withCallback = transactional(() => transaction(runner, (tx) => afterCommit(tx, ignore)));
+      await (shop.file ? withCallback : assert.rejects(withCallback, /does not report its commit/));
       await assert.rejects(shop.outbox.enqueue(runner.tx, message('k')), { code: 'NOT_IN_TRANSACTION' });
       await assert.rejects(shop.outbox.enqueue(runner, message('k')), /runner's tx/);
       await assert.rejects(transaction(runner, ignore, { isolationLevel: 'serializable' }), /runner begins/);
@@ -130,8 +122,10 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
           /undone/,
         );
       const aborted = { code: 'TRANSACTION_ABORTED', message: /had joined/ };
-      await assert.rejects(transactional(caught), aborted);
-      await assert.rejects(transaction(runner, caught), aborted);
+      await transaction(runner, caught);
+      await (shop.file ? transactional(caught) : assert.rejects(transactional(caught), aborted));
+      const processed = transactional(() => new Inbox(runner, INBOX).process(received('m'), undo).catch(ignore));
+      await (shop.file ? processed : assert.rejects(processed, aborted));
       const accept = (effect: () => unknown) => new Inbox(runner, INBOX).accept(runner.tx, received('m'), effect);
       await assert.rejects(
         transactional(() => accept(() => save('half').then(undo)).catch(ignore)),
@@ -142,17 +136,49 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
       await shop.has('next', 1, 0);
     });
 
-  test(`a transaction that bypasses ${name} goes on, and shows in the log and in health`, async (t) => {
+  for (const store of STORES)
+    test(`${store}: the plain client joins a transaction of ${name}, and the other way round`, async (t) => {
+      const shop = await Shop.open(t, store);
+      const { db, runner, save, transactional } = await open(shop);
+      const plain = (note: string) =>
+        db.effect?.create({ data: { note } }) ?? db.getRepository('effect').save({ note });
+      const work = async (): Promise<void> => {
+        await Promise.all([save('both'), plain('both')]);
+        await shop.outbox.enqueue(message('both'));
+      };
+      const nestings = [
+        (end: () => void) => transactional(() => transaction(db, work).then(end)),
+        (end: () => void) => transaction(db, () => transactional(work).then(end)),
+        (end: () => void) => transaction(db, () => transaction(runner, work).then(end)),
+        (end: () => void) => transaction(db, () => transactional(() => transaction(db, work)).then(end)),
+      ];
+      for (const nesting of nestings) {
+        await assert.rejects(nesting(undo), /undone/);
+        await Promise.all(Array.from({ length: 12 }, () => nesting(ignore)));
+      }
+      await transaction(db, () => transactional(() => work().then(undo)).catch(ignore));
+      await shop.has('both', 96, 48);
+      assert.deepEqual(shop.logged, []);
+    });
+
+  test(`a second client, allowSeparateCommit() and RequiresNew leave a transaction of ${name}`, async (t) => {
     const shop = await Shop.open(t, 'postgresql');
-    const { db, transactional } = await open(shop);
-    const enqueue = (client: object) => transaction(client, (tx) => shop.outbox.enqueue(tx, message('k')));
+    const { db, runner, save, transactional } = await open(shop);
     const unrelated = await shop.typeorm();
-    await transactional(() => enqueue(unrelated));
-    assert.deepEqual(shop.logged, []);
-    for (let i = 0; i < 2; i++) await transactional(() => enqueue(db)).then(() => enqueue(db));
-    await shop.has('k', 0, 5);
-    assert.deepEqual(shop.logged, ['transaction.not_joined', 'transaction.not_ambient']);
-    assert.deepEqual(await faultsOf(shop.bus), [['transaction.not_joined'], ['transaction.not_ambient']]);
+    const enqueue = (client: object) => transaction(client, () => shop.outbox.enqueue(message('kept')));
+    const requiresNew = (work: () => Promise<unknown>) =>
+      runner instanceof TransactionHost
+        ? runner.withTransaction(Propagation.RequiresNew, work)
+        : patching.runInTransaction(work, { propagation: patching.Propagation.REQUIRES_NEW });
+    const work = async (): Promise<void> => {
+      await enqueue(unrelated);
+      await allowSeparateCommit(() => save('kept').then(() => enqueue(db)));
+      await requiresNew(() => save('kept').then(() => enqueue(db)));
+      await save('kept').then(undo);
+    };
+    await assert.rejects(transactional(work), /undone/);
+    await assert.rejects(transaction(runner, work), /undone/);
+    await shop.has('kept', 4, 6);
   });
 
   test(`a subscriber leaves its publisher's transaction of ${name}`, async (t) => {
@@ -200,36 +226,3 @@ test("a message follows its row in each of nestjs-cls's propagation modes", asyn
     await shop.has('failed', 0, 0);
   }
 });
-
-test(
-  'ambient transactions that fill the pool and await a second one fail, and free it',
-  { timeout: 90_000 },
-  async (t) => {
-    const run = async (
-      library: string,
-      second: (db: object, work: (tx: object) => unknown) => Promise<unknown>,
-      shop: Shop,
-    ) => {
-      const { db, transactional } = await LIBRARIES[library](shop);
-      const enqueue = (key: string) => second(db, (tx) => shop.outbox.enqueue(tx, message(key)));
-      const twelve = (work: () => Promise<unknown>) =>
-        Promise.allSettled(Array.from({ length: 12 }, () => transactional(work)));
-      const failures = (await twelve(() => enqueue('awaited'))).flatMap(({ reason }) => reason?.code ?? []);
-      assert.deepEqual(failures, Array(10).fill('TRANSACTION_DEADLOCK'));
-      const detached: Promise<unknown>[] = [];
-      await twelve(async () => detached.push(enqueue('detached')));
-      await Promise.all(detached);
-      await shop.has('awaited', 0, 2);
-      await shop.has('detached', 0, 12);
-    };
-    const shops = [await Shop.open(t, 'postgresql'), await Shop.open(t, 'postgresql')];
-    await Promise.all([
-      run('typeorm-transactional', transaction, shops[0]),
-      run(
-        'nestjs-cls with TypeORM',
-        (db, work) => new Inbox(db, INBOX).handler(work)(received(randomUUID())),
-        shops[1],
-      ),
-    ]);
-  },
-);

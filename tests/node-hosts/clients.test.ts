@@ -45,7 +45,7 @@ for (const store of STORES) {
     await db.$transaction(async (tx) => void shop.outbox.enqueue(tx, message('later')));
     await shop.has('caught', 0, 0);
     await shop.has('later', 10, 1);
-    assert.deepEqual(await faultsOf(shop.bus), [[], shop.file ? ['transaction.shared'] : []]);
+    assert.deepEqual(await faultsOf(shop.bus), [[], []]);
   });
 
   test(`${store}: TypeORM keeps work together, and a caught failure fails only its own transaction`, async (t) => {
@@ -88,8 +88,7 @@ test("pg keeps work together, and an application's wrapper of its client still e
   await shop.has('wrapped', 0, 1);
   const query = shop.pool.query.bind(shop.pool);
   await assert.rejects(transaction({ query }, ignore), /a function \(sql, values\)/);
-  await transaction({ query, on: ignore, off: ignore }, ignore);
-  assert.deepEqual(await faultsOf(shop.bus), [[], ['client.unknown']]);
+  await assert.rejects(transaction({ query, on: ignore, off: ignore }, ignore), /pass the Pool of pg itself/);
 });
 
 test('a client of another database is refused by name', async () => {
@@ -132,7 +131,7 @@ test('a Prisma client whose engine is out of reach has each missing protection n
     await transaction(hidden(db), ignore);
     await db.$transaction((tx) => shop.outbox.enqueue(hidden(tx), message('k')));
   }
-  assert.deepEqual(shop.logged, ['client.unprotected', 'transaction.shared', 'client.unprotected']);
+  assert.deepEqual(shop.logged, ['client.unprotected', 'client.unprotected']);
 });
 
 const rowSecurity = (db: PrismaClient, applies = (): boolean => true) => ({
@@ -146,67 +145,51 @@ const behindFunction = (extension: ReturnType<typeof rowSecurity>) => ({
   $allOperations: (call: never): Promise<unknown> => extension.$allOperations(call),
 });
 
-test('the inbox refuses an extension that splits transactions before it writes, and an enqueue reports it', async (t) => {
+test('an extension that begins transactions joins transaction() and an effect', async (t) => {
   const shop = await Shop.open(t, 'postgresql');
   const plain = shop.prisma();
-  const db = plain.$extends({ query: rowSecurity(plain) });
-  await transaction(db, (tx) => shop.outbox.enqueue(tx, message('k')));
-  await db.$transaction((tx) => shop.outbox.enqueue(tx, message('k')));
-  await shop.has('k', 0, 2);
-  assert.deepEqual([shop.logged, await faultsOf(shop.bus)], [['transaction.split'], [['transaction.split'], []]]);
-  const inbox = new Inbox(db, INBOX);
-  await assert.rejects(inbox.process(received('m'), undo), /set_config/);
-  await assert.rejects(
-    db.$transaction((tx) => inbox.accept(tx, received('m'), undo)),
-    /set_config/,
-  );
-  assert.equal((await new Inbox(plain, INBOX).process(received('m'), ignore)).outcome, 'new');
+  for (const query of [
+    rowSecurity(plain),
+    { $allModels: rowSecurity(plain) },
+    { effect: behindFunction(rowSecurity(plain)) },
+  ]) {
+    const [db, key] = [plain.$extends({ query }), randomUUID()];
+    const place = (tx: PrismaClient) =>
+      Promise.all([create(tx, key), create(db, key), shop.outbox.enqueue(tx, message(key))]);
+    const inbox = new Inbox(db, INBOX);
+    await assert.rejects(
+      inbox.process(received(key), (tx) => place(tx).then(undo)),
+      /undone/,
+    );
+    const accept = (tx: PrismaClient) => inbox.accept(tx, received(key), () => create(db, key));
+    await assert.rejects(
+      plain.$transaction((tx) => accept(tx).then(undo)),
+      /undone/,
+    );
+    await transaction(db, place);
+    await shop.has(key, 2, 1);
+  }
+  assert.deepEqual(shop.logged, []);
 });
 
-test('an extension that begins to split transactions later does not turn a failed effect into a duplicate', async (t) => {
-  const plain = (await Shop.open(t, 'postgresql')).prisma();
+test("Prisma's own transaction is refused while an extension splits it, and a harmless one is tested once", async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const plain = shop.prisma();
+  const enqueue = (db: PrismaClient) => db.$transaction((tx) => shop.outbox.enqueue(tx, message('k')));
   let hasTenant = false;
-  const inbox = new Inbox(plain.$extends({ query: behindFunction(rowSecurity(plain, () => hasTenant)) }), INBOX);
-  await inbox.process(received('first'), ignore);
+  const later = plain.$extends({ query: rowSecurity(plain, () => hasTenant) });
+  await enqueue(later);
   hasTenant = true;
-  await assert.rejects(inbox.process(received('m'), undo), /set_config/);
-  assert.equal((await new Inbox(plain, INBOX).process(received('m'), ignore)).outcome, 'new');
-});
-
-test('a harmless extension is tested once, and one of all models that begins transactions gets a warning', async (t) => {
-  const shop = await Shop.open(t, 'postgresql');
-  const plain = shop.prisma();
+  for (const db of [later, plain.$extends({ query: { $allModels: rowSecurity(plain) } })])
+    await assert.rejects(enqueue(db), /use transaction\(\)/);
   let statements = 0;
   const counted = plain.$extends({ query: { $allOperations: ({ args, query }) => (statements++, query(args)) } });
   await keepsWorkTogether(shop, counted, create);
-  if (process.env.TRILHA_TEST_HOSTS === 'newest')
-    await transaction(counted, (tx) => tx.$transaction((nested) => create(nested, 'savepoint')));
-  assert.deepEqual(shop.logged, []);
+  await enqueue(counted);
   statements = 0;
-  await counted.$transaction((tx) => shop.outbox.enqueue(tx, message('k')));
-  assert.equal(statements, 1);
-  await transaction(plain.$extends({ query: { $allModels: rowSecurity(plain) } }), (tx) =>
-    shop.outbox.enqueue(tx, message('k')),
-  );
-  assert.deepEqual(await faultsOf(shop.bus), [[], ['transaction.split']]);
-});
-
-test('an extension of one model gets a warning when it first moves a row out of the transaction', async (t) => {
-  for (const run of [
-    (db: PrismaClient) => transaction(db, (tx) => create(tx, 'row')),
-    (db: PrismaClient) =>
-      db.$transaction((tx) => new Inbox(db, INBOX).accept(tx, received(randomUUID()), () => create(tx, 'row'))),
-  ]) {
-    const shop = await Shop.open(t, 'postgresql');
-    const plain = shop.prisma();
-    let hasTenant = false;
-    const db = plain.$extends({ query: { effect: behindFunction(rowSecurity(plain, () => hasTenant)) } });
-    await Promise.all(Array.from({ length: 30 }, (_, i) => (i % 2 ? run(db) : db.$transaction([create(db, 'other')]))));
-    assert.deepEqual(shop.logged, []);
-    hasTenant = true;
-    await run(db);
-    assert.deepEqual(await faultsOf(shop.bus), [[], ['transaction.split']]);
-  }
+  await enqueue(counted);
+  assert.equal(statements, 0);
+  await shop.has('k', 0, 3);
 });
 
 for (const store of STORES)

@@ -1,4 +1,4 @@
-// What the effects of handlers and transactions may return, how long they may take, and the mistakes that get a warning.
+// What the effects of handlers and transactions may return, how long they may take, and what joins them.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
@@ -7,10 +7,9 @@ import { PrismaPg } from '@prisma/adapter-pg';
 import { defer } from 'rxjs';
 import { Inbox, afterCommit, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
 import { waitForOutbox } from 'trilha/testing';
-import { DataSource, EntitySchema } from 'typeorm';
 import { PrismaClient } from './generated-postgresql/client.ts';
 import { CLIENTS } from './orms.ts';
-import { INBOX, STORES, Shop, faultsOf, ignore, message, received, undo } from './shop.ts';
+import { INBOX, STORES, Shop, ignore, message, received, undo } from './shop.ts';
 
 const EVENT = { tipo: 'placed', origem: 'shop', payload: {} };
 
@@ -30,49 +29,32 @@ async function warnings(shop: Shop): Promise<string[]> {
 }
 
 for (const [name, open] of Object.entries(CLIENTS)) {
-  test(`effects: a write around a transaction of ${name} gets a warning, unless it is marked`, async (t) => {
+  test(`effects: the client of ${name} joins each kind of handler, but not a subscriber`, async (t) => {
     const shop = await Shop.open(t, 'postgresql');
-    const { db, write, read, own } = await open(shop);
+    const { db, write, own } = await open(shop);
     const inbox = new Inbox(db, INBOX);
-    const entered = Promise.withResolvers();
-    const otherRequest = entered.promise.then(() => write(db, 'other'));
-    shop.bus.subscribe('placed', 'subscriber', () => write(db, 'other'));
-    const healthy = transaction(db, async (tx) => {
-      await read();
-      await write(tx, 'undone');
-      await allowSeparateCommit(() => write(db, 'kept'));
+    shop.bus.subscribe('placed', 'subscriber', () => write(db, 'kept'));
+    const publishing = transaction(db, async () => {
       await allowSeparateCommit(() => own((second) => write(second, 'kept')));
       await allowSeparateCommit(() => shop.bus.publish(EVENT));
-      entered.resolve();
-      await Promise.all([otherRequest, shop.bus.waitForDeliveries(60_000)]);
-      undo();
+      await shop.bus.waitForDeliveries(60_000).then(undo);
     });
-    await assert.rejects(healthy, /undone/);
-    await transaction(db, (tx) => afterCommit(tx, () => write(db, 'other')));
+    await assert.rejects(publishing, /undone/);
     await shop.has('kept', 2, 0);
-    await shop.has('other', 3, 0);
-    assert.deepEqual(shop.logged, []);
 
-    const bill = () => write(db, 'around');
-    const nest = () => own((second) => write(second, 'around'));
-    const forward = () => transaction(db, (second) => shop.outbox.enqueue(second, message('around')));
-    const accept = (envelope) => own((tx) => inbox.accept(tx, envelope, async () => void (await bill())));
-    for (const effect of [bill, nest, forward]) await deliver(shop, db, { billing: inbox.handler(effect) });
-    await deliver(shop, db, { billing: accept });
-    const handler = atomicHandler(db, bill);
+    const failingOnce = () => {
+      let calls = 0;
+      return async () => void (await write(db, 'once'), ++calls === 1 && undo());
+    };
+    const effect = failingOnce();
+    await deliver(shop, db, { billing: inbox.handler(failingOnce()) });
+    await deliver(shop, db, { billing: (envelope) => own((tx) => inbox.accept(tx, envelope, effect)) });
+    const handler = atomicHandler(db, failingOnce());
     await shop.bus.consume({ colonia: 'stock', tipos: ['placed'], guarantee: 'atomic', handler });
     await shop.bus.publish(EVENT);
     await shop.bus.waitForDeliveries(60_000);
-    for (let i = 0; i < 2; i++) await transaction(db, bill);
-    assert.deepEqual(
-      (await warnings(shop)).map((line) => /^transaction.bypassed: (.*) (wrote|went).* through tx/.exec(line)?.[1]),
-      [
-        ...['bill', 'nest', 'forward', 'accept'].map((each) => `${each} of 'billing'`),
-        "bill of 'stock'",
-        'a write to effect',
-      ],
-    );
-    assert.equal(shop.logged.filter((each) => each === 'transaction.bypassed').length, 6);
+    await shop.has('once', 2, 0);
+    assert.deepEqual(await warnings(shop), []);
   });
 
   for (const store of STORES)
@@ -108,23 +90,9 @@ for (const [name, open] of Object.entries(CLIENTS)) {
         await shop.has('lazy', 10, 0);
       }
       assert.deepEqual(await warnings(shop), []);
-      await transaction(db, cold);
-      assert.deepEqual(await faultsOf(shop.bus), [[], ['transaction.observable_returned']]);
+      await assert.rejects(transaction(db, cold), /await lastValueFrom/);
     });
 }
-
-test('effects: a read that TypeORM caches in a table is no write', async (t) => {
-  const shop = await Shop.open(t, 'postgresql');
-  const entities = [new EntitySchema({ name: 'price', columns: { id: { type: 'int', primary: true } } })];
-  const db = new DataSource({ type: 'postgres', url: shop.url, entities, synchronize: true, cache: true });
-  await db.initialize();
-  shop.atEnd(() => db.destroy());
-  await transaction(db, () => db.manager.find('price', { cache: true }));
-  assert.equal((await db.query('SELECT FROM "query-result-cache"')).length, 1);
-  assert.deepEqual(await warnings(shop), []);
-  await transaction(db, () => db.manager.insert('price', { id: 1 }));
-  assert.deepEqual(await faultsOf(shop.bus), [[], ['transaction.bypassed']]);
-});
 
 test("effects: Prisma's transaction lasts as long as its handler may, or as its options say", async (t) => {
   const shop = await Shop.open(t, 'postgresql');

@@ -7,6 +7,7 @@ import { createPool, sql } from 'slonik';
 import { Inbox, type QueryFunction, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
 import './typed.test.ts'; // before typeorm-transactional patches TypeORM
 import './oldest.test.ts';
+import { describeJoining } from './joining.test.ts';
 import { connect, insert } from './prisma8.ts';
 import { INBOX, Shop, ignore, keepsWorkTogether, message, received, undo } from './shop.ts';
 
@@ -63,19 +64,38 @@ test('Prisma 8 enqueues, receives and moves a cursor', async (t) => {
   );
 });
 
-test('a write around a transaction of Prisma 8, or of Drizzle without a pool of pg, gets a warning', async (t) => {
-  for (const library of ['Prisma 8', 'Drizzle']) {
-    const shop = await Shop.open(t, 'postgresql');
-    const db = library === 'Drizzle' ? drizzle({ client: postgres(shop.url) }) : connect(shop.url);
-    shop.atEnd(() => (library === 'Drizzle' ? db.$client.end() : db.close()));
-    const write =
-      library === 'Drizzle' ? (on, note) => on.execute(`INSERT INTO effect (note) VALUES ('${note}')`) : insert;
-    await transaction(db, (tx) => [write(tx, 'inside'), allowSeparateCommit(() => write(db, 'marked'))]);
-    assert.deepEqual(shop.logged, []);
-    await transaction(db, () => write(db, 'around'));
-    assert.deepEqual(shop.logged, ['transaction.bypassed']);
-    await shop.has('inside', 1, 0);
-  }
+for (const cursor of [undefined, { batchSize: 1 }])
+  describeJoining(`Prisma 8${cursor ? ' with cursors' : ''}`, 'postgresql', (shop) => {
+    const db = connect(shop.url, cursor);
+    shop.atEnd(() => db.close());
+    const raw = (on, text: string) => on.raw.sql(Object.assign([text], { raw: [text] }));
+    const run = (on, text: string) =>
+      text.startsWith('SELECT')
+        ? on.query(raw(on, text).returnsRow({ note: 'pg/text@1' }).build())
+        : on.execute(raw(on, text).affectedCount().build());
+    return { db, write: insert, run, own: (work) => db.transaction(work) };
+  });
+
+test('a write around a transaction of Drizzle without pg is refused, unless it is marked', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const db = drizzle({ client: postgres(shop.url) });
+  shop.atEnd(() => db.$client.end());
+  const write = (on, note) => on.execute(`INSERT INTO effect (note) VALUES ('${note}')`);
+  await transaction(db, async (tx) => {
+    await db.execute("SELECT 'update effect'");
+    await allowSeparateCommit(() => write(db, 'kept'));
+    await transaction(db, (nested) => write(nested, 'kept'));
+    for (const around of [() => write(db, 'around'), () => db.transaction((second) => write(second, 'around'))])
+      await assert.rejects(async () => await around(), /write through tx/);
+    await write(tx, 'kept');
+  });
+  const caught = () => transaction(db, (tx) => write(tx, 'around').then(undo)).catch(ignore);
+  await assert.rejects(transaction(db, caught), { code: 'TRANSACTION_DOOMED' });
+  let late;
+  await transaction(db, (tx) => void (late = () => write(tx, 'around')));
+  await assert.rejects(async () => await late(), /has ended/);
+  await shop.has('kept', 3, 0);
+  await shop.has('around', 0, 0);
 });
 
 test('Slonik is not taken for pg, and works through a query function', async (t) => {

@@ -10,7 +10,7 @@ const contract = defineContract(
   }),
 );
 
-export const connect = (url: string) => postgres({ contract, url });
+export const connect = (url: string, cursor?: { batchSize: number }) => postgres({ contract, url, cursor });
 
 export function insert(tx: TransactionOf<ReturnType<typeof connect>>, note: string): Promise<unknown> {
   return tx.orm.public.effect.create({ note });

@@ -46,7 +46,7 @@ async function createDatabase(from: string): Promise<string> {
 async function install(store: string): Promise<void> {
   const types = [{ tipo: 'placed', versao: '1.0.0', schema: { type: 'object', 'x-redacao': 'manter' } }];
   const bus = await openBus({ store, types, migrate: true, unsafeNoFsync: true, logger: ignore });
-  await bus.installOutbox({ schema: 'shop', routes: { placed: 'bus' } });
+  await bus.installOutbox({ schema: 'shop', routes: { placed: 'bus', kept: 'nobody' } });
   await bus.close();
 }
 
@@ -59,7 +59,7 @@ export class Shop {
   bus!: EventBus;
   pool!: pg.Pool;
 
-  static async open(t: TestContext, store: (typeof STORES)[number]): Promise<Shop> {
+  static async open(t: Pick<TestContext, 'after'>, store: (typeof STORES)[number]): Promise<Shop> {
     const shop = new Shop();
     t.after(async () => {
       for (const cleanup of shop.#cleanups.reverse()) await cleanup();
@@ -93,14 +93,17 @@ export class Shop {
     return Number((await this.pool.query(sql)).rows[0]?.count);
   }
 
-  /** Asserts what another connection sees under a key. */
-  async has(key: string, rows: number, messages: number): Promise<void> {
+  /** What another connection sees under a key. */
+  async count(key: string): Promise<{ rows: number; messages: number }> {
     const table = `shop${this.file ? '_' : '.'}outbox_message`;
-    const found = {
+    return {
       rows: await this.#number(`SELECT count(*) FROM effect WHERE note = '${key}'`),
       messages: await this.#number(`SELECT count(*) FROM ${table} WHERE aggregate_key = '${key}'`),
     };
-    assert.deepEqual(found, { rows, messages });
+  }
+
+  async has(key: string, rows: number, messages: number): Promise<void> {
+    assert.deepEqual(await this.count(key), { rows, messages });
   }
 
   prisma(): PrismaClient {

@@ -5,9 +5,11 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { after, before, describe, test } from 'node:test';
 import { drizzle } from 'drizzle-orm/node-postgres';
-import { Client, type Pool } from 'pg';
+import { Client, Pool } from 'pg';
+import QueryStream from 'pg-query-stream';
 import { openBus } from 'trilha';
 import { Inbox, Outbox, allowSeparateCommit, sqlStateOf, transaction } from 'trilha/outbox';
+import type { DataSource, QueryRunner } from 'typeorm';
 import type { PrismaClient } from '../generated/client.js';
 import { type Site, failure, gate, ignore, message, testJoining, undo } from './joining.js';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
@@ -99,7 +101,7 @@ describe('joining on PostgreSQL', () => {
       let lib: Library;
       before(async () => void (lib = await single(name)));
       after(() => lib.close());
-      testJoining(() => siteOf(lib), { concurrent: false, oneConnection: true, own: true });
+      testJoining(() => siteOf(lib), { concurrent: false, oneConnection: true, own: true, callback: name !== 'pg' });
     });
 
   for (const [name, open] of Object.entries(LIBRARIES))
@@ -107,7 +109,7 @@ describe('joining on PostgreSQL', () => {
       let lib: Library;
       before(async () => void (lib = await open(url)));
       after(() => lib.close());
-      testJoining(() => siteOf(lib), { concurrent: true, oneConnection: false, own: true });
+      testJoining(() => siteOf(lib), { concurrent: true, oneConnection: false, own: true, callback: name !== 'pg' });
 
       test('a second client stays separate, and allowSeparateCommit() leaves the transaction', async () => {
         const key = randomUUID();
@@ -186,6 +188,34 @@ describe('joining on PostgreSQL', () => {
         await transaction(lib.db, work, { isolationLevel: 'repeatable read' });
       });
 
+      test("an inbox's effect in the library's own transaction joins that", async () => {
+        const key = randomUUID();
+        const inbox = new Inbox(lib.db, { schema: 'shop', consumer: name });
+        const accept = (tx: object) =>
+          inbox.accept(tx, { message_id: key, body: '' }, async () => void (await lib.insert(lib.db, key)));
+        await assert.rejects(
+          lib.own((tx) => accept(tx).then(undo)),
+          /undone/,
+        );
+        await lib.own(accept);
+        assert.deepEqual(await stored(key), [1, 0]);
+      });
+
+      test("the library's own transaction cannot report success after a caught failure", async () => {
+        const key = randomUUID();
+        const inbox = new Inbox(lib.db, { schema: 'shop', consumer: name });
+        const failures = [
+          (tx: object) => outbox.enqueue(tx, message(key, 'unrouted')),
+          (tx: object) => inbox.accept(tx, { message_id: key, body: '' }, undo),
+        ];
+        for (const fail of failures) {
+          const run = () => lib.own((tx) => lib.insert(tx, key).then(() => fail(tx).catch(ignore)));
+          await assert.rejects(run(), failure('TRANSACTION_ABORTED'));
+          await transaction(lib.db, () => assert.rejects(run(), failure('TRANSACTION_ABORTED')));
+        }
+        assert.deepEqual(await stored(key), [0, 0]);
+      });
+
       test('tx costs no further round trip, a joined read none, and a joined write one', async (t) => {
         const proxy = await countingProxy();
         const counted = await open(proxy.url);
@@ -248,6 +278,37 @@ describe('joining on PostgreSQL', () => {
     );
     await transaction(a, work);
     assert.deepEqual(await stored(key), [2, 1]);
+  });
+
+  test("a stream sees the transaction's rows, and a loop over it can write", async (t) => {
+    const lib = await LIBRARIES.typeorm(url);
+    t.after(() => lib.close());
+    const [db, key] = [lib.db as DataSource, randomUUID()];
+    const copy = async (runner: QueryRunner): Promise<void> => {
+      for await (const { n } of await runner.stream('SELECT n FROM effect WHERE note = $1', [key]))
+        await lib.insert(db, key, `${n}`);
+    };
+    let late!: () => Promise<void>;
+    await transaction(db, async (tx) => {
+      await tx.query('INSERT INTO effect SELECT $1, generate_series(1, 120)', [key]);
+      await copy(db.createQueryRunner());
+      await copy(tx.queryRunner as QueryRunner);
+      for await (const row of await db.createQueryRunner().stream('SELECT * FROM effect')) if (row) break;
+      const broken = async () => (await db.createQueryRunner().stream('SELECT 1 / 0')).toArray();
+      await assert.rejects(transaction(db, broken), { code: '22012' });
+      const connection = (await tx.queryRunner?.connect()) as Client;
+      late = async () => void (await connection.query(new QueryStream('SELECT 1')).toArray());
+    });
+    await assert.rejects(late(), failure('NOT_IN_TRANSACTION'));
+    assert.deepEqual(await stored(key), [480, 0]);
+  });
+
+  test('transactions that fill the pool and await a separate commit fail, and free it', async (t) => {
+    const small = new Pool({ connectionString: url, max: 2 }).on('error', ignore);
+    t.after(() => small.end());
+    const request = () => transaction(small, () => allowSeparateCommit(() => small.query('SELECT')));
+    await Promise.all([request(), request()].map((each) => assert.rejects(each, { code: 'TRANSACTION_DEADLOCK' })));
+    await request();
   });
 
   test('pg joins with callbacks, and with several statements in one text', async (t) => {

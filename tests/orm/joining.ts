@@ -23,6 +23,8 @@ interface Abilities {
   oneConnection: boolean;
   /** The library's own transaction can await. */
   own: boolean;
+  /** That transaction is a method that takes a callback. */
+  callback: boolean;
 }
 
 export const ignore = (): void => undefined;
@@ -112,6 +114,20 @@ export function testJoining(site: () => Site, abilities: Abilities): void {
       ],
     );
   });
+
+  if (abilities.callback)
+    it("what the callback of the ORM's own transaction writes is undone with it", async (site, key) => {
+      const { db, outbox, insert, own, stored } = site;
+      const service = (end: () => void) =>
+        own(async (tx) => {
+          await insert(db, key);
+          await outbox.enqueue(message(key));
+          await insert(tx, key);
+          await insert(db, key).then(end);
+        });
+      await transaction(db, () => Promise.allSettled([service(undo), service(ignore), service(undo)]));
+      assert.deepEqual(await stored(key), [3, 1]);
+    });
 
   it('a branch that outlives a rollback writes nothing', async ({ db, outbox, insert, own, stored }, key) => {
     const ended = gate();

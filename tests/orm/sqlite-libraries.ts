@@ -21,6 +21,8 @@ export interface SqliteLibrary<Tx = object> {
   read(tx: Tx): unknown;
   insert(tx: Tx, note: string): unknown;
   run(tx: Tx, statement: string): unknown;
+  /** The column `value` of a query's first row. */
+  value(tx: Tx, query: string): Promise<unknown>;
   /** Writes a row in the ORM's usual way, outside a transaction. */
   save?: (note: string) => PromiseLike<unknown>;
   /** Absent if the library's own transaction cannot await. */
@@ -39,6 +41,8 @@ const ENTITY = new EntitySchema<{ id: number; note: string }>({
   columns: { id: { type: 'integer', primary: true, generated: true }, note: { type: 'text' } },
 });
 
+const first = async (rows: unknown): Promise<unknown> => ((await rows) as { value: unknown }[])[0].value;
+
 export const connect = (file: string): Libsql.Database => new Driver(file, { timeout: 60_000 });
 
 const library = <D extends object>(db: D, calls: Omit<SqliteLibrary<TransactionOf<D>>, 'db'>): SqliteLibrary =>
@@ -50,6 +54,7 @@ function prisma(adapter: PrismaLibSql | PrismaBetterSqlite3): SqliteLibrary {
     read: (tx) => tx.effect.count(),
     insert: (tx, note) => tx.effect.create({ data: { note } }),
     run: (tx, statement) => tx.$executeRawUnsafe(statement),
+    value: (tx, query) => first(tx.$queryRawUnsafe(query)),
     save: (note) => db.effect.create({ data: { note } }),
     own: (work) => db.$transaction(work),
     close: () => db.$disconnect(),
@@ -61,6 +66,7 @@ const driver = (db: Libsql.Database, prepared = db.prepare(INSERT)): SqliteLibra
     read: (tx) => tx.prepare(READ).all(),
     insert: (tx, note) => (tx === db ? prepared : tx.prepare(INSERT)).run(note),
     run: (tx, statement) => tx.exec(statement),
+    value: (tx, query) => first(tx.prepare(query).all()),
     close: () => db.close(),
   });
 
@@ -77,6 +83,7 @@ export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | 
       read: (tx) => tx.query(READ),
       insert: (tx, note) => tx.query(INSERT, [note]),
       run: (tx, statement) => tx.query(statement),
+      value: (tx, query) => first(tx.query(query)),
       save: (note) => db.getRepository(ENTITY).save({ note }),
       own: (work) => db.transaction(work),
       close: () => db.destroy(),
@@ -88,6 +95,7 @@ export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | 
       read: (tx) => tx.all(READ),
       insert: (tx, note) => tx.run(sql`INSERT INTO effect (note) VALUES (${note})`),
       run: (tx, statement) => tx.run(statement),
+      value: (tx, query) => first(tx.all(query)),
       own: (work) => db.transaction(work),
       save: (note) => db.insert(TABLE).values({ note }),
       close: () => db.$client.close(),
@@ -100,6 +108,7 @@ export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | 
       read: (tx) => tx.all(READ),
       insert: (tx, note) => tx.run(sql`INSERT INTO effect (note) VALUES (${note})`),
       run: (tx, statement) => tx.run(statement),
+      value: (tx, query) => first(tx.all(query)),
       save: (note) => db.insert(TABLE).values({ note }),
       close: () => client.close(),
     });

@@ -13,6 +13,8 @@ import { type EventBus, type TrilhaError, openBus } from 'trilha';
 import { EventBusModule } from 'trilha/nestjs';
 import { Inbox, Outbox, type OutboxMessage, OutboxModule, afterCommit, transaction } from 'trilha/outbox/nestjs';
 import { testBusOptions, waitForOutbox } from 'trilha/testing';
+import type { DataSource, QueryRunner } from 'typeorm';
+import { testJoining } from './joining.js';
 import { SQLITE_LIBRARIES, SQLITE_QUERY_LIBRARIES, type SqliteLibrary, connect } from './sqlite-libraries.js';
 
 type Run = (work: (tx: object) => Promise<unknown>) => Promise<unknown>;
@@ -34,7 +36,7 @@ const safeError = (code: string) => (error: unknown) => {
 async function openShop(): Promise<{ file: string; bus: EventBus; outbox: Outbox }> {
   const file = resolve(`${randomUUID()}.db`);
   const setup = connect(file);
-  setup.exec('CREATE TABLE effect (id INTEGER PRIMARY KEY, note TEXT)');
+  setup.exec('CREATE TABLE effect (id INTEGER PRIMARY KEY, note TEXT); CREATE TABLE taken (note TEXT UNIQUE)');
   setup.close();
   const schema = { type: 'object', properties: { n: { type: 'integer', 'x-redacao': 'manter' } } };
   const types = [{ tipo: 'counted', versao: '1.0.0', schema }];
@@ -107,6 +109,33 @@ for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
       await lib.close();
     });
     const watched: Run = (work) => transaction(lib.db, work, { isolationLevel: 'read committed' });
+
+    const synchronous = /synchronous|node:/.test(name);
+    testJoining(
+      () => ({
+        db: lib.db,
+        outbox,
+        stored: async (key) => stored(file, key),
+        async insert(on, key, unique) {
+          if (unique) await lib.run(on, `INSERT INTO taken VALUES ('${key}')`);
+          await lib.insert(on, key);
+        },
+        count: async (on, key) =>
+          Number(await lib.value(on, `SELECT count(*) AS value FROM effect WHERE note = '${key}'`)),
+        own: async (work) => await lib.own?.(work),
+      }),
+      { concurrent: true, oneConnection: true, own: !synchronous, callback: !synchronous },
+    );
+
+    test('a transaction commits with synchronous = FULL', async () => {
+      const fresh = await open(file);
+      await fresh.run(fresh.db, 'PRAGMA synchronous = NORMAL');
+      const level = await transaction(fresh.db, (tx) =>
+        fresh.value(tx, 'SELECT synchronous AS value FROM pragma_synchronous'),
+      );
+      await fresh.close();
+      assert.equal(Number(level), 2);
+    });
 
     test('messages commit and roll back with their row, in both kinds of transaction', async () => {
       await enqueuesAndDelays(outbox, file, watched, (tx, key) => lib.insert(tx, key));
@@ -194,11 +223,53 @@ for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
         assert.deepEqual(stored(file, key), [2, 2]);
       });
 
-      test("publish refuses the ORM's own transaction, which other requests would join", () =>
-        assert.rejects(
-          async () => lib.own?.((tx) => outbox.publish(tx, { tipo: 'counted', origem: 'shop', payload: {} })),
-          /needs the tx of transaction/,
-        ));
+      test("two requests in the ORM's own transactions end independently, also before any transaction()", async (t) => {
+        const [fresh, key] = [await open(file), randomUUID()];
+        t.after(() => fresh.close());
+        for (let round = 0; round < 2; round++) {
+          let enqueued!: () => void;
+          const other = new Promise<void>((resolve) => (enqueued = resolve)).then(() =>
+            fresh.own?.((tx) => Promise.all([fresh.insert(tx, key), outbox.enqueue(tx, message(key))])),
+          );
+          const failing = async () =>
+            await fresh.own?.(async (tx) => {
+              await outbox.enqueue(tx, message(key));
+              enqueued();
+              await sleep(200); // long enough for a transaction that does not wait
+              throw new Error('undone');
+            });
+          await Promise.all([assert.rejects(failing, /undone/), other]);
+        }
+        await fresh
+          .own?.((tx) =>
+            outbox.publish(tx, { tipo: 'counted', origem: 'shop', payload: {} }).then(() => assert.fail('undone')),
+          )
+          .catch((error: Error) => assert.equal(error.message, 'undone'));
+        assert.deepEqual(stored(file, key), [2, 2]);
+      });
+
+      if (name === 'TypeORM')
+        test('a transaction that was begun by hand waits for one that has enqueued, or cannot enqueue', async () => {
+          const key = randomUUID();
+          const begun = async (): Promise<QueryRunner> => {
+            const runner = (lib.db as DataSource).createQueryRunner();
+            await runner.startTransaction();
+            return runner;
+          };
+          const first = await begun();
+          const inner = await begun();
+          await assert.rejects(outbox.enqueue(inner, message(key)), safeError('STORE_BUSY'));
+          await inner.rollbackTransaction();
+          await outbox.enqueue(first, message(key));
+          const second = begun().then(async (runner) => {
+            await outbox.enqueue(runner, message(key));
+            await runner.commitTransaction();
+          });
+          await sleep(200); // long enough for a transaction that does not wait
+          await first.rollbackTransaction();
+          await second;
+          assert.deepEqual(stored(file, key), [0, 1]);
+        });
 
       test('the outer client does not wait for the transaction that calls it', async () => {
         const key = randomUUID();

@@ -115,7 +115,7 @@ test('a lost answer to the COMMIT rejects, and the retry is a duplicate', async 
   assert.deepEqual(await stored(), [1, 1]);
 });
 
-test("a client that only has pg's methods gets BEGIN and COMMIT as separate statements", async (t) => {
+test("a client that only has pg's methods is tested for one connection, and gets BEGIN and COMMIT as separate statements", async (t) => {
   const { pool, stored } = await scene(t);
   const client = await pool.connect();
   const verbs: string[] = [];
@@ -124,7 +124,7 @@ test("a client that only has pg's methods gets BEGIN and COMMIT as separate stat
   assert.deepEqual(
     [verbs, await stored()],
     [
-      ['BEGIN', 'SELECT', 'SELECT', 'COMMIT'],
+      ['SELECT', 'SELECT', 'BEGIN', 'SELECT', 'SELECT', 'COMMIT'],
       [1, 0],
     ],
   );

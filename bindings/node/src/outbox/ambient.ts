@@ -1,6 +1,6 @@
 // Finds the ambient transaction of nestjs-cls or typeorm-transactional around the running code, and leaves it.
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { createRequire } from 'node:module';
+import { invalidArgument } from '../foundation/errors.js';
 import { type Shapes, dataSourceOf, isRunner, isTransaction } from './database.js';
 import { realConnection } from './pg-lease.js';
 import { frameOn, leaveTransactions, openScope } from './scope.js';
@@ -16,8 +16,6 @@ interface Source {
   withoutTransaction?(work: () => Promise<unknown>): Promise<unknown>;
 }
 
-/** The ambient transactions that allowSeparateCommit() could not end for its work. */
-const left = new AsyncLocalStorage<object[]>();
 const known = new WeakSet<object>();
 const sources = new Set<WeakRef<Source>>();
 
@@ -70,8 +68,7 @@ function findSource(test: (source: Source) => boolean): Source | undefined {
 }
 
 const clientOf = (source: Source): Shapes => (source.tx ?? source.manager) as Shapes;
-const isActive = (source: Source): boolean =>
-  (source.isTransactionActive?.() ?? isTransaction(clientOf(source))) && !left.getStore()?.includes(clientOf(source));
+const isActive = (source: Source): boolean => source.isTransactionActive?.() ?? isTransaction(clientOf(source));
 /** @internal The same for an ORM's client and its transactions. */
 export const rootOf = (db: Shapes): unknown =>
   dataSourceOf(db)?.driver ?? db._engine ?? db.dialect ?? db.raw ?? realConnection(db);
@@ -94,10 +91,12 @@ function withoutAmbient(source: Source, work: () => Promise<unknown>): Promise<u
   const isShared = holds(() => {
     const loaded = createRequire(__filename)('typeorm-transactional');
     library = loaded;
-    return loaded.getDataSourceByName(connectionName) === source;
+    return loaded.getDataSourceByName(connectionName) === dataSourceOf(clientOf(source));
   });
   if (isShared && library) return library.runInTransaction(work, { connectionName, propagation: 'NOT_SUPPORTED' });
-  return left.run([...(left.getStore() ?? []), clientOf(source)], work);
+  const message =
+    'allowSeparateCommit() cannot leave this transaction, because typeorm-transactional is bundled: keep that package external, or use its Propagation.REQUIRES_NEW';
+  return Promise.reject(invalidArgument(message));
 }
 
 /**

@@ -1,8 +1,8 @@
 // Refuses a write that goes around the open transaction, on a client that cannot join it: Drizzle on another driver than
-// `pg`, or Prisma 8 without a pool. The write would commit on its own, so a rollback would keep it and a retry repeat it.
+// `pg`, or Prisma 8 in its own transaction. The write would commit on its own, so a rollback would keep it and a retry repeat it.
 import { TrilhaError } from '../foundation/errors.js';
 import { type Shapes, libraryOf } from './database.js';
-import { type Scope, frameOn } from './scope.js';
+import { type Scope, endedError, findFrame, frameOn } from './scope.js';
 import { codeOf } from './sql-text.js';
 import { wrapMethod } from './wrap-method.js';
 
@@ -43,6 +43,18 @@ function observeDrizzle(session: object): void {
     refuseInWork(session, 'a second transaction');
     return call();
   });
+}
+
+/** @internal The driver would run a late statement of `tx` by itself, or in the connection's next transaction. */
+export function refuseLateStatements(scope: Scope, db: Shapes, tx: Shapes): void {
+  if (scope.savepoints !== undefined || libraryOf(tx) !== 'drizzle' || db.session === tx.session) return;
+  const refuse = (call: () => unknown): unknown => {
+    const inWork = findFrame((frame) => frame.scope === scope)?.inWork ?? true;
+    if (inWork && scope.state !== 'open') throw endedError();
+    return call();
+  };
+  wrapMethod(tx.session as object, 'prepareQuery', refuse);
+  wrapMethod(tx, 'transaction', refuse);
 }
 
 /** @internal Call it once `tx` has begun, if the client `db` has not joined it. */

@@ -1,7 +1,6 @@
 // What differs between pg, Prisma, TypeORM, Drizzle and SQLite's drivers. They are recognised by shape, so none of them has to be installed.
 import { createRequire } from 'node:module';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { reportToAll } from '../health/host-faults.js';
 import { databaseError } from './database-errors.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { type Prisma8, prisma8Queries } from './prisma8.js';
@@ -379,18 +378,22 @@ export function connectionOf(transaction: object): Connection {
 
 const busyClients = new WeakSet<object>();
 
-async function sendBegin(client: Required<Shapes>, opening: string): Promise<void> {
-  const library = libraryOf(client);
-  try {
-    await client.query(opening);
-  } catch (error) {
-    refuseIfUnlikePg(library, databaseError('the transaction', error));
+const singleConnections = new WeakSet<object>();
+
+/** @internal An unknown client with query() must be one connection of `pg`. A pool gives two calls at once two connections. */
+export async function refuseUnlessOneConnection(client: Shapes): Promise<void> {
+  if (singleConnections.has(client)) return;
+  const { query } = queriesOf(client);
+  const backend = async (): Promise<unknown> => (await query('SELECT pg_catalog.pg_backend_pid() AS pid', []))[0].pid;
+  const [first, second] = await Promise.all([backend(), backend()]).catch((error: unknown) => {
+    refuseIfUnlikePg('like pg', databaseError('the transaction', error));
     throw error;
-  }
-  if (library !== 'like pg') return;
-  const message =
-    'transaction() takes an unknown client for one connection of pg. If it is a pool, statements commit separately: pass the Pool of pg itself';
-  reportToAll({ level: 'warn', name: 'client.unknown', message });
+  });
+  if (first !== second)
+    throw invalidArgument(
+      "this client's statements do not share a connection, so they would commit separately: pass the Pool of pg itself",
+    );
+  singleConnections.add(client);
 }
 
 async function pgTransaction(
@@ -411,7 +414,7 @@ async function pgTransaction(
   client.on('error', onError);
   try {
     const opening = level === undefined ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${level}`;
-    if (!pipeline?.deferBegin(client, opening)) await sendBegin(client, opening);
+    if (!pipeline?.deferBegin(client, opening)) await client.query(opening);
     const result = await work(client);
     if (!pipeline?.committed) await client.query('COMMIT');
     return result;

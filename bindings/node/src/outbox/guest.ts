@@ -38,7 +38,7 @@ export class Guest {
 
   /** With `alone`, a failure outside a transaction undoes only this call, as on a connection of its own. */
   run<T>(text: string, values: readonly unknown[] | undefined, alone: boolean, send: () => Promise<T>): Promise<T> {
-    const parts = [...partsAround(this.scope), ...this.#transactions.map(({ part }) => part)];
+    const parts = [...new Set([...partsAround(this.scope), ...this.#transactions.map(({ part }) => part)])];
     // A failed enqueue must abort the transaction.
     if (!alone || this.inTransaction || isOwn(text) || onlyReads(text))
       return this.#inTurn(() => this.savepoints.run({ text, values, parts, send }));
@@ -74,11 +74,14 @@ export class Guest {
   }
 
   #begin(): void {
-    // Their statements cannot be told apart, so neither can be undone.
-    const overlapping = this.#transactions.map(({ part }) => part);
-    const part = new Part();
-    if (overlapping.length > 0) for (const each of [...overlapping, part]) each.inseparable = true;
-    this.savepoints.guests.add(part);
+    const around = partsAround(this.scope).at(-1);
+    const part = around?.awaitsBegin ? around : new Part();
+    if (part !== around) {
+      // On one connection, the statements of two cannot be told apart, so neither can be undone.
+      for (const other of this.#transactions) other.part.inseparable = part.inseparable = true;
+      this.savepoints.guests.add(part);
+    }
+    part.awaitsBegin = false;
     void this.scope.track(new Promise<void>((finish) => this.#transactions.push({ part, finish })));
   }
 

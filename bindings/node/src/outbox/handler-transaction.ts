@@ -10,7 +10,8 @@ import { type TransactionOf, isRunner, isTransaction } from './database.js';
 import { databaseError, isDatabaseError, isProvenRace } from './database-errors.js';
 import { HandlerHabit, type HandlerLevel } from './handler-level.js';
 import type { StandbyFunction } from './standby.js';
-import { type WatchedTransactionOptions, outerScope, runTransaction, statement } from './transaction.js';
+import { statement } from './run-statement.js';
+import { type WatchedTransactionOptions, outerScope, runTransaction } from './transaction.js';
 
 const LOG_STANDBY: StandbyFunction = { schema: 'core', name: 'require_standby' };
 const ALWAYS_LOSES =

@@ -15,14 +15,9 @@ import { PgPipeline } from './pg-pipeline.js';
 import { withinPoolShare } from './pool-share.js';
 import { noteInboxHandler, refuseSharedConsumer } from './shared-consumers.js';
 import { inboxStatements } from './statements.js';
-import {
-  type WatchedTransactionOptions,
-  expectCommit,
-  preventCommit,
-  runTransaction,
-  runWork,
-  statement,
-} from './transaction.js';
+import { preventCommit, statement } from './run-statement.js';
+import { type WatchedTransactionOptions, runTransaction, runWork } from './transaction.js';
+import { expectCommit } from './watch.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
   /** The PostgreSQL schema that has the inbox; on SQLite its tables' prefix. installOutbox() creates one beside every outbox. */

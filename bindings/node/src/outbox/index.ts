@@ -9,4 +9,5 @@ export { Inbox, type InboxMessage, type InboxOptions, type InboxResult } from '.
 export { Message, type MessageClass, type MessageOptions, type MessageSchema, type TypedMessage } from './message.js';
 export { type CancelOptions, type Enqueued, Outbox, type OutboxMessage, type OutboxOptions } from './outbox.js';
 export type { EnqueuedEvent, OutboxEvent } from './publish.js';
-export { type WatchedTransactionOptions, afterCommit, transaction } from './transaction.js';
+export { type WatchedTransactionOptions, transaction } from './transaction.js';
+export { afterCommit } from './watch.js';

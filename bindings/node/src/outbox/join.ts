@@ -1,9 +1,19 @@
 // Chooses how each library's client joins a transaction.
-import { type Shapes, connectionOf, dataSourceOf, dialectOf, libraryOf } from './database.js';
+import { refuseBypassedWrites } from './bypassed-writes.js';
+import {
+  type Shapes,
+  connectionOf,
+  dataSourceOf,
+  dialectOf,
+  libraryOf,
+  refuseUnlessOneConnection,
+} from './database.js';
 import { type PgPool, adoptConnection, joinPool, joinSingle } from './pg-join.js';
 import type { PgConnection } from './pg-lease.js';
 import { poolOf } from './pool-share.js';
-import { joinPrismaPool } from './prisma-join.js';
+import { joinEngine } from './prisma-engine.js';
+import { joinPrismaPool, keepContexts } from './prisma-join.js';
+import { poolDriverOf } from './prisma8.js';
 import type { Scope } from './scope.js';
 
 /** @internal The pool of `pg` that a client shows. */
@@ -16,7 +26,12 @@ const isSingle = (client: Shapes | undefined): boolean => client?.connectionPara
 
 /** @internal Whether a second transaction of this client has to wait for the first. */
 export function hasOneConnection(client: Shapes): boolean {
-  return dialectOf(client) === 'sqlite' || isSingle(client) || isSingle(client.session?.client);
+  return (
+    dialectOf(client) === 'sqlite' ||
+    libraryOf(client) === 'like pg' ||
+    isSingle(client) ||
+    isSingle(client.session?.client)
+  );
 }
 
 /** A replica would not have what the transaction wrote. */
@@ -27,15 +42,22 @@ function joinReplicas(scope: Scope, client: Shapes): void {
 /** @internal Call it before the transaction begins. Returns the client to begin it on. */
 export async function joinBeforeBegin(scope: Scope, client: Shapes): Promise<object> {
   const library = libraryOf(client);
-  if (library === 'prisma') await joinPrismaPool(scope, client);
-  if (library === 'prisma' || dialectOf(client) === 'sqlite') return client;
+  if (library === 'prisma') {
+    keepContexts(client);
+    await joinPrismaPool(scope, client);
+  } else if (library === 'prisma 8') {
+    const driver = await poolDriverOf(client as never);
+    if (driver !== undefined) joinPool(scope, driver, 'acquireClient');
+  }
+  if (library.startsWith('prisma') || dialectOf(client) === 'sqlite') return client;
   const pool = visiblePoolOf(client as object);
   if (pool !== undefined) {
     joinPool(scope, pool);
     joinReplicas(scope, client);
     return client;
   }
-  if (library === 'pg') return joinSingle(scope, client as PgConnection);
+  if (library === 'like pg') await refuseUnlessOneConnection(client);
+  if (library.endsWith('pg')) return joinSingle(scope, client as PgConnection);
   const { session } = client;
   if (library !== 'drizzle' || !isSingle(session?.client)) return client;
   const own = Object.create(session as object, {
@@ -44,12 +66,17 @@ export async function joinBeforeBegin(scope: Scope, client: Shapes): Promise<obj
   return Object.create(client, { session: { value: own } }) as object;
 }
 
-/** @internal For a transaction `tx` of the client `db` that somebody else began. */
-export function joinForeign(scope: Scope, db: Shapes, tx: Shapes): void {
-  const { client, dialect } = connectionOf(tx);
+/** @internal Call it once `tx` has begun. It does nothing if the client `db` has joined at the begin. */
+export function joinAfterBegin(scope: Scope, db: Shapes, tx: Shapes): void {
+  if (scope.savepoints !== undefined) return;
+  const { client, prisma } = connectionOf(tx);
+  if (prisma !== undefined) {
+    keepContexts(tx);
+    return joinEngine(scope, prisma, dialectOf(tx), tx._engineConfig?.adapter?.adapterName === '@prisma/adapter-pg');
+  }
   const pool = visiblePoolOf(tx as object) ?? visiblePoolOf(db as object);
-  const isOfPool = (pool as { _clients?: unknown[] } | undefined)?._clients?.includes(client);
-  if (dialect !== 'postgres' || pool === undefined || !isOfPool) return;
-  adoptConnection(scope, pool, client as PgConnection);
+  if (!(pool as { _clients?: unknown[] } | undefined)?._clients?.includes(client))
+    return refuseBypassedWrites(scope, db, tx);
+  adoptConnection(scope, pool as PgPool, client as PgConnection);
   joinReplicas(scope, tx);
 }

@@ -1,4 +1,4 @@
-// Runs a transaction() that is called inside another, as a savepoint.
+// Runs a transaction() or an ORM's own transaction that is called inside another, as a savepoint.
 import { TrilhaError } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
 import { partsAround } from './guest.js';
@@ -22,12 +22,15 @@ function inTurn<R>(parent: object, work: () => Promise<R>): Promise<R> {
   return started.then(({ result }) => result);
 }
 
-/** @internal If `work` fails, what it has written is undone. Where that is impossible, the whole transaction fails. */
-export function inSavepoint<R>(scope: Scope, work: () => Promise<R>): Promise<R> {
+/** @internal If `work` fails, what it has written is undone. Where that is impossible, the whole transaction fails.
+ * With `ofOrm`, the first BEGIN of `work` begins this savepoint, and no second one. */
+export function inSavepoint<R>(scope: Scope, work: () => Promise<R>, ofOrm = false): Promise<R> {
   const { savepoints } = scope;
   const [outer, part] = [partsAround(scope), new Part()];
+  part.awaitsBegin = ofOrm;
   const run = async (): Promise<R> => {
     try {
+      if (savepoints?.channel.synchronous) await savepoints.inTurn(() => savepoints.mark([...outer, part]));
       const result = await enter({ scope, inWork: true, parts: [...outer, part] }, work);
       await savepoints?.inTurn(() => savepoints.keep(part));
       return result;

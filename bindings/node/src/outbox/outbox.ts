@@ -22,13 +22,9 @@ import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } fro
 import type { Call } from './dialects.js';
 import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
 import { type Statement, UUIDS, outboxStatements, withOtherTenants } from './statements.js';
-import {
-  currentTransaction,
-  refuseSharedTransaction,
-  statement,
-  transactionOf,
-  wakeAfterCommit,
-} from './transaction.js';
+import { commitIsChecked } from './foreign-transactions.js';
+import { currentTransaction, refuseSharedTransaction, statement, transactionOf } from './run-statement.js';
+import { wakeAfterCommit } from './watch.js';
 import { type Warn, warnProcess } from './warnings.js';
 
 export interface OutboxOptions {
@@ -349,7 +345,7 @@ export class Outbox {
     }
     const { dialect } = connection;
     const watched = wakeAfterCommit(connection, this.#wake);
-    const commitIsChecked = watched || connection.library === 'prisma' || connection.library === 'typeorm';
+    const checked = commitIsChecked(connection);
     const refused = (error: unknown): Call => ({
       values: Array.from({ length: count }, () => null),
       refusal: error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw'),
@@ -364,8 +360,7 @@ export class Outbox {
     const result = statement(what, tx, sql, call)
       .finally(() => this.checkDialect?.(dialect !== 'unknown' ? dialect : sql.seenOnSqlite ? 'sqlite' : 'postgres'))
       .then(resultOf, (error: TrilhaError) => {
-        if (!commitIsChecked && error.code !== 'NOT_IN_TRANSACTION')
-          this.#warn('outbox.failure_unwatched', FAILURE_UNWATCHED);
+        if (!checked && error.code !== 'NOT_IN_TRANSACTION') this.#warn('outbox.failure_unwatched', FAILURE_UNWATCHED);
         throw error;
       });
     if (watched) result.catch(() => undefined); // transaction() reports it

@@ -5,10 +5,13 @@
 // hook between the two steps, so query() is wrapped on the connections that have that setting.
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
+import { TrilhaError } from '../foundation/errors.js';
 import { reportToAll } from '../health/host-faults.js';
+import { abortedError } from './database-errors.js';
 import { reportInlinedPg } from './inlined-pg.js';
 import { realConnection } from './pg-lease.js';
 import { poolOf } from './pool-share.js';
+import { controlsIn } from './sql-text.js';
 
 type Statement = string | { text?: string; query_timeout?: number };
 
@@ -45,6 +48,7 @@ const ENDS_TRANSACTION = /^\s*(rollback|commit)\b/i;
 const UNLIMITED_MS = 2 ** 31 - 1;
 
 const guarded = new WeakSet<object>();
+const checked = new WeakSet<object>();
 const originals = new WeakMap<object, object>();
 let hasGuardedDrivers = false;
 const ignore = (): void => undefined;
@@ -119,6 +123,33 @@ export function guardConnection(connection: object | undefined, pooled = false):
   if (client?.connectionParameters === undefined || !isFirstVisit(client)) return;
   if (client.connectionParameters.query_timeout) guardTransactionEnds(client);
   if (pooled || client.release !== undefined) surviveDisconnect(client);
+}
+
+/**
+ * @internal PostgreSQL answers the COMMIT of a failed transaction with ROLLBACK, which `pg` and Drizzle take for success.
+ * Until this connection's transaction ends, that answer is an error.
+ */
+export function failAbortedCommit(connection: object | undefined, cause: TrilhaError): void {
+  const client = connection as PgClient | undefined;
+  if (client?.connectionParameters === undefined || checked.has(client)) return;
+  const [{ query }, hadOwn] = [client, Object.hasOwn(client, 'query') || realConnection(client) !== client];
+  const checking: PgClient['query'] = (statement, ...rest) => {
+    const text = typeof statement === 'string' ? statement : (statement?.text ?? '');
+    const verb = checked.has(client) ? controlsIn(text)[0]?.control?.verb : undefined;
+    const result = query.call(client, statement, ...rest);
+    if (verb !== 'commit' && verb !== 'rollback') return result;
+    checked.delete(client);
+    if (client.query === checking && hadOwn) client.query = query;
+    else if (client.query === checking) Reflect.deleteProperty(client, 'query');
+    if (verb === 'rollback' || typeof result?.then !== 'function') return result;
+    return result.then((answer) => {
+      if ((answer as { command?: string }).command !== 'ROLLBACK') return answer;
+      const { code, kind, message } = abortedError('the commit');
+      throw new TrilhaError({ code, kind, message: `${message}; ${cause.message}` }, { cause });
+    });
+  };
+  checked.add(client);
+  client.query = checking;
 }
 
 /** @internal A query function hides its connection, so every loaded copy of `pg` guards those that have the setting. */

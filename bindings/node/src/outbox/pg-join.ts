@@ -5,14 +5,15 @@ import { guardConnection, noteWrapper } from './pg-guard.js';
 import { type PgConnection, type RunCall, answer, leaseOf } from './pg-lease.js';
 import { PgTransaction } from './pg-transaction.js';
 import { awaitEndOfLeft, unlessDeadlocked } from './pool-deadlock.js';
-import { type Scope, currentContext, frameOn, outsideTransactions } from './scope.js';
+import { type Scope, currentContext, endedError, frameOn, outsideTransactions } from './scope.js';
+import { wrapMethod } from './wrap-method.js';
 
 type Connected = (error: unknown, connection?: PgConnection, release?: unknown) => void;
 
-/** @internal */
+/** @internal A pool, or the driver of Prisma 8 that has one. */
 export interface PgPool {
   options?: { max?: number };
-  connect(callback?: Connected): Promise<PgConnection> | undefined;
+  pool?: PgPool;
 }
 
 const ignore = (): void => undefined;
@@ -32,59 +33,68 @@ function ownerLease(scope: Scope, connection: PgConnection): PgConnection {
   return lease;
 }
 
+/** A cursor cannot go on without the transaction that has its portal. */
+const unlessCursor =
+  (run: RunCall): RunCall =>
+  (call) =>
+    call.done ? Promise.reject(endedError()) : run(call);
+
 function guestLease(transaction: PgTransaction, connect: () => Promise<PgConnection>): PgConnection {
   const { connection } = transaction;
   let separate: Promise<PgConnection> | undefined;
-  const guest = transaction.guest(async ({ given }) => (await (separate ??= connect())).query(...given));
+  const { run, guest } = transaction.guest(
+    unlessCursor(async ({ given }) => (await (separate ??= connect())).query(...given)),
+  );
   // The connection's errors are its owner's to handle, and each statement gets its own.
   const listen = (method: 'on' | 'once') => (event: string, listener: () => void) => {
     if (event !== 'error') connection[method](event, listener);
     return lease;
   };
-  const lease: PgConnection = leaseOf(connection, guest.run, {
+  const members = {
     on: listen('on'),
     once: listen('once'),
-    getTransactionStatus: () => (guest.inTransaction() ? 'T' : 'I'),
+    getTransactionStatus: () => (guest.inTransaction ? 'T' : 'I'),
     release(error: unknown) {
       guest.release();
       separate?.then((own) => outsideTransactions(() => own.release?.(error)), ignore);
     },
-  });
+  };
+  const lease: PgConnection = leaseOf(connection, run, members, () => guest.joins);
   return lease;
 }
 
-function hookPool(pool: PgPool): void {
-  const own = Object.hasOwn(pool, 'connect') ? pool.connect : undefined;
-  // An inherited method is looked up at each call, since a tracer may replace it.
-  const original = (): PgPool['connect'] => own ?? (Object.getPrototypeOf(pool) as PgPool).connect;
+async function lend(pool: PgPool, connectReally: () => unknown): Promise<PgConnection> {
   // A new socket would keep the context, and pass it on to the callbacks of other callers.
   const connect = (): Promise<PgConnection> =>
-    unlessDeadlocked(pool, () => outsideTransactions(() => original().call(pool) as Promise<PgConnection>));
-  async function lend(): Promise<PgConnection> {
-    const { scope, inWork } = frameOn(pool) ?? {};
-    const transaction = scope && transactions.get(scope);
-    // An ORM's hooks around the work would wait for the end of the transaction that waits for them.
-    if (inWork && transaction !== undefined) return guestLease(transaction, connect);
-    const connection = await connect();
-    return scope?.state === 'beginning' && !transactions.has(scope) ? ownerLease(scope, connection) : connection;
-  }
-  pool.connect = function (callback) {
-    if (currentContext() === undefined) return original().call(this, callback);
-    if (callback === undefined) return lend();
-    lend().then(
+    unlessDeadlocked(
+      pool,
+      (pool.pool ?? pool).options?.max,
+      () => outsideTransactions(connectReally) as Promise<PgConnection>,
+    );
+  const { scope, inWork } = frameOn(pool) ?? {};
+  const transaction = scope && transactions.get(scope);
+  // An ORM's hooks around the work would wait for the end of the transaction that waits for them.
+  if (inWork && transaction !== undefined) return guestLease(transaction, connect);
+  const connection = await connect();
+  return scope?.state === 'beginning' && !transactions.has(scope) ? ownerLease(scope, connection) : connection;
+}
+
+/** @internal The first connection that `method` gives inside `scope` is the transaction's, and later callers share it. */
+export function joinPool(scope: Scope, pool: PgPool, method = 'connect'): void {
+  scope.owners.add(pool);
+  if (hooked.has(pool)) return;
+  hooked.add(pool);
+  wrapMethod(pool, method, (call, values) => {
+    if (currentContext() === undefined) return call();
+    const [callback] = values as [Connected?];
+    const lent = lend(pool, () => call([]));
+    if (callback === undefined) return lent;
+    lent.then(
       (connection) => process.nextTick(callback, undefined, connection, connection.release),
       (error) => process.nextTick(callback, error, undefined, ignore),
     );
     return undefined;
-  };
-}
-
-/** @internal The first connection that the pool gives inside `scope` is the transaction's, and later callers share it. */
-export function joinPool(scope: Scope, pool: PgPool): void {
-  scope.owners.add(pool);
-  if (hooked.has(pool)) return;
-  hooked.add(pool);
-  hookPool(pool);
+  });
 }
 
 /** A connection that the application uses directly. */
@@ -106,7 +116,12 @@ function hookSingle(client: PgConnection): Single {
   client.query = (...given) => {
     const frame = frameOn(client);
     const route = frame && single.routes.get(frame.scope);
-    if (frame && route) return answer(frame.inWork ? route.joined : route.own, given) as Promise<unknown>;
+    if (frame && route)
+      return answer(
+        frame.inWork ? route.joined : route.own,
+        given,
+        frame.scope.fenced ? undefined : client,
+      ) as Promise<unknown>;
     if (single.holder === undefined) return single.query(...given);
     return answer(whenFree(client, single), given) as Promise<unknown>;
   };
@@ -130,7 +145,10 @@ export function joinSingle(scope: Scope, client: PgConnection): PgConnection {
     throw invalidArgument('this pg Client is already in a transaction: use a Pool for concurrent transactions');
   const transaction = new PgTransaction(scope, client, single.query);
   single.holder = scope;
-  single.routes.set(scope, { own: transaction.runOwn, joined: transaction.guest(whenFree(client, single)).run });
+  single.routes.set(scope, {
+    own: transaction.runOwn,
+    joined: transaction.guest(unlessCursor(whenFree(client, single))).run,
+  });
   scope.atEnd(() => {
     transaction.release();
     single.holder = undefined;
@@ -145,7 +163,9 @@ export function adoptConnection(scope: Scope, pool: PgPool, connection: PgConnec
   const transaction = new PgTransaction(scope, connection, (...given) => original.apply(connection, given));
   // The transaction's owner may end it, or run statements, beside the work.
   const query = (...given: unknown[]): unknown =>
-    scope.state === 'open' && !scope.fenced ? answer(transaction.runOwn, given) : original.apply(connection, given);
+    scope.state === 'open' && !scope.fenced
+      ? answer(transaction.runOwn, given, connection)
+      : original.apply(connection, given);
   connection.query = query as PgConnection['query'];
   scope.atEnd(() => {
     if (connection.query !== query) return;

@@ -1,8 +1,11 @@
 // Objects that look like a connection of `pg`, and hand each statement to a function.
 import type { EventEmitter } from 'node:events';
+import { interleave, isCursor } from './pg-cursors.js';
+import type { Call } from './shared-transaction.js';
 
 /** @internal A cursor, a stream or a Query object. */
 export interface Submittable {
+  name?: string;
   text?: string;
   values?: unknown[];
   cursor?: Submittable;
@@ -19,11 +22,11 @@ export interface PgConnection extends EventEmitter {
 }
 
 /** @internal One call of query(). */
-export interface PgCall {
-  text: string;
-  values: readonly unknown[] | undefined;
+export interface PgCall extends Call {
   /** Its arguments, without a callback. */
   given: unknown[];
+  /** Only for one exchange of a cursor: settles at its end. */
+  done?: Promise<void>;
 }
 
 /** @internal */
@@ -39,14 +42,17 @@ export const realConnection = (client: object): object => connections.get(client
 export const isSubmittable = (query: unknown): query is Submittable =>
   typeof (query as Partial<Submittable> | undefined)?.submit === 'function';
 
-/** @internal Implements the forms of query(): with a promise, with a callback, and with a Submittable. */
-export function answer(run: RunCall, given: unknown[]): unknown {
+/** @internal Implements the forms of query(): with a promise, with a callback, and with a Submittable.
+ * `inTransaction` is the connection, if the statement will run in its transaction. */
+export function answer(run: RunCall, given: unknown[], inTransaction?: PgConnection): unknown {
   const [query] = given as [string | Partial<Submittable> | undefined];
   if (query === null || query === undefined) throw new TypeError('query() needs a statement');
   const config = (typeof query === 'string' ? { text: query } : (query.cursor ?? query)) as Partial<Submittable>;
   const [text, values] = [config.text ?? '', Array.isArray(given[1]) ? given[1] : config.values];
   if (isSubmittable(query)) {
-    run({ text, values, given }).catch((error) => (query.destroy ? query.destroy(error) : query.handleError(error)));
+    const call = { text, values, given, bare: true };
+    if (inTransaction && isCursor(query)) interleave(query, call, run, inTransaction.connection);
+    else run(call).catch((error) => (query.destroy ? query.destroy(error) : query.handleError(error)));
     return query;
   }
   const callback = [...given.slice(1), (config as { callback?: unknown }).callback].find(
@@ -63,8 +69,16 @@ export function answer(run: RunCall, given: unknown[]): unknown {
 }
 
 /** @internal `members` take the place of the connection's, and so does what the application assigns to them. */
-export function leaseOf(connection: PgConnection, run: RunCall, members: Record<string, unknown>): PgConnection {
-  const own: Record<string | symbol, unknown> = { query: (...given: unknown[]) => answer(run, given), ...members };
+export function leaseOf(
+  connection: PgConnection,
+  run: RunCall,
+  members: Record<string, unknown>,
+  joins = (): boolean => true,
+): PgConnection {
+  const own: Record<string | symbol, unknown> = {
+    query: (...given: unknown[]) => answer(run, given, joins() ? connection : undefined),
+    ...members,
+  };
   const lease = new Proxy(connection, {
     get(target, name) {
       if (Object.hasOwn(own, name)) return own[name];

@@ -35,10 +35,11 @@ function restartTimer(queue: Queue, size: number): void {
 
 /** @internal Calls `connect`, which waits for a connection of `pool`. */
 export function unlessDeadlocked<C extends { release?(): void }>(
-  pool: { options?: { max?: number } },
+  pool: object,
+  size: number | undefined,
   connect: () => Promise<C>,
 ): Promise<C> {
-  const [holder, size] = [scopeLeftOn(pool), pool.options?.max];
+  const holder = scopeLeftOn(pool);
   if (holder === undefined || !size) return connect();
   const queue: Queue = queues.get(pool) ?? { waiters: new Set() };
   queues.set(pool, queue);

@@ -40,12 +40,16 @@ async function revealPools(factory: PrismaFactory): Promise<void> {
   };
 }
 
+/** @internal Call it before any query of the client joins. */
+export function keepContexts(db: Shapes): void {
+  const loader = (db._requestHandler as { dataloader?: Loader } | undefined)?.dataloader;
+  if (loader === undefined || hooked.has(loader)) return;
+  hooked.add(loader);
+  separateBatches(loader);
+}
+
 /** @internal Prisma 6's Rust engine calls its adapter outside the caller's context. */
 export async function joinPrismaPool(scope: Scope, db: Shapes): Promise<void> {
-  const loader = (db._requestHandler as { dataloader?: Loader } | undefined)?.dataloader;
-  if (loader === undefined) return;
-  if (!hooked.has(loader)) separateBatches(loader);
-  hooked.add(loader);
   const factory = db._engineConfig?.adapter as PrismaFactory | undefined;
   if (factory?.adapterName !== '@prisma/adapter-pg' || db._engine?.name !== 'ClientEngine') return;
   if (!revealing.has(factory)) revealing.set(factory, revealPools(factory));

@@ -33,3 +33,55 @@ export function prisma8Queries(db: Prisma8): Queries {
     execute: async (sql) => await db.execute(builderOf(db, sql, []).affectedCount().build()),
   };
 }
+
+interface Queryable {
+  pool?: object;
+  query(request: object): unknown;
+}
+
+interface Runtime {
+  driver?: Queryable & {
+    acquireConnection(): Promise<{
+      beginTransaction(): Promise<{ rollback(): Promise<void> }>;
+      release(): Promise<void>;
+    }>;
+  };
+}
+
+const poolDrivers = new WeakMap<object, Promise<object | undefined>>();
+
+/** That driver is private, but shares a base class with transactions. A query does not run until it is iterated. */
+async function findPoolDriver(db: { connect(): Promise<Runtime> }): Promise<object | undefined> {
+  const { driver } = await db.connect();
+  if (typeof driver?.acquireConnection !== 'function') return undefined;
+  const connection = await driver.acquireConnection();
+  let base: Queryable;
+  try {
+    const transaction = await connection.beginTransaction();
+    await transaction.rollback();
+    base = Object.getPrototypeOf(Object.getPrototypeOf(transaction)) as Queryable;
+  } finally {
+    await connection.release();
+  }
+  if (!Object.hasOwn(base, 'query')) return undefined;
+  const { query } = base;
+  const found: Queryable[] = [];
+  try {
+    base.query = function () {
+      found.push(this);
+    };
+    driver.query({});
+  } finally {
+    base.query = query;
+  }
+  return found.find((each) => each.pool !== undefined && 'acquireClient' in each);
+}
+
+/** @internal The object whose acquireClient() takes a client's connections from its pool of `pg`, if it has one. */
+export function poolDriverOf(db: { runtime(): object; connect(): Promise<Runtime> }): Promise<object | undefined> {
+  const runtime = db.runtime();
+  const found = poolDrivers.get(runtime) ?? findPoolDriver(db);
+  poolDrivers.set(runtime, found);
+  found.catch(() => poolDrivers.delete(runtime));
+  return found;
+}

@@ -2,7 +2,8 @@
 import type { Session } from '../session/session.js';
 import { sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { type Shapes, dialectOf, queriesOf } from './database.js';
-import { fileOf } from './sqlite-transaction.js';
+import { guardClient } from './foreign-transactions.js';
+import { fileOf, keepDurable } from './sqlite-transaction.js';
 
 const HAS_OUTBOX = `SELECT 'yes' AS found FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
   WHERE n.nspname = $1::text AND p.proname = 'outbox_enqueue'`;
@@ -21,11 +22,14 @@ export function isClient(value: unknown): value is object {
   }
 }
 
-/** Returns where the client writes instead, or undefined if it reaches the outbox. */
+/** Returns where the client writes instead, or undefined if it reaches the outbox. One on SQLite is then protected. */
 async function elsewhere(db: object, outboxFile: string | undefined, schema: string): Promise<string | undefined> {
   if (dialectOf(db) === 'sqlite') {
     const file = await fileOf(db);
-    return file === outboxFile ? undefined : file || 'a database in memory';
+    if (file !== outboxFile) return file || 'a database in memory';
+    guardClient(db);
+    await keepDurable(db);
+    return undefined;
   }
   if (outboxFile !== undefined) return 'PostgreSQL';
   return (await queriesOf(db).query(HAS_OUTBOX, [schema])).length > 0 ? undefined : 'a database without that outbox';

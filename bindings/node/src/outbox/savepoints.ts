@@ -24,6 +24,8 @@ export class Part {
   /** Its statements cannot be told from those of another part. */
   inseparable = false;
   settings: Settings | undefined;
+  /** It is around an ORM's transaction that has not sent its BEGIN yet. */
+  awaitsBegin = false;
 }
 
 /** A savepoint on the server. */
@@ -41,6 +43,8 @@ interface Mark {
 /** @internal How the transaction's connection runs Trilha's statements, ahead of those that wait. */
 export interface Channel {
   dialect: 'postgres' | 'sqlite';
+  /** The application's statements do not pass run(), so its savepoints are not seen, and none of Trilha's may linger. */
+  synchronous?: boolean;
   execute(statements: string[]): Promise<unknown>;
   query(sql: string, values: Values): Promise<Row[]>;
 }
@@ -62,7 +66,7 @@ function mixedError(): TrilhaError {
 
 /** @internal Call all methods but inTurn() from a step of inTurn(). */
 export class Savepoints {
-  /** The open transactions of the ORM itself. Unlike a nested transaction(), their code has no context of its own. */
+  /** The open transactions that were begun by hand, and so have no context of their own. */
   readonly guests = new Set<Part>();
   readonly #stack: Mark[] = [];
   readonly #settings: LocalSettings;
@@ -127,6 +131,7 @@ export class Savepoints {
 
   /** Ends a part that has succeeded. If it has caught a failure that aborted the transaction, it is undone instead. */
   async keep(part: Part): Promise<void> {
+    if (part.state === 'kept') return;
     if (this.scope.fenced) throw endedError();
     const mayBeAborted = part.state === 'open' && part.failed && this.channel.dialect === 'postgres';
     if (part.state === 'aborted' || (mayBeAborted && (await this.channel.execute(['SELECT']).then(ignore, Boolean)))) {
@@ -134,10 +139,23 @@ export class Savepoints {
       throw abortedError('the commit');
     }
     part.state = 'kept';
+    await this.#releaseNow();
+  }
+
+  async #releaseNow(): Promise<void> {
+    if (!this.channel.synchronous || this.scope.fenced) return;
+    const [spent] = this.#stack.splice(this.#stack.findLastIndex(({ part }) => part?.state === 'open') + 1);
+    if (spent !== undefined) await this.channel.execute([`RELEASE SAVEPOINT ${spent.name}`]);
   }
 
   async undo(part: Part): Promise<void> {
+    await this.#rollBack(part);
+    await this.#releaseNow();
+  }
+
+  async #rollBack(part: Part): Promise<void> {
     const { mark, state } = part;
+    if (state === 'kept') return;
     part.state = 'undone';
     if (state === 'open' && part.inseparable) return void (this.scope.doom ??= mixedError());
     if (state !== 'open' || mark === undefined || !(part.wrote || part.failed) || this.scope.fenced) return;
@@ -166,7 +184,7 @@ export class Savepoints {
   async mark(parts: readonly Part[]): Promise<void> {
     const lacksMark = ({ mark, wrote }: Part): boolean =>
       !wrote && (!mark || mark.mixed || !this.#stack.includes(mark));
-    const first = parts.findIndex(lacksMark);
+    const first = parts.findIndex(this.channel.synchronous ? ({ mark }) => !mark : lacksMark);
     if (first < 0) return;
     const lacking = parts.slice(first);
     const isNeeded = (mark: Mark): boolean =>
@@ -184,9 +202,11 @@ export class Savepoints {
     // Releasing Trilha's own only: the application may have given two of its savepoints one name.
     const spent = this.#stack.findIndex((mark, i) => i >= needed && !mark.foreign);
     const release = spent < 0 ? [] : [`RELEASE SAVEPOINT ${this.#stack[spent].name}`];
-    await this.channel.execute([...release, ...marks.map(({ name }) => `SAVEPOINT ${name}`)]);
+    const made = this.channel.execute([...release, ...marks.map(({ name }) => `SAVEPOINT ${name}`)]);
+    if (!this.channel.synchronous) await made;
     if (spent >= 0) this.#stack.length = spent;
     for (const mark of marks) this.#stack.push((mark.part.mark = mark));
+    await made;
   }
 
   /** Follows the application's own savepoints, whose end also ends all later ones. */

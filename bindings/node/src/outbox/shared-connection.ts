@@ -3,56 +3,60 @@
 // Most drivers have one connection. While a transaction awaits, another request's write would join it, report success,
 // and vanish in its rollback. No library has a hook for that, so their methods are wrapped: a caller outside the
 // transaction's asynchronous context waits for its end, and a write that cannot wait is refused.
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 import { TrilhaError } from '../foundation/errors.js';
 import { reportToAll } from '../health/host-faults.js';
 import { now, sleep } from '../foundation/timers.js';
 import { type Shapes, dataSourceOf, isSynchronous, libraryOf } from './database.js';
+import { partsAround } from './guest.js';
+import { awaitEndOfLeft, onlyConnectionError } from './pool-deadlock.js';
+import { Savepoints } from './savepoints.js';
+import { type Scope, currentContext, endedError, findFrame, frameOn, scopeLeftOn } from './scope.js';
+import { joinLibsql, runnerFor } from './sqlite-join.js';
 import { LOCK_WAIT_MS, busyError, queued } from './sqlite-queue.js';
+import { type Around, wrapMethod } from './wrap-method.js';
 
 const POLL_MS = 2;
 
 type Method = (this: object, ...values: unknown[]) => unknown;
 
-function wrap(owner: object, name: string, around: (call: () => unknown, values: unknown[]) => unknown): void {
-  const methods = owner as Record<string, Method | undefined>;
-  const original = methods[name];
-  if (typeof original !== 'function') {
-    const message =
-      "this SQLite client lacks a method that Trilha relies on, so other requests' writes can join a transaction() and be lost in its rollback: use a supported version, or make all writes in transaction()";
-    return reportToAll({ level: 'warn', name: 'client.unprotected', message });
-  }
-  methods[name] = function (...values) {
-    return around(() => original.apply(this, values), values);
-  };
+function wrap(owner: object, name: string, around: Around): void {
+  if (wrapMethod(owner, name, around)) return;
+  const message =
+    "this SQLite client lacks a method that Trilha relies on, so other requests' writes can join a transaction() and be lost in its rollback: use a supported version, or make all writes in transaction()";
+  reportToAll({ level: 'warn', name: 'client.unprotected', message });
 }
 
-/** The gates of the clients that are in a transaction(), each with a token of that transaction. */
-const closedGates = new Map<Gate, symbol>();
-/** The tokens of the transactions around the running code. */
-const entered = new AsyncLocalStorage<symbol[]>();
+/** The gates of the clients that are in a transaction(). */
+const closedGates = new Set<Gate>();
 
 class Gate {
   /** Whether the library has a transaction of its own open, which transaction() must not join. */
   inOtherTransaction = (): boolean => false;
   /** Only of a synchronous connection. */
   setReadOnly: ((on: boolean) => unknown) | undefined;
+  holder: Scope | undefined;
   /** The unfinished calls of other callers. */
   #running = 0;
 
-  constructor(private readonly file: string) {}
-
-  get callerIsInside(): boolean {
-    return entered.getStore()?.some((token) => token === closedGates.get(this)) === true;
-  }
+  constructor(
+    private readonly file: string,
+    /** The object that its transactions have among their owners. */
+    readonly owner: object,
+  ) {}
 
   get blocksCaller(): boolean {
-    return closedGates.has(this) && !this.callerIsInside;
+    return this.holder !== undefined && frameOn(this.owner)?.scope !== this.holder;
+  }
+
+  /** The caller is a slow branch of a transaction that was rolled back. */
+  get refusesCaller(): boolean {
+    const frame = frameOn(this.owner);
+    return frame?.inWork === true && frame.scope.state === 'failed';
   }
 
   /** Makes an asynchronous call now, or after the open transaction of another caller. */
-  pass(call: () => unknown): Promise<unknown> {
+  async pass(call: () => unknown): Promise<unknown> {
     const counted = async (): Promise<unknown> => {
       this.#running++;
       try {
@@ -61,38 +65,39 @@ class Gate {
         this.#running--;
       }
     };
-    return this.blocksCaller ? queued(this.file, LOCK_WAIT_MS, counted) : counted();
+    if (this.blocksCaller && scopeLeftOn(this.owner)) await awaitEndOfLeft(this.owner);
+    return await (this.blocksCaller ? queued(this.file, LOCK_WAIT_MS, counted) : counted());
   }
 
-  async closedDuring<R>(deadline: number, transaction: () => Promise<R>): Promise<R> {
+  async closedDuring<R>(scope: Scope, deadline: number, transaction: () => Promise<R>): Promise<R> {
     for (; this.#running > 0 || this.inOtherTransaction(); await sleep(POLL_MS))
       if (now() >= deadline) throw busyError();
-    const outer = [...closedGates].filter(([gate]) => gate.callerIsInside).map(([, token]) => token);
-    const own = Symbol();
-    closedGates.set(this, own);
+    this.holder = scope;
+    scope.owners.add(this.owner);
+    closedGates.add(this);
     try {
-      return await entered.run([...outer, own], transaction);
+      return await transaction();
     } finally {
+      this.holder = undefined;
       closedGates.delete(this);
     }
   }
 }
 
-/** By TypeORM's driver, Prisma's engine, or a synchronous connection. */
+/** By TypeORM's driver, Prisma's engine, or the connection. */
 const gates = new WeakMap<object, Gate>();
+const guardedRunners = new WeakSet<object>();
 
-/** The transaction gets a query runner of its own. In the shared one, save() would see it and begin no transaction. */
 function guardTypeOrm(driver: Required<Shapes>, gate: Gate): void {
-  const runners = new WeakMap<object, object>();
+  const sharedRunner = driver.createQueryRunner.bind(driver); // a new one after a reconnect
   wrap(driver, 'createQueryRunner', (create) => {
-    const shared = create() as Shapes; // a new one after a reconnect
-    if (!runners.has(shared)) {
-      runners.set(shared, Reflect.construct(shared.constructor, [driver]) as object);
+    const shared = create() as Required<Shapes>;
+    if (!guardedRunners.has(shared))
       for (const name of ['query', 'startTransaction']) wrap(shared, name, (call) => gate.pass(call));
-    }
-    return gate.callerIsInside ? runners.get(shared) : shared;
+    guardedRunners.add(shared);
+    return runnerFor(driver, shared, gate.holder);
   });
-  gate.inOtherTransaction = () => driver.createQueryRunner().isTransactionActive === true;
+  gate.inOtherTransaction = () => sharedRunner().isTransactionActive === true;
 }
 
 /** Prisma's adapters already run its transactions one at a time. */
@@ -101,7 +106,9 @@ function guardPrisma(engine: object, gate: Gate): void {
   const inTransaction = (options: Options): boolean =>
     options?.interactiveTransaction !== undefined || options?.transaction?.kind === 'itx';
   for (const name of ['request', 'requestBatch'])
-    wrap(engine, name, (call, [, options]) => (inTransaction(options as Options) ? call() : gate.pass(call)));
+    wrap(engine, name, (call, [, options]) =>
+      inTransaction(options as Options) || frameOn(engine)?.inWork ? call() : gate.pass(call),
+    );
 }
 
 function refusedWrite(): TrilhaError {
@@ -110,35 +117,81 @@ function refusedWrite(): TrilhaError {
   return new TrilhaError({ code: 'STORE_BUSY', kind: 'conflict', retriable: true, message });
 }
 
-/** Makes the connections that are in another caller's transaction read-only for one call. */
-function withoutJoining(call: () => unknown): unknown {
-  if (closedGates.size === 0) return call();
-  const blocking = [...closedGates.keys()].filter((gate) => gate.blocksCaller && gate.setReadOnly !== undefined);
+/** Why the caller must not write on this synchronous connection now. */
+function refusalOf(gate: Gate): TrilhaError | undefined {
+  if (gate.refusesCaller) return endedError();
+  if (!gate.blocksCaller) return undefined;
+  return scopeLeftOn(gate.owner) ? onlyConnectionError() : refusedWrite();
+}
+
+function noteWrite({ holder }: Gate): void {
+  holder?.savepoints?.noteWrite(partsAround(holder));
+}
+
+/** Makes the connections that the caller must not write on read-only for one call. A statement hides which is its own. */
+function withoutJoining(call: () => unknown, _values: unknown[], statement: { readonly?: boolean }): unknown {
+  if (preparedIn.get(statement)?.fenced) throw endedError();
+  if (closedGates.size === 0 && currentContext() === undefined) return call();
+  const failed = findFrame(({ scope }) => scope.state === 'failed')?.scope.owners ?? [];
+  const all = [...new Set([...closedGates, ...[...failed].flatMap((owner) => gates.get(owner as object) ?? [])])];
+  const blocking = all.filter((gate) => gate.setReadOnly !== undefined && refusalOf(gate) !== undefined);
   for (const gate of blocking) gate.setReadOnly?.(true);
   try {
-    return call();
+    const result = call();
+    if (statement.readonly !== true)
+      all.filter((gate) => gate.setReadOnly && !blocking.includes(gate)).forEach(noteWrite);
+    return result;
   } catch (error) {
-    throw blocking.length > 0 && String(error).includes('readonly database') ? refusedWrite() : error;
+    throw blocking.length > 0 && String(error).includes('readonly database') ? refusalOf(blocking[0]) : error;
   } finally {
     for (const gate of blocking) gate.setReadOnly?.(false);
   }
 }
 
 const guardedClasses = new WeakSet<object>();
+/** The statements that were prepared through a `tx`. */
+const preparedIn = new WeakMap<object, Scope>();
+const unguardedExec = new WeakMap<object, (sql: string) => unknown>();
 
 /** It wraps the driver's class of statements, because an application prepares them before its first transaction. */
 function guardSynchronous(client: object, gate: Gate): void {
   const connection = client as Required<Shapes>;
   const exec = connection.exec.bind(connection);
+  unguardedExec.set(connection, exec);
   gate.setReadOnly = (on) => exec(`PRAGMA query_only = ${on}`);
   wrap(connection, 'exec', (call) => {
-    if (gate.blocksCaller) throw refusedWrite(); // it could also end the transaction
+    const refusal = refusalOf(gate); // also for a read, since it could end the transaction
+    if (refusal !== undefined) throw refusal;
+    noteWrite(gate);
     return call();
   });
   const statements = Object.getPrototypeOf(connection.prepare('SELECT 1')) as object;
   if (guardedClasses.has(statements)) return;
   guardedClasses.add(statements);
   for (const name of ['run', 'get', 'all']) wrap(statements, name, withoutJoining);
+}
+
+/** @internal Returns a synchronous connection for `tx`, which refuses statements after the end of `scope`. */
+export function shareSynchronous(scope: Scope, connection: Required<Shapes>): Required<Shapes> {
+  const exec = unguardedExec.get(connection) as (sql: string) => unknown;
+  scope.savepoints = new Savepoints(scope, {
+    dialect: 'sqlite',
+    synchronous: true,
+    execute: async (statements) => await exec(statements.join('; ')),
+    query: () => Promise.resolve([]),
+  });
+  return new Proxy(connection, {
+    get(target, name) {
+      const member: unknown = Reflect.get(target, name);
+      if (typeof member !== 'function') return member;
+      return (...values: unknown[]): unknown => {
+        if (scope.fenced) throw endedError();
+        const result: unknown = member.apply(target, values);
+        if (name === 'prepare') preparedIn.set(result as object, scope);
+        return result;
+      };
+    },
+  });
 }
 
 /** An awaited insert, update or delete of Drizzle can wait. */
@@ -150,7 +203,9 @@ function guardDrizzleBuilder(builder: object): void {
   const { then } = base as { then: Method };
   Reflect.set(base, 'then', function (this: Shapes, ...callbacks: []) {
     const gate = gates.get(this.session?.client as object);
-    return gate?.blocksCaller ? gate.pass(() => then.call(this)).then(...callbacks) : then.apply(this, callbacks);
+    return gate?.blocksCaller && !gate.refusesCaller
+      ? gate.pass(() => then.call(this)).then(...callbacks)
+      : then.apply(this, callbacks);
   });
 }
 
@@ -176,7 +231,7 @@ function gateOf(db: Shapes, file: string): Gate {
   const guarded = <T extends object>(owner: T, guard: (owner: T, gate: Gate) => void): Gate => {
     let gate = gates.get(owner);
     if (gate === undefined) {
-      gates.set(owner, (gate = new Gate(file)));
+      gates.set(owner, (gate = new Gate(file, owner)));
       guard(owner, gate);
     }
     return gate;
@@ -185,11 +240,16 @@ function gateOf(db: Shapes, file: string): Gate {
   if (library === 'typeorm') return guarded(dataSourceOf(db)?.driver as Required<Shapes>, guardTypeOrm);
   if (library === 'prisma') return guarded(db._engine ?? db, guardPrisma);
   if (library === 'drizzle') guardDrizzle(db as never);
-  // libsql gives a transaction its own connection, so other writes only need to wait.
-  return guarded(db.session?.client ?? db, isSynchronous(db) ? guardSynchronous : () => undefined);
+  return guarded(db.session?.client ?? db, isSynchronous(db) ? guardSynchronous : (client, gate) => joinLibsql(client, (call) => gate.pass(call)));
 }
 
 /** @internal Runs a whole transaction, from BEGIN to COMMIT. The caller must be first in the file's queue. */
-export function alone<R>(db: Shapes, file: string, deadline: number, transaction: () => Promise<R>): Promise<R> {
-  return gateOf(db, file).closedDuring(deadline, transaction);
+export function alone<R>(
+  scope: Scope,
+  db: Shapes,
+  file: string,
+  deadline: number,
+  transaction: () => Promise<R>,
+): Promise<R> {
+  return gateOf(db, file).closedDuring(scope, deadline, transaction);
 }

@@ -11,6 +11,7 @@ import {
   type Work,
   begin,
   connectionOf,
+  dataSourceOf,
   isRunner,
   isSynchronous,
   libraryOf,
@@ -18,13 +19,17 @@ import {
   synchronousTransactions,
 } from './database.js';
 import { databaseError } from './database-errors.js';
-import { alone } from './shared-connection.js';
+import type { Scope } from './scope.js';
+import { alone, shareSynchronous } from './shared-connection.js';
 import { LOCK_WAIT_MS, queued } from './sqlite-queue.js';
 
 const RETRY_MS = 2;
 /** Takes the write lock without naming a table. At most it returns one free page to the file system. */
 const TAKE_WRITE_LOCK = 'PRAGMA main.incremental_vacuum(1)';
 
+const [NORMAL, FULL] = [1, 2];
+
+const durable = new WeakSet<object>();
 const files = new WeakMap<object, Promise<string>>();
 
 /** @internal The real path of an outer client's database; '' if it is in memory. */
@@ -44,21 +49,40 @@ export function fileOf(db: object): Promise<string> {
   return file;
 }
 
+/**
+ * @internal better-sqlite3 lowers `synchronous` to NORMAL on a file in WAL mode, which Trilha turns on. A power failure
+ * could then undo a commit. OFF is the application's choice, and stays. It must run outside a transaction.
+ */
+export async function keepDurable(db: Shapes): Promise<void> {
+  const connection = dataSourceOf(db)?.driver?.databaseConnection ?? db._engine ?? db.session?.client ?? db;
+  if (durable.has(connection)) return;
+  const { query, execute } = queriesOf(dataSourceOf(db) ?? db);
+  const [{ synchronous }] = await query('PRAGMA synchronous', []);
+  if ([NORMAL, FULL].includes(Number(synchronous))) await execute('PRAGMA synchronous = FULL');
+  durable.add(connection);
+}
+
 /** The transaction method of a synchronous driver commits when its callback returns, without awaiting the result. */
-async function beginSynchronous(db: Required<Shapes>, work: Work): Promise<unknown> {
-  const { execute } = queriesOf(db);
+async function beginSynchronous(scope: Scope, db: Required<Shapes>, work: Work): Promise<unknown> {
+  const connection = (db.session?.client ?? db) as Required<Shapes>;
+  const client = shareSynchronous(scope, connection);
   const tx: object =
     libraryOf(db) === 'drizzle'
-      ? db.transaction((own: object) => own)
-      : { prepare: db.prepare.bind(db), exec: db.exec.bind(db) };
-  await execute('BEGIN IMMEDIATE');
+      ? (Object.create(db.session, { client: { value: client } }) as Required<Shapes>).transaction((own: object) => own)
+      : { prepare: client.prepare, exec: client.exec };
+  connection.exec('BEGIN IMMEDIATE');
   try {
     synchronousTransactions.add((tx as Shapes).session ?? tx);
     const result = await work(tx);
-    await execute('COMMIT');
+    scope.fenced = true;
+    connection.exec('COMMIT');
     return result;
   } catch (error) {
-    await execute('ROLLBACK').catch(() => undefined); // some errors end the transaction themselves
+    // At once, since a synchronous write cannot wait for the outcome.
+    [scope.fenced, scope.state] = [true, 'failed'];
+    await queriesOf(connection)
+      .execute('ROLLBACK')
+      .catch(() => undefined); // some errors end the transaction themselves
     throw error;
   } finally {
     synchronousTransactions.delete((tx as Shapes).session ?? tx);
@@ -98,16 +122,23 @@ function beginLocked(db: Shapes, work: Work, options: TransactionOptions): Promi
 }
 
 /** A driver without a busy timeout fails at once while a relay writes. `work` never runs twice. */
-async function beginWhenFree(db: Shapes, work: Work, options: TransactionOptions, deadline: number): Promise<unknown> {
+async function beginWhenFree(
+  scope: Scope,
+  db: Shapes,
+  work: Work,
+  options: TransactionOptions,
+  deadline: number,
+): Promise<unknown> {
   let begun = false;
   const noted: Work = (tx) => {
     begun = true;
     return work(tx);
   };
   for (; ; await sleep(RETRY_MS)) {
+    [scope.fenced, scope.savepoints] = [false, undefined]; // of a try that found the file locked
     try {
       if (isRunner(db as object)) return await beginLocked(db, noted, options);
-      if (isSynchronous(db)) return await beginSynchronous(db as Required<Shapes>, noted);
+      if (isSynchronous(db)) return await beginSynchronous(scope, db as Required<Shapes>, noted);
       if (libraryOf(db) === 'drizzle' && 'executeMultiple' in Object(db.session?.client))
         return await beginWithLibsql(db.session as { client: LibsqlClient }, noted);
       return await beginLocked(db, noted, options);
@@ -121,12 +152,22 @@ async function beginWhenFree(db: Shapes, work: Work, options: TransactionOptions
 }
 
 /** @internal Every transaction of SQLite is serializable, whatever level is asked for. */
-export async function beginOnSqlite(db: object, work: Work, options: TransactionOptions): Promise<unknown> {
+export async function beginOnSqlite(
+  scope: Scope,
+  db: object,
+  work: Work,
+  options: TransactionOptions,
+): Promise<unknown> {
   const client = isRunner(db) ? db.tx : db;
   const file = await fileOf(client);
-  refuseDeadlock(file, 'a second transaction', 'pass the open tx on, as in inbox.accept(tx, …)');
+  refuseDeadlock(file, 'a second transaction', 'use one client for the file');
   const waitMs = options.maxWaitMs ?? LOCK_WAIT_MS;
   const deadline = now() + waitMs;
   const holding: Work = (tx) => holdingWriteLock(file, () => work(tx));
-  return queued(file, waitMs, () => alone(client, file, deadline, () => beginWhenFree(db, holding, options, deadline)));
+  return queued(file, waitMs, () =>
+    alone(scope, client, file, deadline, async () => {
+      await keepDurable(client).catch(() => undefined); // the file is locked, so the next transaction tries again
+      return await beginWhenFree(scope, db, holding, options, deadline);
+    }),
+  );
 }
