@@ -1,5 +1,7 @@
 # release: types that 0.1.0 registered, and that stricter checks of a schema could refuse or read otherwise.
+import contextlib
 import json
+import sqlite3
 
 from release.deployment import records
 
@@ -35,8 +37,12 @@ STORED = [{"id": 1, "b": 2} if number == 5 else {"id": 1} for number in range(le
 
 
 def check(site):
+    """On SQLite. Each type is stored as that release did, and its file is applied again."""
     site.run("init")
+    database = site.path / site.environment("owner")["TRILHA_STORE"].removeprefix("sqlite:")
     for number, (schema, payload) in enumerate(CASES):
+        with contextlib.closing(sqlite3.connect(database)) as db, db:
+            db.execute("INSERT INTO core_event_type_version (tipo, versao, schema) VALUES (?, '1.0.0', ?)", (f"case{number}", json.dumps(schema)))
         site.run("registry", "apply", site.write("type.json", json.dumps({"tipo": f"case{number}", "versao": "1.0.0", "schema": schema})))
         site.run("publish", "--type", f"case{number}", "--origin", "test", stdin=json.dumps(payload))
     assert [event["payload"] for event in records(site.run("events", "replay").stdout)] == STORED

@@ -57,6 +57,11 @@ class Database:
         self.run("init", template=True)
         self.run("registry", "apply", self.folder.write("order.json", json.dumps(ORDER_TYPE)))
 
+    def register_unchecked(self, tipo, versao, schema):
+        """Stores a version as an earlier release did, which refused less."""
+        text = json.dumps(schema).replace("'", "''")
+        self.sql(f"INSERT INTO {{core}}event_type_version (tipo, versao, schema) VALUES ('{tipo}', '{versao}', '{text}')")
+
     def publish(self, count):
         """Returns the events' sequence numbers."""
         lines = "".join(json.dumps(order(n)) + "\n" for n in range(count))

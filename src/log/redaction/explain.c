@@ -51,6 +51,7 @@ typedef struct explainer {
   const trilha_origin *origin; /* of the case that is being explained */
   size_t fields;
   bool gave_up;
+  bool in_undeclared;                     /* for the warnings that are added now */
   bool outgrown;                          /* the first pass was abandoned */
   int repeat_depth;                       /* of the innermost field that repeats a definition; 0: none */
   struct visit *first_visit, *last_visit; /* the root and, in the second pass, every field by its depth */
@@ -82,7 +83,7 @@ static const char *keep_text(explainer *e, const trilha_buffer *text) {
 static void warn(explainer *e, const char *reason, const char *pointer) {
   trilha_warning *warning = keep(e, sizeof *warning);
   if (warning == NULL) return;
-  *warning = (trilha_warning){NULL, reason, pointer};
+  *warning = (trilha_warning){NULL, reason, pointer, e->in_undeclared};
   *e->last_warning = warning;
   e->last_warning = &warning->next;
 }
@@ -210,7 +211,9 @@ static void explain_containers(visit *v, const ruling *r, const trilha_case *c, 
   if (keeps) store(v, r, types & ~open, "kept", r->ruled_here ? "rule" : "inherited");
   if (keeps || stays) store(v, r, open, "fields", keeps ? "whole" : "structure");
   if (!keeps && !stays) drop(v, r, open, "nothing_stored", false);
+  v->e->in_undeclared = c->types == TRILHA_TYPES_ANY && open == 0;
   if (misplaced) drop(v, r, types & (stays ? ~open : types), "leaf_rule", (types & meant) != 0);
+  v->e->in_undeclared = false;
   if (!keeps && !misplaced) drop(v, r, types & ~open, "no_rule", (types & ~open & meant) != 0);
   scope *inner = open == 0 ? NULL : trilha_analysis_alloc(v->e->a, 1, sizeof *inner);
   if (inner == NULL) return;

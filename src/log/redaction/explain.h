@@ -39,6 +39,7 @@ typedef struct trilha_warning {
   struct trilha_warning *next;
   const char *reason;
   const char *pointer; /* of the field; into the schema when it begins with '#' */
+  bool is_undeclared;  /* it is about values that the field admits only because it has no type */
 } trilha_warning;
 
 /* A data subject that the rules of a schema name. */

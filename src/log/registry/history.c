@@ -19,11 +19,10 @@ typedef struct trilha_version_review {
   struct trilha_version_review *previous; /* in the order of versions; NULL for the first of a major version */
   size_t rank, major_rank;                /* its index in that order, and that of the first of its major version */
   size_t earlier_end;                     /* the earlier versions are the others from major_rank up to this index */
-  bool may_require, may_seal;             /* of this version and the earlier ones */
-  bool sealed_earlier;
-  bool linked;         /* chain_rank and chain_requires are known */
-  size_t chain_rank;   /* of the first version of its chain */
-  bool chain_requires; /* a version of the chain, up to this one, requires compatibility */
+  bool may_require;                       /* of this version and the earlier ones */
+  bool linked;                            /* chain_rank and chain_requires are known */
+  size_t chain_rank;                      /* of the first version of its chain */
+  bool chain_requires;                    /* a version of the chain, up to this one, requires compatibility */
   trilha_loaded_version *loaded;
   bool usable; /* `loaded` compiled */
 } review;
@@ -85,13 +84,10 @@ static void rank_versions(review *all, size_t count) {
     r->known->review = r;
     r->rank = r->major_rank = i;
     r->may_require = may_require(r->known->schema);
-    r->may_seal = mentions(r->known->schema, "selar");
     if (i == 0 || !trilha_text_equal(major_of(r[-1].known->versao), major_of(r->known->versao))) continue;
     r->major_rank = r[-1].major_rank;
     r->previous = r[-1].known->schema.data != NULL ? r - 1 : r[-1].previous;
     r->may_require |= r[-1].may_require;
-    r->may_seal |= r[-1].may_seal;
-    r->sealed_earlier = r[-1].may_seal;
   }
   for (size_t i = count; i-- > 0;) {
     const bool tied = i + 1 < count && precedence(all[i].known->versao, all[i + 1].known->versao) == 0;
@@ -111,11 +107,6 @@ static review *review_of(trilha_registry_plan *plan, const trilha_type_version *
   qsort(all, count, sizeof *all, by_precedence);
   rank_versions(all, count);
   return known->review;
-}
-
-bool trilha_type_history_seals(trilha_registry_plan *plan, const trilha_type_version *v) {
-  const review *r = review_of(plan, v);
-  return r != NULL && r->sealed_earlier;
 }
 
 /* --- compiled versions ------------------------------------------------------------------------------------------- */
@@ -163,6 +154,23 @@ static trilha_status load(trilha_registry_plan *plan, review *r, trilha_error *e
 
 static void release(review *r) {
   if (r->known->type->loaded_bytes > LOADED_BYTES_MAX) unload(r);
+}
+
+trilha_status trilha_type_history_has_subject(trilha_registry_plan *plan, const trilha_type_version *v,
+                                              const trilha_explained_subject *subject, bool *ret_has,
+                                              trilha_error *err) {
+  const review *own = review_of(plan, v);
+  if (own == NULL) return trilha_error_no_memory(err);
+  *ret_has = false;
+  for (review *r = own->previous; r != NULL && !*ret_has; r = r->previous) {
+    const trilha_status status = load(plan, r, err);
+    if (status != TRILHA_OK) return status;
+    for (const trilha_explained_subject *s = r->usable ? r->loaded->explanation.subjects : NULL; s != NULL; s = s->next)
+      *ret_has |=
+          trilha_text_equal(s->pointer, subject->pointer) && trilha_text_compare(s->ref.kind, subject->ref.kind) == 0;
+    release(r);
+  }
+  return TRILHA_OK;
 }
 
 /* --- two versions ------------------------------------------------------------------------------------------------ */

@@ -25,8 +25,10 @@ trilha_status trilha_type_history_write(trilha_registry_plan *plan, const trilha
 /* Returns INVALID, code EVENT_TYPE_INCOMPATIBLE, if the type requires compatibility and the new version lacks it. */
 trilha_status trilha_type_history_enforce(trilha_registry_plan *plan, const trilha_type_version *v,
                                           trilha_error *err) TRILHA_MUST_USE;
-/* Whether an earlier version may have a sealed field. False when out of memory. */
-bool trilha_type_history_seals(trilha_registry_plan *plan, const trilha_type_version *v);
+/* Whether an earlier version of the same major version has a rule with this subject's pointer and kind. */
+trilha_status trilha_type_history_has_subject(trilha_registry_plan *plan, const trilha_type_version *v,
+                                              const trilha_explained_subject *subject, bool *ret_has,
+                                              trilha_error *err) TRILHA_MUST_USE;
 /* Frees the compiled schemas that the functions above keep in the plan. */
 void trilha_type_history_unload(trilha_registry_plan *plan);
 

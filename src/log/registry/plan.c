@@ -6,6 +6,8 @@
 
 #include "base/error.h"
 #include "base/hash.h"
+#include "registry/collisions.h"
+#include "registry/hazards.h"
 #include "registry/history.h"
 
 /* --- what the store holds ---------------------------------------------------------------------------------- */
@@ -67,6 +69,7 @@ static trilha_known_version *index_version(trilha_registry_plan *plan, trilha_te
 trilha_status trilha_registry_plan_read(trilha_registry_plan *plan, trilha_store *store, trilha_text tipo,
                                         trilha_deadline deadline, trilha_error *err) {
   plan->stored_count = 0;
+  plan->has_store = store != NULL;
   plan->index = (trilha_table){0};
   const trilha_status status =
       store == NULL ? TRILHA_OK : store->op->types_list(store, tipo, deadline, add_stored, plan, err);
@@ -202,9 +205,12 @@ static trilha_status same_schema(trilha_text published, trilha_text given, trilh
 static trilha_status plan_new(trilha_registry_plan *plan, const trilha_type_version *v, trilha_registry_result *result,
                               trilha_error *err) {
   if (v->schema.data != NULL) {
-    trilha_schema *schema = NULL;
-    trilha_status status = trilha_registry_plan_compile(plan, v->schema, true, &schema, &result->error);
-    trilha_schema_free(schema);
+    trilha_loaded_version loaded;
+    trilha_status status = trilha_loaded_version_init(plan, v->schema, true, &loaded, &result->error);
+    if (status == TRILHA_OK)
+      status = trilha_registry_warn_of_collisions(plan, v, true, &loaded.explanation, &result->error);
+    if (status == TRILHA_OK) status = trilha_registry_refuse_hazards(&loaded.explanation, &result->error);
+    trilha_loaded_version_done(&loaded);
     if (status == TRILHA_OK) status = trilha_type_history_enforce(plan, v, &result->error);
     if (status == TRILHA_NO_MEMORY) return trilha_error_copy(err, &result->error);
     if (status != TRILHA_OK) return TRILHA_OK; /* refused: the result says why */

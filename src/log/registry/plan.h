@@ -40,6 +40,9 @@ typedef struct trilha_registry_plan {
   trilha_registry *reviewer;          /* if set, any finding of its review refuses the plan */
   trilha_table index;                 /* trilha_type_history by tipo, and trilha_known_version by history and versao */
   struct trilha_type_history *loaded; /* the one type whose compiled versions are kept */
+  struct trilha_census_entry *census; /* the subjects that the stored and given versions name */
+  bool has_census;
+  bool has_store; /* without one, a version that is not among `stored` may still be registered */
 } trilha_registry_plan;
 
 /* Reads the store's rows of one type, or of all when `tipo` is absent, and indexes them with the given versions.

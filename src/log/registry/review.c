@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "registry/applied.h"
 #include "registry/collisions.h"
+#include "registry/hazards.h"
 #include "registry/history.h"
 
 static void add_member(trilha_buffer *out, const char *prefix, trilha_text text) {
@@ -11,8 +12,14 @@ static void add_member(trilha_buffer *out, const char *prefix, trilha_text text)
   trilha_json_write_string(out, trilha_utf8_valid(text.data, text.size) && text.data != NULL ? text : TRILHA_TEXT(""));
 }
 
-static trilha_status review_one(trilha_registry_plan *plan, trilha_subject_census *census, const trilha_type_version *v,
-                                trilha_review_mode mode, trilha_text sample, trilha_buffer *out, trilha_error *err) {
+static void add_refusal(const trilha_explanation *explanation, trilha_buffer *out) {
+  trilha_error refusal = {0};
+  if (trilha_registry_refuse_hazards(explanation, &refusal) == TRILHA_NO_MEMORY) out->failed = TRILHA_NO_MEMORY;
+  if (refusal.status == TRILHA_INVALID) add_member(out, ",\"refusal\":", trilha_text_of(refusal.text));
+}
+
+static trilha_status review_one(trilha_registry_plan *plan, const trilha_type_version *v, trilha_review_mode mode,
+                                trilha_text sample, trilha_buffer *out, trilha_error *err) {
   const trilha_type_row *stored = trilha_registry_plan_find(plan, v->tipo, v->versao)->stored;
   const bool compare = mode != TRILHA_REVIEW_EXPLAIN;
   trilha_text text = v->schema.data == NULL && stored != NULL ? stored->schema : v->schema;
@@ -25,12 +32,11 @@ static trilha_status review_one(trilha_registry_plan *plan, trilha_subject_censu
                             "this version has no schema, given or registered");
   trilha_loaded_version r;
   status = trilha_loaded_version_init(plan, text, stored == NULL, &r, err);
-  /* A later version of a major must keep its subjects, so it is not asked to give them a kind. */
-  if (status == TRILHA_OK && r.explanation.subjects != NULL && (!compare || !trilha_type_history_seals(plan, v)))
-    status = trilha_registry_warn_of_collisions(plan, compare ? census : NULL, v->tipo, &r.explanation, err);
+  if (status == TRILHA_OK) status = trilha_registry_warn_of_collisions(plan, v, compare, &r.explanation, err);
   trilha_buffer_add_format(out, ",\"registered\":%s,", stored == NULL ? "false" : "true");
   if (status == TRILHA_OK && compare) {
     trilha_explanation_write_warnings(out, &r.explanation);
+    if (stored == NULL && plan->has_store) add_refusal(&r.explanation, out);
     status = trilha_type_history_write(plan, v, &r, mode == TRILHA_REVIEW_CHECK_NEW, out, err);
   } else if (status == TRILHA_OK) {
     trilha_explanation_write(out, &r.explanation);
@@ -43,7 +49,6 @@ static trilha_status review_one(trilha_registry_plan *plan, trilha_subject_censu
 
 static trilha_status review_all(trilha_registry_plan *plan, trilha_review_mode mode, trilha_text sample,
                                 trilha_buffer *out, trilha_error *err) {
-  trilha_subject_census census = {0};
   trilha_status status = TRILHA_OK;
   for (size_t i = 0, written = 0; i < plan->count && status == TRILHA_OK; i++) {
     const trilha_type_version *v = &plan->versions[i];
@@ -53,7 +58,7 @@ static trilha_status review_all(trilha_registry_plan *plan, trilha_review_mode m
     add_member(out, ",\"versao\":", v->versao);
     size_t size = out->size;
     trilha_error failure = {0};
-    trilha_status outcome = review_one(plan, &census, v, mode, sample, out, &failure);
+    trilha_status outcome = review_one(plan, v, mode, sample, out, &failure);
     if (outcome == TRILHA_NO_MEMORY) return trilha_error_copy(err, &failure);
     if (outcome != TRILHA_OK) {
       out->size = size;

@@ -7,3 +7,7 @@ foreach name : ['acquire', 'apply', 'memory', 'shipped']
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_EXAMPLE_TYPES=' + meson.project_source_root() / 'examples' / 'types'],
     suite : name == 'acquire' ? ['registry', 'threads'] : 'registry')
 endforeach
+foreach store : ['sqlite', 'postgresql']
+  test('registry-hazards-' + store, python, args : [files('test_hazards.py'), exe_trilha], protocol : 'tap', suite : 'registry', depends : exe_trilha,
+    env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+endforeach

@@ -1,6 +1,7 @@
 # seal: who a subject is, what sizes and error texts reveal, and how root keys are operated.
 import base64
 import json
+import pathlib
 import uuid
 
 from support import tap
@@ -47,7 +48,7 @@ def test_two_kinds_with_one_id_are_two_people():
 
 def test_the_spellings_of_a_uuid_or_of_a_canonical_form_are_one_subject():
     with Scene() as scene:
-        log = Log(scene, schema(cpf=rule("/cpf", categoria="cpf", forma="digitos"), mail=rule("/mail", forma="minusculas"),
+        log = Log(scene, schema(cpf=rule("/cpf", categoria="cpf", forma="digitos"), mail=rule("/mail", categoria="mail", forma="minusculas"),
                                 plate=rule("/plate", categoria="car", forma="alfanumerica")))
         name = "0a1b2c3d-0000-4000-8000-00000000abcd"
         log.publish({"who": name}, {"who": name.upper()}, {"cpf": "529.982.247-25"}, {"cpf": 52998224725}, {"cpf": "52998224726"},
@@ -56,7 +57,7 @@ def test_the_spellings_of_a_uuid_or_of_a_canonical_form_are_one_subject():
         for unfit in ("A52998224725", "-", -17, 1.5):
             assert "REDACTION_SUBJECT_FORM" in log.publish({"cpf": unfit}, status=1).out
         ids = {log.run("subject", "id", cpf, "--kind", "cpf").out for cpf in ("529.982.247-25", "52998224725")}
-        assert len(ids) == 1 and len(parsed(log.run("subject", "report", "\u00c9DNA@example.com", "--json").out)) == 2
+        assert len(ids) == 1 and len(parsed(log.run("subject", "report", "\u00c9DNA@example.com", "--kind", "mail", "--json").out)) == 2
         log.erase(name.upper())
         log.erase("529 982 247 25", "--kind", "cpf")
         assert states(log) == 4 * ["apagado"] + 5 * ["completo"]
@@ -71,7 +72,8 @@ def test_registration_warns_where_subjects_can_collide():
             return done.out + done.err
 
         numeric = {"who": {"type": "integer", **rule("/who")}}
-        assert "categoria" in apply("number", numeric, 3, "--strict") and "categoria" in apply("number", numeric, 0)
+        assert "categoria" in apply("number", numeric, 3, "--strict") and "categoria" in apply("number", numeric, 3)
+        log.db.register_unchecked("number", "1.0.0", json.loads(pathlib.Path(type_file(log, "number", numeric)).read_text())["schema"])
         apply("number", numeric, 0, "--strict")  # registered already, as at each start of an application
         apply("number", numeric, 0, "--strict", versao="1.1.0")
         assert "categoria" in apply("text", {"employee": {"type": "string", **rule("/employee")}}, 3, "--strict")
@@ -111,6 +113,7 @@ def test_a_version_that_weakens_erasure_or_expiry_is_flagged():
         assert ("/text", "unsalted") in changes({"text": {"x-redacao": "hash"}}, hash_por_titular=None)
         assert changes({"who": rule("/who"), "text": rule("/who")}) >= {("/text", "kind"), ("/text", "form"), ("/phone", "kind")}
         assert "/text has another categoria" in log.run("registry", "check", "t-1.1.0.json", status=3).out
+        changes({"who": rule("/who", categoria="guest"), "text": rule("/who", categoria="guest")})
         assert "EVENT_TYPE_INCOMPATIBLE" in log.run("registry", "apply", "--json", "t-1.1.0.json", status=3).out
 
         # Without --strict, the other changes are warnings.

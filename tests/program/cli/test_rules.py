@@ -46,7 +46,8 @@ def test_apply_names_each_surprise_and_strict_registers_nothing():
             (version(root={"x-redacao": "manter"}, f={"anyOf": [HASH, {"type": "number"}]}), "/f: one branch protects it"),
         ]:
             warned, strict = registry(folder, text, "apply", "--dry-run"), registry(folder, text, "apply", "--strict")
-            assert warned.status == 0 and expected in warned.err and strict.status == 3, (text, warned, strict)
+            is_harmless = any(words in expected for words in ("applies to no", "nullable", "names no field"))
+            assert warned.status == (0 if is_harmless else 3) and expected in warned.err and strict.status == 3, (text, warned, strict)
         assert folder.run("registry", "list", "--json").out == ""
 
 

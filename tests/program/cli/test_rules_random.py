@@ -5,6 +5,7 @@ import os
 import random
 
 from support import tap
+from support.lifecycle import Database
 from support.program import Folder
 
 COUNT = int(os.environ.get("TRILHA_RANDOM_SCHEMAS", "150"))
@@ -119,6 +120,9 @@ def publish_all(folder, requests):
 def prepare(folder, versions):
     folder.write("t.json", json.dumps(versions))
     assert folder.run("init").status == 0 and folder.run("keyring", "add", "keys", "--kid", "k1").status == 0
+    # Registration refuses most of these, but earlier releases stored their like.
+    for version in versions:
+        Database(folder, "sqlite:trilha.db").register_unchecked(version["tipo"], version["versao"], version["schema"])
     applied = folder.run("registry", "apply", "t.json")
     assert applied.status == 0, applied
 

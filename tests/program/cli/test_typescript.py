@@ -42,9 +42,9 @@ KEYWORDS = {
         "headers": {"type": "object", "patternProperties": {"^x-": NUMBER}, "additionalProperties": False, "properties": {"host": STRING}},
         "other": {"$ref": "urn:trilha:1 it's odd:1.0.0"}},
     "if": {"required": ["any"]}, "then": {"properties": {"reason": STRING}}}
-REDACTED = {"type": "object", "required": ["who", "secret", "lat", "lng", "list", "unruled", "age"], "additionalProperties": False, "properties": {
+REDACTED = {"type": "object", "required": ["who", "secret", "lat", "lng", "list", "removed", "age"], "additionalProperties": False, "properties": {
     "who": {**STRING, **KEEP}, "secret": {**NUMBER, "x-redacao": {"selar": {"titular": "/who"}}},
-    "age": {"enum": [1, 2], "x-redacao": "hash"}, "unruled": {"type": "object", "properties": {"x": STRING}},
+    "age": {"enum": [1, 2], "x-redacao": "hash"}, "removed": {"type": "object", "properties": {"x": {**STRING, "x-redacao": "remover"}}},
     "lat": {**NUMBER, "x-redacao": {"arredondar": 1}}, "lng": {**NUMBER, "x-redacao": {"arredondar": 1}},
     "list": {"type": "array", "items": {"anyOf": [{**NUMBER, **KEEP}, {**STRING, "x-redacao": "remover"}]}}}}
 DYNAMIC = {**KEEP, "$id": "urn:example:outer", "type": "object", "properties": {"list": {"$ref": "urn:example:list"}}, "$defs": {
@@ -59,7 +59,7 @@ WRITTEN = {
           "fixed": {"k": {}}, "row": ["a", None, True], "headers": {"host": "h", "x-n": 1}, "other": {"new": "new"}}, {"fixed": -1.5, "row": ["a"]}],
         [{"json": {"a": [1]}}, {"self": {}}, {"none": 1}, {"both": {"age": 1}}, {"either": {}}, {"fixed": [1]}, {"row": []}, {"row": ["a", 1, 2]},
          {"headers": {"x-n": True}}, {"other": {"new": "old"}}, {"any": 1, "reason": 1}, {"misspelt": 1}])),
-    "redacted": (REDACTED, ({"who": "w", "secret": 1, "age": 2, "unruled": {"x": "x"}, "lat": 1.25, "lng": 2.25, "list": [1, "s"]}, [], [{"age": 3}])),
+    "redacted": (REDACTED, ({"who": "w", "secret": 1, "age": 2, "removed": {"x": "x"}, "lat": 1.25, "lng": 2.25, "list": [1, "s"]}, [], [{"age": 3}])),
 }
 
 USES = """
@@ -81,7 +81,7 @@ void bus.consume({ colonia: 'D-2', tipos: ['redacted', 'pydantic.shapes'], handl
     is(event.payload.misspelt);
     is<Record<string, unknown>>(event.payload);
     // @ts-expect-error it is not stored
-    is<object | undefined>(event.payload.unruled);
+    is<object | undefined>(event.payload.removed);
   } else {
     is<string>(event.payload.tree.children[0]!.children[0]!.weight);
     if (event.payload.pet.kind === 'cat') is<number>(event.payload.pet.lives);

@@ -311,7 +311,15 @@ int trilha_cli_warn_of_types(trilha_cli *cli, trilha *handle, const trilha_type_
 static bool put_review(trilha_cli *cli, const trilha_json_value *version, bool strict) {
   const trilha_json_value *error = trilha_json_member(version, "error"),
                           *comparisons = trilha_json_member(version, "comparisons");
-  bool passed = error == NULL, has_findings = false;
+  const bool refused = trilha_json_member(version, "refusal") != NULL;
+  bool passed = error == NULL && !refused, has_findings = false;
+  if (refused && !cli->json) {
+    put_member(&cli->err, "trilha: ", version, "tipo");
+    put_member(&cli->err, "@", version, "versao");
+    put_member(&cli->err, trilha_cli_choose(cli, (trilha_cli_words){" would be refused: ", " seria recusado: "}),
+               version, "refusal");
+    trilha_cli_puts(&cli->err, "\n");
+  }
   TRILHA_EACH_ITEM(comparison, comparisons) {
     passed = passed && passes(comparison, strict);
     has_findings |= !passes(comparison, true);
@@ -448,12 +456,12 @@ const trilha_cli_verb trilha_cli_verb_registry_check =
    .explains = {"Compares the versions in type files, or of a registered type (TYPE [VERSION]), with all earlier ones "
                 "of their major version. A version is compatible if it accepts every payload that they accept. The "
                 "exit status is 3 if one is breaking or undecided, makes a field readable, "
-                "or changes a categoria or forma. A field that leaves an erasure's reach, or is kept longer, "
+                "changes a categoria or forma, or would not be registered in the store. A field that leaves an erasure's reach, or is kept longer, "
                 "gets a warning.",
                 "Compara as versões em arquivos de tipos, ou de um tipo registrado (TYPE [VERSION]), com todas as "
                 "anteriores da mesma versão principal. Uma versão é compatível se aceita todo payload que elas "
                 "aceitam. O status de saída é 3 se alguma for incompatível ou indeterminada, tornar um campo legível, "
-                "ou mudar uma categoria ou forma. Um campo que sai do alcance de um apagamento, ou é guardado por "
+                "mudar uma categoria ou forma, ou não puder ser registrada. Um campo que sai do alcance de um apagamento, ou é guardado por "
                 "mais tempo, gera um aviso."},
    .operands = "PATH…",
    .operand_kind = TRILHA_CLI_FILE,
