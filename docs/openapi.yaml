@@ -926,7 +926,7 @@ paths:
       summary: Lists what is held about a person, without their values
       description: >-
         It is a POST so that no URL names the person. It needs the role operator, reads the whole log and every outbox, and is audited.
-        A token for some tenants reaches only those. If something could not be searched, the answer is 503 SUBJECT_INCOMPLETE with the result.
+        A token for some tenants reaches only those. If something could not be searched or is left out, the answer is 503 SUBJECT_INCOMPLETE with the result.
       requestBody:
         required: true
         content:
@@ -2694,7 +2694,7 @@ components:
         titular_id: {type: string, description: Of an erasure}
         already_erased: {type: boolean}
         dry_run: {type: boolean}
-        complete: {type: boolean, description: False if something failed or an outbox was not searched}
+        complete: {type: boolean, description: False only in the answer 503}
         records: {type: array, items: {$ref: '#/components/schemas/SubjectRecord'}}
     SubjectRecord:
       type: object
@@ -2702,7 +2702,7 @@ components:
       required: [kind, state]
       additionalProperties: false
       properties:
-        kind: {enum: [event, dead_letter, message, revision, attempt, receipt, inbox, copy, log, outbox, set_aside, tenants, tenant, file, categoria]}
+        kind: {enum: [event, dead_letter, message, revision, attempt, receipt, inbox, copy, log, outbox, origin, set_aside, tenants, tenant, file, categoria]}
         state: {enum: [readable, sealed, expired, erased, unreadable, tombstone, mentioned, not_covered, unreached]}
         fields: {type: array, items: {type: string}, description: The pointers of the person's values}
         event: {type: object}

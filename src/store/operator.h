@@ -24,22 +24,24 @@ typedef struct trilha_operator_operations {
   /* Visits these events in the order given. */
   trilha_status (*events)(trilha_store *store, const trilha_event_key *keys, size_t count, trilha_event_visit visit,
                           void *user, trilha_error *err);
-  trilha_status (*empty_wal)(trilha_store *log, trilha_outbox_store *outbox, trilha_error *err); /* may be NULL */
+  /* May be NULL. */
+  trilha_status (*clean_files)(trilha_store *log, trilha_outbox_store *outbox, bool scrub, trilha_error *err);
   /* Of whichever is not NULL, and borrowed from it. */
   trilha_database_address (*address)(trilha_store *log, trilha_outbox_store *outbox);
   /* Makes an idle handle that of another outbox in its database. After a failure, close it. May be NULL. */
   trilha_status (*switch_outbox)(trilha_outbox_store *store, const char *schema, trilha_error *err);
 } trilha_operator_operations;
 
-/* On SQLite, checkpoints and truncates the WAL of a log or an outbox, so that no older version of a page stays
- * in either file. UNAVAILABLE (STORE_BUSY) while another connection's transaction prevents it. */
-static inline trilha_status trilha_empty_log_wal(trilha_store *log, trilha_error *err) {
+/* On SQLite, checkpoints and truncates the WAL of a log or an outbox, so that no older version of a page stays in
+ * either file. With `scrub` it also overwrites the file's unused space, and writers wait while it reads the whole file.
+ * UNAVAILABLE (STORE_BUSY) while another connection's transaction prevents it. */
+static inline trilha_status trilha_clean_log_files(trilha_store *log, bool scrub, trilha_error *err) {
   const trilha_operator_operations *op = log->op->statements;
-  return op->empty_wal == NULL ? TRILHA_OK : op->empty_wal(log, NULL, err);
+  return op->clean_files == NULL ? TRILHA_OK : op->clean_files(log, NULL, scrub, err);
 }
-static inline trilha_status trilha_empty_outbox_wal(trilha_outbox_store *outbox, trilha_error *err) {
+static inline trilha_status trilha_clean_outbox_files(trilha_outbox_store *outbox, bool scrub, trilha_error *err) {
   const trilha_operator_operations *op = outbox->op->statements;
-  return op->empty_wal == NULL ? TRILHA_OK : op->empty_wal(NULL, outbox, err);
+  return op->clean_files == NULL ? TRILHA_OK : op->clean_files(NULL, outbox, scrub, err);
 }
 
 static inline trilha_status trilha_statement_run(trilha_store *store, trilha_statement_call call, trilha_error *err) {

@@ -27,11 +27,11 @@ def schema(options=None, **more):
 class Log:
     """A log with the type `demand`, and the colony `open` that may open it."""
 
-    def __init__(self, scene, definition=None, **env):
+    def __init__(self, scene, definition=None, template=True, **env):
         self.scene, self.db, self.folder = scene, scene.app, scene.folder
         self.env = {"TRILHA_KEYRING": "file:keys", **env}
         self.run("keyring", "add", "keys", "--kid", "one")
-        self.run("init", template=True)
+        self.run("init", template=template)
         kind = {"tipo": "demand", "versao": "1.0.0", "descricao": "A demand.", "schema": definition or schema()}
         self.run("registry", "apply", self.folder.write("demand.json", json.dumps(kind)))
         self.grant("open")

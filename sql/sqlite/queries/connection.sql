@@ -102,3 +102,13 @@ PRAGMA integrity_check(1);
 -- name: backup_quick_check
 -- Reads every page but does not compare indexes with tables.
 PRAGMA quick_check(1);
+
+-- name: scrub_roots
+-- The first page of each table and index; scans the schema table. Without an outbox in the file, the event log is left out: it is large, and no
+-- payload was ever in that file's pages.
+SELECT 1 UNION ALL SELECT rootpage FROM sqlite_master WHERE rootpage > 0
+    AND (tbl_name <> 'core_event_log' OR EXISTS (SELECT 1 FROM sqlite_master WHERE name GLOB '*outbox_message'));
+
+-- name: scrub_user_version
+-- The application's own number in the file's header.
+PRAGMA user_version;

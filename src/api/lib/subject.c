@@ -178,9 +178,13 @@ trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request 
   if (status == TRILHA_OK) status = trilha_sealer_refuse_damaged(handle->sealer, &own, error);
   if (status == TRILHA_OK) status = trilha_sealer_erase(handle->sealer, &own, false, &erasure, error);
   if (status == TRILHA_OK && !own.dry_run) status = trilha_sealer_remove_clear_texts(handle->sealer, error);
-  if (status != TRILHA_OK || ret_erasure == NULL) return status;
-  *ret_erasure = erasure;
-  return TRILHA_OK;
+  if (status != TRILHA_OK) return status;
+  if (ret_erasure != NULL) *ret_erasure = erasure;
+  trilha_error cause = {0};
+  if (own.dry_run || trilha_sealer_clean_files(handle->sealer, true, &cause) == TRILHA_OK) return TRILHA_OK;
+  if (cause.status == TRILHA_NO_MEMORY) return trilha_error_no_memory(error);
+  return trilha_error_set(error, TRILHA_UNAVAILABLE, "SUBJECT_INCOMPLETE",
+                          "the key is destroyed, but SQLite's files may still hold it: %s", cause.text);
 }
 
 trilha_status trilha_erasures_reapply(trilha *handle, trilha_text user, int64_t *ret_count, trilha_error *error) {

@@ -8,16 +8,23 @@
 static trilha_status note_origin(trilha_person *p, const trilha_event *e, trilha_error *err) {
   if (e->aggregate_sequence == 0 || e->tenant_id == NULL || e->aggregate_type == NULL || e->aggregate_key == NULL)
     return TRILHA_OK;
-  for (size_t i = 0; i < TRILHA_PERSON_COUNT(trilha_person_origin, &p->origins); i++)
-    if (strcmp(TRILHA_PERSON_ITEMS(trilha_person_origin, &p->origins)[i].origem, e->origem) == 0) return TRILHA_OK;
-  const trilha_person_origin origin = {trilha_arena_copy(&p->arena, trilha_text_of(e->origem)),
-                                       trilha_arena_copy(&p->arena, trilha_text_of(e->tenant_id)),
-                                       trilha_arena_copy(&p->arena, trilha_text_of(e->aggregate_type)),
-                                       trilha_arena_copy(&p->arena, trilha_text_of(e->aggregate_key))};
+  trilha_person_origin *known = NULL, origin = {0};
+  for (size_t i = 0; known == NULL && i < TRILHA_PERSON_COUNT(trilha_person_origin, &p->origins); i++)
+    if (strcmp(TRILHA_PERSON_ITEMS(trilha_person_origin, &p->origins)[i].origem, e->origem) == 0)
+      known = &TRILHA_PERSON_ITEMS(trilha_person_origin, &p->origins)[i];
+  if (!trilha_timestamp_parse(trilha_text_of(e->timestamp), &origin.at_us)) origin.at_us = 0;
+  if (known != NULL && known->at_us >= origin.at_us) return TRILHA_OK;
+  origin.origem = trilha_arena_copy(&p->arena, trilha_text_of(e->origem));
+  origin.tenant_id = trilha_arena_copy(&p->arena, trilha_text_of(e->tenant_id));
+  origin.aggregate_type = trilha_arena_copy(&p->arena, trilha_text_of(e->aggregate_type));
+  origin.aggregate_key = trilha_arena_copy(&p->arena, trilha_text_of(e->aggregate_key));
   if (origin.origem == NULL || origin.tenant_id == NULL || origin.aggregate_type == NULL ||
       origin.aggregate_key == NULL)
     return trilha_error_no_memory(err);
-  trilha_buffer_append(&p->origins, &origin, sizeof origin);
+  if (known != NULL)
+    *known = origin;
+  else
+    trilha_buffer_append(&p->origins, &origin, sizeof origin);
   return trilha_buffer_check(&p->origins, err);
 }
 

@@ -1,7 +1,6 @@
 /* person/messages: reads the messages of one outbox, and reports or erases those about the person. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "base/fault.h"
 #include "person/person_internal.h"
@@ -89,23 +88,13 @@ static trilha_status match(work *w, const trilha_attribution *a, content *c, tri
   return c->pointers.data == NULL ? trilha_error_no_memory(err) : trilha_buffer_check(&pointers, err);
 }
 
-/* The same test as for an erased mention, which has only a hash of the value. */
-static bool mentions_request(const work *w, const content *c) {
-  const trilha_text subject = w->p->request->subject, payload = c->enqueued.publication.payload,
-                    key = w->m->aggregate_key;
-  if (subject.data == NULL) return false;
-  if (key.size == subject.size && strncasecmp(key.data, subject.data, key.size) == 0) return true;
-  if (c->enqueued.root != NULL) return trilha_person_is_mentioned(w->p, c->enqueued.root);
-  for (size_t at = 0; at + subject.size <= payload.size; at++)
-    if (strncasecmp(payload.data + at, subject.data, subject.size) == 0) return true;
-  return false;
-}
-
-static trilha_status match_mention(const work *w, content *c, trilha_error *err) {
+static trilha_status match_mention(const work *w, content *c, bool is_anothers, trilha_error *err) {
+  const trilha_mention_place place = {w->m->tipo, w->m->aggregate_key, c->enqueued.publication.payload,
+                                      c->enqueued.root, is_anothers};
   trilha_mention_search search = {
       .targets = w->p->targets, .tenant_id = w->m->tenant_id, .enqueued_us = w->m->created_us};
-  const trilha_status status = trilha_person_find_erased_mention(w->p, &c->enqueued, w->m->aggregate_key, &search, err);
-  if (status != TRILHA_OK || !(search.found || mentions_request(w, c))) return status;
+  const trilha_status status = trilha_person_find_erased_mention(w->p, &place, &search, err);
+  if (status != TRILHA_OK || !(search.found || trilha_person_is_mentioned(w->p, &place))) return status;
   c->state = "mentioned";
   c->shared = true;
   c->covered = search.found;
@@ -138,7 +127,7 @@ static trilha_status add_content(work *w, int64_t revision, trilha_text payload,
   if (status == TRILHA_OK && c.enqueued.root != NULL) status = trilha_person_attribute(w->p, &c.enqueued, &a, err);
   if (status == TRILHA_OK) status = match(w, &a, &c, err);
   const bool is_decided = c.covered || (c.state != NULL && strcmp(c.state, "mentioned") != 0);
-  if (status == TRILHA_OK && !is_decided && (a.subjects.size == 0 || a.refused)) status = match_mention(w, &c, err);
+  if (status == TRILHA_OK && !is_decided) status = match_mention(w, &c, a.subjects.size != 0 && !a.refused, err);
   trilha_buffer_done(&a.subjects);
   if (status != TRILHA_OK || c.state == NULL) return status;
   trilha_buffer_append(&w->contents, &c, sizeof c);
@@ -401,6 +390,20 @@ static trilha_status visit_message(trilha_person *p, const trilha_person_source 
   return emit(&w, erased_now, err);
 }
 
+/* A request without a tenant covers no message. An erased message may keep the value in its aggregate key. */
+static trilha_status name_tenant(trilha_person *p, const message *m, trilha_error *err) {
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_mention_place place = {.tipo = m->tipo, .aggregate_key = m->aggregate_key, .payload = m->payload};
+  const trilha_status status = trilha_person_parse(&arena, m->payload, &place.root, err);
+  if (status != TRILHA_OK || trilha_text_is(m->payload, TRILHA_REMOVED_PAYLOAD)) return status;
+  place.is_anothers = trilha_json_member(place.root, TRILHA_ERASED_MEMBER) != NULL;
+  if (!trilha_person_is_mentioned(p, &place)) return TRILHA_OK;
+  return trilha_person_tenant_gap(p, m->tenant_id,
+                                  "messages of this tenant have the subject's value: if it is the same person, repeat "
+                                  "the request with this tenant",
+                                  err);
+}
+
 static trilha_status keep_message(void *user, const trilha_sql_person_page_row *row, trilha_error *err) {
   page *g = user;
   trilha_sql_person_page_row kept = *row;
@@ -425,6 +428,7 @@ static trilha_status keep_message(void *user, const trilha_sql_person_page_row *
 static trilha_status visit_pages(trilha_person *p, const trilha_person_source *source, bool delayed,
                                  trilha_error *err) {
   trilha_status status = TRILHA_OK;
+  const bool lacks_tenant = p->request->subject.data != NULL && p->request->tenant_id.data == NULL;
   char last_id[TRILHA_UUID_TEXT_SIZE] = "";
   int64_t aggregate = 0, sequence = 0;
   for (size_t count = 1; status == TRILHA_OK && count != 0;) {
@@ -448,7 +452,7 @@ static trilha_status visit_pages(trilha_person *p, const trilha_person_source *s
       aggregate = m->aggregate;
       sequence = m->sequence;
       (void)snprintf(last_id, sizeof last_id, "%s", m->id.data);
-      if (m->payload.data != NULL) status = visit_message(p, source, m, err);
+      if (m->payload.data != NULL) status = lacks_tenant ? name_tenant(p, m, err) : visit_message(p, source, m, err);
     }
     trilha_arena_done(&g.arena);
     trilha_buffer_done(&g.messages);

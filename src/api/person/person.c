@@ -6,7 +6,7 @@
 
 static void person_done(trilha_person *p) {
   trilha_arena_done(&p->arena);
-  trilha_buffer *const buffers[] = {&p->ids, &p->origins, &p->rules, &p->tallies, &p->json};
+  trilha_buffer *const buffers[] = {&p->ids, &p->origins, &p->rules, &p->tallies, &p->json, &p->tenants};
   for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++) trilha_buffer_done(buffers[i]);
 }
 #define PERSON_SCOPED __attribute__((cleanup(person_done))) trilha_person
@@ -21,7 +21,7 @@ static trilha_status notice(trilha_person *p, const char *kind, const char *sour
       p, (trilha_subject_record){.kind = kind, .state = "not_covered", .source = source, .detail = detail}, err);
 }
 
-/* Release 0.2.0 did not search outboxes, so its scripts run where one is closed to them. NULL: it is a failure. */
+/* NULL: the source is "unreached". */
 static const char *reason_to_skip(const trilha_person *p, const trilha_person_source *source,
                                   const trilha_error *cause) {
   if (!source->unregistered || !p->parts->scope.skip_inaccessible) return NULL;
@@ -46,8 +46,8 @@ static trilha_status each_source(trilha_person *p, source_step step, trilha_erro
     const trilha_subject_record record = {.kind = "outbox", .source = source->name};
     const char *reason = reason_to_skip(p, source, &own);
     p->skipped += reason != NULL;
-    status =
-        reason != NULL ? notice(p, "outbox", source->name, reason, err) : trilha_person_unreached(p, record, &own, err);
+    status = reason != NULL ? trilha_person_gap(p, "outbox", source->name, reason, err)
+                            : trilha_person_unreached(p, record, &own, err);
   }
   return status;
 }
@@ -93,8 +93,9 @@ static trilha_status search_outbox(trilha_person *p, const trilha_person_source 
     return TRILHA_OK;
   }
   p->saw_tenant |= result != HAS_NO_MESSAGES; /* every message has one */
-  if (p->request->subject.data != NULL && p->request->tenant_id.data == NULL) return TRILHA_OK;
-  return p->erases ? erase_messages(p, source, err) : trilha_person_messages(p, source, err);
+  const bool lacks_tenant = p->request->subject.data != NULL && p->request->tenant_id.data == NULL;
+  if (lacks_tenant && (p->is_silent || p->parts->scope.only_its_tenant)) return TRILHA_OK;
+  return p->erases && !lacks_tenant ? erase_messages(p, source, err) : trilha_person_messages(p, source, err);
 }
 
 /* --- erasures in outboxes ---------------------------------------------------------------------------------- */
@@ -155,22 +156,37 @@ static trilha_status keep_facts(void *user, const trilha_sql_person_facts_row *r
   return TRILHA_OK;
 }
 
+static trilha_status keep_purge(void *user, const trilha_sql_inbox_history_row *row, trilha_error *err) {
+  int64_t *latest_us = user, before_us = 0;
+  if (row->aggregates_purged_before.data != NULL && trilha_timestamp_parse(row->aggregates_purged_before, &before_us) &&
+      before_us > *latest_us)
+    *latest_us = before_us;
+  return TRILHA_OK;
+}
+
 /* An outbox that lacks the aggregate is not where the event came from, unless it has purged idle aggregates. */
 static trilha_status name_unknown_outbox(trilha_person *p, const trilha_person_origin *origin, trilha_error *err) {
   const trilha_sql_aggregate_id_params params = {.tenant_id = trilha_text_of(origin->tenant_id),
                                                  .aggregate_type = trilha_text_of(origin->aggregate_type),
                                                  .aggregate_key = trilha_text_of(origin->aggregate_key)};
-  int64_t aggregate = 0;
+  int64_t aggregate = 0, purged_before_us = 0;
   for (size_t i = 0; aggregate == 0 && i < p->parts->source_count; i++) {
     const trilha_person_source *source = &p->parts->sources[i];
     if (!source->active) continue;
-    const trilha_status status =
-        trilha_statement_on_outbox(source->outbox->store, trilha_sql_aggregate_id_into(&params, &aggregate), err);
+    trilha_outbox_store *store = source->outbox->store;
+    trilha_status status = trilha_statement_on_outbox(store, trilha_sql_aggregate_id_into(&params, &aggregate), err);
+    if (status == TRILHA_OK && aggregate == 0)
+      status = trilha_statement_on_outbox(store, trilha_sql_inbox_history(keep_purge, &purged_before_us), err);
     if (status != TRILHA_OK) return status;
   }
   if (aggregate != 0) return TRILHA_OK;
-  return notice(p, "outbox", origin->origem,
-                "events of this origin came from an outbox that was not searched: add it to `sources`", err);
+  if (origin->at_us < purged_before_us)
+    return notice(p, "origin", origin->origem,
+                  "no searched outbox knows the events of this origin, probably because of a purge: if they came from "
+                  "another outbox, add it to `sources`",
+                  err);
+  return trilha_person_gap(p, "outbox", origin->origem,
+                           "events of this origin came from an outbox that was not searched: add it to `sources`", err);
 }
 
 static trilha_status name_unknown_outboxes(trilha_person *p, trilha_error *err) {
@@ -182,46 +198,49 @@ static trilha_status name_unknown_outboxes(trilha_person *p, trilha_error *err) 
   return status;
 }
 
+/* Two kinds are two people. But a subject without a kind may be of any. */
 static trilha_status name_other_kinds(trilha_person *p, trilha_error *err) {
   TRILHA_BUFFER_SCOPED kinds = {0};
   trilha_status status = trilha_subject_other_kinds(trilha_bus_sealer(p->parts->bus), p->request, &kinds, err);
   for (size_t at = 0; status == TRILHA_OK && at < kinds.size; at += strlen(kinds.data + at) + 1)
     if (kinds.data[at] == '\0')
-      status = notice(p, "categoria", NULL,
-                      "this value is also a subject without a kind: if it is the same person, repeat the request "
-                      "without a kind",
-                      err);
+      status =
+          trilha_person_gap(p, "categoria", NULL,
+                            "this value is also a subject without a kind: if it is the same person, repeat the request "
+                            "without a kind",
+                            err);
     else
-      status = notice(p, "categoria", kinds.data + at,
-                      "this value is also a subject of this kind: if it is the same person, repeat the request with "
-                      "this kind",
-                      err);
+      status = (p->request->kind.size == 0 ? trilha_person_gap : notice)(
+          p, "categoria", kinds.data + at,
+          "this value is also a subject of this kind: if it is the same person, repeat the request with "
+          "this kind",
+          err);
   return status;
 }
 
 static trilha_status name_tenant(void *user, const trilha_subject_match *match) {
   trilha_person *p = user;
-  trilha_person_add(p, "tenant_id", match->tenant_id);
-  return notice(p, "tenant", match->tenant_id.data,
-                match->tenant_id.data == NULL ? "this subject has readable events without a tenant: if it is the same "
-                                                "person, repeat the request without a tenant"
-                                              : "this subject has readable events in this tenant: if it is the same "
-                                                "person, repeat the request with this tenant",
-                NULL);
+  return trilha_person_tenant_gap(p, match->tenant_id,
+                                  match->tenant_id.data == NULL
+                                      ? "this subject has readable events without a tenant: if it is the same "
+                                        "person, repeat the request without a tenant"
+                                      : "this subject has readable events in this tenant: if it is the same "
+                                        "person, repeat the request with this tenant",
+                                  NULL);
 }
 
 /* The same value in two tenants is two people. But a person's events may have begun without a tenant, and gained one.
  */
 static trilha_status name_unstated_tenants(trilha_person *p, trilha_error *err) {
   trilha_error own = {0};
-  if (p->parts->scope.visit == NULL) return TRILHA_OK;
+  if (p->is_silent || p->parts->scope.only_its_tenant) return TRILHA_OK;
   const trilha_status status =
       trilha_sealer_match(trilha_bus_sealer(p->parts->bus), p->request, true, name_tenant, p, &own);
   if (status == TRILHA_OK || p->stopped != TRILHA_OK) return status;
   if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
-  return notice(p, "tenant", NULL,
-                "the log or its archive could not be searched for this subject in other tenants: run `trilha doctor`",
-                err);
+  return trilha_person_gap(
+      p, "tenant", NULL,
+      "the log or its archive could not be searched for this subject in other tenants: run `trilha doctor`", err);
 }
 
 static trilha_status name_the_rest(trilha_person *p, const facts *f, trilha_error *err) {
@@ -255,23 +274,32 @@ static trilha_status remove_clear_texts(trilha_person *p, trilha_error *err) {
   return trilha_person_unreached(p, (trilha_subject_record){.kind = "dead_letter"}, &own, err);
 }
 
-static trilha_status name_file(trilha_person *p, const char *source, trilha_status emptied, trilha_error *err) {
-  if (emptied == TRILHA_OK) return TRILHA_OK;
-  if (emptied == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
-  return notice(p, "file", source,
-                "SQLite's files still hold erased text, because the checkpoint failed, as it does while another "
-                "connection keeps a transaction open: end it, and run this again",
-                err);
+static trilha_status name_file(trilha_person *p, const char *source, const trilha_error *cause, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED detail = {0};
+  trilha_buffer_add_format(&detail, "SQLite's files may still hold erased text: %s", cause->text);
+  if (cause->status == TRILHA_NO_MEMORY || detail.failed != TRILHA_OK) return trilha_error_no_memory(err);
+  return trilha_person_gap(p, "file", source, detail.data, err);
 }
 
-/* Until a checkpoint, SQLite's main file has the pages as they were before the erasure. */
-static trilha_status empty_wals(trilha_person *p, trilha_error *err) {
-  trilha_status status = name_file(p, NULL, trilha_sealer_empty_wal(trilha_bus_sealer(p->parts->bus), NULL), err);
+static bool is_in_logs_file(const trilha_person *p, const trilha_person_source *source) {
+  trilha_store *log = p->parts->log;
+  trilha_outbox_store *outbox = source->outbox->store;
+  return trilha_text_equal(log->op->statements->address(log, NULL).name,
+                           outbox->op->statements->address(NULL, outbox).name);
+}
+
+/* Until a checkpoint, SQLite's main file has the pages as they were before the erasure. Its unused space has whatever
+ * the application's own connections left there. */
+static trilha_status clean_files(trilha_person *p, bool scrub, trilha_error *err) {
+  trilha_error own = {0};
+  trilha_status status = trilha_sealer_clean_files(trilha_bus_sealer(p->parts->bus), scrub, &own);
+  if (status != TRILHA_OK) status = name_file(p, NULL, &own, err);
   for (size_t i = 0; status == TRILHA_OK && i < p->parts->source_count; i++) {
     const trilha_person_source *source = &p->parts->sources[i];
-    /* An unregistered outbox is in the log's file. */
-    if (source->active && !source->unregistered)
-      status = name_file(p, source->name, trilha_empty_outbox_wal(source->outbox->store, NULL), err);
+    trilha_error_clear(&own);
+    if (source->active && !is_in_logs_file(p, source) &&
+        trilha_clean_outbox_files(source->outbox->store, scrub, &own) != TRILHA_OK)
+      status = name_file(p, source->name, &own, err);
   }
   return status;
 }
@@ -298,13 +326,18 @@ static trilha_status run(trilha_person *p, trilha_error *err) {
   if (status == TRILHA_OK && !sweeps) status = trilha_person_letters(p, err);
   if (status == TRILHA_OK) status = each_source(p, trilha_person_inbox, err);
   if (status == TRILHA_OK && p->erases && p->unreached == 0) status = each_source(p, record_applied, err);
-  if (status == TRILHA_OK && p->erases) status = empty_wals(p, err);
+  if (status == TRILHA_OK && p->erases) status = clean_files(p, true, err);
   if (status == TRILHA_OK) status = trilha_person_emit_counts(p, err);
   return status == TRILHA_OK && !sweeps ? name_the_rest(p, &f, err) : status;
 }
 
 static trilha_status check_complete(const trilha_person *p, trilha_error *err) {
-  if (p->unreached == 0) return TRILHA_OK;
+  const bool tolerates_gaps = p->request->subject.data == NULL && p->parts->scope.skip_inaccessible;
+  if (p->unreached == 0 && (p->gaps == 0 || tolerates_gaps)) return TRILHA_OK;
+  if (p->unreached == 0)
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "SUBJECT_INCOMPLETE", "%s: %s",
+                            p->erases ? "the rest is erased, but this is not covered" : "this is not covered",
+                            p->first_gap.text);
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "SUBJECT_INCOMPLETE", "%s; fix this and run it again: %s",
                           p->erases ? "the events are erased, but not everything else" : "not everything was searched",
                           p->first_unreached.text);
@@ -324,19 +357,24 @@ trilha_status trilha_person_search(const trilha_person_parts *parts, const trilh
   trilha_status status = find_targets(parts, request, &targets, err);
   if (status == TRILHA_OK) status = trilha_targets_audit(trilha_bus_sealer(parts->bus), request, &targets, err);
   if (status == TRILHA_OK) status = run(&p, err);
-  if (status == TRILHA_OK) status = check_complete(&p, err);
-  if (status != TRILHA_OK || targets.has_keys || p.found + p.mentioned != 0) return status;
-  return trilha_subject_not_found(request, err);
+  if (status != TRILHA_OK) return status;
+  const bool is_unknown = !targets.has_keys && p.found + p.mentioned + p.unreached + p.skipped == 0;
+  return is_unknown ? trilha_subject_not_found(request, err) : check_complete(&p, err);
 }
 
-/* Counts what an erasure would find. A subject without a key is erased only if there is something. */
+/* Counts what an erasure would find. A subject without a key is erased only if there is something. `incomplete` gets
+ * the failure that a dry run ends with. */
 static trilha_status preview(const trilha_person_parts *parts, trilha_subject_request *request,
-                             const trilha_targets *targets, bool *ret_skipped, trilha_error *err) {
-  PERSON_SCOPED p = {.parts = parts, .request = request, .targets = targets, .counts = true};
-  trilha_status status = run(&p, err);
-  *ret_skipped = p.skipped != 0;
+                             const trilha_targets *targets, trilha_error *incomplete, trilha_error *err) {
+  PERSON_SCOPED p = {
+      .parts = parts, .request = request, .targets = targets, .counts = true, .is_silent = !request->dry_run};
+  const trilha_status status = run(&p, err);
   request->force |= p.found != 0 || (p.mentioned != 0 && parts->scope.erase_mentions);
-  return status == TRILHA_OK && (request->dry_run || !request->force) ? check_complete(&p, err) : status;
+  if (status != TRILHA_OK || (request->force && !request->dry_run)) return status;
+  /* An outbox that was skipped may be the only place that knows the subject. */
+  if (p.unreached != 0 || (p.skipped != 0 && !targets->has_keys && !request->force)) return check_complete(&p, err);
+  (void)check_complete(&p, incomplete);
+  return TRILHA_OK;
 }
 
 trilha_status trilha_person_erase(const trilha_person_parts *parts, const trilha_subject_request *given,
@@ -351,14 +389,13 @@ trilha_status trilha_person_erase(const trilha_person_parts *parts, const trilha
   memcpy(ret_erasure->subject_id, targets.subject_id, sizeof targets.subject_id);
   trilha_person_parts silent = *parts;
   silent.scope.visit = NULL;
-  bool skipped = false;
+  trilha_error incomplete = {0};
   if (request.dry_run || (!targets.has_keys && !request.force))
-    status = preview(request.dry_run ? parts : &silent, &request, &targets, &skipped, err);
+    status = preview(request.dry_run ? parts : &silent, &request, &targets, &incomplete, err);
   if (status == TRILHA_OK)
     status = trilha_sealer_erase(sealer, &request, parts->scope.erase_mentions, ret_erasure, err);
-  if (status == TRILHA_NOT_FOUND && skipped)
-    trilha_error_while(err, "leaving out an outbox that `trilha subject report` names");
-  if (status != TRILHA_OK || request.dry_run) return status;
+  if (status != TRILHA_OK) return status;
+  if (request.dry_run) return trilha_error_copy(err, &incomplete);
   PERSON_SCOPED p = {.parts = parts, .request = &request, .targets = &targets, .counts = true, .erases = true};
   status = trilha_targets_of(sealer, &request, false, &targets, err);
   if (status == TRILHA_OK) status = trilha_targets_load_mentions(sealer, &targets, err);
@@ -385,8 +422,9 @@ static trilha_status find_origins(trilha_person *p, trilha_error *err) {
   if (status == TRILHA_OK && f.has_relayed != 0) status = trilha_person_events(p, &own);
   if (status == TRILHA_OK) return TRILHA_OK;
   if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
-  return notice(p, "outbox", NULL,
-                "the log or its archive could not be searched for events of other outboxes: run `trilha doctor`", err);
+  return trilha_person_gap(
+      p, "outbox", NULL,
+      "the log or its archive could not be searched for events of other outboxes: run `trilha doctor`", err);
 }
 
 trilha_status trilha_person_sweep(const trilha_person_parts *parts, trilha_text user, bool dry_run,
@@ -407,7 +445,9 @@ trilha_status trilha_person_sweep(const trilha_person_parts *parts, trilha_text 
   PERSON_SCOPED p = {.parts = parts, .request = &request, .targets = &targets, .counts = true, .erases = true};
   /* A pass also names the sources that could not be counted. */
   status = count.pending + count.unreached != 0 ? run(&p, err) : remove_clear_texts(&p, err);
-  if (status == TRILHA_OK && count.pending + count.unreached == 0) status = empty_wals(&p, err);
+  /* An earlier call may have failed at this step. A relay's check must not read the whole file. */
+  if (status == TRILHA_OK && count.pending + count.unreached == 0)
+    status = clean_files(&p, !parts->scope.skip_inaccessible, err);
   if (status == TRILHA_OK && count.pending + count.unreached == 0 && count.skipped != 0) {
     activate(parts);
     status = each_source(&p, count_pending, err);

@@ -27,10 +27,17 @@ typedef struct trilha_person_id {
   bool shared; /* it also has another subject's values, which a text about it may quote */
 } trilha_person_id;
 
-/* An aggregate of the person's events, for each origin that relays from an outbox. */
+/* The aggregate and time of the person's newest event, for each origin that relays from an outbox. */
 typedef struct trilha_person_origin {
   const char *origem, *tenant_id, *aggregate_type, *aggregate_key;
+  int64_t at_us;
 } trilha_person_origin;
+
+/* A registered version that names subjects. */
+typedef struct trilha_person_rules {
+  trilha_text tipo;
+  const trilha_json_value *schema;
+} trilha_person_rules;
 
 /* One pass over everything. */
 typedef struct trilha_person {
@@ -39,14 +46,17 @@ typedef struct trilha_person {
   const trilha_targets *targets;
   bool counts; /* the visitor gets counts at the end, instead of each record */
   bool erases;
+  bool is_silent; /* it only decides whether there is anything to erase */
   char search_id[TRILHA_UUID_TEXT_SIZE];
   trilha_arena arena;
   trilha_buffer ids, origins, rules, tallies, json;
+  trilha_buffer tenants; /* the names of those that were reported as not covered, each terminated */
   bool has_waited;
   trilha_deadline lease_wait; /* set by the first wait */
   int64_t found, mentioned, changed, unreached, skipped, pending;
+  int64_t gaps; /* what was left out, and may hold the person's data */
   bool saw_tenant;
-  trilha_error first_unreached;
+  trilha_error first_unreached, first_gap;
   trilha_status stopped; /* what the visitor returned */
 } trilha_person;
 
@@ -57,6 +67,12 @@ trilha_status trilha_person_emit(trilha_person *p, trilha_subject_record record,
 /* Turns a failure into an "unreached" record, unless it must end the pass. */
 trilha_status trilha_person_unreached(trilha_person *p, trilha_subject_record record, const trilha_error *cause,
                                       trilha_error *err) TRILHA_MUST_USE;
+/* Emits a "not_covered" record that makes the request fail. */
+trilha_status trilha_person_gap(trilha_person *p, const char *kind, const char *source, const char *detail,
+                                trilha_error *err) TRILHA_MUST_USE;
+/* The same for a tenant, or for none, unless it was named already. */
+trilha_status trilha_person_tenant_gap(trilha_person *p, trilha_text tenant_id, const char *detail,
+                                       trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_person_emit_counts(trilha_person *p, trilha_error *err) TRILHA_MUST_USE;
 
 /* attribute.c: whose data a content is. */
@@ -70,12 +86,18 @@ trilha_status trilha_person_parse(trilha_arena *arena, trilha_text text, const t
 trilha_status trilha_person_load_rules(trilha_person *p, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_person_attribute(const trilha_person *p, const trilha_enqueued_content *content,
                                       trilha_attribution *attribution, trilha_error *err) TRILHA_MUST_USE;
-/* Whether the request's subject is one of the payload's strings or ids. */
-bool trilha_person_is_mentioned(const trilha_person *p, const trilha_json_value *root);
-/* Searches the same texts, and the aggregate key, for a value whose mentions are erased. */
-trilha_status trilha_person_find_erased_mention(const trilha_person *p, const trilha_enqueued_content *content,
-                                                trilha_text aggregate_key, trilha_mention_search *search,
-                                                trilha_error *err) TRILHA_MUST_USE;
+
+/* mentions.c */
+typedef struct trilha_mention_place {
+  trilha_text tipo, aggregate_key, payload;
+  const trilha_json_value *root; /* NULL: the payload does not parse */
+  bool is_anothers;              /* its type's rules attribute it to other subjects */
+} trilha_mention_place;
+/* Whether the request's subject is a word of the aggregate key, or of the payload's strings or ids. */
+bool trilha_person_is_mentioned(const trilha_person *p, const trilha_mention_place *place);
+/* Searches the same texts for a value whose mentions are erased. */
+trilha_status trilha_person_find_erased_mention(const trilha_person *p, const trilha_mention_place *place,
+                                                trilha_mention_search *erased, trilha_error *err) TRILHA_MUST_USE;
 
 /* messages.c */
 /* Sleeps for a moment. False: the erasure has used up its time for waiting. */

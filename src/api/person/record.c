@@ -92,6 +92,24 @@ trilha_status trilha_person_unreached(trilha_person *p, trilha_subject_record re
   return trilha_person_emit(p, record, err);
 }
 
+trilha_status trilha_person_gap(trilha_person *p, const char *kind, const char *source, const char *detail,
+                                trilha_error *err) {
+  if (p->gaps++ == 0)
+    trilha_error_set(&p->first_gap, TRILHA_UNAVAILABLE, "SUBJECT_INCOMPLETE", "%s%s%s: %s", kind,
+                     source == NULL ? "" : " ", source == NULL ? "" : source, detail);
+  return trilha_person_emit(
+      p, (trilha_subject_record){.kind = kind, .state = "not_covered", .source = source, .detail = detail}, err);
+}
+
+trilha_status trilha_person_tenant_gap(trilha_person *p, trilha_text tenant_id, const char *detail, trilha_error *err) {
+  const char *name = tenant_id.data == NULL ? "" : tenant_id.data;
+  for (size_t at = 0; at < p->tenants.size; at += strlen(p->tenants.data + at) + 1)
+    if (same(p->tenants.data + at, name)) return TRILHA_OK;
+  trilha_buffer_append(&p->tenants, name, strlen(name) + 1);
+  trilha_person_add(p, "tenant_id", tenant_id);
+  return trilha_person_gap(p, "tenant", tenant_id.data, detail, err);
+}
+
 trilha_status trilha_person_emit_counts(trilha_person *p, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(trilha_subject_record, &p->tallies); i++) {

@@ -10,17 +10,13 @@ void trilha_view_erasure(trilha_buffer *out, const trilha_erasure *erasure, bool
 void trilha_view_erasures(trilha_buffer *out, const trilha_erasure *erasure, bool dry_run);
 void trilha_view_subject_keys(trilha_buffer *out, const trilha_subject_keys_state *state);
 
-/* Whether this record makes `complete` false. */
-bool trilha_view_subject_is_gap(const trilha_subject_record *record);
-
 typedef struct trilha_view_subject_call {
   trilha *handle;
   trilha_subject_request request;
   trilha_subject_scope scope; /* its visitor is not used */
   bool erases;
-  bool hides_causes;  /* an unreached record gets its code without its text, which may name hosts and paths */
-  bool lacks_outbox;  /* the scope leaves one out, so the result is not complete */
-  bool hides_tenants; /* the caller may learn nothing about events outside its tenant */
+  bool hides_causes; /* an unreached record gets its code without its text, which may name hosts and paths */
+  bool lacks_outbox; /* the scope leaves one out, so the result is not complete */
 } trilha_view_subject_call;
 /* Runs the search or erasure, and writes one whole object: after OK, and also after SUBJECT_INCOMPLETE. `error` must
  * not be NULL. */

@@ -3,20 +3,12 @@
 
 typedef struct collection {
   trilha_buffer records;
-  bool hides_causes, hides_tenants;
-  bool incomplete;
+  bool hides_causes;
 } collection;
-
-bool trilha_view_subject_is_gap(const trilha_subject_record *record) {
-  return strcmp(record->kind, "outbox") == 0 || strcmp(record->kind, "tenant") == 0 ||
-         strcmp(record->kind, "file") == 0;
-}
 
 static trilha_status add_record(void *user, const trilha_subject_record *record) {
   collection *c = user;
   trilha_buffer *out = &c->records;
-  if (c->hides_tenants && strcmp(record->kind, "tenant") == 0) return TRILHA_OK;
-  c->incomplete |= trilha_view_subject_is_gap(record);
   if (c->hides_causes && record->code != NULL) {
     trilha_json_open(out);
     trilha_json_put_string(out, "state", record->state);
@@ -34,8 +26,7 @@ static trilha_status add_record(void *user, const trilha_subject_record *record)
 
 trilha_status trilha_view_subject_result(trilha_buffer *out, const trilha_view_subject_call *call,
                                          trilha_error *error) {
-  collection c = {
-      .hides_causes = call->hides_causes, .hides_tenants = call->hides_tenants, .incomplete = call->lacks_outbox};
+  collection c = {.hides_causes = call->hides_causes};
   trilha_erasure erasure = {0};
   trilha_subject_scope scope = call->scope;
   scope.visit = add_record;
@@ -49,7 +40,7 @@ trilha_status trilha_view_subject_result(trilha_buffer *out, const trilha_view_s
   } else if (status == TRILHA_OK || strcmp(error->code, "SUBJECT_INCOMPLETE") == 0) {
     trilha_json_open(out);
     if (call->erases) trilha_view_erasure(out, &erasure, call->request.dry_run);
-    trilha_json_put_bool(out, "complete", status == TRILHA_OK && !c.incomplete);
+    trilha_json_put_bool(out, "complete", status == TRILHA_OK && !call->lacks_outbox);
     trilha_json_put_raw(out, "records", trilha_buffer_text(&c.records));
     trilha_json_close(out);
   }

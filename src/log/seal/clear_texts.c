@@ -79,9 +79,9 @@ trilha_status trilha_sealer_remove_clear_texts(trilha_sealer *sealer, trilha_err
   return status;
 }
 
-trilha_status trilha_sealer_empty_wal(trilha_sealer *sealer, trilha_error *err) {
+trilha_status trilha_sealer_clean_files(trilha_sealer *sealer, bool scrub, trilha_error *err) {
   trilha_store *log = sealer->parts.log, *keys = NULL;
   trilha_status status = trilha_sealer_key_store(sealer, &keys, err);
-  if (status == TRILHA_OK && keys != log) status = trilha_empty_log_wal(keys, err);
-  return status == TRILHA_OK ? trilha_empty_log_wal(log, err) : status;
+  if (status == TRILHA_OK && keys != log) status = trilha_clean_log_files(keys, scrub, err);
+  return status == TRILHA_OK ? trilha_clean_log_files(log, scrub, err) : status;
 }

@@ -34,8 +34,8 @@ trilha_status trilha_subject_other_kinds(trilha_sealer *sealer, const trilha_sub
 /* Runs the first or, with `elsewhere`, the second half of trilha_subjects_match(). */
 trilha_status trilha_sealer_match(trilha_sealer *sealer, const trilha_subject_request *request, bool elsewhere,
                                   trilha_subject_match_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
-/* Empties the WAL of the log and of the key store, as empty_wal of store/operator.h does. */
-trilha_status trilha_sealer_empty_wal(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+/* Cleans the files of the log and of the key store, as clean_files of store/operator.h does. */
+trilha_status trilha_sealer_clean_files(trilha_sealer *sealer, bool scrub, trilha_error *err) TRILHA_MUST_USE;
 /* Sets every erased subject. Needs no keyring. */
 trilha_status trilha_targets_erased(trilha_sealer *sealer, trilha_targets *targets, trilha_error *err) TRILHA_MUST_USE;
 const trilha_target *trilha_targets_find(const trilha_targets *targets, const unsigned char *id);

@@ -36,6 +36,7 @@ static trilha_status run(trilha_call *call, trilha_view_subject_call work, bool 
   trilha_subject_sources_init(&sources, config, NULL, NULL);
   work.scope = sources.scope;
   work.scope.erase_mentions = erase_mentions;
+  work.scope.only_its_tenant = !call->caller.identity.all_tenants;
   trilha_status status = open_log(call, config, &work.handle, error);
   if (status == TRILHA_OK) status = trilha_view_subject_result(out, &work, error);
   trilha_close(work.handle);
@@ -57,7 +58,8 @@ static void answer_error(trilha_call *call, const trilha_error *error, const tri
                           "the server cannot use its keyring, key database or erasure ledger; run `trilha doctor`");
   } else if (strcmp(error->code, "SUBJECT_INCOMPLETE") == 0) {
     TRILHA_BUFFER_SCOPED member = {0};
-    trilha_answer_problem(call->answer, 503, error->code, "some records are unreached; repeat the request later");
+    trilha_answer_problem(call->answer, 503, error->code,
+                          "something was not reached or not covered; the result's records say what to do");
     trilha_json_put_raw(&member, "result", trilha_buffer_text(result));
     if (member.failed == TRILHA_OK && result->size != 0)
       trilha_answer_problem_extend(call->answer, trilha_buffer_text(&member));
@@ -79,8 +81,7 @@ static void answer(trilha_call *call, operation what, const trilha_member *m) {
                                                      .dry_run = !m[DRY_RUN].given || m[DRY_RUN].truth,
                                                      .with_values = what == EXPORT},
                                          .erases = what == ERASE,
-                                         .hides_causes = true,
-                                         .hides_tenants = !call->caller.identity.all_tenants};
+                                         .hides_causes = true};
   const trilha_status status =
       atomic_fetch_add(&serve->subject_requests, 1) < serve->reprocess_most
           ? run(call, work, m[MENTIONS].truth, &result, &error)

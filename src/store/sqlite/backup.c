@@ -195,9 +195,9 @@ static trilha_status mark_copy(const backup *b, int64_t at_us, trilha_error *err
   trilha_sqlite_connection copy = {0};
   int rc = open_copy(b, &copy);
   trilha_status status = rc == SQLITE_OK ? trilha_sqlite_mark_copy(&copy, at_us, err) : TRILHA_OK;
-  /* Closing would checkpoint too, but would not report a failure. */
+  /* Leaving WAL mode checkpoints the mark. It also lets the VFS tell that a WAL beside the copy is another file's. */
   if (rc == SQLITE_OK && status == TRILHA_OK)
-    rc = sqlite3_wal_checkpoint_v2(copy.db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    rc = sqlite3_exec(copy.db, trilha_sql_sqlite_backup_no_journal, NULL, NULL, NULL);
   if (rc != SQLITE_OK) status = trilha_sqlite_fail(&copy, rc, err, "marking the backup");
   sqlite3_close(copy.db);
   struct stat marked;

@@ -193,15 +193,6 @@ static void warn_of_network(const trilha_sqlite_store *s) {
                 "the database is on a network file system: only processes of one host may use it", NULL);
 }
 
-/* Each name of a file gets its own WAL. */
-static void warn_of_hard_links(const trilha_sqlite_store *s) {
-  struct stat st;
-  if (stat(s->path, &st) == 0 && st.st_nlink > 1)
-    trilha_emit(
-        &s->diagnostics, TRILHA_WARNING, "sqlite.hard_links",
-        "the database file has several hard links; opening it under two names corrupts it, so remove the others", NULL);
-}
-
 trilha_status trilha_sqlite_lock_file(trilha_sqlite_store *s, trilha_writers_lock **ret_lock, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   pthread_mutex_lock(&s->lock_mutex);
@@ -330,7 +321,6 @@ static trilha_status name_store(trilha_sqlite_store *s, trilha_text url, trilha_
 static trilha_status check_schema(trilha_sqlite_store *s, trilha_deadline deadline, trilha_error *err) {
   if (!trilha_sqlite_file_exists(s)) return s->allow_unmigrated ? TRILHA_OK : trilha_sqlite_not_initialized(s, err);
   warn_of_network(s);
-  warn_of_hard_links(s);
   trilha_sqlite_connection *c = NULL;
   trilha_status status = trilha_sqlite_read_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;

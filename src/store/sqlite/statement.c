@@ -167,8 +167,17 @@ static trilha_status fail_of_statement(const char *said, trilha_error *err) {
 }
 
 /* A caller's handle may return primary result codes only. */
-static bool was_replaced(const trilha_sqlite_connection *c) {
-  return c != NULL && c->db != NULL && sqlite3_extended_errcode(c->db) == TRILHA_SQLITE_FILES_REPLACED;
+static int extended_code(const trilha_sqlite_connection *c, int rc) {
+  return rc == SQLITE_IOERR && c != NULL && c->db != NULL ? sqlite3_extended_errcode(c->db) : rc;
+}
+
+static trilha_status fail_of_foreign_wal(const trilha_sqlite_connection *c, trilha_error *err) {
+  const char *path = c != NULL && c->db != NULL ? sqlite3_db_filename(c->db, "main") : NULL;
+  const char *name = path == NULL ? "" : strrchr(path, '/') == NULL ? path : strrchr(path, '/') + 1;
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_REPLACED",
+                          "the database was replaced, and the old file's WAL would corrupt it; stop every program "
+                          "that uses it, and move '%s-wal' and '%s-shm' out of its folder",
+                          name, name);
 }
 
 trilha_status trilha_sqlite_fail(trilha_sqlite_connection *c, int rc, trilha_error *err, const char *doing) {
@@ -177,7 +186,14 @@ trilha_status trilha_sqlite_fail(trilha_sqlite_connection *c, int rc, trilha_err
   const meaning *m = meaning_of(rc);
   if (rc == SQLITE_IOERR_NOMEM) m = meaning_of(SQLITE_NOMEM);
   trilha_status status;
-  if (rc == TRILHA_SQLITE_FILES_REPLACED || (m != NULL && m->primary == SQLITE_IOERR && was_replaced(c)))
+  if (extended_code(c, rc) == TRILHA_SQLITE_FOREIGN_WAL)
+    status = fail_of_foreign_wal(c, err);
+  else if (extended_code(c, rc) == TRILHA_SQLITE_SECOND_NAME)
+    status = trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_SECOND_NAME",
+                              "the database is already open with another WAL, and two would lose commits; open it by "
+                              "one name, without hard links, and in a container mount its folder instead of the file. "
+                              "If its -shm file was removed, stop every program that uses it");
+  else if (extended_code(c, rc) == TRILHA_SQLITE_FILES_REPLACED)
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_REPLACED",
                               "the database or its -wal or -shm file was removed or replaced while it was open; stop "
                               "every program that uses the database, then start them again");

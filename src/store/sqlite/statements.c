@@ -10,6 +10,7 @@
 #include "store/migrations.h"
 #include "store/sqlite/delivery.h"
 #include "store/sqlite/outbox/outbox.h"
+#include "store/sqlite/scrub.h"
 
 typedef struct script {
   const char *sql;
@@ -203,21 +204,26 @@ static trilha_status events(trilha_store *store, const trilha_event_key *keys, s
 }
 
 /* Each try waits only briefly for readers, and writers go on between the tries. */
-static trilha_status empty_wal(trilha_store *log, trilha_outbox_store *outbox, trilha_error *err) {
+static trilha_status clean_files(trilha_store *log, trilha_outbox_store *outbox, bool scrub, trilha_error *err) {
   enum { TRIES = 20 };
   trilha_sqlite_store *s = log != NULL ? trilha_sqlite_of(log) : trilha_sqlite_outbox_of(outbox)->s;
+  bool scrubbed = !scrub;
   for (int i = 0; i < TRIES; i++) {
     trilha_sqlite_connection *c = NULL;
     bool emptied = false;
     trilha_status status = trilha_sqlite_write_begin(s, trilha_deadline_in_ms(s->lock_timeout_ms), &c, err);
     if (status != TRILHA_OK) return status;
-    s->empty_wal = true;
-    s->ret_wal_emptied = &emptied;
-    status = trilha_sqlite_write_commit(s, err);
+    if (!scrubbed) status = trilha_sqlite_scrub(s, &scrubbed, err);
+    if (status == TRILHA_OK && scrubbed) {
+      s->empty_wal = true;
+      s->ret_wal_emptied = &emptied;
+    }
+    status = trilha_sqlite_write_end(s, status, err);
     if (status != TRILHA_OK || emptied) return status;
     trilha_clock_sleep_ms(TRILHA_SQLITE_RESTART_WAIT_MS);
   }
-  return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_BUSY", "the WAL could not be emptied");
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_BUSY",
+                          "another connection keeps a transaction open; end it, and run `trilha subject reapply`");
 }
 
 static trilha_database_address address(trilha_store *log, trilha_outbox_store *outbox) {
@@ -228,6 +234,6 @@ static trilha_database_address address(trilha_store *log, trilha_outbox_store *o
 const trilha_operator_operations trilha_sqlite_statements = {.on_log = on_log,
                                                              .on_outbox = on_outbox,
                                                              .events = events,
-                                                             .empty_wal = empty_wal,
+                                                             .clean_files = clean_files,
                                                              .address = address,
                                                              .switch_outbox = trilha_sqlite_outbox_switch};

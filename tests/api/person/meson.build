@@ -1,7 +1,7 @@
 foreach store : stores_of_tests
   test('person-' + store, python, args : [files('test_subject_data.py'), exe_trilha], protocol : 'tap', suite : 'seal', depends : exe_trilha,
     env : ['TRILHA_TEST_STORE=' + store], timeout : 600, priority : 1)
-  foreach name : ['early_backup', 'ledger', 'mentions', 'refusals', 'requests', 'resends']
+  foreach name : ['completeness', 'early_backup', 'ledger', 'mentions', 'refusals', 'requests', 'resends']
     test('person-' + name.replace('_', '-') + '-' + store, python, args : [files('test_' + name + '.py'), exe_trilha], protocol : 'tap', suite : 'seal',
       depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   endforeach

@@ -36,7 +36,7 @@ def test_a_number_that_a_spreadsheet_changed_erases_nobody():
         assert "SUBJECT_AMBIGUOUS" in log.erase("17.0", status=3).err
         assert "SUBJECT_AMBIGUOUS" in log.run("subject", "export", "17.0", "--reason", "request", status=3).err
         damaged = "cpf\n17\n1234567890\n"
-        preview = erase_list(log, damaged)
+        preview = erase_list(log, damaged, status=4)
         assert [row.split()[:3] for row in preview.out.splitlines()[1:]] == [["1", "cpf", "nobody"], ["2", "17", "sealed"], ["3", "1234567890", "damaged"]]
         for said in (preview.err, erase_list(log, damaged, "--yes", status=1).err):
             assert "line 1 of people: nothing was sealed" in said and "line 3 of people: the id looks damaged" in said
@@ -46,7 +46,7 @@ def test_a_number_that_a_spreadsheet_changed_erases_nobody():
 
 
 def line_states(log, lines):
-    return [line["state"] for line in json.loads(erase_list(log, "\n".join(lines), "--json").out)["lines"]]
+    return [line["state"] for line in json.loads(erase_list(log, "\n".join(lines), "--json", status=4).out)["lines"]]
 
 
 def test_fractions_negative_numbers_and_scientific_notation_refuse_a_list():
@@ -56,7 +56,7 @@ def test_fractions_negative_numbers_and_scientific_notation_refuse_a_list():
         assert "line 1 of" in erase_list(log, "17.5", "--yes", status=1).err
         damaged = ["17.50", "-17", "1.7E+11", "1,23457E+10", "1e+05", "1.23456789E9", "0    17", "17,Ana"]
         assert line_states(log, [*damaged, "1.750", "17-5", "012.345.678.90"]) == ["damaged"] * len(damaged) + ["sealed"] * 3
-        forced = erase_list(log, "1234567890", "--yes", "--json", "--force")
+        forced = erase_list(log, "1234567890", "--yes", "--json", "--force", status=4)
         assert not json.loads(forced.out)["complete"] and "line 1 of" in forced.err
         assert line_states(log, ["1234567890"]) == ["damaged"] and readable(log) == people
 
@@ -89,7 +89,7 @@ def test_people_without_sealed_events_are_named_and_do_not_stop_a_list():
         damaged = ["17.0", '"17,00"', "42", "42.0", "'0042", '"1,234"', "1.234", '0,Ana,"c-9"']
         strangers = [str(number) for number in range(5000, 5200)]
         assert line_states(log, ["17", *strangers, *damaged]) == ["sealed"] + ["nobody"] * 200 + ["damaged"] * len(damaged)
-        nightly = erase_list(log, "17.5\n-17\n18\n1e5\n", "--yes", "--json")
+        nightly = erase_list(log, "17.5\n-17\n18\n1e5\n", "--yes", "--json", status=4)
         assert "line 3 of people" in nightly.err and not json.loads(nightly.out)["complete"]
         assert readable(log) == ["17", "0042", "1234", "c-9", "175"]
 
@@ -112,10 +112,10 @@ def test_an_erasure_is_incomplete_while_the_subject_has_a_key_in_an_unstated_ten
         log.publish(ANA)
         for tenant, payload in (("beta", ANA), ("gamma", BIA), ("acme", ANA), ("beta", ANA)):
             log.publish(payload, fields={"tenant_id": tenant})
-        assert gaps(log.erase("ana", *ACME, "--json", "--dry-run"), "tenant") == (False, [None])
-        assert gaps(log.erase("ana", "--json"), "tenant") == (False, ["acme", "beta"])
+        assert gaps(log.erase("ana", *ACME, "--json", "--dry-run", status=4), "tenant") == (False, [None])
+        assert gaps(log.erase("ana", "--json", status=4), "tenant") == (False, ["acme", "beta"])
         assert gaps(log.erase("ana", *ACME, "--json"), "tenant") == (True, []), "in another tenant, she is another person"
-        listed = erase_list(log, "ana", "--yes", "--json")
+        listed = erase_list(log, "ana", "--yes", "--json", status=4)
         assert not json.loads(listed.out)["complete"] and "tenant beta: line 1" in listed.err and "acme" not in listed.err
         log.erase("ana", "--tenant", "beta")
         assert gaps(log.erase("ana", "--json"), "tenant") == (True, [])
@@ -131,12 +131,12 @@ def test_a_list_or_a_tenant_is_incomplete_while_payloads_stay_in_an_outbox():
 
         def leaves(outcome, what):
             return not json.loads(outcome.out)["complete"] and f"not covered: {what}" in outcome.err
-        assert leaves(erase_list(log, "ana", *words), "outbox billing")
+        assert leaves(erase_list(log, "ana", *words, status=4), "outbox billing")
         log.db.install()
-        assert leaves(log.erase("--all", *ACME, "--json"), "outbox billing")
+        assert leaves(log.erase("--all", *ACME, "--json", status=4), "outbox billing")
         log.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "shop", "store": shop.url, "schema": "billing"}]}))
         assert json.loads(erase_list(log, "ana", *words).out)["complete"]
-        assert leaves(erase_list(log, "ana", *words, "--mentions"), "--mentions")
+        assert leaves(erase_list(log, "ana", *words, "--mentions", status=4), "--mentions")
 
 
 @tap.only_if(KIND == "sqlite")
@@ -159,7 +159,7 @@ def test_sqlite_s_files_hold_no_erased_text_or_the_result_says_so():
         assert gaps(log.erase("ana", *ACME, "--json"), "file") == (True, []) and files_with(SECRET) == []
         service.execute("BEGIN")
         service.execute("SELECT count(*) FROM billing_outbox_message").fetchall()
-        assert gaps(log.erase("bia", *ACME, "--json"), "file") == (False, ["shop"]) and files_with(BIA["text"])
+        assert gaps(log.erase("bia", *ACME, "--json", status=4), "file") == (False, ["shop"]) and files_with(BIA["text"])
         service.execute("COMMIT")
         log.run("subject", "reapply")
         assert files_with(BIA["text"]) == []

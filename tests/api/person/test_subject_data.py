@@ -193,7 +193,7 @@ def test_another_database_is_searched_if_registered_and_named_if_not_and_its_res
         enqueue(shop, ANA)
         enqueue(shop, {"customer": "ana", "street": "Rua Bromelia"}, key="43", tipo="unregistered")
         shop.run(*WORKER, "bus", "--bus", "--log", log.db.url, **log.env)
-        assert "not covered: outbox billing" in log.run("subject", "report", "ana", *ACME, "--json").err
+        assert "not covered: outbox billing" in log.run("subject", "report", "ana", *ACME, "--json", status=4).err
 
         def register(url):
             log.folder.write("trilha.yaml", json.dumps({"store": log.db.url, "sources": [{"name": "shop", "store": url, "schema": "billing"}]}))
@@ -228,11 +228,11 @@ def test_an_outbox_needs_the_duty_operator_and_nothing_else():
         log.publish(ANA, fields={"tenant_id": "acme"})
         with logins(db) as roles:
             log.db = roles["both"]
-            exported = log.run("subject", "export", "ana", *ACME, "--reason", "request")
+            exported = log.run("subject", "export", "ana", *ACME, "--reason", "request", status=4)
             assert [line["event"]["payload"] for line in parsed(exported.out)] == [ANA] and "not covered: outbox billing" in exported.err
-            assert not json.loads(log.erase("ana", *ACME, "--json").out)["complete"] and holding(db) == ["outbox_message"]
-            assert "not covered: outbox billing" in log.run("subject", "reapply").err
-            assert "leaving out an outbox" in log.erase("nobody", *ACME, status=1).err
+            assert not json.loads(log.erase("ana", *ACME, "--json", status=4).out)["complete"] and holding(db) == ["outbox_message"]
+            assert "not reached: outbox billing" in log.run("subject", "reapply", status=4).err
+            assert "outbox billing" in log.erase("nobody", *ACME, status=4).err
             log.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "shop", "store": log.db.url, "schema": "billing"}]}))
             assert "not reached: outbox shop" in log.erase("ana", *ACME, status=4).err, "a registered outbox is required"
             db.run("outbox", "grant", urllib.parse.unquote(urllib.parse.urlsplit(log.db.url).username), *BILLING, "--duty", "operator")
@@ -246,9 +246,9 @@ def test_sources_that_cannot_be_read_are_named_and_do_not_stop_an_erasure():
         log = Log(scene)
         log.publish(ANA, fields={"tenant_id": "acme"})
         log.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "shop", "store": "${TRILHA_TEST_NOT_SET}"}]}))
-        erased = log.erase("ana", *ACME, "--json")
+        erased = log.erase("ana", *ACME, "--json", status=4)
         assert not json.loads(erased.out)["complete"] and "not covered: the outboxes of the section" in erased.err, erased
-        assert [record["state"] for record in report(log)] == ["erased", "tombstone"]
+        assert [record["state"] for record in report(log, status=4)] == ["erased", "tombstone"]
 
 
 def test_a_request_without_a_tenant_names_the_tenants_that_it_does_not_cover():
@@ -257,7 +257,7 @@ def test_a_request_without_a_tenant_names_the_tenants_that_it_does_not_cover():
         log.publish(ANA, BIA)
         assert "tenants" not in log.erase("bia").err
         log.publish(ANA, fields={"tenant_id": "acme"})
-        assert "has tenants" in log.run("subject", "erase", "ana", "--reason", "request").err and "has tenants" in log.erase("ana").err
+        assert "has tenants" in log.run("subject", "erase", "ana", "--reason", "request", status=4).err and "has tenants" in log.erase("ana", status=4).err
         assert "has tenants" not in log.erase("ana", *ACME).err
 
 

@@ -70,19 +70,19 @@ def test_erasure_reaches_one_subject_of_one_tenant_and_is_reported():
         log.publish(BIA, BOTH)
         log.publish(ANA, fields={"tenant_id": "t2"})
         assert '"same"' in log.publish(ANA, fields=first).out
-        exported = [e["event"]["payload"] for e in parsed(log.run("subject", "export", " ana ", "--reason", "request").out)]
+        exported = [e["event"]["payload"] for e in parsed(log.run("subject", "export", " ana ", "--reason", "request", status=4).out)]
         assert exported[0] == ANA and "first" in str(exported[1]) and "second" not in str(exported) and len(exported) == 2
-        log.run("subject", "erase", "ana", "--reason", "request")
+        log.run("subject", "erase", "ana", "--reason", "request", status=4)
         assert log.opened()[0] == ("completo", ANA)
         assert "SUBJECT_NOT_FOUND" in log.erase("anna", status=1).err
-        log.erase("ana")
+        assert "tenant t2" in log.erase("ana", status=4).err
         assert log.opened() == [("apagado", {"kind": "road"}), ("completo", BIA),
                                 ("apagado", {"kind": "meeting", "people": [{}, BOTH["people"][1]]}), ("completo", ANA)]
-        assert json.loads(log.erase("ana", "--json").out)["already_erased"]
+        assert json.loads(log.erase("ana", "--json", status=4).out)["already_erased"]
         assert log.tombstones() == [log.run("subject", "id", "ana").out.strip()]
         assert '"unknown"' in log.publish(ANA, fields=first).out  # the digest no longer confirms a guess
         log.publish(ANA)
-        report = parsed(log.run("subject", "report", "ana", "--json").out)
+        report = parsed(log.run("subject", "report", "ana", "--json", status=4).out)
         assert [r["state"] for r in report] == ["erased", "erased", "tombstone", "sealed"] and "Azaleia" not in str(report)
         assert report[1]["fields"] == ["/people/0/id", "/people/0/note"]
         trail = str(log.db.sql("SELECT action, entity_id, metadata FROM {core}audit_log"))

@@ -8,3 +8,5 @@ foreach name : ['faults', 'log', 'migrations', 'no_loss', 'open', 'plans', 'repl
     protocol : 'tap', suite : 'store', timeout : 180,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])
 endforeach
+test('store-sqlite-files', python, args : [files('test_files.py'), exe_trilha], protocol : 'tap', suite : 'store', depends : exe_trilha,
+  env : ['TRILHA_TEST_STORE=sqlite'], timeout : 300)

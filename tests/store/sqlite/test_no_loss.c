@@ -250,22 +250,6 @@ static void a_file_removed_during_a_transaction_gives_no_acknowledgement(void **
   }
 }
 
-static void count_link_warnings(void *user, const trilha_diagnostic *diagnostic) {
-  *(int *)user += strcmp(diagnostic->name, "sqlite.hard_links") == 0;
-}
-
-static void a_second_name_of_the_file_is_warned_of(void **state) {
-  fixture *f = *state;
-  assert_int_equal(link(f->path, path_with(f, ".link")), 0);
-  trilha_store *store = NULL;
-  int warnings = 0;
-  const trilha_store_options options = {.url = trilha_text_of(f->url),
-                                        .diagnostics = {.emit = count_link_warnings, .user = &warnings}};
-  assert_int_equal(trilha_sqlite_open(&options, &store, NULL), TRILHA_OK);
-  store->op->close(store);
-  assert_int_equal(warnings, 1);
-}
-
 /* --- the application's own connection ---------------------------------------------------------------------- */
 
 static void install_outbox(const fixture *f) {
@@ -425,7 +409,6 @@ int main(int argc, char **argv) {
     MIGRATED(a_removed_wal_refuses_appends_and_its_events_are_saved),
     MIGRATED(a_replaced_shm_file_refuses_appends_and_keeps_what_others_wrote),
     MIGRATED(a_file_removed_during_a_transaction_gives_no_acknowledgement),
-    MIGRATED(a_second_name_of_the_file_is_warned_of),
     MIGRATED(a_plain_connection_whose_wal_was_deleted_is_refused_by_enqueue_and_unit_of_work),
     MIGRATED(an_application_that_uses_the_vfs_keeps_its_locks),
     MIGRATED(the_wal_reset_race_loses_nothing_between_two_connections_of_trilha),

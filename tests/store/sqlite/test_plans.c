@@ -23,6 +23,7 @@ static const struct {
     {"lease_is_continuous", "SQLite reports a SELECT without FROM as a scan of one constant row"},
     {"log_has_mark", "SQLite reports a SELECT without FROM as a scan of one constant row"},
     {"handlers_list", "operators are told of all leases, of which there are few, and of the types in each"},
+    {"scrub_roots", "the schema table"},
     {"backup_snapshot", "SQLite's own list of objects has no index"},
     {"schema_objects", "SQLite's own list of objects has no index"},
 };

@@ -52,6 +52,7 @@ export type SubjectRecordKind =
   | 'copy'
   | 'log'
   | 'outbox'
+  | 'origin'
   | 'set_aside'
   | 'categoria'
   | 'tenants'
@@ -126,8 +127,7 @@ export interface SubjectRecord {
 }
 
 export interface SubjectReport {
-  /** False on a SubjectIncompleteError, and with a record of the kind 'outbox', 'tenant' or 'file'. Its `detail` says
-   * what is left. */
+  /** False only on a SubjectIncompleteError. The `detail` of a record says what is left. */
   complete: boolean;
   /** Everything that was found, and everything that could not be searched. */
   records: SubjectRecord[];
@@ -142,7 +142,7 @@ export interface SubjectErasure extends SubjectReport {
   dry_run: boolean;
 }
 
-/** Some records are 'unreached'. Everything else was done: fix the cause and call again. */
+/** Something was not reached, or an outbox, tenant or kind is not covered. Everything else was done: fix the cause and call again. */
 export class SubjectIncompleteError extends TrilhaError {
   /** The report of everything that was done. It is not enumerable, so logging the error does not print it. */
   declare readonly result: SubjectReport | SubjectErasure;

@@ -101,7 +101,7 @@ static trilha_status reapply(trilha_cli *cli, const trilha_cli_args *args, trilh
   if (ledger.size == 0 && cli->keyring == NULL) trilha_cli_say(cli, SAY_NOT_CHECKED); /* else the library warns */
   trilha_cli_tell(cli, SAY_REAPPLIED, (long long)count);
   trilha_cli_puts(&cli->out, "\n");
-  return trilha_cli_subject_sweep(cli, handle, NULL, error);
+  return trilha_cli_subject_sweep(cli, handle, false, error);
 }
 
 static int run_reapply(trilha_cli *cli, const trilha_cli_args *args) {

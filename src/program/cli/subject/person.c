@@ -1,6 +1,5 @@
 /* cli/subject/person: `trilha subject id`, `report`, `export` and `erase`. */
 #include "base/error.h"
-#include "base/store_url.h"
 #include "cli/subject/records.h"
 #include "cli/subject/subject.h"
 
@@ -11,8 +10,6 @@
                             "apagaria o titular %s; isso não pode ser desfeito. Nada mudou: repita com --yes\n"
 #define SAY_SUBJECT_LEFT    "erasure does not reach kept fields, unsalted hashes, consumers' copies or old backups of the keys", \
                             "o apagamento não alcança campos mantidos, hashes sem sal, cópias dos consumidores nem backups antigos das chaves"
-#define SAY_FREE_SPACE      "on SQLite, an application that writes without PRAGMA secure_delete = ON leaves copies of payloads in the file's unused space: VACUUM removes them", \
-                            "no SQLite, uma aplicação que escreve sem PRAGMA secure_delete = ON deixa cópias de payloads no espaço livre do arquivo: VACUUM as remove"
 #define SAY_SUBJECT_NO_EVENTS "nothing is held about this subject", "nada está guardado sobre este titular"
 #define SAY_MENTIONED       "messages that mention the subject, but that no rule attributes to it alone, are not erased: check them with `trilha subject report`, and add --mentions to empty them", \
                             "mensagens que citam o titular, mas que nenhuma regra atribui só a ele, não são apagadas: confira com `trilha subject report` e use --mentions para esvaziá-las"
@@ -45,7 +42,7 @@ static int run_id(trilha_cli *cli, const trilha_cli_args *args) {
 typedef struct listing {
   trilha_cli_rows rows;
   trilha_text tenant_id;
-  bool mentioned, has_messages;
+  bool mentioned;
 } listing;
 
 static trilha_status add_count(void *user, const trilha_subject_record *r) {
@@ -53,7 +50,6 @@ static trilha_status add_count(void *user, const trilha_subject_record *r) {
   trilha_cli_table *table = &l->rows.table;
   if (trilha_cli_subject_notice(l->rows.cli, r)) return TRILHA_OK;
   l->rows.count++;
-  l->has_messages |= strcmp(r->kind, "message") == 0;
   l->mentioned |= strcmp(r->state, "mentioned") == 0;
   const char *const texts[] = {r->kind, r->state, r->source, r->tipo == NULL ? r->id : r->tipo};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) trilha_cli_table_add(table, trilha_text_of(texts[i]));
@@ -69,12 +65,6 @@ static trilha_status erase_as_json(trilha_cli *cli, const trilha_view_subject_ca
   return status;
 }
 
-static bool uses_sqlite(const trilha_cli *cli, const trilha_subject_scope *scope) {
-  for (size_t i = 0; i < scope->source_count; i++)
-    if (trilha_store_url_kind(trilha_text_of(scope->sources[i].url)) != TRILHA_STORE_KIND_POSTGRES) return true;
-  return cli->store_url == NULL || trilha_store_url_kind(trilha_text_of(cli->store_url)) != TRILHA_STORE_KIND_POSTGRES;
-}
-
 static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
   static const char *const headings[] = {"KIND", "STATE", "SOURCE", "TIPO/DESTINATION", "TENANT", "COUNT"};
   TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
@@ -85,13 +75,12 @@ static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha 
   request.force = trilha_cli_has(args, "force");
   trilha_cli_subject_sources(cli, add_count, &l, &scope);
   scope.sources.scope.erase_mentions = trilha_cli_has(args, "mentions");
-  if (cli->json)
-    return erase_as_json(
-        cli,
-        &(trilha_view_subject_call){handle, request, scope.sources.scope, true, .lacks_outbox = scope.lacks_sources},
-        error);
+  const trilha_view_subject_call call = {handle, request, scope.sources.scope, true,
+                                         .lacks_outbox = scope.lacks_sources};
+  if (cli->json) return trilha_cli_subject_finish(&scope, erase_as_json(cli, &call, error), error);
   trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
-  const trilha_status status = trilha_subject_erase_all(handle, &request, &scope.sources.scope, &erasure, error);
+  const trilha_status status = trilha_cli_subject_finish(
+      &scope, trilha_subject_erase_all(handle, &request, &scope.sources.scope, &erasure, error), error);
   if (status == TRILHA_OK && erasure.already_erased)
     trilha_cli_tell(cli, SAY_SUBJECT_ALREADY, erasure.subject_id);
   else if (status == TRILHA_OK && request.dry_run)
@@ -104,8 +93,6 @@ static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha 
   trilha_cli_flush(&cli->out);
   if (l.mentioned && !scope.sources.scope.erase_mentions) trilha_cli_hint(cli, SAY_MENTIONED);
   if (status == TRILHA_OK && !request.dry_run) trilha_cli_hint(cli, SAY_SUBJECT_LEFT);
-  if (l.has_messages && !request.dry_run && uses_sqlite(cli, &scope.sources.scope))
-    trilha_cli_hint(cli, SAY_FREE_SPACE);
   return status;
 }
 
@@ -170,7 +157,8 @@ static trilha_status report(trilha_cli *cli, const trilha_cli_args *args, trilha
   request.with_values = strcmp(cli->verb->name, "export") == 0;
   trilha_cli_subject_sources(cli, add_record, &l, &scope);
   trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
-  const trilha_status status = trilha_subject_search(handle, &request, &scope.sources.scope, error);
+  const trilha_status status =
+      trilha_cli_subject_finish(&scope, trilha_subject_search(handle, &request, &scope.sources.scope, error), error);
   trilha_cli_rows_end(&l.rows, l.rows.count == 0 ? status : TRILHA_OK, (trilha_cli_words){SAY_SUBJECT_NO_EVENTS});
   return status;
 }

@@ -6,7 +6,6 @@
 #include "cli/core/archive_settings.h"
 #include "cli/core/sealing.h"
 #include "cli/serve/serve_internal.h"
-#include "view/subject.h"
 
 /* clang-format off */
 #define SAY_SWEPT        "erasures applied to outboxes: %lld", "apagamentos aplicados a outboxes: %lld"
@@ -27,6 +26,13 @@ void trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit vis
   if (ret->lacks_sources) trilha_cli_say(cli, SAY_NO_SOURCES_READ);
   trilha_subject_sources_init(&ret->sources, ret->config, visit, user);
   ret->sources.scope.skip_inaccessible = true;
+}
+
+trilha_status trilha_cli_subject_finish(const trilha_cli_subject_scope *scope, trilha_status status,
+                                        trilha_error *error) {
+  if (status != TRILHA_OK || !scope->lacks_sources) return status;
+  return trilha_error_set(error, TRILHA_UNAVAILABLE, "SUBJECT_INCOMPLETE",
+                          "the outboxes of the section `sources` are not covered; correct it, and run this again");
 }
 
 void trilha_cli_subject_scope_done(trilha_cli_subject_scope *scope) {
@@ -53,12 +59,10 @@ typedef struct sweep {
   trilha_cli *cli;
   const char *restored; /* the source that a restore is about, or NULL */
   bool blocked;         /* something of it was not reached */
-  bool incomplete;
 } sweep;
 
 static trilha_status on_swept(void *user, const trilha_subject_record *r) {
   sweep *s = user;
-  s->incomplete |= trilha_view_subject_is_gap(r);
   if (trilha_cli_subject_notice(s->cli, r) && s->restored != NULL && r->source != NULL)
     s->blocked |= r->code != NULL && strcmp(r->source, s->restored) == 0;
   return TRILHA_OK;
@@ -74,13 +78,13 @@ static trilha_status run_sweep(trilha_cli *cli, trilha *log, const trilha_subjec
   return status;
 }
 
-trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool *ret_complete, trilha_error *error) {
+trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool expects_all_outboxes, trilha_error *error) {
   TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
   sweep s = {.cli = cli};
   trilha_cli_subject_sources(cli, on_swept, &s, &scope);
-  const trilha_status status = run_sweep(cli, log, &scope.sources.scope, ret_complete != NULL, error);
-  if (ret_complete != NULL) *ret_complete = !s.incomplete && !scope.lacks_sources;
-  return status;
+  scope.sources.scope.skip_inaccessible = false;
+  return trilha_cli_subject_finish(&scope, run_sweep(cli, log, &scope.sources.scope, expects_all_outboxes, error),
+                                   error);
 }
 
 /* TRILHA_STORE names the restored database here, and must not hide the file's store. */

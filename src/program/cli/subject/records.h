@@ -15,15 +15,18 @@ typedef struct trilha_cli_subject_scope {
 /* Reads the section `sources` of the configuration, if there is one. */
 void trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit visit, void *user,
                                 trilha_cli_subject_scope *ret);
+/* Returns `status`, or SUBJECT_INCOMPLETE instead of OK if the section could not be read. */
+trilha_status trilha_cli_subject_finish(const trilha_cli_subject_scope *scope, trilha_status status,
+                                        trilha_error *error);
 void trilha_cli_subject_scope_done(trilha_cli_subject_scope *scope);
 #define TRILHA_CLI_SUBJECT_SCOPE_SCOPED __attribute__((cleanup(trilha_cli_subject_scope_done))) trilha_cli_subject_scope
 
 /* Prints a record about something that was not searched on standard error. False: it is another record. */
 bool trilha_cli_subject_notice(trilha_cli *cli, const trilha_subject_record *record);
 
-/* Applies the recorded erasures to the outboxes of the configuration and of the log's database. `ret_complete` may be
- * NULL. */
-trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool *ret_complete, trilha_error *error);
+/* Applies the recorded erasures to the outboxes of the configuration and of the log's database. The flag is that of
+ * trilha_subject_scope. */
+trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool expects_all_outboxes, trilha_error *error);
 /* The same for a restored outbox, or with NULL for a restored log. It fails only if that outbox has an erasure that
  * could not be applied, or if there is a log that must be upgraded before its erasures can be read. */
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,

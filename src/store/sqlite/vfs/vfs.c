@@ -108,7 +108,8 @@ static int lock(sqlite3_file *f, int level) {
   trilha_vfs_database *d = file_of(f)->database;
   if (d == NULL) return SQLITE_OK;
   if (level == SQLITE_LOCK_SHARED && is_empty_and_replaced(d)) return TRILHA_SQLITE_FILES_REPLACED;
-  return trilha_vfs_lock(d, level);
+  return d->lock_level == SQLITE_LOCK_NONE && level == SQLITE_LOCK_SHARED ? trilha_vfs_admit(d)
+                                                                          : trilha_vfs_lock(d, level);
 }
 
 static int unlock(sqlite3_file *f, int level) {
@@ -133,6 +134,7 @@ static void shm_barrier(sqlite3_file *f) {
 }
 
 static int shm_unmap(sqlite3_file *f, int remove) {
+  if (remove == 0) trilha_vfs_set_wal_aside(file_of(f)->database);
   trilha_vfs_shm_unmap(file_of(f)->database, remove != 0);
   return SQLITE_OK;
 }

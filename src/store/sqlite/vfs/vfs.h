@@ -16,6 +16,13 @@
 /* The result of a first read, a write or a commit when the database, its -wal or its -shm file is no longer the one at
  * its path. */
 #define TRILHA_SQLITE_FILES_REPLACED SQLITE_IOERR_VNODE
+/* The results of a first read, which borrow codes that SQLite's own VFSs do not return. The WAL beside the database is
+ * another file's; or the database is open with another WAL index, as under another name. */
+#define TRILHA_SQLITE_FOREIGN_WAL SQLITE_IOERR_DIR_CLOSE
+#define TRILHA_SQLITE_SECOND_NAME SQLITE_IOERR_CONVPATH
+
+/* The byte of the database's header that has its journal mode, and its values. */
+enum { TRILHA_SQLITE_VERSION_OFFSET = 19, TRILHA_SQLITE_ROLLBACK_VERSION = 1, TRILHA_SQLITE_WAL_VERSION = 2 };
 
 /* Lock bytes of the database file, fixed by SQLite's file format. */
 enum {
@@ -95,10 +102,21 @@ int trilha_vfs_lock(trilha_vfs_database *d, int level);
 int trilha_vfs_unlock(trilha_vfs_database *d, int level);
 int trilha_vfs_check_reserved(const trilha_vfs_database *d, int *ret_reserved);
 
+/* admission.c */
+/* The header's journal mode as it is in the file now: 0 in an empty file, and -1 if it cannot be read. */
+int trilha_vfs_format_version(const trilha_vfs_database *d);
+/* Takes the shared lock, unless the WAL at this name is not the database's. May wait for two seconds. */
+int trilha_vfs_admit(trilha_vfs_database *d);
+/* Shows other connections of this VFS which -shm file this one uses, and fails if they use another. */
+int trilha_vfs_claim_index(const trilha_vfs_database *d);
+void trilha_vfs_release_index(const trilha_vfs_database *d);
+
 /* wal_index.c: the -shm file, as sqlite3_io_methods specifies it. */
 int trilha_vfs_shm_map(trilha_vfs_database *d, int region, int region_bytes, bool extend, void volatile **ret_address);
 int trilha_vfs_shm_lock(trilha_vfs_database *d, int slot, int count, int flags);
 void trilha_vfs_shm_unmap(trilha_vfs_database *d, bool remove);
+/* As trilha_vfs_lock_of_others(), for the lock that every user of the file holds. Creates no file. */
+int trilha_vfs_shm_lock_of_others(trilha_vfs_database *d);
 
 /* wal_guard.c */
 /* The salt in the WAL index, which changes whenever the WAL is reset; 0 while the index is not mapped. */
@@ -113,5 +131,7 @@ bool trilha_vfs_commit_is_reachable(const trilha_vfs_database *d);
 void trilha_vfs_rewrite_wal(const trilha_vfs_database *d);
 /* Whether this connection's WAL is still the database's only history, so that copying it in is safe. */
 bool trilha_vfs_may_checkpoint(const trilha_vfs_database *d);
+/* If another database has taken this one's place, renames this connection's WAL and removes its index. */
+void trilha_vfs_set_wal_aside(const trilha_vfs_database *d);
 
 #endif

@@ -1,5 +1,7 @@
 /* store/sqlite/vfs: keeps commits reachable when a file was removed or replaced while open, or a sync failed. */
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "store/sqlite/vfs/vfs.h"
 
@@ -77,10 +79,29 @@ bool trilha_vfs_commit_is_reachable(const trilha_vfs_database *d) {
          (!d->shm_attached || is_at(d->shm_path, d->shm_identity, &st));
 }
 
+/* Of a connection with a WAL. `cp` keeps the inode: it empties the file, and then writes a backup's header, which is
+ * not that of a WAL database. */
+static bool was_overwritten(const trilha_vfs_database *d) {
+  const int version = trilha_vfs_format_version(d);
+  return version == 0 || version == TRILHA_SQLITE_ROLLBACK_VERSION;
+}
+
+/* Other programs would apply the WAL to the new file. It is kept, since the old file may have been kept too. A
+ * database that is only missing may come back, and then needs its WAL. */
+void trilha_vfs_set_wal_aside(const trilha_vfs_database *d) {
+  struct stat st;
+  if (d->wal == NULL || !d->shm_attached || d->inherited || stat(d->path, &st) != 0) return;
+  if ((trilha_vfs_is(d->identity, &st) && !was_overwritten(d)) || !is_at(d->wal_path, d->wal_identity, &st)) return;
+  char *aside = sqlite3_mprintf("%s.replaced-%llu", d->wal_path, (unsigned long long)st.st_ino);
+  if (aside != NULL && rename(d->wal_path, aside) == 0 && is_at(d->shm_path, d->shm_identity, &st)) unlink(d->shm_path);
+  sqlite3_free(aside);
+}
+
 bool trilha_vfs_may_write(trilha_vfs_database *d) {
   struct stat st;
   if (d->wal == NULL) return true;
   if (!is_at(d->shm_path, d->shm_identity, &st) || !is_at(d->wal_path, d->wal_identity, &st)) return false;
+  if (was_overwritten(d)) return false;
   d->wal_header_checked = wal_matches_index(d, st.st_size, !d->wal_header_checked);
   return d->wal_header_checked;
 }
@@ -91,6 +112,7 @@ bool trilha_vfs_may_checkpoint(const trilha_vfs_database *d) {
   struct stat shm, wal;
   sqlite3_int64 wal_bytes = 0;
   if (d->wal == NULL) return true;
+  if (was_overwritten(d)) return false;
   bool has_shm = stat(d->shm_path, &shm) == 0;
   if (has_shm && !trilha_vfs_is(d->shm_identity, &shm)) return false;
   if (stat(d->wal_path, &wal) == 0 && !trilha_vfs_is(d->wal_identity, &wal) && (wal.st_size > 0 || !has_shm))

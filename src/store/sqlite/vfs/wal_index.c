@@ -25,13 +25,13 @@ static void close_file(trilha_vfs_database *d) {
 }
 
 /* A new file gets the database's mode and owner, so that whoever may use the database may use it. */
-static int open_file(trilha_vfs_database *d) {
+static int open_file(trilha_vfs_database *d, bool create) {
   struct stat database, st;
   if (d->shm_fd >= 0 && stat(d->shm_path, &st) == 0 && trilha_vfs_is(d->shm_identity, &st)) return SQLITE_OK;
   close_file(d);
   if (fstat(d->lock_fd, &database) != 0) return SQLITE_IOERR_FSTAT;
   mode_t mode = database.st_mode & 0777;
-  d->shm_fd = open(d->shm_path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, mode);
+  d->shm_fd = open(d->shm_path, O_RDWR | (create ? O_CREAT : 0) | O_NOFOLLOW | O_CLOEXEC, mode);
   if (d->shm_fd < 0 && (errno == EACCES || errno == EPERM || errno == EROFS)) {
     d->shm_fd = open(d->shm_path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     d->shm_read_only = d->shm_fd >= 0;
@@ -44,9 +44,15 @@ static int open_file(trilha_vfs_database *d) {
   return SQLITE_OK;
 }
 
+/* The descriptor stays open, since closing it would drop the application's locks. */
+int trilha_vfs_shm_lock_of_others(trilha_vfs_database *d) {
+  if (access(d->shm_path, F_OK) != 0) return errno == ENOENT ? F_UNLCK : -1;
+  return open_file(d, false) == SQLITE_OK ? trilha_vfs_lock_of_others(d->shm_fd, TRILHA_VFS_ATTACHED_BYTE, 1) : -1;
+}
+
 /* The first user empties the file, since what a crash left in it cannot be trusted; SQLite then rebuilds the index. */
 static int attach(trilha_vfs_database *d) {
-  int rc = open_file(d);
+  int rc = open_file(d, true);
   if (rc != SQLITE_OK) return rc;
   if (!trilha_vfs_is_in_place(d)) return TRILHA_SQLITE_FILES_REPLACED;
   int others = trilha_vfs_lock_of_others(d->shm_fd, TRILHA_VFS_ATTACHED_BYTE, 1);
@@ -58,6 +64,7 @@ static int attach(trilha_vfs_database *d) {
     if (rc == SQLITE_OK && ftruncate(d->shm_fd, 0) != 0) rc = SQLITE_IOERR_SHMOPEN;
   }
   if (rc == SQLITE_OK) rc = trilha_vfs_lock_range(d->shm_fd, F_RDLCK, TRILHA_VFS_ATTACHED_BYTE, 1);
+  if (rc == SQLITE_OK) rc = trilha_vfs_claim_index(d);
   d->shm_attached = rc == SQLITE_OK;
   if (!d->shm_attached) trilha_vfs_lock_range(d->shm_fd, F_UNLCK, TRILHA_VFS_ATTACHED_BYTE, 1);
   return rc;
@@ -103,6 +110,7 @@ int trilha_vfs_shm_map(trilha_vfs_database *d, int region, int region_bytes, boo
 /* SQLite asks for removal only under the database's exclusive lock, when nobody else has locks to lose. */
 void trilha_vfs_shm_unmap(trilha_vfs_database *d, bool remove) {
   trilha_vfs_drop_regions(d);
+  if (d->shm_attached) trilha_vfs_release_index(d);
   d->shm_attached = d->excludes_checkpoints = false;
   d->exclusive_slots = 0;
   if (d->shm_fd < 0) return;
