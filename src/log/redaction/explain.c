@@ -515,11 +515,15 @@ static void explain_coordinate(explainer *e, trilha_schema_field *field) {
 /* A field that one branch protects is stored readable in another, which inherits "manter". */
 static void check_inherited(explainer *e, const trilha_schema_field *field) {
   const uint32_t harmless = 1U << TRILHA_RULE_NONE | 1U << TRILHA_RULE_KEEP | 1U << TRILHA_RULE_WHOLE;
-  for (const trilha_outcome *o = field->outcomes; o != NULL && (field->rules & ~harmless) != 0; o = o->next) {
-    if (strcmp(o->reason, "inherited") != 0) continue;
-    warn(e, "partly_readable", field->pointer);
-    return;
-  }
+  const unsigned container = field->is_item ? TRILHA_TYPES_ARRAY : TRILHA_TYPES_OBJECT;
+  bool inherits = false;
+  if ((field->rules & ~harmless) == 0) return;
+  for (const trilha_outcome *o = field->outcomes; o != NULL; o = o->next)
+    inherits |= strcmp(o->reason, "inherited") == 0;
+  /* A branch that describes no member gives the field no outcome, and keeps it with its container. */
+  for (const trilha_outcome *o = field->parent->outcomes; o != NULL; o = o->next)
+    inherits |= strcmp(o->stored, "kept") == 0 && (o->types & container) != 0;
+  if (inherits) warn(e, "partly_readable", field->pointer);
 }
 
 /* Sets `same_as` if another field has the children. Returns whether the field repeats a definition in full. */
