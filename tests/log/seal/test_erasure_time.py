@@ -432,9 +432,9 @@ def test_a_list_or_a_tenant_is_erased_at_once():
         site.send(*(person(who, "x") for who in people))
         site.send(person("p1", "stays"), tenant="other")
         site.folder.write("people", "".join(f"{who}\r\n" for who in people[:600]) + "\np0\nstranger")
-        preview = json.loads(site.run("subject", "erase", "--tenant", "acme", "--list", "people", "--json", *WHY).out)
+        preview = json.loads(site.run("subject", "erase", "--tenant", "acme", "--list", "people", "--json", *WHY, status=4).out)
         assert (preview["subjects"], preview["unknown"]) == (601, 1) and site.keys()["erased"] == 0
-        assert "line 603 of" in site.forget("--list", "people").err
+        assert "line 603 of" in site.forget("--list", "people", status=4).err
         assert [state for state, _ in site.opened()] == 600 * ["apagado"] + 101 * ["completo"]
         assert len(site.tombstones()) == site.audited("trilha.subject.erased") == 601
         site.enqueue(person("unseen", "waiting"))
