@@ -7,7 +7,6 @@ import { TransactionalAdapterPrisma } from '@nestjs-cls/transactional-adapter-pr
 import { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
 import { NestFactory } from '@nestjs/core';
 import { ClsModule } from 'nestjs-cls';
-import { openBus } from 'trilha';
 import { EventBusModule } from 'trilha/nestjs';
 import { Inbox, type TransactionRunner, afterCommit, allowSeparateCommit, transaction } from 'trilha/outbox';
 import * as patching from 'typeorm-transactional';

@@ -9,7 +9,7 @@ import { Inbox, afterCommit, allowSeparateCommit, atomicHandler, transaction } f
 import { waitForOutbox } from 'trilha/testing';
 import { PrismaClient } from './generated-postgresql/client.ts';
 import { CLIENTS } from './orms.ts';
-import { INBOX, STORES, Shop, ignore, message, received, undo } from './shop.ts';
+import { INBOX, STORES, Shop, message, received, undo } from './shop.ts';
 
 const EVENT = { tipo: 'placed', origem: 'shop', payload: {} };
 

@@ -33,7 +33,8 @@ export const CLIENTS = {
     const db = shop.file ? new Database(shop.file) : shop.pool;
     const sql = (note) => `WITH n AS (SELECT '${note}' AS note) INSERT INTO effect (note) SELECT note FROM n`;
     const write = async (on, note) => void (await (shop.file ? on.exec(sql(note)) : on.query(sql(note))));
-    const run = async (on, text) => (shop.file ? on.prepare(text)[reads(text) ? 'all' : 'run']() : (await on.query(text)).rows);
+    const run = async (on, text) =>
+      shop.file ? on.prepare(text)[reads(text) ? 'all' : 'run']() : (await on.query(text)).rows;
     return { db, write, run, own: (work) => transaction(db, work) };
   },
 };

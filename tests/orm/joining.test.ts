@@ -204,7 +204,7 @@ describe('joining on PostgreSQL', () => {
       test("the library's own transaction cannot report success after a caught failure", async () => {
         const key = randomUUID();
         const inbox = new Inbox(lib.db, { schema: 'shop', consumer: name });
-        const failures = [
+        const failures: ((tx: object) => Promise<unknown>)[] = [
           (tx: object) => outbox.enqueue(tx, message(key, 'unrouted')),
           (tx: object) => inbox.accept(tx, { message_id: key, body: '' }, undo),
         ];

@@ -2,7 +2,7 @@
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { reportToAll } from '../health/host-faults.js';
 import { ambientTransaction, rootOf } from './ambient.js';
-import { type Connection, type Row, begin, connectionOf, isQueryFunction, sharesConnection } from './database.js';
+import { type Connection, type Row, connectionOf, isQueryFunction, sharesConnection } from './database.js';
 import { type Call, inDialect } from './dialects.js';
 import {
   COMMIT_UNGUARDED,

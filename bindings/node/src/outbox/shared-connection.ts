@@ -240,7 +240,10 @@ function gateOf(db: Shapes, file: string): Gate {
   if (library === 'typeorm') return guarded(dataSourceOf(db)?.driver as Required<Shapes>, guardTypeOrm);
   if (library === 'prisma') return guarded(db._engine ?? db, guardPrisma);
   if (library === 'drizzle') guardDrizzle(db as never);
-  return guarded(db.session?.client ?? db, isSynchronous(db) ? guardSynchronous : (client, gate) => joinLibsql(client, (call) => gate.pass(call)));
+  return guarded(
+    db.session?.client ?? db,
+    isSynchronous(db) ? guardSynchronous : (client, gate) => joinLibsql(client, (call) => gate.pass(call)),
+  );
 }
 
 /** @internal Runs a whole transaction, from BEGIN to COMMIT. The caller must be first in the file's queue. */

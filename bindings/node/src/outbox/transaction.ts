@@ -36,7 +36,6 @@ import { Scope, endedError, enter, frameOn } from './scope.js';
 import { beginOnSqlite } from './sqlite-transaction.js';
 import { StandbyWait } from './standby.js';
 import {
-  afterCommit,
   checkAndCommit,
   checkBeforeCommit,
   newWatch,
