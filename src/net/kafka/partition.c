@@ -38,6 +38,10 @@ static trilha_kafka_failure note_fault(trilha_kafka_link *link, trilha_kafka_lin
   p->retry_at = trilha_deadline_in_ms(pause_ms);
   const trilha_kafka_failure failure = trilha_kafka_explain(p->topic, p->number, p->fault, 0);
   trilha_kafka_log_held(link, p->topic, code, &failure.error);
+  if (strcmp(failure.error.code, "KAFKA_TOPIC_MISSING") == 0) { /* it may be back as a compacted one by the next try */
+    link->checked_ns = 0;
+    link->policies_at = trilha_deadline_in_ms(0);
+  }
   return failure;
 }
 
