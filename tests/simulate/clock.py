@@ -21,7 +21,7 @@ def unlocked_lanes(condition):
 
 
 def end_backoffs(world):
-    change(world, f"UPDATE {{outbox}}outbox_lane SET due_us = {NOW_US} WHERE state = 'R' AND due_us > {NOW_US}",
+    change(world, f"UPDATE {{outbox}}outbox_lane SET due_us = {NOW_US} WHERE state = 'R' AND due_us > {NOW_US} AND error_code IS NOT 'COPY_HELD'",
            "UPDATE {outbox}outbox_lane SET due_at = now() WHERE "
            + unlocked_lanes("state = 'R' AND (failed_at IS NOT NULL OR attempts > 0) AND due_at BETWEEN now() AND now() + interval '1 hour'"), OUTBOXES)
     change(world, f"UPDATE {{outbox}}outbox_breaker SET probe_us = {NOW_US}, version = version + 1 WHERE probe_us > {NOW_US}",

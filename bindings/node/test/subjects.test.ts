@@ -80,7 +80,7 @@ test('an erasure that the database lost delays no publish', async (t) => {
 });
 
 for (const given of ['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as const) {
-  test(`after a restore, a relay with ${given} sends ${given === 'nothing' ? 'the' : 'no'} erased value`, async (t) => {
+  test(`after a restore, a relay with ${given} sends no erased value`, async (t) => {
     const folder = mkdtempSync(join(scratch, 'ledger-'));
     const [keyFile, copy] = [join(folder, 'keys'), join(folder, 'copy.db')];
     writeFileSync(keyFile, `${KEYS}\n`, { mode: 0o600 });
@@ -95,7 +95,12 @@ for (const given of ['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as 
     await bus.installOutbox({ url, schema: 'shop', routes: { a: 'mail' } });
     for (const n of [4711, 4712]) await enqueue(url, 'k', 'a', n);
     // A sanitized program has its own runtime, and refuses the one that Node preloads.
-    execFileSync(PROGRAM, ['backup', copy, '--store', url], { stdio: 'pipe', env: { ...process.env, LD_PRELOAD: '' } });
+    const run = (...words: string[]) =>
+      execFileSync(PROGRAM, words, { stdio: 'pipe', env: { ...process.env, LD_PRELOAD: '' } });
+    run('backup', copy, '--store', url);
+    // The backup then looks like its original, as a copied file does. Only a relay with the ledger can see through that.
+    if (given !== 'nothing')
+      run('restore', 'acknowledge', '--reason', 'test', '--accept-ledger-loss', '--store', `sqlite:${copy}`);
     await bus.eraseSubject({
       subject: 4711,
       tenantId: 'default',
@@ -120,12 +125,13 @@ for (const given of ['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as 
     });
     t.after(() => restored.close());
     const sent: unknown[] = [];
-    await restored.startRelay({
+    const { done } = restored.startRelay({
       url: `sqlite:${copy}`,
       schema: 'shop',
       once: true,
       handlers: { mail: ({ payload }) => sent.push(payload.n) },
-    }).done;
-    assert.deepEqual(sent, [given === 'nothing' ? 4711 : undefined, 4712]);
+    });
+    await (given === 'nothing' ? assert.rejects(done, { code: 'ERASURE_NOT_APPLIED' }) : done);
+    assert.deepEqual(sent, given === 'nothing' ? [] : [undefined, 4712]);
   });
 }

@@ -64,9 +64,9 @@ trilha_status trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text c
   const bool has_nothing_sealed = trilha_ledger_is_lost(&cause) && !check.has_keys;
   if (!(changed || check.is_behind) || has_nothing_sealed || !may_open(sealer, colony)) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
-                          "this consumer opens sealed fields, and the database may have lost an erasure: run `trilha "
-                          "restore %s` with the keyring and the ledger. It could not apply the ledger itself: %s",
-                          changed ? "acknowledge" : "begin", cause.text);
+                          "this consumer opens sealed fields, and the database may have lost an erasure: run %s with "
+                          "the keyring and the ledger. It could not apply the ledger itself: %s",
+                          changed ? "`trilha restore acknowledge`" : "`trilha subject reapply`", cause.text);
 }
 
 /* --- the ledger without its log ---------------------------------------------------------------------------- */
