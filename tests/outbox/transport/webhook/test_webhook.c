@@ -250,6 +250,10 @@ struct trilha_sending {
 
 void trilha_sending_set_unreachable(trilha_sending *sending) {}
 
+int64_t trilha_sending_id_revision(const trilha_sending *sending) {
+  return 0;
+}
+
 void trilha_sending_hold_only_tenant(trilha_sending *sending) {
   sending->holds_only_tenant = true;
 }
