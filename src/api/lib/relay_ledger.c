@@ -26,7 +26,9 @@ static trilha_text user_of(const trilha *log) {
 
 static trilha_status sweep(trilha *log, trilha_outbox *outbox, bool dry_run, int64_t *ret_pending, trilha_error *err) {
   trilha_person_source source = {.name = "of this relay", .outbox = outbox};
-  const trilha_person_parts parts = {.log = log->store, .bus = log->bus, .sources = &source, .source_count = 1};
+  /* A reader that keeps old pages in SQLite's files must not hold delivery. */
+  const trilha_person_parts parts = {
+      .log = log->store, .bus = log->bus, .sources = &source, .source_count = 1, .scope.skip_inaccessible = true};
   return trilha_person_sweep(&parts, user_of(log), dry_run, ret_pending, err);
 }
 
