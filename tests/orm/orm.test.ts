@@ -170,7 +170,11 @@ for (const [name, open] of Object.entries(LIBRARIES))
             attached.publish(tx, { ...event, payload: { key: [SECRET] } }),
             safeError('PAYLOAD_INVALID'),
           );
-        }).catch(safeError('TRANSACTION_ABORTED'));
+        }).then(
+          () => assert.fail('committed'),
+          // Drizzle wraps the error of its own commit.
+          (error: Error) => safeError('TRANSACTION_ABORTED')('code' in error ? error : error.cause),
+        );
         assert.deepEqual(await stored(key), [0, 2]);
       }
     });
@@ -579,10 +583,10 @@ test('a pg Client outside a transaction is refused, and a missing outbox is name
     transaction(client, (tx) => new Outbox({ schema: 'absent', origin: 'x' }).enqueue(tx, message('alone'))),
     /installOutbox/,
   );
-  await assert.rejects(
-    transaction(client, () => transaction(client, ignore)),
-    /already in a transaction/,
-  );
+  await Promise.all([
+    transaction(client, ignore),
+    assert.rejects(transaction(client, ignore), /already in a transaction/),
+  ]);
   assert.deepEqual(await stored('alone'), [0, 0]);
 });
 
