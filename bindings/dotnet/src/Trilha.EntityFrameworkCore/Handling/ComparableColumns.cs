@@ -40,12 +40,14 @@ internal static class ComparableColumns
             && original.Equals(Activator.CreateInstance(property.ClrType))
         )
             return false;
-        // A converter that encrypts gives another result each time.
-        return mapping.Converter?.ConvertToProvider(original) is not ((string or byte[]) and var stored)
-            || StructuralComparisons.StructuralEqualityComparer.Equals(
-                stored,
-                mapping.Converter.ConvertToProvider(original)
-            );
+        try
+        {
+            return CanSend(original, mapping);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            return false; // the converter refuses an old value, or the document is disposed
+        }
     }
 
     /// <summary>Without a comparer that copies it, an object that was changed in place is its own original.</summary>
@@ -62,6 +64,33 @@ internal static class ComparableColumns
             property.GetTypeMapping().Converter is { } converter ? converter.ConvertToProvider(value) : value
         );
     }
+
+    private static bool CanSend(object? original, RelationalTypeMapping mapping)
+    {
+        if (mapping.Converter is not { } converter)
+            return original is not JsonDocument { RootElement.ValueKind: JsonValueKind.Undefined };
+        var type = mapping.StoreType;
+        return converter.ConvertToProvider(original) switch
+        {
+            // A converter that encrypts gives another result each time.
+            (string or byte[]) and var stored => StructuralComparisons.StructuralEqualityComparer.Equals(
+                stored,
+                converter.ConvertToProvider(original)
+            ),
+            // A converter may give a time that it reads a kind or an offset that Npgsql refuses to write.
+            DateTime time when IsStrictTimestamp(type) => (time.Kind == DateTimeKind.Utc)
+                == (
+                    type.Contains("tz", StringComparison.OrdinalIgnoreCase)
+                    || type.Contains("with time", StringComparison.OrdinalIgnoreCase)
+                ),
+            DateTimeOffset time when IsStrictTimestamp(type) => time.Offset == TimeSpan.Zero,
+            _ => true,
+        };
+    }
+
+    private static bool IsStrictTimestamp(string type) =>
+        type.StartsWith("timestamp", StringComparison.OrdinalIgnoreCase)
+        && !(AppContext.TryGetSwitch("Npgsql.EnableLegacyTimestampBehavior", out var isLegacy) && isLegacy);
 
     private static bool IsInOptionalValue(IPropertyBase member) =>
         member.DeclaringType is IComplexType { ComplexProperty: var holder }

@@ -1,3 +1,5 @@
+using System.Data;
+using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Update;
@@ -34,8 +36,21 @@ internal sealed class ConflictInterceptor(ContextLink link) : SaveChangesInterce
         CancellationToken cancellationToken = default
     ) => new(SavedChanges(eventData, result));
 
-    public override void SaveChangesFailed(DbContextErrorEventData eventData) =>
+    public override void SaveChangesFailed(DbContextErrorEventData eventData)
+    {
         HandlerStatements.Failed(link, eventData.Exception);
+        // A column whose type is not the model's can take a value that it cannot be compared with, as varchar[] takes text[].
+        if (
+            eventData.Exception.InnerException is DbException { SqlState: "42883" } undefined
+            && undefined.Data["Routine"] is "op_error"
+            && link.GuardedDelivery is { } delivery
+            && link.Comparisons.HasConditions
+        )
+        {
+            delivery.Guard.DistrustsOriginals = true;
+            delivery.Repeat(new DBConcurrencyException("A column cannot be compared, so the handler runs again."));
+        }
+    }
 
     public override Task SaveChangesFailedAsync(
         DbContextErrorEventData eventData,
@@ -68,6 +83,8 @@ internal sealed class ConflictInterceptor(ContextLink link) : SaveChangesInterce
         var comparison = link.GuardedDelivery is null ? null : link.Comparisons.Find(entries);
         foreach (var (entry, property) in comparison?.Originals ?? [])
             ComparableColumns.AddOriginal(ref version, entry, property);
+        if (comparison is { IsExpected: true })
+            link.Comparisons.LeaveToApplication(entries);
         delivery.NoteConflict(eventData.Exception, version.ToHashCode(), comparison?.IsExpected);
         return result;
     }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Linq.Expressions;
 using System.Reflection;
 using System.Runtime.CompilerServices;
@@ -18,6 +19,7 @@ internal sealed class ContextTenancy
     private static readonly ConditionalWeakTable<IModel, ContextTenancy> Models = [];
 
     private readonly Dictionary<IEntityType, List<IProperty>> owners = [];
+    private readonly List<Expression> keys = [];
     private readonly bool hasFilter;
     private readonly bool namesTenant;
 
@@ -33,6 +35,7 @@ internal sealed class ContextTenancy
                 .ToList();
             hasFilter |= filters.Count > 0;
             namesTenant |= filters.Exists(filter => filter.NamesTenant);
+            keys.AddRange(filters.Where(filter => filter.NamesTenant).SelectMany(filter => filter.Keys));
             owners[entity] =
             [
                 .. entity
@@ -61,12 +64,18 @@ internal sealed class ContextTenancy
     {
         var model = Of(context);
         var pool = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>()?.MaxPoolSize;
-        return new(pool is not null, model.hasFilter, model.namesTenant);
+        return new(
+            pool is not null,
+            model.hasFilter,
+            model.namesTenant,
+            model.keys.SelectMany(key => Flatten(ValueOf(key, context)))
+        );
     }
 
     /// <param name="link">The context that runs a statement.</param>
     /// <param name="query">The statement's query, if it has one. It has the values of its filters once it has begun.</param>
-    public static void CheckStatement(ContextLink link, QueryContext? query)
+    /// <param name="root">The entity that the query begins with.</param>
+    public static void CheckStatement(ContextLink link, QueryContext? query, IEntityType? root)
     {
         if (TenantCheck.Current is not { } check || link.Module is not { } module)
             return;
@@ -80,14 +89,12 @@ internal sealed class ContextTenancy
                         each.Key.StartsWith(FilterParameter, StringComparison.Ordinal)
                         && (each.Value is null || MayBeKey(each.Value.GetType()))
                     )
-                    .SelectMany(each =>
-                        each.Value is System.Collections.IEnumerable several and not string
-                            ? several.Cast<object?>().DefaultIfEmpty()
-                            : [each.Value]
-                    )
+                    .SelectMany(each => Flatten(each.Value))
             );
         }
-        check.Use(module, link.Context);
+        // A second context, such as a cache's, needs no tenant for a table that all tenants share.
+        if (!(check.IsRestored && Of(link.Context).IsShared(root)))
+            check.Use(module, link.Context);
     }
 
     public static void CheckSave(DbContext context, IList<IUpdateEntry> rows)
@@ -113,6 +120,37 @@ internal sealed class ContextTenancy
     private static ContextTenancy Of(DbContext context) =>
         Models.TryGetValue(context.Model, out var known) ? known : Models.GetValue(context.Model, _ => new(context));
 
+    private bool IsShared(IEntityType? entity) =>
+        hasFilter && entity is not null && owners.GetValueOrDefault(entity) is [];
+
+    private static IEnumerable<object?> Flatten(object? value) =>
+        value is System.Collections.IEnumerable several and not string
+            ? several.Cast<object?>().DefaultIfEmpty()
+            : [value];
+
+    private static object? ValueOf(Expression key, DbContext context)
+    {
+        try
+        {
+            return Expression.Lambda(Bind(key)).Compile(preferInterpretation: true).DynamicInvoke();
+        }
+        catch (TargetInvocationException)
+        {
+            return null; // it needs a request
+        }
+
+        Expression Bind(Expression node) =>
+            node switch
+            {
+                _ when IsContext(node) => Expression.Constant(context),
+                MethodCallExpression call => call.Update(Bind(call.Object!), call.Arguments),
+                MemberExpression member => member.Update(Bind(member.Expression!)),
+                _ => node,
+            };
+    }
+
+    private static bool IsContext(Expression? node) => node?.Type.IsAssignableTo(typeof(DbContext)) == true;
+
     private static bool SaysTenant(string name) => name.Contains("tenant", StringComparison.OrdinalIgnoreCase);
 
     // Filters also take switches and times from their context, as for soft deletion.
@@ -126,22 +164,38 @@ internal sealed class ContextTenancy
     /// <summary>The names in one query filter.</summary>
     private sealed class Filter : ExpressionVisitor
     {
-        private bool takesKeyFromContext;
+        private bool isInValue;
 
         public Filter(Expression? filter) => Visit(filter);
 
         public HashSet<string> Names { get; } = [];
 
+        /// <summary>The values that it takes from the context, and that may be keys.</summary>
+        public List<Expression> Keys { get; } = [];
+
         public bool NamesTenant => Names.Any(SaysTenant);
 
         public bool MayBeOfTenant =>
-            takesKeyFromContext
+            Keys.Count > 0
             && (NamesTenant || !Names.Any(name => name.Contains("user", StringComparison.OrdinalIgnoreCase)));
+
+        // Only the end of a chain counts: in `Clock.UtcNow`, the clock is no key.
+        [return: NotNullIfNotNull(nameof(node))]
+        public override Expression? Visit(Expression? node)
+        {
+            if (isInValue || !IsOfContext(node))
+                return base.Visit(node);
+            if (MayBeKey(node.Type))
+                Keys.Add(node);
+            isInValue = true;
+            base.Visit(node);
+            isInValue = false;
+            return node;
+        }
 
         protected override Expression VisitMember(MemberExpression node)
         {
             Names.Add(node.Member.Name);
-            takesKeyFromContext |= IsContext(node.Expression) && MayBeKey(node.Type);
             return base.VisitMember(node);
         }
 
@@ -152,10 +206,16 @@ internal sealed class ContextTenancy
                     ? name
                     : node.Method.Name
             );
-            takesKeyFromContext |= IsContext(node.Object) && MayBeKey(node.Type);
             return base.VisitMethodCall(node);
         }
 
-        private static bool IsContext(Expression? node) => node?.Type.IsAssignableTo(typeof(DbContext)) == true;
+        private static bool IsOfContext([NotNullWhen(true)] Expression? node) =>
+            node switch
+            {
+                MemberExpression { Expression: var source } => IsContext(source) || IsOfContext(source),
+                MethodCallExpression { Object: var source } call => (IsContext(source) || IsOfContext(source))
+                    && call.Arguments.All(argument => argument is ConstantExpression),
+                _ => false,
+            };
     }
 }

@@ -15,7 +15,8 @@ internal static partial class HandlerStatements
         if (start.CommandSource == CommandSource.SaveChanges)
             return;
         var isRaw = start.CommandSource == CommandSource.ExecuteSqlRaw;
-        ContextTenancy.CheckStatement(link, isRaw ? null : link.LastQuery);
+        var (query, root) = isRaw ? default : link.LastQuery;
+        ContextTenancy.CheckStatement(link, query, root);
         if (isRaw && Delivery.Current is not null && Write().IsMatch(start.Command.CommandText))
             link.Outbox?.CheckWrite();
     }
@@ -45,8 +46,9 @@ internal static partial class HandlerStatements
     [GeneratedRegex(@"^\s*(insert|update|delete|merge|truncate)\s", RegexOptions.IgnoreCase)]
     private static partial Regex Write();
 
+    // Not in a line of comment, such as that of TagWith.
     [GeneratedRegex(
-        @"\bpg_(try_)?advisory_|\bfor\s+(update|share|no\s+key|key\s+share)\b|^\s*lock\s",
+        @"(\bpg_(try_)?advisory_|\bfor\s+(update|share|no\s+key|key\s+share)\b|\A\s*lock\s)(?<!(?m:^)--.*)",
         RegexOptions.IgnoreCase
     )]
     private static partial Regex Lock();

@@ -13,7 +13,22 @@ internal sealed class RowComparisons
     private readonly Dictionary<IReadOnlyModificationCommand, Comparison> commands = [];
     private int parameters;
 
+    /// <summary>Whether the running save was given any condition.</summary>
+    public bool HasConditions => commands.Values.Any(comparison => comparison.Originals.Count > 0);
+
+    public UntrackedReads Untracked { get; } = new();
+
     public void NoteQueried(IUpdateEntry entry) => rows[entry] = new();
+
+    /// <summary>The application may refresh only their token and save again, so another condition could fail for ever.</summary>
+    public void LeaveToApplication(IEnumerable<IUpdateEntry> conflicting)
+    {
+        foreach (var entry in conflicting)
+            RowOf(entry)?.HasConflicted = true;
+    }
+
+    /// <summary>A handler that works through many rows clears its context to free them.</summary>
+    public void ForgetRows() => rows.Clear();
 
     public void BeginSave() => commands.Clear();
 
@@ -58,6 +73,8 @@ internal sealed class RowComparisons
         if (tokens.Count > 0 && command.EntityState == EntityState.Deleted)
             return true; // the application has chosen what a delete compares
         comparison.IsExpected = tokens.Exists(token => token.IsWrite);
+        if (comparison.IsExpected && command.Entries.Any(entry => RowOf(entry)?.HasConflicted == true))
+            return true;
         var isComplete =
             trustsOriginals
             && command.StoreStoredProcedure is null
@@ -213,6 +230,8 @@ internal sealed class RowComparisons
     private sealed class Row
     {
         public TransactionSpan? InsertedIn { get; init; }
+
+        public bool HasConflicted { get; set; }
 
         public Dictionary<IProperty, TransactionSpan?> WrittenIn => field ??= [];
     }

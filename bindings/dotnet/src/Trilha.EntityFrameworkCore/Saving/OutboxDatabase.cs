@@ -51,6 +51,8 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             compiled = WatchBulkWrite(compiled, write.Method.GetGenericArguments().FirstOrDefault(typeof(object)));
         var reload = ReloadQuery.Match(query);
         var queried = RootOf(query);
+        if (queried?.ClrType == query.Type && UntrackedReads.IsUntracked(query, link.Context))
+            compiled = UntrackedReads.Watch(compiled, queried);
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
@@ -58,7 +60,7 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             if (own.Module is { Tenant: not null } or { Company: not null })
                 own.Pending!.Querying(queried);
             if (TenantCheck.Current is not null)
-                own.LastQuery = running;
+                own.LastQuery = (running, queried);
             if (reload is not null && own.UsedPending is { } pending)
                 pending.Undo.ReadingDatabaseValues(pending.Entities.Find(reload.Key, [.. running.Parameters.Values]));
             if (ScopeWatcher.Current is { } scope)

@@ -134,8 +134,11 @@ internal sealed class TrackedEntities(DbContext context)
             // A query creates Pending too, because a context that is being disposed can no longer find its logger.
             if (link.Pending is { } pending && !fromQuery)
                 pending.StateChanged(entry, oldState);
-            if (fromQuery && Delivery.Current is not null)
+            if (fromQuery && Delivery.Current is { } delivery)
+            {
                 link.Comparisons.NoteQueried(entry);
+                delivery.Guard.IsExposed |= link.Comparisons.Untracked.HasChanged(entry);
+            }
             base.StateChanged(entry, oldState, fromQuery);
         }
     }

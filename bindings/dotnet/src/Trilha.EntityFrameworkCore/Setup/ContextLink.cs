@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.DependencyInjection;
@@ -34,8 +35,8 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
 
     public RowComparisons Comparisons => comparisons ??= new();
 
-    /// <summary>The latest query that began under a <see cref="TenantCheck"/>.</summary>
-    public QueryContext? LastQuery { get; set; }
+    /// <summary>The latest query that began under a <see cref="TenantCheck"/>, and its first entity.</summary>
+    public (QueryContext? Query, IEntityType? Root) LastQuery { get; set; }
 
     /// <summary>Whether the application has begun a save since the context was created or taken from its pool.</summary>
     public bool HasSaved { get; set; }
@@ -159,7 +160,7 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         UsedPending?.Close(Delivery.Current is { IsHandling: true } running && !MayKeepChanges ? running : null);
         usedIn = null;
         comparisons = null;
-        LastQuery = null;
+        LastQuery = default;
         HasSaved = IsStopped = false;
         UsedPending = null;
         UsedOutbox = null;

@@ -411,9 +411,9 @@ internal sealed class Delivery(
         }
         if (
             Guards(record)
-            && await Guard.HasLockedAfterSnapshotAsync(record!.Session(async: true, Abandoned)).ConfigureAwait(false)
+            && await Guard.HasWrongLevelAsync(record!.Session(async: true, Abandoned)).ConfigureAwait(false)
         )
-            NoteLock();
+            Repeat(new DBConcurrencyException("The handler runs again at another isolation level, to lose no update."));
         ThrowIfFailed();
     }
 

@@ -40,17 +40,21 @@ internal sealed class LostUpdateGuard(Destination destination, string messageNam
 
     private bool needsSnapshot;
     private bool takesLocks;
+    private bool haveHandlersReturned;
     private int? lastMismatch;
     private int mismatches;
 
     /// <summary>Whether the running call has REPEATABLE READ because this class chose it.</summary>
     public bool HasSnapshot { get; private set; }
 
-    /// <summary>Set once a mismatch has shown that the handler's original values are not those of its rows.</summary>
-    public bool DistrustsOriginals { get; private set; }
+    /// <summary>Set once a save has shown that the handler's original values cannot be compared with its rows.</summary>
+    public bool DistrustsOriginals { get; set; }
 
     /// <summary>Whether the running call has sent SQL of its own, or has taken the transaction to do so.</summary>
     public bool HasOwnSql { get; set; }
+
+    /// <summary>Whether the running call may lose an update, unless it holds a lock when its handlers return.</summary>
+    public bool IsExposed { get; set; }
 
     public IsolationLevel Level => HasSnapshot ? IsolationLevel.RepeatableRead : destination.Module.IsolationLevel;
 
@@ -58,7 +62,7 @@ internal sealed class LostUpdateGuard(Destination destination, string messageNam
 
     public void BeginCall()
     {
-        HasOwnSql = false;
+        HasOwnSql = IsExposed = haveHandlersReturned = false;
         HasSnapshot = !takesLocks && (needsSnapshot || Habit == HandlerHabit.WritesUncompared);
     }
 
@@ -74,17 +78,27 @@ internal sealed class LostUpdateGuard(Destination destination, string messageNam
     /// <summary>Call it before a write that cannot be compared. Returns true if the call must be repeated, at REPEATABLE READ.</summary>
     public async Task<bool> RequireSnapshotAsync(Session session)
     {
-        if (takesLocks || Habit == HandlerHabit.LocksLate || (HasOwnSql && Habit == HandlerHabit.Locks))
+        if (takesLocks || (HasOwnSql && Habit is HandlerHabit.Locks or HandlerHabit.LocksLate))
             return false;
+        if (Habit == HandlerHabit.LocksLate && !haveHandlersReturned)
+        {
+            IsExposed = true;
+            return false;
+        }
         if (await HoldsLockAsync(session).ConfigureAwait(false))
             return NoteLock();
         destination.Habits.TryAdd(messageName, HandlerHabit.WritesUncompared);
         return needsSnapshot = true;
     }
 
-    /// <summary>Call it when the handlers have returned. Returns true if the call must be repeated, at READ COMMITTED.</summary>
-    public async Task<bool> HasLockedAfterSnapshotAsync(Session session) =>
-        HasSnapshot && HasOwnSql && await HoldsLockAsync(session).ConfigureAwait(false) && NoteLock();
+    /// <summary>Call it when the handlers have returned. Returns true if the call must be repeated, at the other level.</summary>
+    public async Task<bool> HasWrongLevelAsync(Session session)
+    {
+        haveHandlersReturned = true;
+        return HasSnapshot
+            ? HasOwnSql && await HoldsLockAsync(session).ConfigureAwait(false) && NoteLock()
+            : IsExposed && await RequireSnapshotAsync(session).ConfigureAwait(false);
+    }
 
     /// <summary>Takes a hash of the values that a failed comparison expected.</summary>
     public void NoteMismatch(int expected)

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
@@ -16,7 +17,13 @@ internal enum TenantWork
 /// <param name="IsPooled">It may still have the tenant of its previous user.</param>
 /// <param name="HasFilter">A query filter compares rows with a value of the context.</param>
 /// <param name="NamesTenant">Such a filter, or else a field of the context, has "tenant" in its name.</param>
-internal readonly record struct TenantTraits(bool IsPooled, bool HasFilter, bool NamesTenant);
+/// <param name="Keys">Reads the values that the filters with that name take from the context.</param>
+internal readonly record struct TenantTraits(
+    bool IsPooled,
+    bool HasFilter,
+    bool NamesTenant,
+    IEnumerable<object?>? Keys
+);
 
 /// <summary>Refuses work for one tenant in a context that nobody has given that tenant.</summary>
 /// <remarks>
@@ -36,6 +43,9 @@ internal sealed class TenantCheck(TrilhaHost host, TenantWork work, string subje
     private readonly HashSet<object> restored = new(ReferenceEqualityComparer.Instance);
     private readonly Dictionary<object, string?> firstTenants = new(ReferenceEqualityComparer.Instance);
     private readonly Dictionary<object, ModuleDefinition> doubted = new(ReferenceEqualityComparer.Instance);
+
+    // A context that is judged when the handlers return may be disposed by then.
+    private readonly ConcurrentDictionary<object, TenantTraits> knownTraits = new(ReferenceEqualityComparer.Instance);
     private bool wasRead;
     private bool wasReadByHandler;
     private bool haveHandlersReturned;
@@ -49,6 +59,9 @@ internal sealed class TenantCheck(TrilhaHost host, TenantWork work, string subje
 
     /// <summary>Checks the rest of the calling asynchronous method, until <see cref="End"/>.</summary>
     public void Begin() => Ambient.Value = tenant == MessageHeaders.DefaultTenant ? null : this;
+
+    /// <summary>Whether the work has a context with its tenant.</summary>
+    public bool IsRestored => restored.Count > 0;
 
     public void End() => hasEnded = true;
 
@@ -77,7 +90,7 @@ internal sealed class TenantCheck(TrilhaHost host, TenantWork work, string subje
     {
         if (HasTenant(module, context, out var own))
             return;
-        var traits = module.Database.TraitsOf(context);
+        var traits = TraitsOf(module, context);
         var isInDoubt = module.Tenant is null
             ? traits is { NamesTenant: true, HasFilter: false } && !wasRead
             : !wasReadByHandler;
@@ -159,10 +172,10 @@ internal sealed class TenantCheck(TrilhaHost host, TenantWork work, string subje
             }
             firstTenants.TryAdd(context, own);
             first = firstTenants[context];
-            if (own is null || (restored.Count == 0 && !wasRead))
+            if (own is null || (!IsRestored && !wasRead))
                 return false;
         }
-        return own != (module.Database.TraitsOf(context).IsPooled ? first : FallbackOf(module, context));
+        return own != (TraitsOf(module, context).IsPooled ? first : FallbackOf(module, context));
     }
 
     private static string? TextOf(object? value) =>
@@ -190,18 +203,25 @@ internal sealed class TenantCheck(TrilhaHost host, TenantWork work, string subje
         }
     }
 
+    private TenantTraits TraitsOf(ModuleDefinition module, object context) =>
+        knownTraits.GetOrAdd(context, module.Database.TraitsOf);
+
     private bool IsOfMessage(string? text) =>
         text is not null && (text == company || text.Equals(tenant, StringComparison.OrdinalIgnoreCase));
 
     // Without TenantFrom, a filter may be about something else, and middleware may have turned the tenant into another key.
     private bool ShowsNoTenant(ModuleDefinition module, object context, List<string?> texts, bool isRow)
     {
-        var traits = module.Database.TraitsOf(context);
+        var traits = TraitsOf(module, context);
         var isEmpty = texts.TrueForAll(text => text is null);
         if (host.Modules.Any(other => FallbackOf(other, context) is { } fallback && texts.Contains(fallback)))
             return true;
+        // If the context has a key, the empty value is that of a shared row or of another filter.
         if (wasRead)
-            return isEmpty && traits.NamesTenant && (isRow || !wasReadByHandler);
+            return isEmpty
+                && traits.NamesTenant
+                && (isRow || !wasReadByHandler)
+                && traits.Keys!.All(key => TextOf(key) is null);
         return traits.NamesTenant || (isEmpty && traits.HasFilter);
     }
 
@@ -242,7 +262,7 @@ internal sealed class TenantCheck(TrilhaHost host, TenantWork work, string subje
         var advice =
             work == TenantWork.AfterCommit
                 ? "Middleware does not run for AfterCommit, so begin its delegate with a line such as `context.Services.GetRequiredService<CurrentTenant>().Id = context.TenantId;`."
-            : restored.Count > 0
+            : IsRestored
                 ? $"Another context has it, so inject the {name} of the scope, or set this one's tenant from MessageContext.TenantId."
             : "Add `t.Use<RestoreTenant>()` to AddTrilha of the module that handles it, with an IMessageMiddleware that sets your current tenant from MessageContext.TenantId"
                 + (module.Tenant is null ? "." : ", so that TenantFrom returns it.");
