@@ -21,3 +21,6 @@ END;
 CREATE TRIGGER {{p}}outbox_copy_releases AFTER INSERT ON {{p}}outbox_restore_step WHEN NEW.action IN ('started', 'finished', 'acknowledged') BEGIN
     UPDATE {{p}}outbox_lane SET due_us = NEW.at_us, error_code = NULL, error_text = NULL WHERE state = 'R' AND error_code = 'COPY_HELD';
 END;
+
+-- The id puts it before the rule that hides all other texts.
+INSERT INTO {{p}}outbox_public_cause (id, code_pattern) SELECT min(id) - 1, 'COPY_HELD' FROM {{p}}outbox_public_cause;

@@ -262,8 +262,11 @@ void trilha_doctor_restore(trilha_doctor *d) {
   } else if (state.identity_changed) {
     trilha_doctor_fix_restore_step(d, "restore begin --reason 'database restored'");
     if (holds.is_copy)
-      trilha_doctor_evidence(d, "It is a copy, so the messages that it inherited wait until then (COPY_HELD)",
-                             "É uma cópia, e as mensagens herdadas esperam até lá (COPY_HELD)");
+      trilha_doctor_evidence(d,
+                             "It is a copy, so the messages that it inherited wait (COPY_HELD). In staging, run only "
+                             "`trilha restore detach`: finishing or acknowledging a restore sends them",
+                             "É uma cópia, e as mensagens herdadas esperam (COPY_HELD). Em homologação, execute só "
+                             "`trilha restore detach`: concluir ou reconhecer uma restauração as envia");
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
         "the database was restored, promoted or moved. What was written after %s may be lost. To "

@@ -1,6 +1,7 @@
 /* seal/open: decides what a colony receives of a stored event, and replays the log for a colony. */
 #include "seal/find.h"
 #include "seal/seal_internal.h"
+#include "store/restore.h"
 
 bool trilha_is_event_fault(const trilha_error *error) {
   return strcmp(error->code, "SEALED_INVALID") == 0 || strcmp(error->code, "SUBJECT_KEY_MISSING") == 0 ||
@@ -155,6 +156,21 @@ static trilha_status replay_event(void *user, const trilha_event *event, trilha_
   return r->handler(r->user, &opened, err);
 }
 
+/* Opening follows the ledger, so only a process without it could show an erased value that has come back. */
+static trilha_status require_ledger_after_change(trilha_sealer *sealer, trilha_error *err) {
+  trilha_store *log = sealer->parts.log;
+  trilha_restore_state state = {0};
+  trilha_error cause = {0};
+  trilha_status status = log->op->restore->state((trilha_restore_target){.log = log}, &state, &cause);
+  if (status == TRILHA_OK && trilha_restore_is_open(&state)) status = trilha_sealer_check_finish(sealer, &cause);
+  if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT) return trilha_error_copy(err, &cause);
+  if (!trilha_ledger_is_lost(&cause)) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
+                          "the database has changed and may have lost an erasure, so opening sealed fields needs the "
+                          "ledger until the restore is finished or acknowledged: %s",
+                          cause.text);
+}
+
 trilha_status trilha_sealer_replay(trilha_sealer *sealer, trilha_text colonia, trilha_text audit_user,
                                    const trilha_stream_options *options, trilha_event_handler handler, void *user,
                                    int64_t *ret_cursor, trilha_error *err) {
@@ -173,6 +189,7 @@ trilha_status trilha_sealer_replay(trilha_sealer *sealer, trilha_text colonia, t
                               "colony %.*s has no grant to open sealed fields: run `trilha subject grant`",
                               (int)colonia.size, colonia.data);
   if (status == TRILHA_OK) status = trilha_sealer_need_keyring(sealer, err);
+  if (status == TRILHA_OK) status = require_ledger_after_change(sealer, err);
   if (status == TRILHA_OK) status = trilha_sealer_audit(sealer, &entry, err);
   if (status != TRILHA_OK) return status;
   return trilha_eventlog_stream_sealed(sealer->parts.eventlog, options, replay_event, &r, &r.page, ret_cursor, err);

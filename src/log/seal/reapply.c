@@ -159,11 +159,13 @@ static trilha_status warn_without_ledger(trilha_sealer *sealer, occasion when, t
                              "type to identify it by. If they are its own, the data is back: erase those people again",
                              name);
   else
-    trilha_buffer_add_format(&message,
-                             "no erasure ledger was found %s%s for this database. If nobody was erased after the "
-                             "backup, that is fine. Otherwise their data is back: supply the ledger, and run "
-                             "`trilha subject reapply` before the workers start",
-                             name == NULL ? "or configured" : "at ", name == NULL ? "" : name);
+    trilha_buffer_add_format(
+        &message,
+        "no erasure ledger was found %s%s for this database. If nobody was erased after the "
+        "backup, %s. Otherwise their data is back: supply the ledger, and run "
+        "`trilha subject reapply` before the workers start",
+        name == NULL ? "or configured" : "at ", name == NULL ? "" : name,
+        kinds.size == 0 ? "that is fine" : "create it with `trilha subject ledger --rebuild --reason TEXT`");
   const bool warns = when != PROCESS_FOLLOWS || may_be_own;
   status = trilha_buffer_check(&message, err);
   if (status == TRILHA_OK)
@@ -212,6 +214,12 @@ static trilha_status reapply(trilha_sealer *sealer, trilha_text user, occasion w
 
 trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, bool for_relay, int64_t *ret_count,
                                     trilha_error *err) {
+  trilha_ledger_check check;
+  trilha_error found = {0};
+  /* Outboxes wait for the ledger of a log that has sealed nothing too, so an operator must not be told of success. */
+  if (!for_relay && trilha_sealer_check_ledger(sealer, &check, &found) != TRILHA_OK && trilha_ledger_is_lost(&found) &&
+      !check.has_keys && !check.is_behind)
+    return trilha_error_copy(err, &found);
   return reapply(sealer, user, for_relay ? PROCESS_FOLLOWS : OPERATOR_ASKS, ret_count, err);
 }
 
@@ -247,7 +255,7 @@ static trilha_status check_without_index(trilha_sealer *sealer, trilha_ledger_ch
   if (status != TRILHA_OK) return status;
   return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
                           "the erasure ledger %s is missing. Supply it or, if nobody was ever erased, create it with "
-                          "`trilha subject ledger --rebuild`",
+                          "`trilha subject ledger --rebuild --reason TEXT`",
                           trilha_ledger_name(sealer));
 }
 

@@ -53,6 +53,7 @@ def test_inherited_messages_and_those_behind_them_wait_and_others_flow() -> None
         copy.enqueue("other", key="d")
         assert sorted(sent(copy)) == ["new reminder", "other"]
         assert [lane["held"] for lane in lanes(copy)] == ["COPY_HELD"] * 2
+        assert all("this database is a copy" in lane["error_text"] for lane in lanes(copy)), lanes(copy)
         for command in (("status",), ("doctor",), ("outbox", "lanes", *BILLING)):
             shown = copy.folder.run(*command, TRILHA_STORE=copy.url)
             assert "COPY_HELD" in shown.out + shown.err and "trilha restore acknowledge" in shown.out + shown.err, shown
@@ -70,6 +71,16 @@ def test_a_copy_that_nobody_has_written_to_sends_nothing_until_its_restore_is_fi
         assert sent(copy) == []
         copy.restore("finish")
         assert sorted(sent(copy)) == ["invoice", "reminder"]
+
+
+def test_staging_is_told_to_detach_before_any_worker_has_run() -> None:
+    with Scene() as scene:
+        production(scene)
+        copy = scene.backup()
+        copy.enqueue("new", key="c")
+        for command in ("status", "doctor"):
+            shown = copy.folder.run(command, TRILHA_STORE=copy.url)
+            assert "trilha restore detach" in shown.out + shown.err, shown
 
 
 def test_a_detached_copy_has_nothing_left_to_hold() -> None:

@@ -209,6 +209,35 @@ def test_a_consumer_that_opens_sealed_fields_waits_without_the_ledger() -> None:
         assert [state for state, _ in log.consume("closed", TRILHA_ERASURE_LEDGER="absent")] == ["redigido"]
 
 
+def test_a_replay_opens_sealed_fields_of_a_changed_database_only_with_the_ledger() -> None:
+    def refuses(log: Log) -> bool:
+        outcome = log.folder.run("events", "replay", "--type", "demand", "--colony", "open",
+                                 TRILHA_STORE=log.db.url, TRILHA_ERASURE_LEDGER="absent", **log.env)
+        return outcome.status != 0 and "ERASURE_NOT_APPLIED" in outcome.err and not outcome.out
+
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene, Scene.backup)
+        assert refuses(log) and [state for state, _ in log.opened()] == ["apagado"]
+        log.run("restore", "begin", "--reason", "test", status=2, TRILHA_ERASURE_LEDGER="absent")
+        assert refuses(log)
+        log.run("restore", "finish", "--reason", "test", "--grants", "confirm")
+        assert not refuses(log)
+
+
+def test_reapply_fails_while_an_outbox_would_wait_for_a_ledger_that_nobody_has_created() -> None:
+    with Scene() as scene:
+        log = Log(scene, STRICT)
+        log.db.install()
+        enqueue(log.db, BIA)
+        log.db = promoted(scene)
+        assert waits(once(log.db))
+        assert "ERASURE_LEDGER_MISSING" in log.db.run("subject", "reapply", status=2).err
+        assert "trilha subject ledger --rebuild --reason" in log.run("subject", "reapply", status=2).err
+        log.run("subject", "ledger", "--rebuild", "--reason", "nobody was erased")
+        log.run("subject", "reapply")
+        assert BIA["text"] in once(log.db).out
+
+
 def test_a_plain_copy_is_compared_with_the_ledger_at_the_start() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene, Scene.snapshot)

@@ -20,7 +20,8 @@ def lose_ledger(world):
         if content:
             ledger.touch(0o600)
             ledger.write_bytes(content + ledger.read_bytes())
-    world.causes[LOST_LEDGER] = Cause(put_back, may_show=("subject keys",), commands_work=True)
+    has_changed = any(each.shows == "restore" for each in world.causes.values())  # then opening sealed fields needs the ledger
+    world.causes[LOST_LEDGER] = Cause(put_back, may_show=("subject keys",), commands_work=True, refusals=("ERASURE_NOT_APPLIED",) * has_changed)
     if any(item.sequence and not item.abandoned for item in properties.erased_items(world)):
         found = health.findings(world)
         require(any((row["check"], row["level"]) == ("subject keys", "problem") for row in found), 6, f"`trilha doctor` does not report this: {LOST_LEDGER}",
