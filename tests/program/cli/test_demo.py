@@ -65,7 +65,7 @@ def test_every_command_that_the_demo_prints_can_be_run():
         assert len(commands) >= 14
         env = program.environment(TRILHA_KEYRING="file:trilha.keyring")
         env["PATH"] = os.path.dirname(PROGRAM) + ":" + env["PATH"]
-        allowed = {"wrong.json": 3, "grep": 1, "doctor": 1, "tail": 0}
+        allowed = {"wrong.json": 3, "other.json": 1, "grep": 1, "doctor": 1, "tail": 0}
         for command in commands:
             if command.startswith(("cd ", "export ")):
                 continue
@@ -75,7 +75,9 @@ def test_every_command_that_the_demo_prints_can_be_run():
                                   stderr=subprocess.PIPE, timeout=60, check=False)
             wanted = next((status for part, status in allowed.items() if part in command), 0)
             assert done.returncode == wanted, (command, done)
-            if "--event-id" in command:
+            if "other.json" in command:
+                assert b"other content" in done.stderr and "is already stored with other content" in shown, done
+            elif "--event-id" in command:
                 assert f"{done.stdout.decode()}   $ {command}\n" in shown, (command, done)
 
 

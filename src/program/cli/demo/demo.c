@@ -143,7 +143,12 @@ static trilha_status publish(trilha_demo *d, const trilha_publication *publicati
   trilha_status status = trilha_publish(d->handle, publication, ret_result, error);
   if (d->cli->json) return status;
   trilha_cli_puts(&d->cli->out, "   ");
-  if (status == TRILHA_OK) trilha_cli_outcome_ok(d->cli, 0, ret_result);
+  if (status != TRILHA_OK) return status;
+  trilha_cli_refuse_other_content(ret_result);
+  if (ret_result->status == TRILHA_OK)
+    trilha_cli_outcome_ok(d->cli, 0, ret_result);
+  else
+    trilha_cli_show_refusal(d->cli, &d->cli->out, &ret_result->error, ret_result);
   return status;
 }
 

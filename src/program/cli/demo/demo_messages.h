@@ -60,9 +60,8 @@
       "Publicar é idempotente: após um timeout, envie o evento de novo com o mesmo id. O evento " \
       "gravado é devolvido, e nada é gravado duas vezes."
 #define DEMO_OTHER_TITLE "The same id with other content", "O mesmo id com outro conteúdo"
-#define DEMO_OTHER                                                                      \
-  "The stored event does not change, and the result reports that the contents differ.", \
-      "O evento gravado não muda, e o resultado informa que os conteúdos diferem."
+#define DEMO_OTHER \
+  "The stored event does not change, and the command fails.", "O evento gravado não muda, e o comando falha."
 #define DEMO_TRACE_TITLE "A trace", "Um rastro"
 #define DEMO_TRACE                                                                                             \
   "Everything that belongs to one demand, in the order of the log. The payload column shows what was stored.", \
