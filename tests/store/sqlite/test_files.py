@@ -3,7 +3,6 @@ import contextlib
 import os
 import pathlib
 import shutil
-import sqlite3
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -14,11 +13,11 @@ from support.restores import Scene
 
 WORKER = ("worker", "run", "--schema", "billing", "--destination", "erp", "--exec", "true")
 STATUS = ("outbox", "lanes", "--schema", "billing")
-HOLD = "import sqlite3, sys; db = sqlite3.connect(sys.argv[1]); db.executescript(sys.argv[2]); print(flush=True); sys.stdin.read()"
+HOLD = "import sqlite3, sys; db = sqlite3.connect(sys.argv[1], uri=True); db.executescript(sys.argv[2]); print(flush=True); sys.stdin.read()"
 
 
 @contextlib.contextmanager
-def application(path: pathlib.Path, sql: str = "SELECT * FROM sqlite_master") -> Iterator[None]:
+def application(path: pathlib.Path | str, sql: str = "SELECT * FROM sqlite_master") -> Iterator[None]:
     """Another program's connection, which ends with kill -9."""
     with subprocess.Popen([sys.executable, "-c", HOLD, path, sql], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         try:
@@ -111,6 +110,16 @@ def test_a_second_name_is_refused_while_the_first_is_in_use() -> None:
             process.terminate()
             process.wait()
         second.run(*STATUS)
+
+
+def test_a_reader_that_may_not_write_the_wal_index_is_no_second_name() -> None:
+    with Scene() as scene:
+        db = scene.app
+        db.install()
+        with application(db.path):
+            pass
+        with application(f"file:{db.path}?mode=ro&readonly_shm=1"), worker(db):
+            db.run(*STATUS)
 
 
 def test_processes_that_start_together_share_one_name_and_its_symbolic_links() -> None:

@@ -33,10 +33,18 @@ static bool has_foreign_wal(trilha_vfs_database *d) {
   return (stat(d->wal_path, &st) == 0 && st.st_size > 0) || is_lock(trilha_vfs_shm_lock_of_others(d));
 }
 
-/* A connection to a WAL database keeps one lock on the database and one on its -shm file. */
+/* The database has neither a hard link nor a mount of its own, and was used under this name. */
+static bool has_only_this_name(const trilha_vfs_database *d) {
+  struct stat database, shm;
+  return fstat(d->lock_fd, &database) == 0 && database.st_nlink == 1 && stat(d->shm_path, &shm) == 0 &&
+         shm.st_dev == database.st_dev;
+}
+
+/* A connection to a WAL database keeps one lock on the database and one on its -shm file. Only a reader that may not
+ * write an unused -shm file leaves that unlocked. */
 static bool is_used_without_this_index(trilha_vfs_database *d) {
   return is_lock(trilha_vfs_lock_of_others(d->lock_fd, TRILHA_VFS_SHARED_FIRST, TRILHA_VFS_SHARED_BYTES)) &&
-         trilha_vfs_shm_lock_of_others(d) == F_UNLCK;
+         trilha_vfs_shm_lock_of_others(d) == F_UNLCK && !has_only_this_name(d);
 }
 
 static int check_files(trilha_vfs_database *d) {
