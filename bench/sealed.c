@@ -21,6 +21,7 @@ enum { PLAIN, KNOWN_SUBJECTS, NEW_SUBJECTS, SIDES, ONE_SUBJECT, CROWDS };
 
 #define SEAL(subject) "{\"type\":\"string\",\"x-redacao\":{\"selar\":{\"titular\":\"" subject "\"}}}"
 #define KEEP          "{\"type\":\"string\",\"x-redacao\":\"manter\"}"
+#define GUEST         "{\"type\":\"string\",\"x-redacao\":{\"selar\":{\"titular\":\"/people/*\",\"categoria\":\"guest\"}}}"
 #define SCHEMA(rule) \
   "{\"type\":\"object\",\"properties\":{\"who\":" KEEP ",\"name\":" rule ",\"address\":" rule ",\"text\":" rule "}}"
 
@@ -265,7 +266,7 @@ static bool run(const char *url, long subjects, long events, long erasures) {
   open_log(&b);
   register_type(&b, "plain", SCHEMA(KEEP));
   register_type(&b, "sealed", SCHEMA(SEAL("/who")));
-  register_type(&b, "crowd", "{\"properties\":{\"people\":{\"items\":" SEAL("/people/*") "}}}");
+  register_type(&b, "crowd", "{\"properties\":{\"people\":{\"items\":" GUEST "}}}");
   publish(&b, KNOWN_SUBJECTS, KNOWN);
   const costs small = events + erasures == 0 ? (costs){0} : measure_costs(&b);
   publish(&b, KNOWN_SUBJECTS, KNOWN);

@@ -13,11 +13,13 @@ typedef struct trilha_census_entry {
   trilha_text tipo; /* absent: several types have this entry */
   trilha_text role, kind;
   trilha_subject_form form;
+  bool is_registered;
 } entry;
 
 typedef struct counting {
   trilha_registry_plan *plan;
   trilha_text tipo;
+  bool is_registered;
 } counting;
 
 /* Returns the size of the name's letters and digits in lower case, without a final "s" and "id". */
@@ -64,7 +66,8 @@ static trilha_status count_rule(void *user, trilha_text pointer, const trilha_su
                    .tipo = c->tipo,
                    .role = role,
                    .kind = {trilha_arena_copy(arena, kind), kind.size},
-                   .form = ref->form};
+                   .form = ref->form,
+                   .is_registered = c->is_registered};
   if (added->kind.data == NULL) return trilha_error_no_memory(err);
   c->plan->census = added;
   return TRILHA_OK;
@@ -75,7 +78,7 @@ static trilha_status take_census(trilha_registry_plan *plan, trilha_error *err) 
   for (size_t i = 0; status == TRILHA_OK && i < plan->stored_count + plan->count; i++) {
     const trilha_type_row *row = i < plan->stored_count ? &plan->stored[i] : NULL;
     const trilha_type_version *given = row == NULL ? &plan->versions[i - plan->stored_count] : NULL;
-    counting c = {plan, row != NULL ? row->tipo : given->tipo};
+    counting c = {plan, row != NULL ? row->tipo : given->tipo, row != NULL};
     status = trilha_subject_rules_each(row != NULL ? row->schema : given->schema, count_rule, &c, err);
   }
   plan->has_census = true;
@@ -112,6 +115,15 @@ static const char *reason_among_types(const version *v, const trilha_explained_s
   return reason;
 }
 
+/* Giving a kind to people whom another registered type knows without one would make two subjects of each. */
+static bool is_known_role(const version *v, trilha_text role, const entry *others) {
+  for (const entry *e = others; e != NULL; e = e->next)
+    if (e->is_registered && e->kind.size == 0 && trilha_text_equal(e->role, role) &&
+        !trilha_text_equal(e->tipo, v->tipo))
+      return true;
+  return false;
+}
+
 static bool is_in_list(const trilha_explained_subject *s) {
   return trilha_text_find(s->pointer, '*') != NULL;
 }
@@ -137,9 +149,11 @@ trilha_status trilha_registry_warn_of_collisions(trilha_registry_plan *plan, con
     const trilha_text role = role_of(plan->arena, v->tipo, s->pointer);
     bool inherited = false;
     if (role.data == NULL) return trilha_error_no_memory(err);
-    const char *reason = (may_collide(s) && s->numeric) || collides_in_version(&own, s, role)
-                             ? "subject_kind"
-                             : reason_among_types(&own, s, role, with_others ? plan->census : NULL);
+    const entry *others = with_others ? plan->census : NULL;
+    const char *reason =
+        (may_collide(s) && s->numeric && !is_known_role(&own, role, others)) || collides_in_version(&own, s, role)
+            ? "subject_kind"
+            : reason_among_types(&own, s, role, others);
     /* A later version of a major must keep its subjects, so it is not asked to give them a kind. */
     if (reason != NULL && with_others) status = trilha_type_history_has_subject(plan, v, s, &inherited, err);
     if (reason == NULL || inherited) continue;

@@ -79,5 +79,17 @@ def test_a_version_that_an_earlier_release_registered_can_be_applied_again_and_c
         apply(db, ("shift", old), ("shift@1.1.0", fields(employee=person("/employee"), total={**TEXT, "x-redacao": "remover"})))
 
 
+def test_a_new_type_can_name_the_people_whom_a_registered_one_knows_by_an_integer() -> None:
+    def numbered(name: str) -> dict:
+        return fields(**{name: {**person(f"/{name}"), "type": "integer"}})
+    with Scene() as scene:
+        db = scene.app
+        db.run("init", template=True)
+        refusal(db, ("order", numbered("customerId")), ("invoice", numbered("customerId")))
+        db.register_unchecked("order", "1.0.0", numbered("customerId"))
+        apply(db, ("invoice", numbered("customer_id")))
+        refusal(db, ("shift", numbered("employeeId")))
+
+
 if __name__ == "__main__":
     tap.run(globals())
