@@ -2665,6 +2665,7 @@ components:
         subject: {type: string, minLength: 1, maxLength: 2000, description: The value at the rule's titular}
         tenant: {type: string, minLength: 1, maxLength: 255, description: "Default: the token's only tenant, or else events without a tenant"}
         kind: {type: string, pattern: '^[a-z0-9._-]{1,40}$', description: The categoria of the subject's rules}
+        exact: {type: boolean, default: false, description: The same id in another tenant or of another kind is another person}
         reason: {type: string, minLength: 1, maxLength: 1000}
     SubjectExportRequest:
       type: object
@@ -2674,6 +2675,7 @@ components:
         subject: {type: string, minLength: 1, maxLength: 2000, description: The value at the rule's titular}
         tenant: {type: string, minLength: 1, maxLength: 255, description: "Default: the token's only tenant, or else events without a tenant"}
         kind: {type: string, pattern: '^[a-z0-9._-]{1,40}$', description: The categoria of the subject's rules}
+        exact: {type: boolean, default: false, description: The same id in another tenant or of another kind is another person}
         reason: {type: string, minLength: 1, maxLength: 1000}
     SubjectEraseRequest:
       type: object
@@ -2683,6 +2685,7 @@ components:
         subject: {type: string, minLength: 1, maxLength: 2000, description: The value at the rule's titular}
         tenant: {type: string, minLength: 1, maxLength: 255, description: "Default: the token's only tenant, or else events without a tenant"}
         kind: {type: string, pattern: '^[a-z0-9._-]{1,40}$', description: The categoria of the subject's rules}
+        exact: {type: boolean, default: false, description: The same id in another tenant or of another kind is another person}
         reason: {type: string, minLength: 1, maxLength: 1000}
         dry_run: {type: boolean, default: true}
         mentions: {type: boolean, default: false, description: Also empty the payloads of the messages in the state mentioned}

@@ -25,17 +25,18 @@ static trilha_status read_sources(trilha_job *job, trilha_buffer *sources, trilh
 /* An incomplete result is returned with its error, so that the caller gets both. */
 static trilha_status subject_request(trilha_job *job, trilha_error *error) {
   TRILHA_BUFFER_SCOPED sources = {0};
-  trilha_view_subject_call call = {.handle = job->handle,
-                                   .request = {.subject = trilha_job_text(job, "subject"),
-                                               .tenant_id = trilha_job_text(job, "tenantId"),
-                                               .kind = trilha_job_text(job, "kind"),
-                                               .user = trilha_job_text(job, "user"),
-                                               .reason = trilha_job_text(job, "reason"),
-                                               .dry_run = trilha_job_flag(job, "dryRun"),
-                                               .with_values = trilha_job_flag(job, "withValues"),
-                                               .force = trilha_job_flag(job, "force")},
-                                   .scope = {.erase_mentions = trilha_job_flag(job, "mentions")},
-                                   .erases = trilha_job_flag(job, "erases")};
+  trilha_view_subject_call call = {
+      .handle = job->handle,
+      .request = {.subject = trilha_job_text(job, "subject"),
+                  .tenant_id = trilha_job_text(job, "tenantId"),
+                  .kind = trilha_job_text(job, "kind"),
+                  .user = trilha_job_text(job, "user"),
+                  .reason = trilha_job_text(job, "reason"),
+                  .dry_run = trilha_job_flag(job, "dryRun"),
+                  .with_values = trilha_job_flag(job, "withValues"),
+                  .force = trilha_job_flag(job, "force")},
+      .scope = {.erase_mentions = trilha_job_flag(job, "mentions"), .exact = trilha_job_flag(job, "exact")},
+      .erases = trilha_job_flag(job, "erases")};
   trilha_status status = read_sources(job, &sources, error);
   if (status != TRILHA_OK) return status;
   call.scope.sources = (const trilha_subject_source *)(const void *)sources.data;
@@ -63,7 +64,7 @@ static trilha_status subject_id(trilha_job *job, trilha_error *error) {
 
 const trilha_job_kind trilha_subject_jobs[] = {
     {"subject", subject_request,
-     .arguments = "subject tenantId kind sources user reason withValues erases dryRun mentions force"},
+     .arguments = "subject tenantId kind exact sources user reason withValues erases dryRun mentions force"},
     {"subjectId", subject_id, .arguments = "subject tenantId"},
     {0},
 };

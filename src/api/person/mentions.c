@@ -6,6 +6,11 @@
 #include "person/person_internal.h"
 #include "redaction/subjects.h"
 
+enum {
+  DISTINCT_DIGITS = 9, /* a number this long, such as a tax id or a phone number, is not met by chance */
+  DISTINCT_BYTES = 32, /* nor is an id this long, such as a UUID, whatever punctuation joins to it */
+};
+
 /* --- words ------------------------------------------------------------------------------------------------- */
 
 static bool is_digit(char c) {
@@ -39,6 +44,10 @@ static bool is_one_of(char c, const char *list) {
 static bool goes_on(trilha_text text, trilha_text word, size_t edge, int step) {
   const size_t next = edge + (size_t)step, beyond = next + (size_t)step; /* they wrap around before the text */
   if (next >= text.size || !is_letter(text, edge)) return false;
+  /* The "n" of an escape, in a text that is itself JSON. */
+  if (step < 0 && beyond < text.size && text.data[beyond] == '\\' && is_one_of(text.data[next], "nrt")) return false;
+  if (word.size >= DISTINCT_BYTES && is_one_of(text.data[next], "_-.") && trilha_text_find(word, '@') == NULL)
+    return false;
   if (is_letter(text, next)) return true;
   if (beyond >= text.size || !is_letter(text, beyond)) return false;
   const bool between_digits = is_digit(text.data[edge]) && is_digit(text.data[beyond]);
@@ -54,14 +63,17 @@ typedef struct search {
   bool found;
 } search;
 
-static trilha_status try_word(search *s, trilha_text word, trilha_error *err) {
-  /* In another person's message, a number is far more often an amount or a house than this person. */
-  if (s->in_anothers && is_number(word)) return TRILHA_OK;
+static trilha_status try_word(search *s, trilha_text word, bool is_whole_text, trilha_error *err) {
+  /* In another person's message, a short number is far more often an amount or a house than this person. */
+  if (s->in_anothers && word.size < DISTINCT_DIGITS && is_number(word)) return TRILHA_OK;
   if (s->erased == NULL) {
-    s->found = strncasecmp(word.data, s->p->request->subject.data, word.size) == 0;
+    s->found = trilha_mention_words_equal(word, s->p->request->subject);
     return TRILHA_OK;
   }
-  const trilha_status status = trilha_mention_search_try(trilha_bus_sealer(s->p->parts->bus), s->erased, word, err);
+  trilha_sealer *sealer = trilha_bus_sealer(s->p->parts->bus);
+  trilha_status status = trilha_mention_search_try(sealer, s->erased, word, true, err);
+  if (status == TRILHA_OK && is_whole_text && !s->in_anothers)
+    status = trilha_mention_search_try(sealer, s->erased, word, false, err);
   s->found = s->erased->found;
   return status;
 }
@@ -70,7 +82,8 @@ static trilha_status search_text(search *s, trilha_text text, trilha_error *err)
   trilha_status status = TRILHA_OK;
   for (size_t at = 0; status == TRILHA_OK && !s->found && at + s->size <= text.size; at++) {
     const trilha_text word = {text.data + at, s->size};
-    if (!goes_on(text, word, at, -1) && !goes_on(text, word, at + s->size - 1, 1)) status = try_word(s, word, err);
+    if (!goes_on(text, word, at, -1) && !goes_on(text, word, at + s->size - 1, 1))
+      status = try_word(s, word, word.size == text.size, err);
   }
   return status;
 }
@@ -111,7 +124,7 @@ static trilha_status search_message(search *s, const trilha_mention_place *place
   trilha_status status = s->in_anothers ? TRILHA_OK : search_text(s, place->aggregate_key, err);
   /* In a payload that does not parse, an escape may touch the value, so any part counts. */
   for (size_t at = 0; root == NULL && status == TRILHA_OK && !s->found && at + s->size <= place->payload.size; at++)
-    status = try_word(s, (trilha_text){place->payload.data + at, s->size}, err);
+    status = try_word(s, (trilha_text){place->payload.data + at, s->size}, true, err);
   if (root == NULL) return status;
   for (const trilha_json_value *at = root + 1; status == TRILHA_OK && !s->found && at < trilha_json_next(root); at++) {
     if (at == mark) {

@@ -400,7 +400,7 @@ static trilha_status name_tenant(trilha_person *p, const message *m, trilha_erro
   if (!trilha_person_is_mentioned(p, &place)) return TRILHA_OK;
   return trilha_person_tenant_gap(p, m->tenant_id,
                                   "messages of this tenant have the subject's value: if it is the same person, repeat "
-                                  "the request with this tenant",
+                                  "the request with this tenant" TRILHA_PERSON_OR_EXACT,
                                   err);
 }
 

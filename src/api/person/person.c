@@ -56,6 +56,10 @@ static void activate(const trilha_person_parts *parts) {
   for (size_t i = 0; i < parts->source_count; i++) parts->sources[i].active = true;
 }
 
+static bool asks_other_tenants(const trilha_person *p) {
+  return !p->is_silent && !p->parts->scope.only_its_tenant && !p->parts->scope.exact;
+}
+
 /* The results of the statement person_begin. */
 enum { BEGUN_WITH_WRITERS = -2, BEGUN_BEFORE = -1, HAS_NO_MESSAGES = 0 };
 
@@ -94,7 +98,7 @@ static trilha_status search_outbox(trilha_person *p, const trilha_person_source 
   }
   p->saw_tenant |= result != HAS_NO_MESSAGES; /* every message has one */
   const bool lacks_tenant = p->request->subject.data != NULL && p->request->tenant_id.data == NULL;
-  if (lacks_tenant && (p->is_silent || p->parts->scope.only_its_tenant)) return TRILHA_OK;
+  if (lacks_tenant && !asks_other_tenants(p)) return TRILHA_OK;
   return p->erases && !lacks_tenant ? erase_messages(p, source, err) : trilha_person_messages(p, source, err);
 }
 
@@ -207,13 +211,13 @@ static trilha_status name_other_kinds(trilha_person *p, trilha_error *err) {
       status =
           trilha_person_gap(p, "categoria", NULL,
                             "this value is also a subject without a kind: if it is the same person, repeat the request "
-                            "without a kind",
+                            "without a kind" TRILHA_PERSON_OR_EXACT,
                             err);
     else
       status = (p->request->kind.size == 0 ? trilha_person_gap : notice)(
           p, "categoria", kinds.data + at,
           "this value is also a subject of this kind: if it is the same person, repeat the request with "
-          "this kind",
+          "this kind" TRILHA_PERSON_OR_EXACT,
           err);
   return status;
 }
@@ -223,9 +227,9 @@ static trilha_status name_tenant(void *user, const trilha_subject_match *match) 
   return trilha_person_tenant_gap(p, match->tenant_id,
                                   match->tenant_id.data == NULL
                                       ? "this subject has readable events without a tenant: if it is the same "
-                                        "person, repeat the request without a tenant"
+                                        "person, repeat the request without a tenant" TRILHA_PERSON_OR_EXACT
                                       : "this subject has readable events in this tenant: if it is the same "
-                                        "person, repeat the request with this tenant",
+                                        "person, repeat the request with this tenant" TRILHA_PERSON_OR_EXACT,
                                   NULL);
 }
 
@@ -233,7 +237,7 @@ static trilha_status name_tenant(void *user, const trilha_subject_match *match) 
  */
 static trilha_status name_unstated_tenants(trilha_person *p, trilha_error *err) {
   trilha_error own = {0};
-  if (p->is_silent || p->parts->scope.only_its_tenant) return TRILHA_OK;
+  if (!asks_other_tenants(p)) return TRILHA_OK;
   const trilha_status status =
       trilha_sealer_match(trilha_bus_sealer(p->parts->bus), p->request, true, name_tenant, p, &own);
   if (status == TRILHA_OK || p->stopped != TRILHA_OK) return status;
@@ -244,7 +248,7 @@ static trilha_status name_unstated_tenants(trilha_person *p, trilha_error *err) 
 }
 
 static trilha_status name_the_rest(trilha_person *p, const facts *f, trilha_error *err) {
-  trilha_status status = name_other_kinds(p, err);
+  trilha_status status = p->parts->scope.exact ? TRILHA_OK : name_other_kinds(p, err);
   if (status == TRILHA_OK && (p->request->tenant_id.data != NULL || p->saw_tenant || f->has_tenants != 0))
     status = name_unstated_tenants(p, err);
   if (status == TRILHA_OK) status = name_unknown_outboxes(p, err);

@@ -67,6 +67,8 @@ trilha_status trilha_person_emit(trilha_person *p, trilha_subject_record record,
 /* Turns a failure into an "unreached" record, unless it must end the pass. */
 trilha_status trilha_person_unreached(trilha_person *p, trilha_subject_record record, const trilha_error *cause,
                                       trilha_error *err) TRILHA_MUST_USE;
+/* Ends the detail of a gap that may be another person with the same id. */
+#define TRILHA_PERSON_OR_EXACT "; if not, add --exact"
 /* Emits a "not_covered" record that makes the request fail. */
 trilha_status trilha_person_gap(trilha_person *p, const char *kind, const char *source, const char *detail,
                                 trilha_error *err) TRILHA_MUST_USE;

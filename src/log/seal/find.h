@@ -70,9 +70,12 @@ typedef struct trilha_mention_search {
   bool found;                                /* out */
   unsigned char id[TRILHA_SUBJECT_ID_BYTES]; /* out: of the subject */
 } trilha_mention_search;
-/* Compares one text of the message, ignoring ASCII case. Needs the keyring only for a text of a value's size. */
+/* Compares a word or else a whole text of the message, ignoring case. Needs the keyring only for one of a value's size.
+ */
 trilha_status trilha_mention_search_try(trilha_sealer *sealer, trilha_mention_search *search, trilha_text text,
-                                        trilha_error *err) TRILHA_MUST_USE;
+                                        bool as_word, trilha_error *err) TRILHA_MUST_USE;
+/* Whether two words of one size differ only in case, as their hashes would show. */
+bool trilha_mention_words_equal(trilha_text a, trilha_text b);
 
 /* One event that is about a subject. Everything is borrowed for the call. */
 typedef struct trilha_subject_event {

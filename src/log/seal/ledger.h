@@ -154,7 +154,7 @@ trilha_status trilha_erasures_check_rights(const trilha_erasures *list, trilha_e
 
 /* --- mentions.c: lists are buffers of trilha_erased_mention --------------------------------------------------- */
 
-trilha_status trilha_mention_of(trilha_sealer *sealer, trilha_text tenant_id, trilha_text value,
+trilha_status trilha_mention_of(trilha_sealer *sealer, trilha_text tenant_id, trilha_text value, bool as_word,
                                 trilha_mention *ret_mention, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_mention_store(trilha_store *keys, const trilha_erased_mention *erased,
                                    trilha_error *err) TRILHA_MUST_USE;

@@ -2,23 +2,47 @@
  *
  * No rule gives such a message a subject id, so the erasure keeps a keyed hash of the subject's value, in its ledger
  * line and in the key store. A restored outbox is searched by hashing its texts. Message ids would not do: a backup may
- * have messages that were purged before the erasure. */
+ * have messages that were purged before the erasure.
+ *
+ * One hash stands for the value as a whole text, and another for it as a word in any text. An erasure of release 0.7.0
+ * has only the first, and must not reach the messages that its report did not list. */
 #include <stdlib.h>
+#include <utf8proc.h>
 
 #include "seal/ledger.h"
 #include "store/operator.h"
 
+static char ascii_lower(char c) {
+  return (char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
+}
+
+/* The byte `at` of a word in lower case. Beyond ASCII it changes the letters of two bytes that keep their size: those
+ * of the Latin, Greek and Cyrillic alphabets. The word may be cut inside a character. */
+static char word_lower(trilha_text word, size_t at) {
+  const unsigned char *bytes = (const unsigned char *)word.data;
+  const size_t first = at > 0 && (bytes[at] & 0xc0) == 0x80 ? at - 1 : at;
+  if ((bytes[first] & 0xe0) != 0xc0 || first + 1 == word.size || (bytes[first + 1] & 0xc0) != 0x80)
+    return ascii_lower(word.data[at]);
+  utf8proc_uint8_t lower[4];
+  const utf8proc_int32_t letter = (bytes[first] & 0x1f) << 6 | (bytes[first + 1] & 0x3f);
+  return (char)(utf8proc_encode_char(utf8proc_tolower(letter), lower) == 2 ? lower[at - first] : bytes[at]);
+}
+
+bool trilha_mention_words_equal(trilha_text a, trilha_text b) {
+  for (size_t i = 0; i < a.size; i++)
+    if (word_lower(a, i) != word_lower(b, i)) return false;
+  return true;
+}
+
 /* A subject's spelling has one U+0000 after the tenant, and a tenant's nothing after that, so neither hashes alike. */
-trilha_status trilha_mention_of(trilha_sealer *sealer, trilha_text tenant_id, trilha_text value,
+trilha_status trilha_mention_of(trilha_sealer *sealer, trilha_text tenant_id, trilha_text value, bool as_word,
                                 trilha_mention *ret_mention, trilha_error *err) {
   TRILHA_BUFFER_SCOPED spelled = {0};
   trilha_key_name name = {0};
   trilha_buffer_add_text(&spelled, tenant_id);
-  trilha_buffer_append(&spelled, "\0\0", 2);
-  for (size_t i = 0; i < value.size; i++) {
-    const char c = value.data[i];
-    trilha_buffer_add_char(&spelled, (char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c));
-  }
+  trilha_buffer_append(&spelled, "\0\0\0", as_word ? 3 : 2);
+  for (size_t i = 0; i < value.size; i++)
+    trilha_buffer_add_char(&spelled, (char)(as_word ? word_lower(value, i) : ascii_lower(value.data[i])));
   trilha_status status = trilha_buffer_check(&spelled, err);
   if (status == TRILHA_OK) status = trilha_keys_subject(sealer, trilha_buffer_text(&spelled), false, &name, err);
   memcpy(ret_mention->digest, name.subject, sizeof ret_mention->digest);
@@ -172,12 +196,12 @@ bool trilha_targets_erase_mentions_of(const trilha_targets *targets, const unsig
 }
 
 trilha_status trilha_mention_search_try(trilha_sealer *sealer, trilha_mention_search *search, trilha_text text,
-                                        trilha_error *err) {
+                                        bool as_word, trilha_error *err) {
   const trilha_buffer *list = &search->targets->mentions;
   trilha_erased_mention wanted = {.mention.size = (int64_t)text.size};
   size_t at = lower_bound(list, &wanted);
   if (search->found || at == count_of(list) || item_at(list, at)->mention.size != wanted.mention.size) return TRILHA_OK;
-  const trilha_status status = trilha_mention_of(sealer, search->tenant_id, text, &wanted.mention, err);
+  const trilha_status status = trilha_mention_of(sealer, search->tenant_id, text, as_word, &wanted.mention, err);
   for (at = lower_bound(list, &wanted); status == TRILHA_OK && !search->found && at < count_of(list); at++) {
     const trilha_erased_mention *erased = item_at(list, at);
     if (memcmp(erased->mention.digest, wanted.mention.digest, sizeof wanted.mention.digest) != 0) break;

@@ -7,7 +7,7 @@
 #include "view/subject.h"
 
 /* The last two are only for an erasure. */
-enum { SUBJECT, TENANT, KIND, REASON, DRY_RUN, MENTIONS, COUNT };
+enum { SUBJECT, TENANT, KIND, EXACT, REASON, DRY_RUN, MENTIONS, COUNT };
 enum { REASON_CHARS = 1000, NAME_CHARS = 255 };
 
 typedef enum operation { REPORT, EXPORT, ERASE } operation;
@@ -26,7 +26,7 @@ static trilha_status open_log(const trilha_call *call, const trilha_config *conf
   return status == TRILHA_OK ? trilha_archive_apply_settings(*ret_log, config, NULL, error) : status;
 }
 
-static trilha_status run(trilha_call *call, trilha_view_subject_call work, bool erase_mentions, trilha_buffer *out,
+static trilha_status run(trilha_call *call, trilha_view_subject_call work, const trilha_member *m, trilha_buffer *out,
                          trilha_error *error) {
   trilha_gate *gate = &trilha_serve_of(call)->gate;
   trilha_subject_sources sources;
@@ -35,7 +35,8 @@ static trilha_status run(trilha_call *call, trilha_view_subject_call work, bool 
   pthread_rwlock_unlock(&gate->lock);
   trilha_subject_sources_init(&sources, config, NULL, NULL);
   work.scope = sources.scope;
-  work.scope.erase_mentions = erase_mentions;
+  work.scope.erase_mentions = m[MENTIONS].truth;
+  work.scope.exact = m[EXACT].truth;
   work.scope.only_its_tenant = !call->caller.identity.all_tenants;
   trilha_status status = open_log(call, config, &work.handle, error);
   if (status == TRILHA_OK) status = trilha_view_subject_result(out, &work, error);
@@ -84,7 +85,7 @@ static void answer(trilha_call *call, operation what, const trilha_member *m) {
                                          .hides_causes = true};
   const trilha_status status =
       atomic_fetch_add(&serve->subject_requests, 1) < serve->reprocess_most
-          ? run(call, work, m[MENTIONS].truth, &result, &error)
+          ? run(call, work, m, &result, &error)
           : trilha_error_set(&error, TRILHA_UNAVAILABLE, "SUBJECT_BUSY", "other requests about subjects are running");
   atomic_fetch_sub(&serve->subject_requests, 1);
   if (status != TRILHA_OK) {
@@ -99,6 +100,7 @@ static void handle(trilha_call *call, operation what) {
   trilha_member m[COUNT] = {[SUBJECT] = {.name = "subject", .needed = true},
                             [TENANT] = {.name = "tenant", .chars_max = NAME_CHARS},
                             [KIND] = {.name = "kind"},
+                            [EXACT] = {.name = "exact", .kind = TRILHA_MEMBER_BOOLEAN},
                             [REASON] = {.name = "reason", .needed = what != REPORT, .chars_max = REASON_CHARS},
                             [DRY_RUN] = {.name = "dry_run", .kind = TRILHA_MEMBER_BOOLEAN},
                             [MENTIONS] = {.name = "mentions", .kind = TRILHA_MEMBER_BOOLEAN}};

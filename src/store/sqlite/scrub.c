@@ -189,9 +189,9 @@ static int scrub_file(scrub *s, sqlite3 *db) {
 }
 
 /* A connection cannot checkpoint inside its own transaction. */
-static trilha_status copy_wal(const trilha_sqlite_store *s, bool *ret_copied, trilha_error *err) {
+trilha_status trilha_sqlite_copy_wal(const trilha_sqlite_store *s, int wait_ms, bool *ret_copied, trilha_error *err) {
   trilha_sqlite_connection *c = NULL;
-  const trilha_deadline wait = trilha_deadline_in_ms(TRILHA_SQLITE_RESTART_WAIT_MS);
+  const trilha_deadline wait = trilha_deadline_in_ms(wait_ms);
   trilha_status status =
       trilha_sqlite_connect(s->path, TRILHA_SQLITE_READ, trilha_deadline_in_ms(s->lock_timeout_ms), &c, err);
   while (status == TRILHA_OK) {
@@ -207,10 +207,7 @@ static trilha_status copy_wal(const trilha_sqlite_store *s, bool *ret_copied, tr
   return status;
 }
 
-trilha_status trilha_sqlite_scrub(trilha_sqlite_store *store, bool *ret_done, trilha_error *err) {
-  *ret_done = false;
-  const trilha_status status = copy_wal(store, ret_done, err);
-  if (status != TRILHA_OK || !*ret_done) return status;
+trilha_status trilha_sqlite_scrub(trilha_sqlite_store *store, trilha_error *err) {
   scrub *s = calloc(1, sizeof *s);
   if (s == NULL) return trilha_error_no_memory(err);
   trilha_sqlite_set_deadline(store->writer, TRILHA_NO_DEADLINE);

@@ -4,8 +4,12 @@
 
 #include "store/sqlite/sqlite_internal.h"
 
-/* Call it in a write transaction that has changed nothing, and commit that. It reads the whole file. *ret_done is false
- * if a reader of an older snapshot prevents it. */
-trilha_status trilha_sqlite_scrub(trilha_sqlite_store *store, bool *ret_done, trilha_error *err) TRILHA_MUST_USE;
+/* Call both in a write transaction that has changed nothing. */
+
+/* Copies the whole WAL into the file, unless a reader of an older snapshot outlasts the wait. */
+trilha_status trilha_sqlite_copy_wal(const trilha_sqlite_store *s, int wait_ms, bool *ret_copied,
+                                     trilha_error *err) TRILHA_MUST_USE;
+/* Only after the WAL was copied in this transaction, which must then commit. It reads the whole file. */
+trilha_status trilha_sqlite_scrub(trilha_sqlite_store *store, trilha_error *err) TRILHA_MUST_USE;
 
 #endif

@@ -256,6 +256,7 @@ typedef struct trilha_sqlite_store {
   int checkpoint_at_pages;
   bool empty_wal;        /* the next commit destroys a key, whose older pages must leave both files */
   bool *ret_wal_emptied; /* with empty_wal: gets the result, instead of a warning; may be NULL */
+  int empty_wal_wait_ms; /* with ret_wal_emptied: how long it waits for readers */
   int64_t wal_warn_at_bytes;
 } trilha_sqlite_store;
 

@@ -203,24 +203,37 @@ static trilha_status events(trilha_store *store, const trilha_event_key *keys, s
   return status;
 }
 
-/* Each try waits only briefly for readers, and writers go on between the tries. */
+/* One step of cleaning: the scrub, or else the truncation of the WAL. Writers wait with it, so that the readers of
+ * older snapshots run out. */
+static trilha_status try_to_clean(trilha_sqlite_store *s, bool scrub, int wait_ms, bool *ret_done, trilha_error *err) {
+  trilha_sqlite_connection *c = NULL;
+  bool copied = false;
+  trilha_status status = trilha_sqlite_write_begin(s, trilha_deadline_in_ms(s->lock_timeout_ms), &c, err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_sqlite_copy_wal(s, wait_ms, &copied, err);
+  if (status == TRILHA_OK && copied && scrub) {
+    status = trilha_sqlite_scrub(s, err);
+    *ret_done = true;
+  } else if (status == TRILHA_OK && copied) {
+    s->empty_wal = true;
+    s->empty_wal_wait_ms = wait_ms;
+    s->ret_wal_emptied = ret_done;
+  }
+  return trilha_sqlite_write_end(s, status, err);
+}
+
+/* An erasure's wait doubles with each try, and stays well below the five seconds after which most drivers give up. The
+ * pause outlasts a sleep of SQLite's busy handler, so waiting writers get their turn. */
 static trilha_status clean_files(trilha_store *log, trilha_outbox_store *outbox, bool scrub, trilha_error *err) {
-  enum { TRIES = 20 };
+  enum { TRIES = 8, WAIT_MS_MAX = 1600, PAUSE_MS = 150 };
   trilha_sqlite_store *s = log != NULL ? trilha_sqlite_of(log) : trilha_sqlite_outbox_of(outbox)->s;
-  bool scrubbed = !scrub;
-  for (int i = 0; i < TRIES; i++) {
-    trilha_sqlite_connection *c = NULL;
-    bool emptied = false;
-    trilha_status status = trilha_sqlite_write_begin(s, trilha_deadline_in_ms(s->lock_timeout_ms), &c, err);
-    if (status != TRILHA_OK) return status;
-    if (!scrubbed) status = trilha_sqlite_scrub(s, &scrubbed, err);
-    if (status == TRILHA_OK && scrubbed) {
-      s->empty_wal = true;
-      s->ret_wal_emptied = &emptied;
-    }
-    status = trilha_sqlite_write_end(s, status, err);
+  bool scrubbed = !scrub, emptied = false;
+  for (int i = 0, wait_ms = TRILHA_SQLITE_RESTART_WAIT_MS; i < TRIES; i++) {
+    trilha_status status = scrubbed ? TRILHA_OK : try_to_clean(s, true, wait_ms, &scrubbed, err);
+    if (status == TRILHA_OK && scrubbed) status = try_to_clean(s, false, wait_ms, &emptied, err);
     if (status != TRILHA_OK || emptied) return status;
-    trilha_clock_sleep_ms(TRILHA_SQLITE_RESTART_WAIT_MS);
+    trilha_clock_sleep_ms(PAUSE_MS);
+    if (scrub && wait_ms < WAIT_MS_MAX) wait_ms *= 2;
   }
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_BUSY",
                           "another connection keeps a transaction open; end it, and run `trilha subject reapply`");

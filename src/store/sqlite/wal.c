@@ -58,7 +58,7 @@ void trilha_sqlite_wal_keep_small(trilha_sqlite_store *s, bool locked) {
   int in_log = 0, copied = 0;
   if (locked) {
     s->restart_tried_ns = trilha_clock_monotonic_ns();
-    sqlite3_busy_timeout(c->db, TRILHA_SQLITE_RESTART_WAIT_MS);
+    sqlite3_busy_timeout(c->db, s->ret_wal_emptied != NULL ? s->empty_wal_wait_ms : TRILHA_SQLITE_RESTART_WAIT_MS);
   }
   const int mode = !locked        ? SQLITE_CHECKPOINT_PASSIVE
                    : s->empty_wal ? SQLITE_CHECKPOINT_TRUNCATE
@@ -69,7 +69,7 @@ void trilha_sqlite_wal_keep_small(trilha_sqlite_store *s, bool locked) {
   else if (s->empty_wal && (rc & 0xff) == SQLITE_BUSY)
     trilha_emit(
         &s->diagnostics, TRILHA_WARNING, "sqlite.wal_keeps_key",
-        "a reader keeps the destroyed key in the database's files: checkpoint and truncate the WAL after it ends",
+        "a reader keeps the destroyed key in the database's files; an erasure tries again, and fails if it stays",
         &(trilha_fields){0});
   s->empty_wal = false;
   s->ret_wal_emptied = NULL;

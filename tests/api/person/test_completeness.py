@@ -4,6 +4,7 @@ import json
 import pathlib
 import sqlite3
 import subprocess
+import sys
 
 from subject_data import ACME, SECRET, STRICT, enqueue, holding
 from support import tap
@@ -13,8 +14,25 @@ from support.server import KIND
 from support.stores import parsed
 
 on_sqlite = tap.only_if(KIND == "sqlite")
+UUID = "0194f0a2-7c1e-7000-8000-000000000017"
 ENQUEUE = ("INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id) "
            "VALUES ('acme', 'order', ?, 'demand', '1.0.0', ?, 'billing', '0194f0a2-7c1e-7000-8000-000000000001')")
+
+# Two readers whose transactions of 200 ms overlap, and a writer.
+BUSY_APPLICATION = """
+import itertools, sqlite3, sys, threading, time
+def read():
+    for db in itertools.cycle([sqlite3.connect(sys.argv[1], isolation_level=None) for _ in range(2)]):
+        db.rollback()
+        db.executescript("BEGIN; SELECT * FROM note")
+        time.sleep(0.1)
+threading.Thread(target=read, daemon=True).start()
+writer = sqlite3.connect(sys.argv[1], isolation_level=None, timeout=60)
+while True:
+    writer.execute("INSERT INTO note VALUES (1)")
+    print(flush=True)
+    time.sleep(0.01)
+"""
 
 
 def installed(scene: Scene) -> Log:
@@ -85,6 +103,21 @@ def test_a_list_and_a_repeat_after_a_failure_leave_no_copy_either() -> None:
             assert files_with(log.folder.path, BIA["text"]) == []
 
 
+@on_sqlite
+def test_an_application_that_always_reads_and_writes_does_not_prevent_an_erasure() -> None:
+    with Scene() as scene:
+        log = installed(scene)
+        log.db.sql("CREATE TABLE note (text)")
+        enqueue(log.db, ANA)
+        with subprocess.Popen([sys.executable, "-c", BUSY_APPLICATION, log.db.path], stdout=subprocess.PIPE) as application:
+            try:
+                assert application.stdout.readline()
+                log.erase("ana", *ACME)
+                assert application.poll() is None and files_with(log.folder.path, SECRET) == []
+            finally:
+                application.kill()
+
+
 def test_a_request_without_a_tenant_fails_while_a_tenant_s_message_has_the_person() -> None:
     with Scene() as scene:
         log = installed(scene)
@@ -99,10 +132,13 @@ def test_a_request_without_a_tenant_fails_while_a_tenant_s_message_has_the_perso
 
 
 def test_an_id_inside_a_text_is_a_mention_if_it_is_a_whole_word() -> None:
-    words = {"c-17": (["call c-17", "(C-17)", "c-17's", "ask c-17.", "/customers/c-17/", "\u201cc-17\u201d", "c-170,c-17", "a\nc-17"],
+    words = {"c-17": (["call c-17", "(C-17)", "c-17's", "ask c-17.", "/customers/c-17/", "\u201cc-17\u201d", "c-170,c-17", "a\nc-17", json.dumps("a\nc-17")],
                       ["c-170", "abc-17", "c-17x", "c-17-2", "\u00e7c-17", "c-17\u00e3"]),
              "4217": (["customer 4217", "#4217."], ["42170", "d-4217", "1.4217", "10:4217", "4217,50"]),
-             "eva@x.org": (["mailto:eva@x.org", "<eva@x.org>."], ["maria.eva@x.org", "eva@x.org.br"])}
+             "eva@x.org": (["mailto:eva@x.org", "<eva@x.org>."], ["maria.eva@x.org", "eva@x.org.br"]),
+             "jo\u00e3o": (["JO\u00c3O!"], ["joao", "jo\u00e3ozinho"]),
+             "12345678901": (["CPF 12345678901"], ["123456789012"]),
+             UUID: ([f"user_{UUID}.pdf", f"order-42-{UUID.upper()}-1"], [f"{UUID}0"])}
     with Scene() as scene:
         log, expected = installed(scene), {}
         for n, (subject, (found, others)) in enumerate(words.items()):
@@ -112,6 +148,8 @@ def test_an_id_inside_a_text_is_a_mention_if_it_is_a_whole_word() -> None:
                     enqueue(log.db, {"notes": [text]}, key=f"{name}{n}x{i}", tipo="unregistered")
         enqueue(log.db, {"who": "bia", "text": "call c-17 at 4217"}, key="anothers")
         expected["c-17"].add("anothers")
+        enqueue(log.db, {"who": "bia", "text": "her mother is 12345678901"}, key="long")
+        expected["12345678901"].add("long")
         for subject, keys in expected.items():
             assert mentioned(log, subject) == keys, subject
         copy = scene.backup()
@@ -121,6 +159,41 @@ def test_an_id_inside_a_text_is_a_mention_if_it_is_a_whole_word() -> None:
         log.db = copy
         log.run("restore", "begin", "--reason", "test")
         assert emptied(log) == set().union(*expected.values()), "the ledger finds the same words"
+
+
+def test_an_erasure_of_mentions_by_release_0_7_0_reaches_only_whole_values() -> None:
+    with Scene() as scene:
+        log = installed(scene)
+        enqueue(log.db, {"contact": "C-17"}, key="whole", tipo="unregistered")
+        enqueue(log.db, {"note": "call c-17"}, key="word", tipo="unregistered")
+        enqueue(log.db, {"who": "bia", "text": "c-17"}, key="anothers")
+        copy = scene.backup()
+        log.erase("c-17", *ACME, "--mentions")
+        assert emptied(log) == {"whole", "word", "anothers"}
+        ledger = log.folder.path / "keys.erasures"
+        *earlier, as_word, as_text = ledger.read_text().splitlines(keepends=True)
+        assert "mention" in as_word
+        ledger.write_text("".join(earlier) + as_text)
+        log.db = copy
+        log.run("subject", "reapply")
+        assert emptied(log) == {"whole"}
+
+
+def test_exact_says_that_the_same_id_in_another_tenant_or_kind_is_another_person() -> None:
+    with Scene() as scene:
+        log, person = installed(scene), {"who": "17", "text": SECRET}
+        rule = {"x-redacao": {"selar": {"titular": "/who", "categoria": "employee"}}}
+        hired = {"tipo": "hired", "versao": "1.0.0", "schema": {"type": "object", "properties": {"who": rule, "text": rule}}}
+        log.run("registry", "apply", log.folder.write("hired.json", json.dumps(hired)))
+        for fields in ({}, {"tenant_id": "acme"}, {"tenant_id": "beta"}, {"tipo": "hired"}):
+            log.publish(person, fields=fields)
+        enqueue(log.db, person)
+        listed = ("subject", "erase", "--list", log.folder.write("people", "17"), "--reason", "request", "--yes")
+        for command in (("subject", "report", "17"), ("subject", "report", "17", *ACME), ("subject", "erase", "17", "--reason", "request", "--yes"), listed):
+            assert "--exact" in log.run(*command, status=4).err
+            log.run(*command, "--exact")
+        assert [state for state, _ in log.opened()] == ["apagado", "completo", "completo"] and holding(log.db)
+        log.erase("17", *ACME)
 
 
 if __name__ == "__main__":

@@ -47,7 +47,9 @@ def test_an_operator_reports_exports_and_erases_within_the_tenants_of_the_token(
         assert server.store.run("publish", "--type", "a", "--origin", "app", stdin=payload).status == 0
         untenanted = ask("erase", everyone, 503)["result"]
         assert not untenanted["complete"] and [r["tenant_id"] for r in untenanted["records"] if r["kind"] == "tenant"] == ["beta"]
-        assert not ask("report", everyone, 503, tenant="acme")["result"]["complete"] and ask("report", acme)["complete"], "a tenant learns nothing of the others"
+        assert not ask("report", everyone, 503, tenant="acme")["result"]["complete"]
+        assert ask("report", everyone, tenant="acme", exact=True)["complete"]
+        assert ask("report", acme)["complete"], "a tenant learns nothing of the others"
         ask("erase", everyone, 503, dry_run=False)
 
         configure("sources: [{name: shop, store: 'sqlite:hidden-path.db'}]\n")

@@ -20,6 +20,8 @@ export interface SubjectOptions {
   tenantId?: string;
   /** The `categoria` of the subject's rules. Default: rules without one. */
   kind?: string;
+  /** The same id in another tenant or of another kind is another person, and so leaves the request complete. */
+  exact?: boolean;
   /** Outboxes in other databases, or that need another role. */
   sources?: readonly SubjectSource[];
   /** For the audit trail. Default: the bus's `user`. */
@@ -159,6 +161,7 @@ const OPTIONS: OptionNames<SubjectOptions> = {
   subject: true,
   tenantId: true,
   kind: true,
+  exact: true,
   sources: true,
   user: true,
   reason: true,

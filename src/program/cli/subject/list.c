@@ -49,6 +49,7 @@ static trilha_status add_row(void *user, const trilha_id_row *row, trilha_error 
 }
 
 static void report_not_covered(trilha_cli_subject_list *list, const char *tenant_id, const char *detail) {
+  if (list->exact) return;
   list->incomplete = true;
   trilha_cli_subject_notice(
       list->cli,
@@ -66,8 +67,9 @@ static trilha_status keep_match(void *user, const trilha_subject_match *match) {
     return TRILHA_OK;
   }
   const char *how = match->tenant_id.data == NULL ? "without a tenant" : "with this tenant";
-  trilha_buffer_add_format(&detail, "line %zu has readable events %s: if it is the same person, repeat the request %s",
-                           l->number, how, how);
+  trilha_buffer_add_format(
+      &detail, "line %zu has readable events %s: if it is the same person, repeat the request %s; if not, add --exact",
+      l->number, how, how);
   report_not_covered(list, match->tenant_id.data, detail.data);
   return TRILHA_OK;
 }

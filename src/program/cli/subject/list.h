@@ -13,6 +13,7 @@ typedef struct trilha_cli_subject_list {
   trilha_arena arena;
   trilha_buffer subjects, lines; /* one item for each row: a trilha_text, and a struct of list.c */
   size_t count, matched;
+  bool exact;      /* the same id in another tenant is another person */
   bool incomplete; /* a person may stay readable, under another spelling or in an unstated tenant */
 } trilha_cli_subject_list;
 

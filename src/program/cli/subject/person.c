@@ -75,6 +75,7 @@ static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha 
   request.force = trilha_cli_has(args, "force");
   trilha_cli_subject_sources(cli, add_count, &l, &scope);
   scope.sources.scope.erase_mentions = trilha_cli_has(args, "mentions");
+  scope.sources.scope.exact = trilha_cli_has(args, "exact");
   const trilha_view_subject_call call = {handle, request, scope.sources.scope, true,
                                          .lacks_outbox = scope.lacks_sources};
   if (cli->json) return trilha_cli_subject_finish(&scope, erase_as_json(cli, &call, error), error);
@@ -156,6 +157,7 @@ static trilha_status report(trilha_cli *cli, const trilha_cli_args *args, trilha
   listing l = {0};
   request.with_values = strcmp(cli->verb->name, "export") == 0;
   trilha_cli_subject_sources(cli, add_record, &l, &scope);
+  scope.sources.scope.exact = trilha_cli_has(args, "exact");
   trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
   const trilha_status status =
       trilha_cli_subject_finish(&scope, trilha_subject_search(handle, &request, &scope.sources.scope, error), error);
@@ -175,6 +177,7 @@ static int run_export(trilha_cli *cli, const trilha_cli_args *args) {
 /* clang-format off */
 #define TENANT {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"the tenant_id of the subject's events; default: none", "o tenant_id dos eventos do titular; padrão: nenhum"}}
 #define KIND {"kind", 0, TRILHA_CLI_TEXT, false, 0, "KIND", {"the categoria of the subject's rules; default: none", "a categoria das regras do titular; padrão: nenhuma"}}
+#define EXACT {"exact", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"the same id in another tenant or of another kind is another person", "o mesmo id em outro tenant ou de outra categoria é outra pessoa"}}
 #define ONE_SUBJECT .operands = "SUBJECT", .operand_kind = TRILHA_CLI_TEXT, .operands_min = 1, .operands_max = 1
 
 static const trilha_cli_option id_options[] = {TENANT, KIND, TRILHA_CLI_OPTIONS_END};
@@ -193,7 +196,7 @@ const trilha_cli_verb trilha_cli_verb_subject_id =
                  {"to find the person in the audit trail", "para achar a pessoa na trilha de auditoria"}}},
    .run = run_id};
 
-static const trilha_cli_option report_options[] = {TENANT, KIND, SUBJECT_REASON("", ""), TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option report_options[] = {TENANT, KIND, EXACT, SUBJECT_REASON("", ""), TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_subject_report =
   {.noun = "subject",
@@ -209,7 +212,7 @@ const trilha_cli_verb trilha_cli_verb_subject_report =
    .examples = {{"trilha subject report cidadao-17", {"what is held, or what an erasure left", "o que está guardado, ou o que restou de um apagamento"}}},
    .run = run_report};
 
-static const trilha_cli_option export_options[] = {TENANT, KIND, SUBJECT_REASON_REQUIRED, TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option export_options[] = {TENANT, KIND, EXACT, SUBJECT_REASON_REQUIRED, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_subject_export =
   {.noun = "subject",
@@ -226,6 +229,7 @@ const trilha_cli_verb trilha_cli_verb_subject_export =
 static const trilha_cli_option erase_options[] = {
     TENANT,
     KIND,
+    EXACT,
     SUBJECT_REASON_REQUIRED,
     {"list", 0, TRILHA_CLI_TEXT, false, 0, "FILE", {"erase the subjects in this file, one a line; without --yes, show whom each line matches", "apagar os titulares deste arquivo, um por linha; sem --yes, mostrar a quem cada linha corresponde"}},
     {"all", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"erase every subject of --tenant; reads the whole log", "apagar todos os titulares de --tenant; lê o log inteiro"}},

@@ -56,6 +56,7 @@ trilha_status trilha_cli_erase_several(trilha_cli *cli, const trilha_cli_args *a
                                     .dry_run = cli->dry_run || !trilha_cli_has(args, "yes"),
                                     .force = trilha_cli_has(args, "force"),
                                     .whole_tenant = trilha_cli_has(args, "all")};
+  list.exact = trilha_cli_has(args, "exact");
   trilha_status status = request.whole_tenant ? TRILHA_OK : check_list(&list, &request, handle, &refusal, error);
   if (status == TRILHA_OK) status = erase_and_sweep(cli, handle, &request, &erasure, error);
   if (status != TRILHA_OK && !is_incomplete(error)) return status;
