@@ -225,3 +225,27 @@ test("a message follows its row in each of nestjs-cls's propagation modes", asyn
     await shop.has('failed', 0, 0);
   }
 });
+
+for (const store of STORES)
+  test(`${store}: the hooks of typeorm-transactional wait for the transaction around their method`, async (t) => {
+    const shop = await Shop.open(t, store);
+    const { db, transactional } = await LIBRARIES['typeorm-transactional'](shop);
+    async function hooksOf(around: (method: () => Promise<unknown>) => Promise<unknown>): Promise<string[]> {
+      const [seen, { promise, resolve }] = [[] as string[], Promise.withResolvers()];
+      const method = () =>
+        transactional(async () => {
+          patching.runOnTransactionCommit(() => seen.push('commit'));
+          patching.runOnTransactionRollback(() => seen.push('rollback'));
+          patching.runOnTransactionComplete(resolve);
+        }).then(() => new Promise(setImmediate));
+      await transaction(db, () => around(method).finally(() => seen.push('work'))).catch(ignore);
+      await promise;
+      return seen;
+    }
+    assert.deepEqual(await hooksOf((method) => method()), ['work', 'commit']);
+    assert.deepEqual(await hooksOf((method) => method().then(undo)), ['work', 'rollback']);
+    assert.deepEqual(await hooksOf((method) => transaction(db, () => method().then(undo)).catch(ignore)), [
+      'work',
+      'rollback',
+    ]);
+  });

@@ -3,13 +3,15 @@ import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
+import { Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
 import { after, before, describe, test } from 'node:test';
 import { drizzle } from 'drizzle-orm/node-postgres';
-import { Client, Pool } from 'pg';
+import { Client, Pool, type PoolClient } from 'pg';
 import QueryStream from 'pg-query-stream';
 import { openBus } from 'trilha';
 import { Inbox, Outbox, allowSeparateCommit, sqlStateOf, transaction } from 'trilha/outbox';
-import type { DataSource, QueryRunner } from 'typeorm';
+import { DataSource, EntitySchema, type QueryRunner } from 'typeorm';
 import type { PrismaClient } from '../generated/client.js';
 import { type Site, failure, gate, ignore, message, testJoining, undo } from './joining.js';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
@@ -301,6 +303,82 @@ describe('joining on PostgreSQL', () => {
     });
     await assert.rejects(late(), failure('NOT_IN_TRANSACTION'));
     assert.deepEqual(await stored(key), [480, 0]);
+  });
+
+  test("a stream's listeners join, and a handler may lock rows while it reads one", async (t) => {
+    const own = quietPool(url);
+    t.after(() => own.end());
+    const key = randomUUID();
+    async function write(): Promise<void> {
+      await own.query('SELECT FROM effect WHERE note = $1 FOR UPDATE', [key]);
+      await own.query('INSERT INTO effect VALUES ($1)', [key]);
+    }
+    const copy = (tx: object) =>
+      pipeline(
+        (tx as Client).query(new QueryStream('SELECT generate_series(1, 5)', [], { batchSize: 2 })),
+        new Writable({ objectMode: true, write: (_row, _encoding, done) => void write().then(() => done(), done) }),
+      );
+    await assert.rejects(
+      transaction(own, (tx) => copy(tx).then(undo)),
+      /undone/,
+    );
+    await new Inbox(own, { schema: 'shop', consumer: key }).process({ message_id: key, body: '' }, copy);
+    assert.deepEqual(await stored(key), [5, 0]);
+  });
+
+  test("a repository's pessimistic lock joins, and is refused outside a transaction", async (t) => {
+    const columns = { note: { type: 'text', primary: true }, n: { type: 'integer' } } as const;
+    const effect = new EntitySchema<{ note: string; n: number }>({ name: 'effect', columns });
+    const db = await new DataSource({ type: 'postgres', url, entities: [effect] }).initialize();
+    t.after(() => db.destroy());
+    const [effects, note] = [db.getRepository(effect), randomUUID()];
+    await effects.insert({ note, n: 0 });
+    async function add(): Promise<void> {
+      const row = await effects.findOneOrFail({ where: { note }, lock: { mode: 'pessimistic_write' } });
+      await effects.save({ note, n: row.n + 1 });
+    }
+    await Promise.all(Array.from({ length: 8 }, () => transaction(db, add)));
+    await assert.rejects(add(), /open transaction is required/);
+    await assert.rejects(
+      transaction(db, () => allowSeparateCommit(add)),
+      /open transaction is required/,
+    );
+    assert.deepEqual(await effects.findBy({ note }), [{ note, n: 8 }]);
+  });
+
+  test('a session lock is held until the end, and no longer', { timeout: 60_000 }, async (t) => {
+    const own = new Pool({ connectionString: url, idleTimeoutMillis: 0 }).on('error', ignore);
+    t.after(() => own.end());
+    async function withLock(work: () => Promise<unknown>): Promise<void> {
+      const client = await own.connect();
+      await client.query('SELECT pg_advisory_lock($1)', [7]);
+      await work().finally(() => client.query('SELECT pg_advisory_unlock($1)', [7]).finally(() => client.release()));
+    }
+    await transaction(own, async () => {
+      await withLock(() => own.query('SELECT'));
+      assert.deepEqual((await pool.query('SELECT pg_try_advisory_xact_lock(7) AS free')).rows, [{ free: false }]);
+    });
+    assert.equal(own.idleCount, 1);
+    await assert.rejects(transaction(own, (tx) => withLock(() => tx.query('SELECT 1 / 0'))));
+    await pool.query('SELECT pg_advisory_xact_lock(7)');
+  });
+
+  test('a connection that listens stays with its caller after the end', { timeout: 60_000 }, async (t) => {
+    const own = quietPool(url);
+    t.after(() => own.end());
+    for (const end of [ignore, undo]) {
+      let listener!: PoolClient;
+      await transaction(own, async () => {
+        await (listener = await own.connect()).query('LISTEN news');
+        end();
+      }).catch(ignore);
+      assert.equal(own.idleCount, 0);
+      await listener.query('SELECT');
+      await Promise.all([once(listener, 'notification'), pool.query('NOTIFY news')]);
+      await listener.query('UNLISTEN news');
+      listener.release();
+      assert.deepEqual([own.idleCount, own.totalCount], [1, 1]);
+    }
   });
 
   test('transactions that fill the pool and await a separate commit fail, and free it', async (t) => {

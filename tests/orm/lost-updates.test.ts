@@ -15,7 +15,11 @@ const SETUP = `CREATE TABLE effect (note text, n integer);
   CREATE FUNCTION lock_through(key text) RETURNS integer LANGUAGE plpgsql AS 'BEGIN RETURN take_lock(key); END';
   CREATE FUNCTION next_number(key text) RETURNS integer LANGUAGE plpgsql AS $$ DECLARE n integer; BEGIN
     SELECT points + 1 INTO n FROM customer WHERE id = key FOR UPDATE; UPDATE customer SET points = n WHERE id = key; RETURN n; END $$;
-  CREATE FUNCTION set_points(key text, n integer) RETURNS integer LANGUAGE sql AS 'UPDATE customer SET points = n WHERE id = key RETURNING n'`;
+  CREATE FUNCTION set_points(key text, n integer) RETURNS integer LANGUAGE sql AS 'UPDATE customer SET points = n WHERE id = key RETURNING n';
+  CREATE TABLE invoice (customer text REFERENCES customer);
+  CREATE FUNCTION merge_point(key text) RETURNS integer LANGUAGE plpgsql AS $$ BEGIN FOR i IN 1..100 LOOP
+    UPDATE customer SET points = points + 1 WHERE id = key; IF found THEN RETURN 1; END IF;
+    BEGIN INSERT INTO customer VALUES (key, 1); RETURN 1; EXCEPTION WHEN unique_violation THEN END; END LOOP; RETURN 0; END $$`;
 
 const LOCKS: Record<string, (key: string) => string> = {
   'a row lock': (key) => `SELECT 1 AS value FROM customer WHERE id = '${key}' FOR UPDATE`,
@@ -89,6 +93,11 @@ for (const [name, open] of Object.entries(LIBRARIES))
       'after an insert': (key) => library.insert(db, key).then(() => addPoint(key)),
       'after a wait': (key) => sleep(1).then(() => addPoint(key)),
       'after a separate commit': (key) => allowSeparateCommit(() => library.insert(db, key)).then(() => addPoint(key)),
+      async 'around a separate commit'(key) {
+        const points = await read(key);
+        await allowSeparateCommit(() => library.insert(db, key));
+        await write(key, points + 1);
+      },
       'in a routine': async (key) => await value(`SELECT set_points('${key}', ${(await read(key)) + 1}) AS value`),
       'and swallows errors': (key) => addPoint(key).catch(ignore),
       'and replaces errors': (key) => addPoint(key).catch(() => assert.fail('could not save')),
@@ -199,6 +208,37 @@ for (const [name, open] of Object.entries(LIBRARIES))
         ),
       ];
       assert.deepEqual([await read(key), calls], [8, [2, 2]]);
+    });
+
+    const create = (key: string) => value(`INSERT INTO customer VALUES ('${key}', 1) RETURNING 1 AS value`);
+
+    test('a handler may refer to a row that it has committed separately', async () => {
+      async function bill(): Promise<void> {
+        const key = randomUUID();
+        await library.insert(db, key);
+        await allowSeparateCommit(() => create(key));
+        await value(`INSERT INTO invoice VALUES ('${key}') RETURNING 1 AS value`);
+      }
+      assert.equal(await deliver(3, bill, 1), 4);
+    });
+
+    test('a handler that catches a duplicate finds its row', async () => {
+      const merges = [
+        (key: string) => create(key).catch(() => write(key, 'points + 1')),
+        (key: string) => create(key).catch(() => addPoint(key)),
+        (key: string) => value(`SELECT merge_point('${key}') AS value`),
+      ];
+      for (const merge of merges) {
+        const key = randomUUID();
+        let first: Promise<unknown> | undefined;
+        const afterAnother = async () => {
+          await library.insert(db, key);
+          await (first ??= other.query('INSERT INTO customer VALUES ($1, 1)', [key]));
+          await merge(key);
+        };
+        await deliver(1, afterAnother);
+        assert.deepEqual([await deliver(2, () => merge(key), 1), await read(key)], [2, 4]);
+      }
     });
 
     test("a nested transaction's level becomes the handler's", async () => {

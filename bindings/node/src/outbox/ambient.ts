@@ -1,9 +1,10 @@
 // Finds the ambient transaction of nestjs-cls or typeorm-transactional around the running code, and leaves it.
 import { createRequire } from 'node:module';
 import { invalidArgument } from '../foundation/errors.js';
+import { withHooksAtEnd } from './commit-hooks.js';
 import { type Shapes, dataSourceOf, isRunner, isTransaction } from './database.js';
 import { realConnection } from './pg-lease.js';
-import { frameOn, leaveTransactions, openScope } from './scope.js';
+import { frameOn, leaveTransactions } from './scope.js';
 import { wrapMethod } from './wrap-method.js';
 
 /** The propagation modes of both libraries that ask for a commit of their own. */
@@ -44,17 +45,17 @@ export function noteAmbientSource(value: unknown): void {
 
 /** A method that asks its library for a separate commit leaves Trilha's transaction too. */
 function keepSeparateModes(source: Source): void {
-  const leave = (call: () => unknown): unknown => {
-    openScope()?.level?.noteSeparateCommit();
-    return leaveTransactions(call, rootOf(clientOf(source)));
-  };
+  const leave = (call: () => unknown): unknown => leaveTransactions(call, rootOf(clientOf(source)));
   wrapMethod(source, 'withTransaction', (call, [mode]) => (SEPARATE_MODES.includes(mode) ? leave(call) : call()));
   wrapMethod(source, 'withoutTransaction', (call) => (isActive(source) ? leave(call) : call()));
   if (!('createQueryRunner' in source)) return;
-  // typeorm-transactional begins a second transaction only for such a mode. This name is in the callback that it passes.
   wrapMethod(source, 'transaction', (call, values) => {
-    const inBoth = frameOn(rootOf(clientOf(source))) !== undefined && isActive(source);
-    return inBoth && String(values.at(-1)).includes('setEntityManagerByDataSourceName') ? leave(call) : call();
+    const frame = frameOn(rootOf(clientOf(source)));
+    // This name is in the callback that typeorm-transactional passes.
+    if (frame === undefined || !String(values.at(-1)).includes('setEntityManagerByDataSourceName')) return call();
+    // It begins a second transaction only for such a mode.
+    if (isActive(source)) return leave(call);
+    return frame.inWork && frame.scope.state === 'open' ? withHooksAtEnd(frame, call) : call();
   });
 }
 
@@ -109,6 +110,5 @@ function withoutAmbient(source: Source, work: () => Promise<unknown>): Promise<u
 export function allowSeparateCommit<R>(work: () => R | PromiseLike<R>): Promise<R> {
   const source = findSource(isActive);
   if (source !== undefined) return withoutAmbient(source, () => allowSeparateCommit(work)) as Promise<R>;
-  openScope()?.level?.noteSeparateCommit();
   return leaveTransactions(async () => await work());
 }

@@ -9,6 +9,7 @@ import type { Queries } from './database.js';
 import { isProvenRace, sqlStateOf } from './database-errors.js';
 import type { Channel } from './savepoints.js';
 import type { Scope } from './scope.js';
+import { SnapshotGaps } from './snapshot-gaps.js';
 import { controlsIn, isStricter } from './sql-text.js';
 import { Routines, type Traits, traitsOf } from './statement-traits.js';
 import { DEFAULT_LEVEL } from './statements.js';
@@ -28,6 +29,8 @@ export interface PgStatement {
    * the commit. 'client': the ORM's or driver's code around the work, such as BEGIN, SET TRANSACTION and COMMIT.
    */
   sender: 'application' | 'trilha' | 'client';
+  /** It belongs to a cursor or stream, which a rollback would close. */
+  ofCursor: boolean;
 }
 
 /** Sends a statement again, in the transaction that replaces its own. */
@@ -86,12 +89,14 @@ export class HandlerLevel {
   #rewrites = false;
   /** Absent until the first lock; then the tables with locked rows. */
   #locked: string[] | undefined;
+  readonly #gaps: SnapshotGaps;
 
   constructor(
     private readonly habit: HandlerHabit,
     private readonly plan: Plan,
   ) {
     if (plan.fixed) this.#asked = plan.level;
+    this.#gaps = new SnapshotGaps(habit.routines);
   }
 
   /** Whether settlements must leave the message's aggregate alone, because this call may enqueue with a snapshot. */
@@ -122,9 +127,9 @@ export class HandlerLevel {
     return this.#level !== undefined;
   }
 
-  /** The snapshot would hide what was committed separately, as it does after a lock. */
-  noteSeparateCommit(): void {
-    if (this.#start === 'past') this.#locked ??= [];
+  /** The handler runs this statement on another connection of its pool. */
+  noteSeparate(text: string): void {
+    if (this.#start === 'past' && this.#level !== undefined) this.#gaps.noteSeparate(text);
   }
 
   /** Every statement of the transaction passes here, one at a time. `channel` runs others ahead of it. */
@@ -134,7 +139,7 @@ export class HandlerLevel {
     scope: Scope,
     channel: Channel,
   ): Promise<T> {
-    const { text, values = [], sender } = statement;
+    const { text, values = [], sender, ofCursor } = statement;
     const control = sender === 'client' ? controlsIn(text)[0]?.control : undefined;
     if (control?.verb === 'begin') return send(this.begin(text));
     if (control?.level !== undefined) this.#level = undefined;
@@ -154,11 +159,14 @@ export class HandlerLevel {
       const onlySets = traits.leaves === 'settings' && traits.scans.length === 0;
       if (this.#start !== 'before' && (enqueues || (sender !== 'trilha' && !onlySets)))
         await this.#prepare(traits, channel);
-      if (traits.leaves === 'changes') this.#replays = undefined;
+      if (traits.leaves === 'changes' || ofCursor) this.#replays = undefined;
       if (traits.leaves === 'settings') this.#replays?.push((query) => query(text, values as string[]));
       return await send();
     } catch (error) {
       if (this.#level === SNAPSHOT && sqlStateOf(error) === '40001' && isProvenRace(error)) this.#lose(error as Error);
+      if (this.#level === SNAPSHOT) this.#gaps.noteFailure(text, values, error);
+      if (this.#level === SNAPSHOT && this.#asked === undefined && this.#gaps.missesSeparate(error))
+        this.#restart({ level: FRESH, fixed: this.habit.rewrites });
       scope.doom ??= this.failure;
       throw error;
     } finally {
@@ -193,11 +201,14 @@ export class HandlerLevel {
     const [start, hadRead] = [this.#start, this.#hasRead];
     this.#start = 'past';
     if (start !== 'past') this.habit.locksFirst = traits.locks !== undefined;
+    await this.#gaps.checkDuplicates(traits, channel);
+    // The snapshot would hide what was committed separately, as it does after a lock.
+    if (await this.#gaps.meetsSeparate(traits, channel)) this.#locked ??= [];
     const level = this.#atLeastDefault(this.#levelFor(traits));
     const canReplace = this.#replays !== undefined && (level === FRESH || !hadRead);
     if (level === this.#level && (start !== 'late' || level === FRESH || !canReplace)) return;
     if (canReplace) return await this.#replace(level, channel);
-    this.#restart({ level, fixed: this.#asked !== undefined || (level === FRESH && this.#rewrites) });
+    throw this.#restart({ level, fixed: this.#asked !== undefined || (level === FRESH && this.#rewrites) });
   }
 
   #levelFor({ locks, scans, reads, overwrites }: Traits): string {
@@ -218,13 +229,13 @@ export class HandlerLevel {
     try {
       for (const replay of this.#replays ?? []) await replay(channel.query);
     } catch {
-      this.#restart(this.plan);
+      throw this.#restart(this.plan);
     }
   }
 
-  #restart(next: Plan): never {
+  #restart(next: Plan): Error {
     this.next = next;
     const message = `the handler's transaction must begin again at ${next.level}; if that recurs, give the handler an isolationLevel`;
-    throw (this.failure = new TrilhaError({ code: 'TRANSACTION_DOOMED', kind: 'conflict', message }));
+    return (this.failure = new TrilhaError({ code: 'TRANSACTION_DOOMED', kind: 'conflict', message }));
   }
 }

@@ -50,10 +50,28 @@ function around(root: object, client: object, work: Work | undefined, begin: Beg
   return inSavepoint(frame.scope, async () => await begin(work as Work), true);
 }
 
+/** TypeORM refuses a repository's pessimistic lock, since its new query runner knows of no transaction. */
+function allowJoinedLocks(builders: object): void {
+  wrapMethod(builders, 'executeEntitiesAndRawResults', (call, values, builder: Shapes) => {
+    const [runner] = values as [Shapes];
+    if (builder.queryRunner || runner.isTransactionActive) return call();
+    const frame = frameOn(dataSourceOf(builder)?.driver);
+    const isLocking = (builder as { expressionMap?: { lockMode?: string } }).expressionMap?.lockMode !== undefined;
+    if (!isLocking || !frame?.inWork || frame.scope.state !== 'open' || !frame.scope.savepoints) return call();
+    runner.isTransactionActive = true; // only for the check, which precedes the first await
+    try {
+      return call();
+    } finally {
+      runner.isTransactionActive = false;
+    }
+  });
+}
+
 function wrapTypeOrm(source: Shapes & { createEntityManager?(): object }): void {
   // typeorm-transactional hides the DataSource's own manager.
   const managers = Object.getPrototypeOf(source.createEntityManager?.() ?? Object.prototype) as object | null;
   if (!isFirstVisit(managers)) return;
+  allowJoinedLocks(Object.getPrototypeOf((source.createQueryBuilder as () => object)()) as object);
   wrapMethod(managers, 'transaction', (call, values, manager: Shapes) => {
     if (manager.queryRunner) return manager.queryRunner.isTransactionActive ? nest(manager.queryRunner, call) : call();
     const work = values.find((each) => typeof each === 'function') as Work | undefined;

@@ -33,10 +33,11 @@ export function interleave(cursor: Submittable, call: PgCall, run: RunCall, prot
       let real: Protocol | undefined;
       const answers = ANSWERS.map((name): [string, Method] => [
         `handle${name}`,
-        (message) => {
+        // In the socket's context, what the stream's listeners write would miss the transaction.
+        AsyncResource.bind((message) => {
           handlers[`handle${name}`](message, own);
           if (name === 'RowDescription') own.emit('rowDescription', message);
-        },
+        }),
       ]);
       query = {
         ...Object.fromEntries(answers),

@@ -2,10 +2,11 @@
 // their connections there. Only the objects of a client that Trilha was given are changed.
 import { invalidArgument } from '../foundation/errors.js';
 import { guardConnection, noteWrapper } from './pg-guard.js';
-import { type PgConnection, type RunCall, answer, leaseOf } from './pg-lease.js';
+import { type PgConnection, type RunCall, answer, leaseOf, replaceQuery, textOf } from './pg-lease.js';
+import { type Borrower, SharedSession } from './pg-session.js';
 import { PgTransaction } from './pg-transaction.js';
 import { awaitEndOfLeft, unlessDeadlocked } from './pool-deadlock.js';
-import { type Scope, currentContext, endedError, frameOn, outsideTransactions } from './scope.js';
+import { type Scope, currentContext, endedError, frameOn, outsideTransactions, scopeLeftOn } from './scope.js';
 import { wrapMethod } from './wrap-method.js';
 
 type Connected = (error: unknown, connection?: PgConnection, release?: unknown) => void;
@@ -18,18 +19,22 @@ export interface PgPool {
 
 const ignore = (): void => undefined;
 const transactions = new WeakMap<Scope, PgTransaction>();
+const sessions = new WeakMap<PgTransaction, SharedSession>();
 const hooked = new WeakSet<object>();
 
 function ownerLease(scope: Scope, connection: PgConnection): PgConnection {
   guardConnection(connection, true);
   const transaction = new PgTransaction(scope, connection, (...given) => connection.query(...given));
+  const session = new SharedSession(connection);
   const lease = leaseOf(connection, transaction.runOwn, {
     release(error: unknown) {
       transaction.release();
-      outsideTransactions(() => connection.release?.(error)); // the pool may call the next caller's callback
+      // The pool may call the next caller's callback.
+      session.end(error, (reason) => outsideTransactions(() => connection.release?.(reason)));
     },
   });
   transactions.set(scope, transaction);
+  sessions.set(transaction, session);
   return lease;
 }
 
@@ -41,13 +46,23 @@ const unlessCursor =
 
 function guestLease(transaction: PgTransaction, connect: () => Promise<PgConnection>): PgConnection {
   const { connection } = transaction;
+  const session = sessions.get(transaction);
   let separate: Promise<PgConnection> | undefined;
+  let inherited = false;
+  const whenInherited: (() => void)[] = [];
+  const borrower: Borrower = {
+    inherit() {
+      inherited = true;
+      for (const step of whenInherited) step();
+    },
+  };
   const { run, guest } = transaction.guest(
-    unlessCursor(async ({ given }) => (await (separate ??= connect())).query(...given)),
+    unlessCursor(async ({ given }) => (inherited ? connection : await (separate ??= connect())).query(...given)),
   );
   // The connection's errors are its owner's to handle, and each statement gets its own.
   const listen = (method: 'on' | 'once') => (event: string, listener: () => void) => {
-    if (event !== 'error') connection[method](event, listener);
+    if (event !== 'error' || inherited) connection[method](event, listener);
+    else whenInherited.push(() => connection[method](event, listener));
     return lease;
   };
   const members = {
@@ -56,11 +71,23 @@ function guestLease(transaction: PgTransaction, connect: () => Promise<PgConnect
     getTransactionStatus: () => (guest.inTransaction ? 'T' : 'I'),
     release(error: unknown) {
       guest.release();
+      session?.release(borrower, error);
       separate?.then((own) => outsideTransactions(() => own.release?.(error)), ignore);
     },
   };
-  const lease: PgConnection = leaseOf(connection, run, members, () => guest.joins);
+  const inSession: RunCall = (call) => (session ? session.run(borrower, call, guest.joins, run) : run(call));
+  const lease: PgConnection = leaseOf(connection, inSession, members, () => guest.joins);
   return lease;
+}
+
+/** Until its release, the connection runs work that a handler commits separately. */
+function reportStatements(connection: PgConnection, scope: Scope): void {
+  const { query, release } = connection;
+  const restore = replaceQuery(connection, (...given) => {
+    if (!scope.fenced) scope.level?.noteSeparate(textOf(given[0]));
+    return query.apply(connection, given);
+  });
+  connection.release = (error) => (restore(), release?.(error));
 }
 
 async function lend(pool: PgPool, connectReally: () => unknown): Promise<PgConnection> {
@@ -76,6 +103,8 @@ async function lend(pool: PgPool, connectReally: () => unknown): Promise<PgConne
   // An ORM's hooks around the work would wait for the end of the transaction that waits for them.
   if (inWork && transaction !== undefined) return guestLease(transaction, connect);
   const connection = await connect();
+  const left = scopeLeftOn(pool);
+  if (left?.level !== undefined) reportStatements(connection, left);
   return scope?.state === 'beginning' && !transactions.has(scope) ? ownerLease(scope, connection) : connection;
 }
 
@@ -158,7 +187,6 @@ export function joinSingle(scope: Scope, client: PgConnection): PgConnection {
 
 /** @internal Lets the pool's callers join a transaction that somebody else began on `connection`, until `scope` ends. */
 export function adoptConnection(scope: Scope, pool: PgPool, connection: PgConnection): void {
-  const own = Object.getOwnPropertyDescriptor(connection, 'query');
   const original = connection.query;
   const transaction = new PgTransaction(scope, connection, (...given) => original.apply(connection, given));
   // The transaction's owner may end it, or run statements, beside the work.
@@ -166,12 +194,7 @@ export function adoptConnection(scope: Scope, pool: PgPool, connection: PgConnec
     scope.state === 'open' && !scope.fenced
       ? answer(transaction.runOwn, given, connection)
       : original.apply(connection, given);
-  connection.query = query as PgConnection['query'];
-  scope.atEnd(() => {
-    if (connection.query !== query) return;
-    if (own) Object.defineProperty(connection, 'query', own);
-    else Reflect.deleteProperty(connection, 'query');
-  });
+  scope.atEnd(replaceQuery(connection, query));
   transactions.set(scope, transaction);
   joinPool(scope, pool);
 }

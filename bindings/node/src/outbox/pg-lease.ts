@@ -42,12 +42,29 @@ export const realConnection = (client: object): object => connections.get(client
 export const isSubmittable = (query: unknown): query is Submittable =>
   typeof (query as Partial<Submittable> | undefined)?.submit === 'function';
 
+const configOf = (query: unknown): Partial<Submittable> =>
+  typeof query === 'string' ? { text: query } : ((query as Submittable | undefined)?.cursor ?? Object(query));
+
+/** @internal Of the first argument of query(). */
+export const textOf = (query: unknown): string => configOf(query).text ?? '';
+
+/** @internal Gives a real connection another query(), until the returned function is called. */
+export function replaceQuery(connection: PgConnection, query: (...given: unknown[]) => unknown): () => void {
+  const own = Object.getOwnPropertyDescriptor(connection, 'query');
+  connection.query = query as PgConnection['query'];
+  return () => {
+    if (connection.query !== query) return;
+    if (own) Object.defineProperty(connection, 'query', own);
+    else Reflect.deleteProperty(connection, 'query');
+  };
+}
+
 /** @internal Implements the forms of query(): with a promise, with a callback, and with a Submittable.
  * `inTransaction` is the connection, if the statement will run in its transaction. */
 export function answer(run: RunCall, given: unknown[], inTransaction?: PgConnection): unknown {
   const [query] = given as [string | Partial<Submittable> | undefined];
   if (query === null || query === undefined) throw new TypeError('query() needs a statement');
-  const config = (typeof query === 'string' ? { text: query } : (query.cursor ?? query)) as Partial<Submittable>;
+  const config = configOf(query);
   const [text, values] = [config.text ?? '', Array.isArray(given[1]) ? given[1] : config.values];
   if (isSubmittable(query)) {
     const call = { text, values, given, bare: true };

@@ -30,7 +30,7 @@ export class PgTransaction extends SharedTransaction<PgCall> {
         // `pg` itself keeps later statements behind a Submittable.
         return isSubmittable(given[0]) ? done : result;
       };
-      return scope.level?.send({ text, values, sender }, send, scope, direct) ?? send();
+      return scope.level?.send({ text, values, sender, ofCursor: done !== undefined }, send, scope, direct) ?? send();
     }
     super(scope, {
       ...channelOf((text, values) => sendStatement({ text, values, given: [text, values] }, 'trilha')),

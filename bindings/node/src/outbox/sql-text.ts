@@ -6,7 +6,7 @@ const OWN_MARK = '/* trilha */';
 /** @internal */
 export const COMMENT_OR_LITERAL =
   /--[^\n]*|\/\*[^]*?\*\/|\b[eE]'(?:[^'\\]|\\[^])*'|'[^']*'|"[^"]*"|(?<![\w$])(\$(?:[a-zA-Z_]\w*)?\$)[^]*?\1/g;
-const MAY_CONTROL = /(?:^|;|\*\/|--[^\n]*\n)\s*(?:begin|start|commit|end|rollback|abort|savepoint|release|set)\b/i;
+const MAY_CONTROL = /(?:^|;|\*\/)\s*(?:--|(?:begin|start|commit|end|rollback|abort|savepoint|release|set)\b)/i;
 const CONTROLS: [Control['verb'], RegExp][] = [
   ['begin', /^(?:begin|start\s+transaction)\b/],
   ['rollback to', /^rollback\s+(?:(?:work|transaction)\s+)?to\b/],

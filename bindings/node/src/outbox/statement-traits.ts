@@ -9,6 +9,8 @@ export interface Traits {
   locks: string[] | undefined;
   /** The tables in which it looks for rows, to read or to change them. */
   scans: string[];
+  /** The tables that it adds rows to. */
+  inserts: string[];
   reads: boolean;
   /** It may change or delete an existing row. */
   overwrites: boolean;
@@ -19,11 +21,19 @@ export interface Traits {
 }
 
 const NAME = String.raw`(?:"([^"]+)"|([a-z_]\w*))`;
-const CALL = new RegExp(String.raw`(?<!\b(?:into|as|table|copy)\s+(?:[\w"]+\.)?|[\w"]|::)${NAME}\s*\(`, 'gi');
-const SCAN = new RegExp(String.raw`\b(?:from|join|using|update)\s+(?:only\s+)?(?:[\w"]+\.)?${NAME}`, 'gi');
+const CALL = new RegExp(
+  String.raw`(?=["a-z_])(?<![\w"]|::|\b(?:into|as|table|copy)\s+(?:[\w"]+\.)?)${NAME}\s*\(`,
+  'gi',
+);
+const TABLE = String.raw`\s+(?:only\s+)?(?:[\w"]+\.)?${NAME}`;
+const SCAN = new RegExp(String.raw`\b(?:from|join|using|update(?!\s+set\b))${TABLE}`, 'gi');
+const INSERT = new RegExp(String.raw`\b(?:(?:insert|merge)\s+into|copy)${TABLE}`, 'gi');
 const ROW_LOCK = /\bfor\s+(?:(?:no\s+key\s+)?update|(?:key\s+)?share)\b/gi;
 const OTHER_LOCK = /(?:^|[;'$]|\b(?:begin|then|else|loop)\b)\s*lock\s|\bpg_(?:try_)?advisory_(?:xact_)?lock/i;
-const READ = /\b(?:select|perform|update)\b[^]*\bfrom\b|\busing\b|^\s*(?:table|fetch|execute)\b/i;
+/** A routine that catches a duplicate has waited for that row's writer, and may loop until it sees the row. */
+const CAUGHT_DUPLICATE = /\bwhen\s+unique_violation\b/i;
+const READING_VERB = /\b(?:select|perform|update)\b[^]*/i;
+const OTHER_READ = /\busing\b|^\s*(?:table|fetch|execute)\b/i;
 const OVERWRITE = /\b(?:update|delete|merge)\b|^\s*execute\b/i;
 const QUERY = /^[\s(]*(?:select|with|values|table|show)\b[^;]*(?:;\s*)?$/i;
 const SETTING = /^\s*(?:set|reset|savepoint|release|rollback\s+(?:work\s+|transaction\s+)?to)\b/i;
@@ -38,14 +48,16 @@ function traitsOfCode(code: string): Traits {
   const locking = statements.filter((each) => each.search(ROW_LOCK) >= 0);
   const unlocked = code.replace(ROW_LOCK, ' ');
   const words = unlocked.replace(/"[^"]*"/g, '""');
-  const locks = locking.length > 0 || OTHER_LOCK.test(code);
+  const locks =
+    locking.length > 0 || OTHER_LOCK.test(code) || (CAUGHT_DUPLICATE.test(code) && /\b(?:select|update)\b/i.test(code));
   const overwrites = OVERWRITE.test(words);
   const isQuery = QUERY.test(words) && !overwrites && !locks && !/\binto\b/i.test(words);
   const isSetting = isQuery ? /\bset_config\b/i.test(words) : statements.every((each) => SETTING.test(each));
   return {
     locks: locks ? namesIn(locking.join(';').replace(ROW_LOCK, ' '), SCAN) : undefined,
     scans: namesIn(unlocked, SCAN),
-    reads: READ.test(words),
+    inserts: namesIn(code, INSERT),
+    reads: /\bfrom\b/i.test(READING_VERB.exec(words)?.[0] ?? '') || OTHER_READ.test(words),
     overwrites,
     leaves: isSetting ? 'settings' : isQuery ? 'nothing' : 'changes',
     calls: namesIn(code, CALL).filter((name) => !HARMLESS_CALLS.has(name) && !OTHER_HARMLESS_CALLS.includes(name)),
@@ -65,6 +77,7 @@ function merged(all: Traits[]): Traits {
   return {
     locks: all.some(({ locks }) => locks) ? all.flatMap(({ locks }) => locks ?? []) : undefined,
     scans: all.flatMap(({ scans }) => scans),
+    inserts: all.flatMap(({ inserts }) => inserts),
     reads: all.some(({ reads }) => reads),
     overwrites: all.some(({ overwrites }) => overwrites),
     leaves: all.some(({ leaves }) => leaves === 'changes') ? 'changes' : all[0].leaves,

@@ -1,0 +1,59 @@
+// Looks after what a joined caller leaves in the session of a transaction's connection: advisory locks and LISTEN.
+// They outlast the transaction, so the connection must not go back to the pool with them.
+import type { PgCall, PgConnection, RunCall } from './pg-lease.js';
+
+const LOCK = /\bpg_(?:try_)?advisory_lock(?:_shared)?\s*\(/i;
+const UNLOCK = /^\s*select\s+(?:pg_catalog\.)?pg_advisory_unlock(?:_shared)?\s*\([^;]*;?\s*$/i;
+const LISTEN = /^\s*listen\s[^;]*;?\s*$/i;
+const ignore = (): void => undefined;
+
+/** @internal A caller of the pool, from connect() to release(). */
+export interface Borrower {
+  /** The transaction has ended, and the connection is this caller's. */
+  inherit(): void;
+}
+
+/** @internal */
+export class SharedSession {
+  /** Those that have state in the session, with their LISTEN statements. */
+  readonly #borrowers = new Map<Borrower, string[]>();
+  #giveBack: ((error: unknown) => void) | undefined;
+  /** With it, the pool closes the connection. */
+  #error: unknown;
+
+  constructor(private readonly connection: PgConnection) {}
+
+  /** Unless the statement `joins`, the transaction's work has ended. */
+  async run(borrower: Borrower, call: PgCall, joins: boolean, run: RunCall): Promise<unknown> {
+    const { text, values } = call;
+    const [listens, unlocks] = [LISTEN.test(text), UNLOCK.test(text)];
+    if (joins && (listens || LOCK.test(text)))
+      this.#borrowers.set(borrower, [...(this.#borrowers.get(borrower) ?? []), ...(listens ? [text] : [])]);
+    if (!unlocks) return await run(call);
+    try {
+      // What was written under the lock is not committed yet, so the transaction holds the lock from here on.
+      const hold = text.replace(/advisory_unlock/i, 'try_advisory_xact_lock');
+      if (joins) await run({ text: hold, values, given: [hold, values] });
+      return await run(call);
+    } catch (error) {
+      this.#error ||= error;
+      throw error;
+    }
+  }
+
+  /** The transaction's owner is done with the connection. After an `error`, nobody may use it. */
+  end(error: unknown, giveBack: (error: unknown) => void): void {
+    if (error || this.#borrowers.size === 0) return giveBack(error || this.#error);
+    this.#giveBack = giveBack;
+    for (const [borrower, listens] of this.#borrowers) {
+      for (const listen of listens) this.connection.query(listen).catch(ignore); // a rollback has undone it
+      borrower.inherit();
+    }
+  }
+
+  release(borrower: Borrower, error: unknown): void {
+    if (!this.#borrowers.delete(borrower)) return;
+    this.#error ||= error;
+    if (this.#borrowers.size === 0) this.#giveBack?.(this.#error);
+  }
+}
