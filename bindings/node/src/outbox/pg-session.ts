@@ -5,6 +5,7 @@ import type { PgCall, PgConnection, RunCall } from './pg-lease.js';
 const LOCK = /\bpg_(?:try_)?advisory_lock(?:_shared)?\s*\(/i;
 const UNLOCK = /^\s*select\s+(?:pg_catalog\.)?pg_advisory_unlock(?:_shared)?\s*\([^;]*;?\s*$/i;
 const LISTEN = /^\s*listen\s[^;]*;?\s*$/i;
+const UNLISTEN = /^\s*unlisten\s[^;]*;?\s*$/i;
 const ignore = (): void => undefined;
 
 /** @internal A caller of the pool, from connect() to release(). */
@@ -27,6 +28,9 @@ export class SharedSession {
   async run(borrower: Borrower, call: PgCall, joins: boolean, run: RunCall): Promise<unknown> {
     const { text, values } = call;
     const [listens, unlocks] = [LISTEN.test(text), UNLOCK.test(text)];
+    // These store nothing, so a rollback is no reason to refuse them.
+    if (this.#giveBack && this.#borrowers.has(borrower) && (listens || unlocks || UNLISTEN.test(text)))
+      return await this.connection.query(...call.given);
     if (joins && (listens || LOCK.test(text)))
       this.#borrowers.set(borrower, [...(this.#borrowers.get(borrower) ?? []), ...(listens ? [text] : [])]);
     if (!unlocks) return await run(call);
