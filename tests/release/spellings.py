@@ -32,7 +32,7 @@ def use(site):
         site.execute("ANALYZE core.subject_key")
     site.run("init")
     assert not site.postgres or not site.query("SELECT attname FROM pg_stats WHERE attname = 'wrapped'")
-    site.run("restore", "acknowledge", "--reason", "loaded from a dump")
+    site.run("restore", "acknowledge", "--reason", "loaded from a dump", "--accept-ledger-loss")  # the fixture has no ledger
     assert [row["duplicate"] for row in site.json("publish", "--ndjson", stdin=LINES[0] + line(NEW))] == [True, False]
     assert [event["payload"] for event in replay()] == [*PAYLOADS, NEW]
     exported = records(site.run("subject", "export", LOWER, *WHY).stdout)

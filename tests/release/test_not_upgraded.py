@@ -7,7 +7,7 @@ import signal
 import sys
 from collections.abc import Iterator
 
-from release import scenario
+from release import format_two, scenario
 from release.deployment import OUTBOX, RELEASES, Deployment, Server, records
 from release.scenario import identifier, worker_for
 from support import tap, wait_until
@@ -24,6 +24,15 @@ def outdated(release: str = PREVIOUS) -> Iterator[Deployment]:
     with Deployment(STORE, PROGRAM) as site:
         site.load_fixture(release)
         yield site
+
+
+def migrate(site: Deployment) -> None:
+    site.run("outbox", "install", *OUTBOX)
+    if site.postgres:  # the fixture is a dump with erasures, so its delivery also waits for the ledger
+        format_two.use_ledger(site)
+        site.run("init")
+        site.run("outbox", "install", "--schema", "shipping")
+        site.run("restore", "acknowledge", "--reason", "loaded from a dump")
 
 
 def contents(site: Deployment) -> dict[str, list[str]]:
@@ -84,7 +93,7 @@ def test_a_worker_waits_without_writing_and_starts_by_itself_after_the_migration
         assert f"{FIX} --schema billing" in site.read("worker.err")
         stopped.send_signal(signal.SIGTERM)
         assert stopped.wait() == 0 and contents(site) == before and not site.read("worker.out")
-        site.run("outbox", "install", *OUTBOX)
+        migrate(site)
         wait_until(lambda: identifier("early") in [message["message_id"] for message in records(site.read("worker.out"))], "the worker delivers")
         wait_until(lambda: "the outbox is upgraded" in site.read("worker.err"), "the worker logs its start")
         assert worker.poll() is None
@@ -103,7 +112,7 @@ def test_the_service_is_not_ready_until_the_migration_and_then_delivers() -> Non
         port = int(re.findall(r"port (\d+)", site.read("serve.out"))[0])
         wait_until(lambda: "OUTBOX_OUTDATED" in get(port, "/statusz")[1], "the service has checked the outbox")
         assert get(port, "/readyz")[0] == 503 and not site.read("sent")
-        site.run("outbox", "install", *OUTBOX)
+        migrate(site)
         wait_until(lambda: identifier("early") in site.read("sent"), "the service delivers")
         wait_until(lambda: get(port, "/readyz")[0] == 200, "the service is ready")
 

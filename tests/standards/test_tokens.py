@@ -61,7 +61,7 @@ def test_a_provider_with_a_weak_key_keeps_its_other_keys():
             api.write(access)
             for words in (("config", "check"), ("serve",)):
                 refused = api.store.run(*words)
-                assert refused.status != 0 and "ACCESS_ISSUER_MISSING" in refused.out + refused.err, refused
+                assert refused.status != 0 and "needs serve.access.issuer" in refused.err, refused
             access += ", issuer: idp"
             api.write(access)
             api.start()

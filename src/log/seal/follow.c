@@ -51,7 +51,8 @@ trilha_status trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text c
   const bool starts = !sealer->has_followed;
   pthread_mutex_unlock(&sealer->mutex);
   /* A copied file keeps its identity, so only the ledger can show that it lacks an erasure. */
-  if (!changed && !(starts && trilha_ledger_may_have_erasures(sealer->ledger))) return TRILHA_OK;
+  if (!changed && !(starts && trilha_ledger_may_have_erasures(sealer->ledger) && may_open(sealer, colony)))
+    return TRILHA_OK;
   status = trilha_sealer_follow_ledger(sealer, colony, changed, &count, &check, &cause);
   trilha_ledger_log_applied(&sealer->parts.store_options.diagnostics, count);
   if (status == TRILHA_OK) {

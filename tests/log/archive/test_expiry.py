@@ -29,8 +29,8 @@ def ends(log):
     return sorted({int(parts[0]["first_sequence"]), *(int(part["last_sequence"]) for part in parts)})
 
 
-def publish(log, *events):
-    return parsed(log.run("publish", "--ndjson", "--json", stdin="".join(json.dumps(event) + "\n" for event in events)).out)
+def publish(log, *events, status=0):
+    return parsed(log.run("publish", "--ndjson", "--json", stdin="".join(json.dumps(event) + "\n" for event in events), status=status).out)
 
 
 def store_long_ago(log, **columns):
@@ -146,9 +146,11 @@ def test_a_repeated_id_is_recognised_by_its_age_and_otherwise_stops_a_consumer()
         s.log.publish(1)
         s.log.archive(*EXPIRE)
         assert keys(s.log) == [1, 4]
-        answers = publish(s.log, {**order(1), "timestamp": OLD}, {**order(2), "event_id": random, "timestamp": OLD}, {**order(3), "event_id": timed})
-        assert [answer["sequence_number"] for answer in answers[1:]] == ["2", "3"] and count(s.log) == 6, answers
-        assert publish(s.log, {**order(3), "event_id": timed, "timestamp": "2024-06-01T10:00:00Z"})[0]["sequence_number"] == "3"
+        answers = publish(s.log, {**order(1), "timestamp": OLD}, {**order(2), "event_id": random, "timestamp": OLD}, {**order(3), "event_id": timed},
+                          status=1)
+        answers += publish(s.log, {**order(3), "event_id": timed, "timestamp": "2024-06-01T10:00:00Z"}, status=1)
+        assert all(f"with other content, as sequence {n}," in answer["text"] for n, answer in zip((2, 3, 3), answers[1:], strict=True)), answers
+        assert count(s.log) == 6
 
         [answer] = publish(s.log, {**order(4), "event_id": random})
         assert count(s.log) == 7 and json.loads(s.log.run("events", "show", random, "--json").out)["sequence_number"] == answer["sequence_number"]

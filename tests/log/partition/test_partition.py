@@ -71,7 +71,7 @@ def test_the_guarantees_of_the_log_hold_across_partitions():
 def test_grants_views_triggers_indexes_and_publications_move_to_the_new_table():
     role = "reports_" + secrets.token_hex(4)
     with Scene((3,)) as s:
-        s.log.sql(f"CREATE ROLE {role}", f"GRANT SELECT (tipo) ON core.event_log TO {role} WITH GRANT OPTION",
+        s.log.sql(f"CREATE ROLE {role}", f"GRANT SELECT (tipo) ON core.event_log TO {role} WITH GRANT OPTION", f"GRANT TRIGGER ON core.event_log TO {role}",
                   "CREATE VIEW public.recent WITH (security_barrier) AS SELECT tipo FROM core.event_log",
                   "CREATE MATERIALIZED VIEW public.totals AS SELECT count(*) FROM core.event_log",
                   "CREATE TABLE public.seen (id uuid REFERENCES core.event_log (event_id))",
@@ -85,7 +85,8 @@ def test_grants_views_triggers_indexes_and_publications_move_to_the_new_table():
             assert status(s.log)["layout"] == "plain"
             s.log.sql("DROP MATERIALIZED VIEW public.totals", "ALTER TABLE public.seen DROP CONSTRAINT seen_id_fkey",
                       "ALTER PUBLICATION feed SET (publish_via_partition_root = true)")
-            kept = ("SELECT a::text FROM pg_class c, unnest(c.relacl) a WHERE c.oid = 'core.event_log'::regclass "
+            kept = ("SELECT a::text FROM pg_class c, unnest(coalesce(c.relacl, acldefault('r', c.relowner))) a "
+                    "WHERE c.oid = 'core.event_log'::regclass "
                     "UNION SELECT attname || a::text FROM pg_attribute, unnest(attacl) a WHERE attrelid = 'core.event_log'::regclass "
                     "UNION SELECT t::text FROM pg_publication_tables t UNION SELECT reloptions::text FROM pg_class WHERE relname = 'recent' ORDER BY 1")
             before = s.log.sql(kept)
