@@ -153,6 +153,27 @@ for (const [name, open] of Object.entries(LIBRARIES))
         assert.deepEqual([await distinctNumbers(key), calls], [50, [20, 10]]);
       });
 
+      test(`no update is lost beside ${kind} that does not cover the row`, async () => {
+        const key = await customer();
+        const own = await Promise.all(range(4).map(customer));
+        let calls = 0;
+        const lockAndAdd = () => value(lock(own[calls++ % 4])).then(() => addPoint(key));
+        await deliver(24, lockAndAdd, 4);
+        assert.deepEqual([await read(key), await deliver(3, lockAndAdd, 1)], [24, 3]);
+        assert.equal(await deliver(12, () => value(lock(key)).then(() => addPoint(key)), 4), 12);
+      });
+
+      test(`a handler with ${kind} is called once although its own routine changes a row that it has read`, async () => {
+        const key = await customer();
+        const effect = async (): Promise<void> => {
+          await value(lock(key));
+          await read(key);
+          await value(`SELECT next_number('${key}') AS value`);
+          await write(key, 'points + 1');
+        };
+        assert.deepEqual([await deliver(3, effect, 1), await read(key)], [3, 6]);
+      });
+
       test(`${kind} after a write keeps numbers distinct, and repeats only the first calls`, async () => {
         for (const first of [() => library.insert(db, 'first'), async () => addPoint(await customer())]) {
           const key = await customer();

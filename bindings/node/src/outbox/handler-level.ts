@@ -13,6 +13,7 @@ import { SnapshotGaps } from './snapshot-gaps.js';
 import { controlsIn, isStricter } from './sql-text.js';
 import { Routines, type Traits, traitsOf } from './statement-traits.js';
 import { DEFAULT_LEVEL } from './statements.js';
+import { UnlockedReads } from './unlocked-reads.js';
 
 const FRESH = 'read committed';
 const SNAPSHOT = 'repeatable read';
@@ -90,6 +91,7 @@ export class HandlerLevel {
   /** Absent until the first lock; then the tables with locked rows. */
   #locked: string[] | undefined;
   readonly #gaps: SnapshotGaps;
+  readonly #reads = new UnlockedReads();
 
   constructor(
     private readonly habit: HandlerHabit,
@@ -129,6 +131,7 @@ export class HandlerLevel {
 
   /** The handler runs this statement on another connection of its pool. */
   noteSeparate(text: string): void {
+    this.#reads.forget();
     if (this.#start === 'past' && this.#level !== undefined) this.#gaps.noteSeparate(text);
   }
 
@@ -161,7 +164,15 @@ export class HandlerLevel {
         await this.#prepare(traits, channel);
       if (traits.leaves === 'changes' || ofCursor) this.#replays = undefined;
       if (traits.leaves === 'settings') this.#replays?.push((query) => query(text, values as string[]));
-      return await send();
+      if (traits.leaves === 'settings' && /\brollback\b/i.test(text)) this.#reads.forget();
+      // Without a lock or a named level, an update after a read gets the snapshot.
+      if (this.#level !== FRESH || sender !== 'application' || (this.#locked ?? this.#asked) === undefined)
+        return await send();
+      const conflict = await this.#reads.check(text, traits, channel.query);
+      if (conflict !== undefined) throw (this.failure = conflict);
+      const result = await send();
+      this.#reads.note({ text, values, send }, traits, result);
+      return result;
     } catch (error) {
       if (this.#level === SNAPSHOT && sqlStateOf(error) === '40001' && isProvenRace(error)) this.#lose(error as Error);
       if (this.#level === SNAPSHOT) this.#gaps.noteFailure(text, values, error);
