@@ -65,6 +65,9 @@ class Application:
             self.command(self.ef, "migrations", "add", name, "--no-build", "--context", CONTEXTS[store], "--output-dir", f"Migrations/{store}", Database=unused)
         self.command("dotnet", "build", "--no-restore")
 
+    def migrate(self, site: Deployment) -> None:
+        self.command(self.ef, "database", "update", "--no-build", "--context", CONTEXTS[site.store], timeout=TIMEOUT_S, Database=connection_string(site))
+
     def run(self, site, action):
         return self.command("bin/Debug/net10.0/Depot", action, timeout=TIMEOUT_S, Database=connection_string(site), Logging__LogLevel__Default="Warning")
 

@@ -41,6 +41,9 @@ def new_messages_follow_the_stored_ones_in_the_same_aggregates(release, store):
     with Deployment(store, BUILD / "trilha") as site:
         site.load_fixture(f"{release}/dotnet")
         first = messages(site)
+        if site.postgres:  # a loaded dump holds the messages that it inherited
+            updated().migrate(site)
+            site.run("restore", "acknowledge", "--schema", "outbox_depot", "--reason", "loaded from a dump")
         updated().run(site, "continue")
         second = [[(column, value.replace('"step":1', '"step":2')) for column, value in row] for row in first]
         assert messages(site) == sorted(first + second), messages(site)
