@@ -38,7 +38,11 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(services);
         if (services.Any(service => service.ServiceType == typeof(ContextLink)))
             return services;
-        services.AddSingleton<ProviderName>().AddScoped<ContextLink>().AddScoped<IInterceptor, SaveInterceptor>();
+        services.AddSingleton<ProviderName>().AddScoped<ContextLink>();
+        services.Decorate<IInterceptors>(
+            (inner, provider) =>
+                new SaveInterceptor(inner, Link(provider), provider.GetRequiredService<IDbContextOptions>())
+        );
         // First, so that it still sees the entities of a context that returns to its pool.
         services.Insert(0, ServiceDescriptor.Scoped<IResettableService>(Link));
         services.Decorate<IDatabase>((inner, provider) => new OutboxDatabase(inner, Link(provider)));

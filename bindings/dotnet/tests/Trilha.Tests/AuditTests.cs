@@ -87,7 +87,7 @@ public class AuditTests
     }
 
     [Theory, EveryCase]
-    public async Task An_entry_of_a_change_that_was_given_up_is_neither_stored_nor_dropped_in_silence(
+    public async Task An_entry_that_may_record_a_failed_attempt_is_neither_stored_nor_dropped_in_silence(
         bool rowIsDeleted,
         bool detaches
     )
@@ -97,7 +97,7 @@ public class AuditTests
         await db.Save(order);
         app.Database.Query(rowIsDeleted ? "DELETE FROM orders" : "UPDATE orders SET version = 1");
         order.Name = "approved";
-        db.Audit(Entry("1"));
+        db.Audit(AuditEntry.Builder("Request", "1").WithAction(Granted).Build());
         await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
         if (detaches)
             db.Entry(order).State = EntityState.Detached;

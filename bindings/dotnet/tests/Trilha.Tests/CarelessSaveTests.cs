@@ -60,6 +60,37 @@ public class CarelessSaveTests
     }
 
     [Theory, EveryCase]
+    public async Task An_Update_that_is_taken_back_sends_nothing(Channel channel, bool detaches)
+    {
+        await using App app = new(Store.Sqlite);
+        var (first, order) = await StoredOrder(app);
+        first.Dispose();
+        order.Name = "approved";
+        var db = app.Db().Update(order).Context;
+        Send(db, order, channel, "approved");
+        db.Entry(order).State = detaches ? EntityState.Detached : EntityState.Unchanged;
+        db.Add(new Order { Name = "other" });
+        // The old values are unknown, so the row cannot show whether the application's own SQL has stored the change.
+        await SaveOrRefuse(db, isRefused: !detaches || channel == Channel.OtherKey);
+        Assert.DoesNotContain("approved", app.Orders);
+        Assert.Empty(app.Messages);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_change_whose_values_are_put_back_before_its_reset_sends_nothing(Channel channel)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        Send(db, order, channel, order.Name = "approved");
+        var entry = db.Entry(order);
+        entry.CurrentValues.SetValues(entry.OriginalValues);
+        entry.State = EntityState.Unchanged;
+        await SaveOrRefuse(db, isRefused: channel == Channel.OtherKey);
+        Assert.Equal([""], app.Orders);
+        Assert.Empty(app.Messages);
+    }
+
+    [Theory, EveryCase]
     public async Task A_change_that_Attach_has_hidden_is_not_saved_later_without_its_event(Store store)
     {
         await using App app = new(store);
@@ -185,12 +216,12 @@ public class CarelessSaveTests
     }
 
     [Theory, EveryCase]
-    public async Task A_save_that_an_interceptor_rejects_has_failed_too(bool enqueues, bool async, bool overwrites)
+    public async Task A_save_that_an_interceptor_rejects_has_failed_too(Channel channel, bool async, bool overwrites)
     {
         RejectsOnce validation = new();
         await using App app = new(Store.Sqlite) { Options = options => options.AddInterceptors(validation) };
         var (db, order) = await StoredOrder(app);
-        Send(db, order, enqueues ? Channel.Enqueue : Channel.Event, "approved");
+        Send(db, order, channel, "approved");
         order.Name = "approved";
         validation.IsArmed = true;
         await Assert.ThrowsAsync<FormatException>(() => db.Save(async));

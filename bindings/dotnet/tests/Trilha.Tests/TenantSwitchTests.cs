@@ -154,6 +154,27 @@ public class TenantSwitchTests
     }
 
     [Fact]
+    public async Task A_context_that_tracks_nothing_is_not_asked_for_its_tenant()
+    {
+        var calls = 0;
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t =>
+                t.TenantFrom(_ =>
+                {
+                    calls++;
+                    return "acme";
+                }),
+        };
+        await app.Db().Save(new Order());
+        calls = 0;
+        Assert.Single(app.Db().Orders.AsNoTracking());
+        Assert.Equal(0, calls);
+        Assert.Single(app.Db().Orders);
+        Assert.Equal(1, calls);
+    }
+
+    [Fact]
     public async Task An_administrator_s_event_about_one_tenant_s_row_has_the_administrator_s_tenant()
     {
         await using var app = WithAccounts();

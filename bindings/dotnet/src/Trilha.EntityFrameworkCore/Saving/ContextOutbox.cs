@@ -59,8 +59,12 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     {
         dueEvents = null;
         Pending.Tracker.IsSaving = false;
-        if (hasInterceptors)
-            Pending.Expect();
+        if (!hasInterceptors)
+            return;
+        // This may be a save inside an interceptor, or follow one that an interceptor has suppressed.
+        Pending.Tracker.LeftInterceptors();
+        Pending.Expect();
+        Pending.Tracker.HandedToInterceptors();
     }
 
     public async Task<int> SaveAsync(
@@ -146,6 +150,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
                 strategy.Execute(() => Session.Completed(SaveMessages(cancellationToken)));
         }
         Pending.Tracker.IsSaving = false;
+        Pending.Tracker.LeftInterceptors();
         var due = dueEvents ?? [];
         dueEvents = null;
         await PostCommitEvent.RunAsync(due, async).ConfigureAwait(false);

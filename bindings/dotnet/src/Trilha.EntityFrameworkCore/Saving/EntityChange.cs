@@ -48,8 +48,16 @@ internal sealed class EntityChange
     public bool IsOnlyStamps =>
         Kind == EntityState.Modified && !writesCollection && changed.TrueForAll(each => each.IsStamp);
 
+    /// <summary>Whether it has no new value. EF Core removes the marks of Update() before it reports a change to Unchanged.</summary>
+    public bool HasNoNewValue =>
+        Kind == EntityState.Modified
+        && changed.TrueForAll(each => each.Property.GetValueComparer().Equals(each.Before, each.After));
+
     /// <summary>Returns null if there is no change. It also finds new values that EF Core has not detected yet.</summary>
-    public static EntityChange? Of(IUpdateEntry entry)
+    public static EntityChange? Of(IUpdateEntry entry) => Of(entry, wasMarked: false);
+
+    /// <summary>What was only marked at first stays a part of the change, even if other properties get new values afterwards.</summary>
+    public static EntityChange? Of(IUpdateEntry entry, bool wasMarked)
     {
         if (!Exists(entry))
             return null;
@@ -69,11 +77,9 @@ internal sealed class EntityChange
         change.writesCollection = entry
             .EntityType.GetFlattenedComplexProperties()
             .Any(complex => complex.IsCollection && entry.IsModified(complex));
-        if (change.changed.TrueForAll(each => each.IsStamp))
+        if (wasMarked || change.changed.TrueForAll(each => each.IsStamp))
             change.AddMarked(entry);
-        // Every change has a new stamp, so a stamp does not identify this one.
-        if (change.changed.Exists(each => !each.IsStamp))
-            change.changed.RemoveAll(each => each.IsStamp);
+        change.RemoveStamps();
         return change;
     }
 
@@ -124,6 +130,11 @@ internal sealed class EntityChange
     public static bool Holds(IUpdateEntry entry, IProperty property, object? value) =>
         property.GetValueComparer().Equals(entry.GetCurrentValue(property), value);
 
+    public static bool IsSetByCode(IProperty property) => property.GetAfterSaveBehavior() == PropertySaveBehavior.Save;
+
+    public static object? Copy(IUpdateEntry entry, IProperty property) =>
+        property.GetValueComparer().Snapshot(entry.GetCurrentValue(property));
+
     /// <summary>Returns this change in terms of that entity's model, which EF Core may have built again. Null if it does not fit.</summary>
     public EntityChange? For(IUpdateEntry entry)
     {
@@ -161,7 +172,7 @@ internal sealed class EntityChange
         if (isReset && !Exists(entry))
             return this;
         if (!Exists(entry) || KindOf(entry) != Kind || IsOnlyMarked || IsOnlyStamps)
-            return Of(entry);
+            return Of(entry, wasMarked: IsOnlyMarked);
         var copy = Rewritten(each =>
             Holds(entry, each.Property, each.Before) ? each : each with { After = Copy(entry, each.Property) }
         );
@@ -180,6 +191,24 @@ internal sealed class EntityChange
             present.changed.Where(each => !each.IsStamp && !changed.Exists(known => known.Property == each.Property))
         );
         return copy;
+    }
+
+    /// <summary>Takes for stamps the properties that interceptors have set, unless they got a third value, which the application had set.</summary>
+    public EntityChange WithStamps(IUpdateEntry entry, List<PropertyChange> ofInterceptors)
+    {
+        var copy = Rewritten(each =>
+            ofInterceptors.Exists(set => Follows(set, each)) ? each with { IsStamp = true } : each
+        );
+        copy.RemoveStamps();
+        return copy;
+
+        bool Follows(PropertyChange set, PropertyChange own) =>
+            set.Property == own.Property
+            && set.Property.GetValueComparer() is var comparer
+            && (
+                comparer.Equals(set.Before, own.After)
+                || comparer.Equals(set.Before, entry.GetOriginalValue(own.Property))
+            );
     }
 
     /// <summary>Starts from the reloaded row, so that a value that someone else stored does not count as this change.</summary>
@@ -281,6 +310,10 @@ internal sealed class EntityChange
     /// <summary>Whether a fresh copy gives one of its properties any new value.</summary>
     public bool IsTouchedIn(IUpdateEntry copy) => changed.Exists(each => HasNewValue(copy, each.Property));
 
+    /// <summary>Whether the entity writes a new value to each of its properties.</summary>
+    public bool IsSetAgainIn(IUpdateEntry entry) =>
+        changed.Count > 0 && IsWritten(entry) && changed.TrueForAll(each => HasNewValue(entry, each.Property));
+
     /// <summary>Whether the entity has any of its values.</summary>
     public bool IsHeldBy(IUpdateEntry entry) => changed.Exists(each => each.IsHeldBy(entry));
 
@@ -306,16 +339,20 @@ internal sealed class EntityChange
     private static EntityState KindOf(IUpdateEntry entry) =>
         IsWritten(entry) ? entry.EntityState : EntityState.Modified;
 
-    private static bool IsSetByCode(IProperty property) => property.GetAfterSaveBehavior() == PropertySaveBehavior.Save;
-
-    private static object? Copy(IUpdateEntry entry, IProperty property) =>
-        property.GetValueComparer().Snapshot(entry.GetCurrentValue(property));
+    // Every change has a new stamp, so a stamp does not identify this one.
+    private void RemoveStamps()
+    {
+        if (changed.Exists(each => !each.IsStamp))
+            changed.RemoveAll(each => each.IsStamp);
+    }
 
     private void AddMarked(IUpdateEntry entry)
     {
         foreach (var (property, original) in originalRow)
         {
             if (property.IsConcurrencyToken || !entry.IsModified(property) || !IsSetByCode(property))
+                continue;
+            if (changed.Exists(each => each.Property == property))
                 continue;
             if (new PropertyChange(property, original, Copy(entry, property)) is { IsStamp: false } marked)
             {

@@ -19,8 +19,8 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
     private TransactionRecord? transaction;
     private bool hasUnlinked;
 
-    // The number of the next message when the application's interceptors got a save that has not passed them.
-    private long? intercepting;
+    // From the moment when the application's interceptors get a save, until that save ends.
+    private InterceptedSave? intercepted;
 
     /// <summary>Raised at the first sight of an event.</summary>
     public event Action<PendingMessage>? Noticed;
@@ -47,6 +47,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
     public void Add(PendingMessage message)
     {
         message.Number = NextNumber++;
+        message.IsFromInterceptor = intercepted is not null && message.Origin == MessageOrigin.Collected;
         messages.Add(message);
         hasUnlinked |= message is { Origin: not MessageOrigin.Collected, Change: null };
         if (message.Origin == MessageOrigin.Enqueued)
@@ -135,16 +136,17 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
             var anchor = finder.AnchorOf(message)
                 ?? later
                     .Select(reset => reset.Row.Entry)
-                    .FirstOrDefault(entry => message.Key is { } key && WorkFinder.Names(key, entry));
+                    .FirstOrDefault(entry => message.Named is { } key && WorkFinder.Names(key, entry));
+            later.RemoveAll(reset => reset.Row.IsLeftOutOfGraph && reset.Row.Entry != anchor);
             var own = later.FindAll(reset => reset.Row.Entry == anchor || reset.Holders.Contains(anchor!));
-            var present = anchor is null ? null : finder.Of(anchor, EntityChange.Of(anchor));
+            var present = anchor is null ? null : finder.Of(anchor, entities.ChangeOf(anchor));
             if (own.Count > 0)
             {
                 var rows = own.ConvertAll(reset => reset.Row);
                 rows.AddRange(present?.Rows.FindAll(row => !rows.Exists(reset => reset.Entry == row.Entry)) ?? []);
                 SetWork(message, new(rows, anchor, own[0].Before));
             }
-            else if (present is null)
+            else if (present is null && later.Count > 0)
             {
                 SetWork(message, new(later.ConvertAll(reset => reset.Row), null, later[0].Before));
             }
@@ -165,7 +167,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
             var anchor = finder.AnchorOf(message);
             if (anchor is { EntityState: not EntityState.Detached })
                 message.Change = message.Source is null ? null : OwnChangeOf(message, anchor);
-            var work = anchor is null ? null : finder.Of(anchor, message.Change ?? EntityChange.Of(anchor));
+            var work = anchor is null ? null : finder.Of(anchor, message.Change ?? entities.ChangeOf(anchor));
             SetWork(message, work ?? finder.Everything);
         }
 
@@ -178,8 +180,15 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
     /// <param name="wasRefused">Whether the save wrote nothing. A message that had a setback must then get the same answer from the next.</param>
     public void SaveFailed(bool wasRefused)
     {
-        intercepting = null;
-        Fail([.. Messages.Where(message => !wasRefused || message.Work is null)], message => message.HasFailed = true);
+        List<PendingMessage> first = [.. Messages.Where(message => message.Work is null)];
+        Fail(wasRefused ? first : [.. Messages], message => message.HasFailed = true);
+        // What interceptors set beside a message of their own may be that message's change. What they set in a later save may take a change back.
+        if (intercepted?.FirstNumber == NextNumber)
+        {
+            foreach (var row in first.Select(message => message.Work!.Rows).Distinct().SelectMany(rows => rows))
+                row.FailedAfter(intercepted);
+        }
+        intercepted = null;
     }
 
     /// <summary>A handler or the work of ExecuteInTransactionAsync has failed.</summary>
@@ -191,35 +200,44 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
     }
 
     /// <summary>A TransactionScope has rolled back at an unknown moment, so an event has only the change with which it was first seen.</summary>
-    public void ScopeRolledBack() =>
-        FailAsLastSeen(Messages.Where(message => message.Origin == MessageOrigin.Collected), message =>
-            message
-                .Source!.Events.Find(other => other.Number > message.Number && other.Change != message.Change)
-                ?.Number
-            ?? NextNumber
-        );
-
-    /// <summary>A save begins. If the previous one never got past the application's interceptors, one of them has failed it.</summary>
-    /// <param name="isNested">Whether an interceptor of the previous one makes this save.</param>
-    public void Intercepting(bool isNested)
+    public void ScopeRolledBack()
     {
-        if (intercepting is { } first && !isNested)
-            FailAsLastSeen(Messages, message => message.Number < first ? first : NextNumber);
-        intercepting = null;
-    }
-
-    /// <summary>Notes each message's change as the application's interceptors get it. EF Core does not report their exceptions.</summary>
-    public void HandedToInterceptors()
-    {
-        intercepting = NextNumber;
-        foreach (var message in Messages)
+        WorkFinder finder = new(entities, NextNumber);
+        foreach (
+            var message in Messages.Where(each =>
+                each is { Origin: MessageOrigin.Collected, Work: null, Change: not null }
+            )
+        )
         {
-            if (message is { Work: null, Source.Entry: { EntityState: not EntityState.Detached } entry })
-                message.Change = message.Change?.UpdatedFrom(entry, isReset: false) ?? EntityChange.Of(entry);
+            var next = message.Source!.Events.Find(other =>
+                other.Number > message.Number && other.Change != message.Change
+            );
+            SetWork(
+                message,
+                finder.Of(message.Source.Entry, message.Change)! with
+                {
+                    Before = next?.Number ?? NextNumber,
+                }
+            );
+            message.HasFailed = true;
         }
     }
 
-    public void PassedInterceptors() => intercepting = null;
+    public void HandedToInterceptors() =>
+        intercepted = new(
+            NextNumber,
+            IsEmpty ? [] : entities.Modified.Concat(workRows.Keys.Where(row => row.EntityState != EntityState.Detached))
+        );
+
+    public void PassedInterceptors()
+    {
+        if (intercepted is null || workRows.Count == 0)
+            return;
+        foreach (var row in WorkRows)
+            row.RetriedAfter(intercepted);
+    }
+
+    public void LeftInterceptors() => intercepted = null;
 
     /// <summary>Moves on the messages whose span has rolled back. A TransactionScope may end on any thread, so a save calls this too.</summary>
     public void ApplyRollbacks() =>
@@ -242,15 +260,15 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
         workRows.Clear();
         resets.Clear();
         hasUnlinked = false;
-        intercepting = null;
+        intercepted = null;
     }
 
-    private static EntityChange? OwnChangeOf(PendingMessage message, IUpdateEntry entry)
+    private EntityChange? OwnChangeOf(PendingMessage message, IUpdateEntry entry)
     {
         var change = message.Change?.UpdatedFrom(entry, isReset: false);
         if (change is not null && message.Origin == MessageOrigin.Enqueued)
             return change.WithLaterProperties(entry);
-        return change ?? EntityChange.Of(entry);
+        return change ?? entities.ChangeOf(entry);
     }
 
     private void Note(WorkRow row)
@@ -258,16 +276,6 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
         if (!workRows.TryGetValue(row.Entry, out var rows))
             workRows[row.Entry] = rows = [];
         rows.Add(row);
-    }
-
-    private void FailAsLastSeen(IEnumerable<PendingMessage> failed, Func<PendingMessage, long> beforeOf)
-    {
-        WorkFinder finder = new(entities, NextNumber);
-        foreach (var message in failed.Where(each => each is { Work: null, Change: not null }))
-        {
-            SetWork(message, finder.Of(message.Source!.Entry, message.Change)! with { Before = beforeOf(message) });
-            message.HasFailed = true;
-        }
     }
 
     private void Fail(List<PendingMessage> failed, Action<PendingMessage> mark)
@@ -338,7 +346,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
                 {
                     Source = source,
                     Span = transaction?.Span,
-                    Change = change ??= EntityChange.Of(source.Entry),
+                    Change = change ??= entities.ChangeOf(source.Entry),
                 };
                 Add(message);
                 if (EarlierFailure.Take(value, source.Entity) is { } earlier)

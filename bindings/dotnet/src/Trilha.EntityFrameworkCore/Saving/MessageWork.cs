@@ -1,4 +1,5 @@
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
@@ -15,6 +16,8 @@ internal sealed record MessageWork(List<WorkRow> Rows, IUpdateEntry? Anchor, lon
 /// <summary>One changed row of a <see cref="MessageWork"/>.</summary>
 internal sealed class WorkRow(IUpdateEntry entry, EntityChange change)
 {
+    private List<IProperty> setByInterceptors = [];
+
     public IUpdateEntry Entry => entry;
 
     // Taken at once, because a detached entity loses a temporary key.
@@ -34,10 +37,28 @@ internal sealed class WorkRow(IUpdateEntry entry, EntityChange change)
     /// <summary>How much of the change the database has from the application's own SQL, if Trilha has seen the row.</summary>
     public ChangeExtent? Stored { get; set; }
 
+    /// <summary>Whether it is a child that Update() of its graph had only marked, and that was then reset to leave it unwritten.</summary>
+    public bool IsLeftOutOfGraph { get; init; }
+
+    /// <summary>Whether the interceptors of the latest save have set anything but stamps in it.</summary>
+    public bool IsChangedByInterceptors { get; private set; }
+
     /// <summary>Whether it went on after its reset, as after Attach() and Update(), or in a soft delete.</summary>
     public bool IsTakenUp => !IsUndone && EntityChange.IsWritten(entry) && (IsOtherKind || Change.IsRewrittenBy(entry));
 
     private bool IsOtherKind => entry.EntityState != Change.Kind;
+
+    public void FailedAfter(InterceptedSave save) =>
+        setByInterceptors = save.ChangesOf(entry).ConvertAll(each => each.Property);
+
+    /// <summary>What the interceptors set in the failed save and again in this one is a stamp, whatever its name.</summary>
+    public void RetriedAfter(InterceptedSave save)
+    {
+        var changes = save.ChangesOf(entry);
+        IsChangedByInterceptors = changes.Exists(each => !each.IsStamp);
+        if (changes.FindAll(each => setByInterceptors.Contains(each.Property)) is { Count: > 0 } again)
+            Change = Change.WithStamps(entry, again);
+    }
 }
 
 /// <summary>The rows of one save, by which a change is found again in a new entry or a fresh copy of its entity.</summary>

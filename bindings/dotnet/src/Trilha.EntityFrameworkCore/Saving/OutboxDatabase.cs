@@ -51,14 +51,16 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             compiled = WatchBulkWrite(compiled, write.Method.GetGenericArguments().FirstOrDefault(typeof(object)));
         var reload = ReloadQuery.Match(query);
         var queried = RootOf(query);
-        if (queried?.ClrType == query.Type && UntrackedReads.IsUntracked(query, link.Context))
+        var isUntracked = UntrackedReads.IsUntracked(query, link.Context);
+        if (queried?.ClrType == query.Type && isUntracked)
             compiled = UntrackedReads.Watch(compiled, queried);
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
             var own = running.Context.GetService<ContextLink>().NoteUse();
+            // A context that has tracked nothing holds no tenant's events.
             if (own.Module is { Tenant: not null } or { Company: not null })
-                own.Pending!.Querying(queried);
+                (isUntracked ? own.UsedPending : own.Pending)?.Querying(queried);
             if (TenantCheck.Current is not null)
                 own.LastQuery = (running, queried);
             if (reload is not null && own.UsedPending is { } pending)

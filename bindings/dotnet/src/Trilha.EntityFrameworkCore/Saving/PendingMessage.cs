@@ -45,6 +45,9 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     /// <summary>Its aggregate, if that is a plain key.</summary>
     public AggregateKey? Key { get; init; }
 
+    /// <summary>Its plain key, or the entity of an audit entry. Either may name a tracked row.</summary>
+    public AggregateKey? Named => Key ?? (Value as AuditEntry)?.ChangedEntity;
+
     /// <summary>Equal for two messages if the later one may be a repetition of the earlier one.</summary>
     public object Subject => auditSubject ?? (Value.GetType(), Source, Key);
 
@@ -94,11 +97,13 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     }
 
     /// <summary>Whether it says the same as an earlier message of its subject.</summary>
-    public bool Repeats(PendingMessage earlier) =>
+    /// <param name="earlier">That message.</param>
+    /// <param name="isSameChange">Whether their entity still has the earlier one's change, so that a new id or time means no new work.</param>
+    public bool Repeats(PendingMessage earlier, bool isSameChange) =>
         (
             origin == MessageOrigin.Audit
             || Value.Equals(earlier.Value)
-            || (IsFromInterceptor && earlier.IsFromInterceptor)
+            || (isSameChange && MessageLikeness.DifferOnlyInStamps(Value, earlier.Value))
         ) && (origin == MessageOrigin.Collected || Headers!.TenantId == earlier.Headers?.TenantId);
 }
 

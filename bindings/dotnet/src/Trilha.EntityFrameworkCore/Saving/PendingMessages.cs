@@ -15,9 +15,6 @@ internal sealed class PendingMessages
     private readonly UnacceptedSaves unaccepted = new();
     private readonly OwnerWatch? tenants;
     private readonly OwnerWatch? companies;
-
-    // The number of the next message when the application's interceptors began, during a save that has some.
-    private long? interceptedFrom;
     private bool hasSaved;
 
     public PendingMessages(DbContext context, Producer producer)
@@ -79,6 +76,8 @@ internal sealed class PendingMessages
             tenants?.Tracking(entry);
             companies?.Tracking(entry);
         }
+        if (!Tracker.IsSaving)
+            Entities.NoteIfMarked(entry);
         Undo.StateChanged(entry);
     }
 
@@ -105,7 +104,7 @@ internal sealed class PendingMessages
             Headers = headers,
             Options = options,
             Position = source.Events.Count,
-            Change = EntityChange.Of(source.Entry),
+            Change = Entities.ChangeOf(source.Entry),
         };
     }
 
@@ -172,14 +171,12 @@ internal sealed class PendingMessages
         if (Tracker.IsEmpty && !Array.Exists(Entities.All.ToArray(), MayLeadToEvents))
         {
             cleared.Expect([]);
-            interceptedFrom = Tracker.NextNumber;
             return;
         }
         if (context.ChangeTracker.AutoDetectChangesEnabled)
             context.ChangeTracker.DetectChanges();
         var events = Tracker.Observe().SelectMany(source => source.Events);
         cleared.Expect(events.Where(message => Module.IsDurable(message.Value)));
-        interceptedFrom = Tracker.NextNumber;
     }
 
     /// <summary>Gathers the next save's work, which stays pending until that save succeeds.</summary>
@@ -342,21 +339,20 @@ internal sealed class PendingMessages
     {
         Tracker.Reset();
         Undo.Reset();
+        Entities.ForgetMarked();
         cleared.Reset();
-        interceptedFrom = null;
         AwaitsAcceptance = false;
     }
 
     private void Decide(SaveBatch batch, SavedRows rows)
     {
+        Tracker.PassedInterceptors();
         Tracker.ApplyRollbacks();
         Tracker.ApplyResets();
         if (Undo.Scopes.HasRolledBack)
             Tracker.ScopeRolledBack();
         Undo.Scopes.Reset();
         List<PendingMessage> messages = [.. Tracker.Messages];
-        foreach (var message in messages)
-            message.IsFromInterceptor |= message.Number >= interceptedFrom && message.Origin == MessageOrigin.Collected;
         SaveRules rules = new(messages, Entities, staleRows, rows);
         foreach (var message in messages)
         {

@@ -14,7 +14,7 @@ internal sealed record PropertyChange(IProperty Property, object? Before, object
     public object? Base { get; init; } = Before;
 
     /// <summary>Whether it is a version, the present time or a column such as UpdatedBy, which every attempt sets again.</summary>
-    public bool IsStamp { get; } =
+    public bool IsStamp { get; init; } =
         IsVersion(Property, Before, After)
         || IsNow(After)
         || (After is not (bool or Enum or decimal or double) && IsStampName(Property.Name));
@@ -76,7 +76,7 @@ internal sealed record PropertyChange(IProperty Property, object? Before, object
             _ => after is not (null or Enum or bool or decimal or double),
         };
 
-    private static bool IsNow(object? value) =>
+    public static bool IsNow(object? value) =>
         value switch
         {
             DateTime time => (time - DateTime.UtcNow).Duration() < StampAgeMax

@@ -3,84 +3,107 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 
 namespace Trilha;
 
-/// <summary>Reports the start and end of a save. As one of EF Core's own services, it runs before the application's interceptors.</summary>
-internal sealed class SaveInterceptor(ContextLink link, IDbContextOptions options) : SaveChangesInterceptor
+/// <summary>Reports the start and end of a save. It wraps all other interceptors, because EF Core does not report a save that one of them fails.</summary>
+internal sealed class SaveInterceptor(IInterceptors others, ContextLink link, IDbContextOptions options)
+    : IInterceptors,
+        ISaveChangesInterceptor
 {
-    // Set for the interceptors of an asynchronous save, to tell a save that they make from one that follows their exception.
-    private static readonly AsyncLocal<SaveInterceptor?> Running = new();
+    private ISaveChangesInterceptor Next => field ??= others.Aggregate<ISaveChangesInterceptor>() ?? new None();
 
-    private bool HasOthers =>
+    private bool ApplicationHasAny =>
         options
             .FindExtension<CoreOptionsExtension>()
             ?.Interceptors?.Any(interceptor => interceptor is ISaveChangesInterceptor) == true;
 
-    public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
+    public TInterceptor? Aggregate<TInterceptor>()
+        where TInterceptor : class, IInterceptor =>
+        typeof(TInterceptor) == typeof(ISaveChangesInterceptor)
+            ? this as TInterceptor
+            : others.Aggregate<TInterceptor>();
+
+    public InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
     {
-        Begin(async: false);
-        return result;
+        try
+        {
+            link.Outbox?.BeginSave(ApplicationHasAny);
+            return Next.SavingChanges(eventData, result);
+        }
+        catch
+        {
+            Failed();
+            throw;
+        }
     }
 
-    public override ValueTask<InterceptionResult<int>> SavingChangesAsync(
+    public async ValueTask<InterceptionResult<int>> SavingChangesAsync(
         DbContextEventData eventData,
         InterceptionResult<int> result,
         CancellationToken cancellationToken = default
     )
     {
-        Begin(async: true);
-        return new(result);
+        try
+        {
+            link.Outbox?.BeginSave(ApplicationHasAny);
+            return await Next.SavingChangesAsync(eventData, result, cancellationToken).ConfigureAwait(false);
+        }
+        catch
+        {
+            Failed();
+            throw;
+        }
     }
 
-    public override void SaveChangesFailed(DbContextErrorEventData eventData) => Failed();
-
-    public override Task SaveChangesFailedAsync(
-        DbContextErrorEventData eventData,
-        CancellationToken cancellationToken = default
-    ) => SaveChangesCanceledAsync(eventData, cancellationToken);
-
-    public override void SaveChangesCanceled(DbContextEventData eventData) => Failed();
-
-    public override Task SaveChangesCanceledAsync(
-        DbContextEventData eventData,
-        CancellationToken cancellationToken = default
-    )
+    public void SaveChangesFailed(DbContextErrorEventData eventData)
     {
         Failed();
-        return Task.CompletedTask;
+        Next.SaveChangesFailed(eventData);
     }
 
-    public override int SavedChanges(SaveChangesCompletedEventData eventData, int result)
+    public Task SaveChangesFailedAsync(DbContextErrorEventData eventData, CancellationToken cancellationToken = default)
     {
-        link.UsedPending?.Tracker.PassedInterceptors();
+        Failed();
+        return Next.SaveChangesFailedAsync(eventData, cancellationToken);
+    }
+
+    public void SaveChangesCanceled(DbContextEventData eventData)
+    {
+        Failed();
+        Next.SaveChangesCanceled(eventData);
+    }
+
+    public Task SaveChangesCanceledAsync(DbContextEventData eventData, CancellationToken cancellationToken = default)
+    {
+        Failed();
+        return Next.SaveChangesCanceledAsync(eventData, cancellationToken);
+    }
+
+    public InterceptionResult ThrowingConcurrencyException(
+        ConcurrencyExceptionEventData eventData,
+        InterceptionResult result
+    ) => Next.ThrowingConcurrencyException(eventData, result);
+
+    public ValueTask<InterceptionResult> ThrowingConcurrencyExceptionAsync(
+        ConcurrencyExceptionEventData eventData,
+        InterceptionResult result,
+        CancellationToken cancellationToken = default
+    ) => Next.ThrowingConcurrencyExceptionAsync(eventData, result, cancellationToken);
+
+    public int SavedChanges(SaveChangesCompletedEventData eventData, int result)
+    {
         if (link.Outbox is { } outbox)
             Session.Completed(outbox.EndSaveAsync(async: false, CancellationToken.None));
-        return result;
+        return Next.SavedChanges(eventData, result);
     }
 
-    public override async ValueTask<int> SavedChangesAsync(
+    public async ValueTask<int> SavedChangesAsync(
         SaveChangesCompletedEventData eventData,
         int result,
         CancellationToken cancellationToken = default
     )
     {
-        link.UsedPending?.Tracker.PassedInterceptors();
         if (link.Outbox is { } outbox)
             await outbox.EndSaveAsync(async: true, cancellationToken).ConfigureAwait(false);
-        return result;
-    }
-
-    private void Begin(bool async)
-    {
-        if (link.Outbox is not { } outbox)
-            return;
-        var hasOthers = HasOthers;
-        if (hasOthers)
-            outbox.Pending.Tracker.Intercepting(isNested: Running.Value == this);
-        outbox.BeginSave(hasOthers);
-        if (!hasOthers)
-            return;
-        outbox.Pending.Tracker.HandedToInterceptors();
-        if (async && !outbox.Pending.Tracker.IsEmpty)
-            Running.Value = this;
+        return await Next.SavedChangesAsync(eventData, result, cancellationToken).ConfigureAwait(false);
     }
 
     // A save can fail before it reaches the database, as when its token is cancelled already.
@@ -91,4 +114,6 @@ internal sealed class SaveInterceptor(ContextLink link, IDbContextOptions option
         tracker.Observe();
         tracker.SaveFailed(wasRefused: true);
     }
+
+    private sealed class None : SaveChangesInterceptor;
 }

@@ -96,8 +96,8 @@ internal sealed class SaveRules(
         {
             return extent switch
             {
-                ChangeExtent.Nothing => SaveAction.Drop,
-                ChangeExtent.Part => SaveAction.RefusePart,
+                ChangeExtent.Nothing when !MayRecordAttempt(message, work) => SaveAction.Drop,
+                ChangeExtent.Nothing or ChangeExtent.Part => SaveAction.RefusePart,
                 _ => SaveAction.Store,
             };
         }
@@ -109,12 +109,19 @@ internal sealed class SaveRules(
             ChangeExtent.Whole or ChangeExtent.Restamped or null when !isRolledBack => SaveAction.Store,
             null when message.Origin == MessageOrigin.Collected && !message.HasFailed => SaveAction.Drop,
             null when message.State == MessageState.Abandoned && rows.All.Count == 0 => SaveAction.Drop,
-            // An audit entry may record the attempt itself, and the trail cannot be corrected.
-            ChangeExtent.Nothing when message.HasFailedOrRolledBack && message.Origin != MessageOrigin.Audit =>
+            ChangeExtent.Nothing when message.HasFailedOrRolledBack && !MayRecordAttempt(message, work) =>
                 SaveAction.Drop,
             _ => SaveAction.RefusePart,
         };
     }
+
+    // The trail cannot be corrected, so an audit entry is dropped only if it describes the rows with which it failed.
+    private static bool MayRecordAttempt(PendingMessage message, MessageWork work) =>
+        message.Origin == MessageOrigin.Audit
+        && !(
+            message is { HasFailedOrRolledBack: true, Named: { } named }
+            && (work.Anchor is not null || work.Rows.Exists(row => WorkFinder.NamesType(named, row.Entry)))
+        );
 
     // Returns null if the later messages say nothing about this one.
     private SaveAction? ForRepeated(
@@ -137,13 +144,21 @@ internal sealed class SaveRules(
             return SaveAction.Replace;
 
         var isUnrelated = !message.HasFailedOrRolledBack && extent != ChangeExtent.Whole;
-        var successor = later.Find(other =>
-            !successors.Contains(other)
-            && (other.Repeats(message) ? isRedone || extent is ChangeExtent.Whole or null : isRedone && !isUnrelated)
-        );
+        var isSameChange = work.Anchor is not null && extent == ChangeExtent.Whole;
+        // An interceptor that only reports what each save holds describes this one anew, whatever is left of the earlier change.
+        var isReport = message.IsFromInterceptor && !work.Rows.Exists(row => row.IsChangedByInterceptors);
+        var successor = later.Find(other => !successors.Contains(other) && Succeeds(other));
         if (successor is not null && successors.Add(successor))
             return SaveAction.Replace;
         return extent == ChangeExtent.Nothing ? null : SaveAction.RefuseRepeated;
+
+        bool Succeeds(PendingMessage other) =>
+            (isReport && other.IsFromInterceptor)
+            || (
+                other.Repeats(message, isSameChange)
+                    ? isRedone || extent is ChangeExtent.Whole or null
+                    : isRedone && !isUnrelated
+            );
     }
 
     private bool IsUndone(WorkRow row) =>
@@ -184,7 +199,9 @@ internal sealed class SaveRules(
 
     private ChangeExtent? ExtentOf(MessageWork work, Overwriting overwriting, bool isOwnEvent)
     {
-        var found = work.Rows.ConvertAll(row => (row.Change, Extent: ExtentOf(row, overwriting, isOwnEvent)));
+        var found = work.Rows.ConvertAll(row =>
+            (row.Entry, row.Change, Extent: ExtentOf(row, overwriting, isOwnEvent))
+        );
         // A soft delete keeps the children, whose removal had cascaded.
         if (
             overwriting == Overwriting.Continues
@@ -193,7 +210,10 @@ internal sealed class SaveRules(
         )
             return ChangeExtent.Whole;
         if (found.Exists(each => !each.Change.IsOnlyStamps))
-            found.RemoveAll(each => each.Change.IsOnlyStamps && each.Extent != ChangeExtent.Nothing);
+            found.RemoveAll(each =>
+                each.Change.IsOnlyStamps
+                && (each.Extent != ChangeExtent.Nothing || each.Change.IsSetAgainIn(each.Entry))
+            );
         var distinct = found.Select(each => each.Extent).Distinct().ToList();
         return distinct.Count == 0 ? null
             : distinct.Count == 1 ? distinct[0]

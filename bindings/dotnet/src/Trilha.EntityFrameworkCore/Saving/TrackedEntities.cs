@@ -17,7 +17,12 @@ internal sealed class TrackedEntities(DbContext context)
     private readonly IStateManager states = context.GetService<IStateManager>();
     private readonly IChangeDetector detector = context.GetService<IChangeDetector>();
 
+    // Those that became Modified without a new value, as in Update(). An interceptor's stamp would later pass for their whole change.
+    private readonly HashSet<IUpdateEntry> marked = [];
+
     public IEnumerable<IUpdateEntry> All => states.Entries;
+
+    public IEnumerable<IUpdateEntry> Modified => states.GetEntriesForState(modified: true);
 
     public bool HasUnsavedRows => states.GetEntriesForState(added: true, modified: true, deleted: true).Any();
 
@@ -52,6 +57,20 @@ internal sealed class TrackedEntities(DbContext context)
         foreach (var entry in entries)
             ((InternalEntityEntry)entry).DiscardStoreGeneratedValues();
     }
+
+    public void NoteIfMarked(IUpdateEntry entry)
+    {
+        if (entry.EntityState == EntityState.Modified && !EntityChange.HasNewValues(entry))
+            marked.Add(entry);
+        else
+            marked.Remove(entry);
+    }
+
+    public bool WasMarked(IUpdateEntry entry) => marked.Contains(entry);
+
+    public void ForgetMarked() => marked.Clear();
+
+    public EntityChange? ChangeOf(IUpdateEntry entry) => EntityChange.Of(entry, WasMarked(entry));
 
     public bool Contains(object entity) =>
         states.TryGetEntry(entity, throwOnNonUniqueness: false) is { EntityState: not EntityState.Detached };

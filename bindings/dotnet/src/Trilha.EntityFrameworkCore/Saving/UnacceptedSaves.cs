@@ -58,7 +58,10 @@ internal sealed class UnacceptedSaves
                 return (message, SaveAction.RefusePart);
             if (extent != ChangeExtent.Nothing && successors.GetValueOrDefault(SubjectOf(message)) is { } later)
             {
-                var index = later.FindIndex(other => other.Repeats(message));
+                var index = later.FindIndex(other =>
+                    (other.IsFromInterceptor && message.IsFromInterceptor)
+                    || other.Repeats(message, isSameChange: message.Change is not null && extent == ChangeExtent.Whole)
+                );
                 if (index < 0)
                     return (message, SaveAction.RefuseRepeated);
                 later.RemoveAt(index);

@@ -124,6 +124,10 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         (entry.EntityState == EntityState.Added && (next == EntityState.Unchanged || holders.Count > 0))
         || (entry.EntityType.IsOwned() && (next == EntityState.Detached || entry.EntityState == EntityState.Deleted));
 
+    // A change of its elements shows in no property.
+    private static bool HasCollection(IUpdateEntry entry) =>
+        entry.EntityType.GetFlattenedComplexProperties().Any(complex => complex.IsCollection);
+
     private bool MayBeStored(WorkRow row) =>
         row is { WasReset: true, IsTakenUp: false, Change.Kind: not EntityState.Added }
         && (HasBulkWrite || row is { HasFailed: false, Stored: null, Entry.EntityState: not EntityState.Detached });
@@ -140,9 +144,14 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             if (own is not null)
                 tracker.SetWork(message, finder.Of(entry, own)!);
         }
-        // After Update() of a graph, code sets to Unchanged what it does not want to write.
-        if (change is null or { IsOnlyMarked: true })
+        if (change is null)
             return;
+        // Only a message that names this child follows it.
+        if (holders.Count > 0 && change.HasNoNewValue && entities.WasMarked(entry) && !HasCollection(entry))
+        {
+            tracker.AddReset(new(entry, change) { IsLeftOutOfGraph = true }, holders);
+            return;
+        }
         WorkRow row = new(entry, change);
         foreach (var holder in holders.Where(holder => holder.EntityState != EntityState.Detached))
         {

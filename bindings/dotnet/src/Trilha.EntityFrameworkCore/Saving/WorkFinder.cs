@@ -15,17 +15,19 @@ internal sealed class WorkFinder(TrackedEntities entities, long before)
 
     /// <summary>Whether a plain key has this entity's key, and the name of its table or class.</summary>
     public static bool Names(AggregateKey key, IUpdateEntry entry) =>
+        NamesType(key, entry) && key.Key == EntityKeys.Of(entry).Key;
+
+    public static bool NamesType(AggregateKey key, IUpdateEntry entry) =>
         IsRoot(entry)
         && (
             key.Type.Equals(EntityKeys.TypeOf(entry.EntityType), StringComparison.OrdinalIgnoreCase)
             || key.Type.Equals(entry.EntityType.GetRootType().ShortName(), StringComparison.OrdinalIgnoreCase)
-        )
-        && key.Key == EntityKeys.Of(entry).Key;
+        );
 
     /// <summary>The entity that a message names, as its aggregate or by its plain key.</summary>
     public IUpdateEntry? AnchorOf(PendingMessage message) =>
         message.Source?.Entry
-        ?? (message.Key is { } key ? ByKey[key.Key].FirstOrDefault(row => Names(key, row)) : null);
+        ?? (message.Named is { } key ? ByKey[key.Key].FirstOrDefault(row => Names(key, row)) : null);
 
     /// <summary>Returns null if neither that entity nor its children have a change.</summary>
     public MessageWork? Of(IUpdateEntry anchor, EntityChange? own)
@@ -40,14 +42,14 @@ internal sealed class WorkFinder(TrackedEntities entities, long before)
     private static bool IsRoot(IUpdateEntry entry) =>
         !entry.EntityType.IsOwned() && entry.EntityType.FindPrimaryKey() is not null;
 
-    private static List<WorkRow> RowsOf(List<IUpdateEntry> changed)
+    private List<WorkRow> RowsOf(List<IUpdateEntry> changed)
     {
         var altering = changed.FindAll(EntityChange.AltersRow);
         return
         [
             .. (altering.Count > 0 ? altering : changed)
                 .Where(EntityChange.Exists)
-                .Select(entry => new WorkRow(entry, EntityChange.Of(entry)!)),
+                .Select(entry => new WorkRow(entry, entities.ChangeOf(entry)!)),
         ];
     }
 }

@@ -64,6 +64,12 @@ public sealed class AuditEntry
     /// <summary>Equal for two entries of the same action on the same entity.</summary>
     internal object Subject => (row.Entity, entityId(), row.Action);
 
+    /// <summary>The entity that it calls changed. Null for an access, which has happened whatever becomes of a save.</summary>
+    internal AggregateKey? ChangedEntity =>
+        row.ChangeType == EntityChangeType.Accessed
+            ? null
+            : new(row.Entity, Convert.ToString(entityId(), CultureInfo.InvariantCulture) ?? "");
+
     /// <summary>Begins an entry.</summary>
     /// <param name="entity">The kind of entity, such as <c>ApprovalRequest</c>.</param>
     /// <param name="id">Its key: a string, a number or a <see cref="Guid"/>.</param>

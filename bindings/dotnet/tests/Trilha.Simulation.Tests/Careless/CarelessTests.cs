@@ -32,12 +32,17 @@ public sealed class CarelessTests(ITestOutputHelper output)
                 found.Insert(0, $"unexpected exception: {error}");
             if (found.Count > 0)
                 violations.Add($"TRILHA_TEST_SEED={seed}: {found[0]}\n    {string.Join(", ", request.Steps)}");
-            kinds.Add(found.FirstOrDefault()?.Split(':')[0] ?? (request.WasRefused ? "Refused" : $"{request.Promise}"));
+            kinds.Add(found.FirstOrDefault()?.Split(':')[0] ?? OutcomeOf(request));
         }
         output.WriteLine(string.Join(", ", kinds.CountBy(kind => kind)));
         var shortest = violations.OrderBy(violation => violation.Length).Take(20);
         Assert.True(violations.Count == 0, $"{violations.Count} requests went wrong:\n{string.Join('\n', shortest)}");
     }
+
+    private static string OutcomeOf(Request request) =>
+        request.WasRefused ? "Refused"
+        : request.RaisedAfterLastSave is null ? $"{request.Promise}"
+        : nameof(Request.RaisedAfterLastSave);
 
     private static async Task<(Request, Exception?)> RunAsync(IDbContextFactory<FormsDb> contexts, int seed)
     {
