@@ -64,10 +64,10 @@ def use_causes(site):
 def use_mention(site):
     emptied, = deliver(site, "notebook", "--stdout")
     assert list(emptied["payload"]) == ["trilha_apagado"], emptied
-    stored, = site.query("SELECT * FROM {core}erased_mention")
+    stored = sorted(site.query("SELECT * FROM {core}erased_mention"), key=str)
     site.execute("DELETE FROM {core}erased_mention")  # as in a backup from before the erasure
     site.run("subject", "reapply")
-    assert site.query("SELECT * FROM {core}erased_mention") == [stored]
+    assert stored and sorted(site.query("SELECT * FROM {core}erased_mention"), key=str) == stored
 
 
 def use(site):

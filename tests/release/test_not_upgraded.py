@@ -95,7 +95,7 @@ def test_a_worker_waits_without_writing_and_starts_by_itself_after_the_migration
         assert stopped.wait() == 0 and contents(site) == before and not site.read("worker.out")
         migrate(site)
         wait_until(lambda: identifier("early") in [message["message_id"] for message in records(site.read("worker.out"))], "the worker delivers")
-        wait_until(lambda: "the outbox is upgraded" in site.read("worker.err"), "the worker logs its start")
+        wait_until(lambda: "and the relay has started" in site.read("worker.err"), "the worker logs its start")
         assert worker.poll() is None
 
 

@@ -290,10 +290,11 @@ static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
 void trilha_relay_store_answered(trilha_relay_worker *worker) {
   if (worker->outage.tries == 0 || worker->outage.with_lanes) return;
   worker->outage.tries = 0;
-  trilha_emit(&worker->relay->options.outbox.diagnostics, TRILHA_INFO, "relay.store_back",
-              is_outdated(worker->outage.code) ? "the outbox is upgraded, and the relay has started"
-                                               : "the outbox's database is reachable again",
-              NULL);
+  const char *message = "the outbox's database is reachable again";
+  if (is_outdated(worker->outage.code)) message = "the outbox is upgraded, and the relay has started";
+  if (strcmp(worker->outage.code, "ERASURE_NOT_APPLIED") == 0)
+    message = "the erasure ledger is applied, and the relay has started";
+  trilha_emit(&worker->relay->options.outbox.diagnostics, TRILHA_INFO, "relay.store_back", message, NULL);
 }
 
 /* Lanes that were abandoned and have not come again went to others: no settlement of them will end the outage. */
