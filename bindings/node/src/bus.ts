@@ -482,7 +482,7 @@ export class EventBus {
   async reentregarParaColonia(tipo: string, colonia: string, evento: EventoReentrega): Promise<void> {
     if (typeof evento?.payload !== 'object' || evento.payload === null)
       throw invalidArgument('evento must be an event with its payload');
-    const payload = snapshotPayload(evento.payload, () => `${tipo}@${evento.versao_schema}`, {
+    const payload = snapshotPayload(evento.payload, () => `Payload inválido para ${tipo}@${evento.versao_schema}`, {
       bytesMax: Infinity,
     }).json;
     const members = Object.entries(evento).filter(

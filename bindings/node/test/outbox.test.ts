@@ -151,6 +151,18 @@ test("a reminder that inherited its handler's tenant warns, and is cancelled wit
   );
 });
 
+test('a payload that is too large or too deep is refused in English', async (t) => {
+  const { outbox, run } = await openShop(t, { a: 'mail' });
+  const deep = Array.from({ length: 1100 }).reduce<object>((inner) => ({ inner }), {});
+  for (const payload of [deep, { text: 'x'.repeat(20_000_000) }]) {
+    const message = { aggregate_type: 'order', aggregate_key: '1', message_type: 'a', payload };
+    await assert.rejects(
+      run((tx) => outbox.enqueue(tx, message)),
+      { message: /^invalid payload for a@1\.0\.0: / },
+    );
+  }
+});
+
 test("onHandlerError gets the driver's own error from an inbox's handler", async (t) => {
   const { store, db, outbox, run } = await openShop(t, { a: 'mail' });
   const errors: unknown[] = [];

@@ -166,3 +166,14 @@ test('with install: false, a missing route fails readiness until its printed com
   await app.ask(['paid', '1']);
   await until(async () => app.handled.length === 1 && (await app.health()).status === 'up');
 });
+
+test('the 64th handler name is refused by its name, with the advice to share one', async (t) => {
+  const store = await emptyStore();
+  const bus = await openBus({ store, eventLog: false });
+  t.after(() => bus.close());
+  const placed = Array.from({ length: 64 }, (_, index) => `handler-${index + 1}`);
+  await assert.rejects(bus.installOutbox({ schema: 'shop', routes: { placed } }), {
+    code: 'DESTINATIONS_MAX',
+    message: /the handler 'handler-64' needs .* at most 63 .* Handlers can share a name/,
+  });
+});

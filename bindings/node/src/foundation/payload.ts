@@ -158,10 +158,10 @@ function describePath(path: (string | number)[]): string {
   return `'/${shown.join('/')}${path.length > PATH_SHOWN ? '/…' : ''}'`;
 }
 
-/** Returns a payload's JSON, and the value that parsing this JSON would give. `what` names the type for an error. */
+/** Returns a payload's JSON, and the value that parsing this JSON would give. An error's message begins with `lead`. */
 export function snapshotPayload(
   payload: unknown,
-  what: () => string,
+  lead: () => string,
   { bytesMax = BYTES_MAX }: { bytesMax?: number } = {},
 ): { json: string; value: unknown } {
   const copier = new Copier(bytesMax);
@@ -172,7 +172,7 @@ export function snapshotPayload(
   } catch (cause) {
     const refused = cause instanceof Refusal;
     const reason = refused ? cause.message : 'has a getter or toJSON() that threw; see the cause';
-    const message = `Payload inválido para ${what()}: ${describePath(copier.path)} ${reason}`;
+    const message = `${lead()}: ${describePath(copier.path)} ${reason}`;
     const code = refused ? cause.code : 'PAYLOAD_NOT_JSON';
     throw new TrilhaError({ code, kind: 'invalid', message }, { cause });
   }

@@ -240,7 +240,7 @@ export class Inbox<D extends object> {
     }, defaultLevel);
     const result = await runWork(this.#db, tx, effect);
     if (result !== undefined) {
-      const { json } = snapshotPayload(result, () => "the effect's result", RESULT_OPTIONS);
+      const { json } = snapshotPayload(result, () => "the effect's result cannot be stored", RESULT_OPTIONS);
       await statement('the inbox', tx, this.#sql.finish, { values: [...values.slice(0, 3), json] });
     }
     return { outcome, result };

@@ -134,7 +134,8 @@ function validated(type: string, schema: MessageSchema<unknown, unknown> | undef
 
 /** Reads a new payload as its handler will. Members that the schema drops are not stored. */
 function payloadToStore(type: string, schema: MessageSchema<unknown, unknown>, given: unknown): unknown {
-  const asJson = (value: unknown): unknown => JSON.parse(snapshotPayload(value, () => type).json);
+  const asJson = (value: unknown): unknown =>
+    JSON.parse(snapshotPayload(value, () => `invalid payload for ${type}`).json);
   const payload = validated(type, schema, asJson(given));
   if (isDeepStrictEqual(asJson(validated(type, schema, asJson(payload))), asJson(payload))) return payload;
   throw invalidArgument(

@@ -121,7 +121,7 @@ export function textValue(name: string, value: unknown): string | null {
 
 function payloadOf(message: OutboxMessage, version: string): string {
   try {
-    return snapshotPayload(message.payload, () => `${message.message_type}@${version}`).json;
+    return snapshotPayload(message.payload, () => `invalid payload for ${message.message_type}@${version}`).json;
   } catch (error) {
     // The code with which the database refuses a payload that is only slightly too large.
     if ((error as TrilhaError).code !== 'PAYLOAD_TOO_LARGE') throw error;

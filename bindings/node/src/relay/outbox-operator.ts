@@ -221,7 +221,7 @@ export function outboxOperator(session: Session, which: WhichOutbox, wakeRelays:
       wakeRelays();
     },
     async correct(message_id, payload, options) {
-      const { json } = snapshotPayload(payload, () => `the message ${message_id}`);
+      const { json } = snapshotPayload(payload, () => `invalid payload for the message ${message_id}`);
       return await change('correctMessage', options, { message_id, payload: json });
     },
     discard: async (message, options) => void (await change('discardMessage', options, idOf(message))),

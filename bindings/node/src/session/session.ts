@@ -421,7 +421,10 @@ export class Session implements Acknowledger {
       refuseUnknownOptions('publicar', dto, EVENT_MEMBERS);
       const tipo = optionalText('tipo', dto.tipo);
       const version = optionalText('versao_schema', dto.versao_schema);
-      const { json, value: payload } = snapshotPayload(dto.payload, () => `${tipo}@${version ?? '1.0.0'}`);
+      const { json, value: payload } = snapshotPayload(
+        dto.payload,
+        () => `Payload inválido para ${tipo}@${version ?? '1.0.0'}`,
+      );
       // Made here and not in C, so that a refusal can name it.
       const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
       const id = ++this.#lastToken;

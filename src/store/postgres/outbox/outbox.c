@@ -126,7 +126,12 @@ static trilha_status call_with_two(trilha_outbox_store *store, const char *query
 static trilha_status route_add(trilha_outbox_store *store, trilha_text pattern, trilha_text destination,
                                trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *result = NULL;
-  return call_with_two(store, trilha_sql_postgres_outbox_route_add, pattern, destination, &result, err);
+  trilha_error own = {0};
+  const trilha_status status =
+      call_with_two(store, trilha_sql_postgres_outbox_route_add, pattern, destination, &result, &own);
+  if (strcmp(own.code, "MESSAGE_REFUSED") == 0) /* the routine's one use of that SQLSTATE */
+    return trilha_error_set(err, TRILHA_LIMIT, "DESTINATIONS_MAX", "%s", own.text);
+  return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
 }
 
 static trilha_status route_remove(trilha_outbox_store *store, trilha_text pattern, trilha_text destination,
