@@ -137,7 +137,11 @@ CREATE FUNCTION billing.outbox_backlog_types(p_all_delayed boolean) RETURNS TABL
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint, p_by_cause boolean DEFAULT false) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone, cause text, error_class text, error_location text)
+CREATE FUNCTION billing.outbox_backlogs(p_counts_messages boolean) RETURNS TABLE(destination text, number smallint, ready bigint, waiting bigint, held bigint, leased bigint, expired bigint, expired_held bigint, dead bigint, held_because text, failing_since timestamp with time zone, head_at timestamp with time zone, backlog bigint, behind_dead bigint, tenants jsonb)
+    LANGUAGE sql STABLE
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint, p_by_cause boolean DEFAULT false, p_heads_max bigint DEFAULT NULL::bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
@@ -496,6 +500,11 @@ CREATE FUNCTION billing.outbox_jump_target(p_highest bigint) RETURNS bigint
 CREATE FUNCTION billing.outbox_lane_causes(p_tenant text, p_destination text, p_state text, p_code text, p_before timestamp with time zone, p_limit bigint, p_after bigint, p_cause text) RETURNS TABLE(destination text, tenant_id text, aggregate_type text, aggregate_key text, status text, head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamp with time zone, owner text, error_code text, error_text text, behind bigint, head_at timestamp with time zone, failed_at timestamp with time zone, place bigint, held text, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_lane_groups(p_tenant text, p_with_plain boolean) RETURNS TABLE(destination smallint, tenant_id text, state "char", attempts integer, due_at timestamp with time zone, failed_at timestamp with time zone, failing_since timestamp with time zone, error_code text, error_text text, lanes bigint)
+    LANGUAGE sql STABLE
+    SET enable_seqscan TO 'on'
+    SET enable_sort TO 'off'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_lane_park(p_destination smallint, p_tenant text, p_type text, p_key text, p_head bigint) RETURNS void
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_lane_park(p_destination smallint, p_tenant text, p_type text, p_key text, p_head bigint, p_due timestamp with time zone) RETURNS void
@@ -600,6 +609,9 @@ CREATE FUNCTION billing.outbox_only_refused(p_destination text, p_messages jsonb
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text, p_override boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text, p_override boolean, p_due timestamp with time zone) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -932,7 +944,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_probe(text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_destinations()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_blocked(text, bigint)', 'operator', 'EXECUTE', ''),
-    ('function', 'outbox_blocked(text, bigint, boolean)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_blocked(text, bigint, boolean, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_tenants(text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_tenants(text, bigint, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_aggregate_id(text, text, text)', 'operator', 'EXECUTE', ''),
@@ -942,6 +954,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_trail(bigint, bigint, bigint, uuid)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_failing_tenants()', '', 'EXECUTE', ''),
     ('function', 'outbox_tenant_holds(text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_lane_groups(text, boolean)', '', 'EXECUTE', ''),
+    ('function', 'outbox_backlogs(boolean)', '', 'EXECUTE', ''),
     ('function', 'outbox_outages()', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_blocked_groups(text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_tenant_backlogs(text, bigint)', 'operator', 'EXECUTE', ''),
@@ -971,6 +985,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_receipts(uuid)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_reveal(uuid, bigint, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_operate(uuid, text, boolean, text, text, text, boolean)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_operate(uuid, text, boolean, text, text, text, boolean, timestamptz)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_correct(uuid, bigint, text, text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_receipt_add(uuid, text, text, bigint, text, timestamptz, text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_workers()', 'operator', 'EXECUTE', ''),
@@ -1050,7 +1065,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_lanes(text, text, text, text, timestamptz, bigint, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_lanes(text, text, text, text, timestamptz, bigint, bigint, text)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_blocked(text, bigint)', 'reader', 'EXECUTE', ''),
-    ('function', 'outbox_blocked(text, bigint, boolean)', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_blocked(text, bigint, boolean, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_breakers()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_outages()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_hung_workers()', 'reader', 'EXECUTE', ''),
@@ -1471,6 +1486,8 @@ CREATE FUNCTION billing.outbox_tenant_holds(p_destination text) RETURNS jsonb
 CREATE FUNCTION billing.outbox_tenant_states(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, breaker text, lanes bigint, failures bigint, failing_since timestamp with time zone, probe_at timestamp with time zone, retry_at timestamp with time zone, error_code text, error_text text, message_type text, paused_at timestamp with time zone, paused_by text, pause_reason text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET enable_hashjoin TO 'on'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_tenants(p_tenant text, p_limit bigint, p_destination text DEFAULT NULL::text) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
     LANGUAGE sql STABLE SECURITY DEFINER

@@ -27,6 +27,8 @@ if get_option('b_sanitize') == 'none'
   foreach store : ['sqlite', 'postgresql']
     test('costs-history-' + store, python, args : [files('test_history.py'), exe_trilha, costs_vm_steps], protocol : 'tap', suite : ['costs', 'plain'],
       env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+    test('costs-backlog-' + store, python, args : [files('test_backlog.py'), exe_trilha, costs_vm_steps], protocol : 'tap', suite : ['costs', 'plain'],
+      env : ['TRILHA_TEST_STORE=' + store], timeout : 300, priority : 1)
   endforeach
 endif
 foreach store : ['sqlite', 'partitioned']

@@ -6,11 +6,15 @@ from support import postgres, wait_until
 from support.lifecycle import Database
 
 
-def rows_read(database: Database) -> int:
+def end_sessions(database: Database) -> None:
     """A session reports its counts when it ends."""
     postgres.disconnect(database.url)
     wait_until(lambda: database.number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'") == 1,
                "the end of the other sessions")
+
+
+def rows_read(database: Database) -> int:
+    end_sessions(database)
     return database.number("SELECT (SELECT sum(seq_tup_read) FROM pg_stat_user_tables WHERE schemaname = 'billing')"
                            " + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE schemaname = 'billing')")
 

@@ -154,69 +154,22 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RE
         || 'the error text is hidden [ERROR_TEXT_HIDDEN]' END
 $$;
 
--- source: outbox/outbox_blocked.sql 92f5ad993b1c1156a7a16a476885e656c251aab458ef0058992d336d09d2c703
+-- source: outbox/outbox_lane_groups.sql ad75aaf885a4eca946c1ae939287a299d6a81f77b418f6a40d4eb84fc2d7520d
 
--- Dead, failing and held lanes by destination and code, with the tenant and the type that they share.
--- p_by_cause splits the dead and the failing ones by cause too.
--- A lane also counts as failing when its failure used no attempt, and it stays in its group while it is being retried.
--- No locks. Reads every lane, and the head of each that has failed.
-CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_by_cause boolean DEFAULT false)
-    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
-        tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz,
-        cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-    SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
-    -- The holds are computed once for each destination, not for each lane.
-    WITH tenant_holds AS MATERIALIZED (
-        SELECT jsonb_object_agg(d.name, {{p}}outbox_tenant_holds(d.name))
-        FROM {{p}}outbox_destination d
-    ), hold AS MATERIALIZED (
-        SELECT d.name, d.destination, {{p}}outbox_hold(d.name) AS code
-        FROM {{p}}outbox_destination d
-    ), lane AS (
-        SELECT h.name, l.destination, l.aggregate_id, l.head_sequence, l.tenant_id, l.state, l.attempts, l.due_at,
-            l.failed_at, l.failing_since, l.error_code, l.error_text,
-            CASE WHEN l.state = 'X' THEN NULL
-                WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
-                ELSE coalesce((TABLE tenant_holds) #>> ARRAY[h.name, l.tenant_id], h.code) END AS held,
-            CASE WHEN l.failed_at IS NOT NULL THEN (
-                SELECT m.message_type
-                FROM {{p}}outbox_message m
-                WHERE m.aggregate_id = l.aggregate_id
-                    AND m.aggregate_sequence >= l.head_sequence
-                    AND (m.destinations >> l.destination) & 1 = 1
-                ORDER BY m.aggregate_sequence
-                LIMIT 1) END AS message_type
-        FROM {{p}}outbox_lane l
-        JOIN hold h ON h.destination = l.destination
-        WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C"
-        OFFSET 0 -- keeps each subquery to one run for a lane
-    )
-    SELECT l.name,
-        CASE WHEN l.state = 'X' THEN 'dead' WHEN l.held IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C"
-            AS group_state,
-        coalesce(l.held, l.error_code) COLLATE "C" AS group_code,
-        count(*),
-        min(coalesce(l.failed_at, CASE WHEN l.due_at <= statement_timestamp() THEN l.due_at END)),
-        min(l.error_text COLLATE "C"),
-        count(DISTINCT l.tenant_id),
-        CASE WHEN min(l.tenant_id) = max(l.tenant_id) THEN min(l.tenant_id) END,
-        CASE WHEN min(l.message_type) = max(l.message_type) THEN min(l.message_type) END,
-        min(l.failing_since) FILTER (WHERE l.attempts > 0),
-        min(l.due_at) FILTER (WHERE l.state = 'R' AND l.held IS NULL),
-        CASE WHEN p_by_cause AND l.held IS NULL THEN coalesce(c.cause, 'none') END COLLATE "C" AS group_cause,
-        CASE WHEN min(c.cause) = max(c.cause) THEN min(c.error_class) END,
-        CASE WHEN min(c.cause) = max(c.cause) THEN min(c.error_location) END
-    FROM lane l
-    LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence,
-        CASE WHEN p_by_cause THEN l.failed_at END) c ON true
-    WHERE l.state = 'X'
-        OR l.failed_at IS NOT NULL
-        OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
-        OR ((l.held IS NOT NULL OR l.attempts > 0) AND (l.state = 'R' OR l.due_at <= statement_timestamp()))
-    GROUP BY l.name, group_state, group_code, group_cause
-    ORDER BY group_state, count(*) DESC, l.name COLLATE "C", group_code NULLS FIRST, group_cause
-    LIMIT p_limit
+-- The lanes, with those that differ only in their aggregates and times merged into one row, which has the earliest of
+-- each time. `attempts` is 0 or 1. A NULL tenant matches all. Plain lanes are those that simply wait their turn.
+-- No locks. Reads every lane once, and nothing else. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_lane_groups(p_tenant text, p_with_plain boolean)
+    RETURNS TABLE (destination smallint, tenant_id text, state "char", attempts integer, due_at timestamptz,
+        failed_at timestamptz, failing_since timestamptz, error_code text, error_text text, lanes bigint)
+    LANGUAGE sql STABLE SET enable_seqscan = on SET enable_sort = off SET jit = off AS $$
+    SELECT l.destination, l.tenant_id, l.state, least(min(l.attempts), 1), min(l.due_at), min(l.failed_at),
+        min(l.failing_since), l.error_code, min(l.error_text COLLATE "C"), count(*)
+    FROM {{p}}outbox_lane l
+    WHERE (p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")
+        AND (p_with_plain OR l.state <> 'R' OR l.attempts > 0 OR l.failed_at IS NOT NULL OR l.error_code IS NOT NULL)
+    GROUP BY l.destination, l.tenant_id, l.state, l.error_code, l.attempts > 0, l.failed_at IS NULL,
+        l.due_at >= '9999-12-31 00:00:00+00', l.state = 'L' AND l.due_at <= statement_timestamp()
 $$;
 
 -- source: outbox/outbox_claim.sql eddd37e7b5e181192d6004e0ac5464ce23cf8e3ae497d0b6572eeb692f10d021
@@ -850,7 +803,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_lanes.sql af191703160c2c94274417337623a58c66be51f53fee94aca1a4de340e239fd0
+-- source: outbox/outbox_lanes.sql a074a7d672cac9c84962e3e20332feccd68f04be43f65a4c3fe0231b39142d88
 
 -- Lanes with work and their causes: dead ones first, then the oldest failures; with p_after, by place from there on.
 -- A NULL filter matches all, and the cause 'none' matches the lanes without one.
@@ -879,7 +832,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lanes(p_tenant text, p_destination text, 
                 WHEN l.state = 'R' OR (l.state = 'L' AND l.due_at <= statement_timestamp())
                     THEN coalesce((TABLE tenant_holds) #>> ARRAY[h.name, l.tenant_id], h.code) END AS held,
             CASE WHEN l.state = 'X' THEN 'DeadLettered'
-                WHEN l.state = 'L' AND l.due_at > clock_timestamp() THEN 'Dispatching'
+                WHEN l.state = 'L' AND l.due_at > statement_timestamp() THEN 'Dispatching'
                 WHEN l.attempts > 0 THEN 'Failed'
                 ELSE 'Pending' END AS status
         FROM {{p}}outbox_lane l
@@ -1069,6 +1022,83 @@ $$;
 CREATE OR REPLACE FUNCTION {{p}}outbox_move_record() RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     IF ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL THEN PERFORM {{p}}outbox_identity_notice(); END IF;
+END
+$$;
+
+-- source: outbox/outbox_operate.sql 65acfa7051f2953111bafc91cbf238d911b1cdc1de7c0c49eb5d7a7c70453576
+
+-- Retries a dead or failed head, or discards any head that is not under a live lease. Discarding a head that may have been sent needs a reconciliation: the operator's
+-- words, a receipt recorded since its last failure, or an override. Locks the lane.
+-- outbox_lane_due finds one that is not dead by its due time: p_due, or that of a lane that is set aside. Failing that, it reads the tenant's.
+-- A retry of a failed head only ends its backoff, and keeps its count of attempts.
+CREATE OR REPLACE FUNCTION {{p}}outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text,
+    p_override boolean, p_due timestamptz)
+    RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    m {{p}}outbox_message%ROWTYPE;
+    l record;
+    d smallint;
+    due timestamptz;
+    earliest timestamptz;
+    latest timestamptz;
+    said text := nullif(p_reconciliation, '');
+BEGIN
+    SELECT * INTO m FROM {{p}}outbox_message o WHERE o.message_id = p_message;
+    IF NOT FOUND THEN RAISE EXCEPTION 'this outbox has no message with this id' USING ERRCODE = 'TL006'; END IF;
+    d := {{p}}outbox_destination_number(p_destination);
+    SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
+    WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state = 'X' FOR UPDATE;
+    FOR step IN 1..2 LOOP
+        EXIT WHEN l.row_at IS NOT NULL;
+        earliest := CASE step WHEN 1 THEN coalesce(p_due, '9999-12-31 00:00:00+00') ELSE '-infinity' END;
+        latest := CASE step WHEN 1 THEN coalesce(p_due, 'infinity') ELSE 'infinity' END;
+        SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
+        WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state <> 'X'
+            AND o.due_at BETWEEN earliest AND latest
+            AND (p_discard OR (o.state = 'R' AND (o.failed_at IS NOT NULL OR o.attempts > 0) AND o.due_at < '9999-12-31 00:00:00+00')) FOR UPDATE;
+    END LOOP;
+    IF m.aggregate_sequence IS DISTINCT FROM (SELECT o.aggregate_sequence FROM {{p}}outbox_message o WHERE o.aggregate_id = m.aggregate_id
+            AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> d) & 1 = 1 ORDER BY o.aggregate_sequence LIMIT 1) THEN
+        RAISE EXCEPTION '%', CASE WHEN p_discard THEN 'the message is not the head of its lane: `trilha outbox lanes` lists the heads, which can be discarded'
+            ELSE 'only a dead or failed head of a lane can be retried, and not while a worker is sending it' END USING ERRCODE = 'TL005';
+    END IF;
+    IF l.state = 'L' AND l.due_at > clock_timestamp() THEN
+        RAISE EXCEPTION 'a worker is sending the message: discard it when the attempt is over' USING ERRCODE = 'TL009';
+    END IF;
+    IF p_discard AND said IS NULL THEN
+        SELECT f.fact || coalesce(': ' || f.note, '') INTO said FROM {{p}}outbox_receipt f
+        WHERE f.message_id = p_message AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
+            AND f.destination = d AND f.recorded_at >= coalesce(l.failed_at, '-infinity') ORDER BY f.id DESC LIMIT 1;
+        IF said IS NULL AND l.state = 'R' AND l.lease_token = 0 THEN said := 'no worker has claimed the message'; END IF;
+        IF said IS NULL AND p_override THEN said := 'the destination was not asked (override)'; END IF;
+        IF said IS NULL THEN
+            RAISE EXCEPTION 'nothing says what the destination knows of this message since it failed: reconcile it, state it, or override'
+                USING ERRCODE = 'TL008';
+        END IF;
+    END IF;
+    IF l.state = 'R' AND NOT p_discard THEN
+        UPDATE {{p}}outbox_lane o SET due_at = least(o.due_at, clock_timestamp()) WHERE o.ctid = l.row_at;
+    ELSE
+        UPDATE {{p}}outbox_lane o SET state = 'R', attempts = 0, due_at = clock_timestamp(), lease_owner = NULL, error_code = NULL, error_text = NULL,
+            failed_at = NULL, head_sequence = m.aggregate_sequence + p_discard::int
+        WHERE o.ctid = l.row_at RETURNING o.due_at INTO due;
+    END IF;
+    INSERT INTO {{p}}outbox_operation (action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)
+    VALUES (CASE WHEN p_discard THEN 'trilha.outbox-message.discarded' ELSE 'trilha.outbox-message.retried' END, d, m.aggregate_id,
+        m.aggregate_sequence, p_message, p_user, p_reason, said);
+    IF p_discard THEN PERFORM {{p}}outbox_lane_park(d, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence + 1, due); END IF;
+    PERFORM {{p}}outbox_hint();
+END
+$$;
+
+-- The same without the due time.
+-- replaced in: 0.8.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text,
+    p_reason text, p_reconciliation text, p_override boolean)
+    RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM {{p}}outbox_operate(p_message, p_destination, p_discard, p_user, p_reason, p_reconciliation, p_override,
+        NULL);
 END
 $$;
 
@@ -1434,6 +1464,54 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_stalls.sql f31a1dc2a4f8e38f6e00db745e0d4f7b05d64f3a8548037c04db29fd83c41d31
+
+-- The destinations whose due lanes do not move although a worker is alive.
+-- A lane is stalled when nothing was delivered or failed for the workers' heartbeat window, which is their time limit plus 15 s, and the lane has either been
+-- due for as long with nothing in flight, or lost its lease. It is also stalled when a transaction of that age has locked it, since claims skip it.
+-- No locks. Reads a destination's lanes only if it has some, and has delivered nothing lately or such a transaction exists.
+CREATE OR REPLACE FUNCTION {{p}}outbox_stalls() RETURNS TABLE (destination text, lanes bigint, seconds bigint, locked_by bigint)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    begun constant timestamptz := statement_timestamp();
+    d record;
+    held jsonb;
+    lockers jsonb; -- process ids by transaction id
+    old_lockers jsonb;
+    horizon_age integer;
+    idle boolean;
+    sending boolean;
+BEGIN
+    FOR d IN SELECT o.destination, o.name, begun - max(w.expected_by - w.seen_at) AS horizon, min(w.started_at) AS started_at
+        FROM {{p}}outbox_destination o JOIN {{p}}outbox_worker w ON w.holds ? o.name AND w.expected_by >= begun GROUP BY o.destination, o.name ORDER BY o.name LOOP
+        CONTINUE WHEN d.started_at > d.horizon OR {{p}}outbox_hold(d.name) IS NOT NULL
+            OR EXISTS (SELECT FROM (SELECT u.action, u.at FROM {{p}}outbox_upkeep u ORDER BY u.id DESC LIMIT 100) u
+                WHERE u.action = 'trilha.outbox-destination.resumed' AND u.at > d.horizon);
+        -- The start of another role's transaction is hidden. It is old if its id precedes that of a delivery from before the horizon.
+        horizon_age := (SELECT age(x.xmin) FROM {{p}}outbox_delivery x WHERE x.delivered_at BETWEEN d.horizon - interval '1 hour' AND d.horizon ORDER BY x.delivered_at DESC LIMIT 1);
+        SELECT jsonb_object_agg(a.backend_xid::text, a.pid),
+            jsonb_object_agg(a.backend_xid::text, a.pid) FILTER (WHERE coalesce(a.xact_start < d.horizon, age(a.backend_xid) > horizon_age))
+        INTO lockers, old_lockers FROM pg_stat_activity a WHERE a.backend_xid IS NOT NULL AND a.datname = current_database();
+        idle := (SELECT x.delivered_at FROM {{p}}outbox_delivery x WHERE x.delivered_at > d.horizon AND x.destination = d.destination ORDER BY 1 DESC LIMIT 1) IS NULL;
+        CONTINUE WHEN NOT idle AND old_lockers IS NULL;
+        CONTINUE WHEN (SELECT l.tenant_id FROM {{p}}outbox_lane l WHERE l.destination = d.destination AND l.state <> 'X' ORDER BY l.tenant_id LIMIT 1) IS NULL;
+        idle := idle AND NOT EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = d.destination AND l.failed_at > d.horizon);
+        CONTINUE WHEN NOT idle AND old_lockers IS NULL;
+        sending := EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = d.destination AND l.state = 'L' AND l.due_at > begun);
+        held := {{p}}outbox_tenant_holds(d.name);
+        RETURN QUERY SELECT d.name, count(*), extract(epoch FROM begun - min(x.since))::bigint, min((lockers ->> x.locker)::bigint)
+        FROM (SELECT l.state, l.xmax::text AS locker, CASE WHEN l.state = 'R' THEN l.due_at
+                -- A lease is longer than the time limit, so its lane is stalled 5 s after the first expiry.
+                ELSE least(l.due_at, (SELECT min(e.at) FROM (SELECT a.at FROM {{p}}outbox_attempt a WHERE a.aggregate_id = l.aggregate_id AND a.destination = l.destination
+                    ORDER BY a.at DESC LIMIT coalesce(l.expired_leases, 0)) e)) - (begun - d.horizon) + interval '5 s' END AS since
+            FROM {{p}}outbox_lane l WHERE l.destination = d.destination AND NOT held ? l.tenant_id
+                AND (l.state = 'X') IS FALSE) x -- not by outbox_lane_due, which would read a page for each lane
+        WHERE x.since < d.horizon AND ((idle AND (x.state = 'L' OR NOT sending)) OR old_lockers ? x.locker) HAVING count(*) > 0;
+    END LOOP;
+END
+$$;
+
 -- source: outbox/outbox_tenants.sql e078918f78635754b903cbfd558c66d303d1a95e805b2c6c01fe9d0e5fefb945
 
 -- Lanes, failures and backlog by tenant and destination, most lanes first. A NULL filter matches all.
@@ -1542,29 +1620,263 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_attempts(p_message uuid, p_destination te
     ORDER BY a.at, d.name, a.attempt
 $$;
 
--- source: outbox/outbox_blocked_causes.sql bccaf0340c1d9985ab2f0af6a6fa0586d67b74d1ea845b7cbc5979ffeb5eea46
+-- source: outbox/outbox_backlogs.sql b1fb2300f7171098bbba85968154f72a38e050413ba8c2064b653dc19cd215ed
 
--- The name under which 0.7.0 calls outbox_blocked with p_by_cause.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_causes(p_tenant text, p_limit bigint, p_by_cause boolean)
+-- Each destination's lanes by state, and its messages. `held` is a part of the ready and waiting lanes in the table,
+-- and `expired_held` of the expired leases. `tenants` has the number of lanes by tenant.
+-- Lanes are counted exactly. Their messages are read while there are at most 10,000 lanes. Above that, they are read
+-- for about 1,000 of each destination's dead lanes and 1,000 of its others, and the counts are scaled.
+-- No locks. Reads every lane twice. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backlogs(p_counts_messages boolean)
+    RETURNS TABLE (destination text, number smallint, ready bigint, waiting bigint, held bigint, leased bigint,
+        expired bigint, expired_held bigint, dead bigint, held_because text, failing_since timestamptz,
+        head_at timestamptz, backlog bigint, behind_dead bigint, tenants jsonb)
+    LANGUAGE sql STABLE SET enable_seqscan = on SET jit = off AS $$
+    WITH tenant_holds AS MATERIALIZED (
+        SELECT jsonb_object_agg(d.name, {{p}}outbox_tenant_holds(d.name))
+        FROM {{p}}outbox_destination d
+    ), hold AS MATERIALIZED (
+        SELECT d.name, d.destination, {{p}}outbox_hold(d.name) AS code
+        FROM {{p}}outbox_destination d
+    ), grouped AS MATERIALIZED (
+        SELECT g.*,
+            g.state = 'L' AND g.due_at <= statement_timestamp() AS is_expired,
+            CASE WHEN g.state = 'X' THEN NULL
+                WHEN g.due_at >= '9999-12-31 00:00:00+00' THEN g.error_code
+                ELSE coalesce((TABLE tenant_holds) #>> ARRAY[h.name, g.tenant_id], h.code) END AS held
+        FROM {{p}}outbox_lane_groups(NULL, true) g
+        JOIN hold h ON h.destination = g.destination
+    ), stratum AS MATERIALIZED (
+        SELECT g.destination, g.state = 'X' AS is_dead, sum(g.lanes) AS lanes,
+            CASE WHEN sum(sum(g.lanes)) OVER () <= 10000 THEN 1 ELSE least(1000 / sum(g.lanes), 1) END AS share,
+            -- A head is at least as old as its lane's wait.
+            min(least(g.due_at, g.failed_at, CASE WHEN g.attempts > 0 THEN g.failing_since END)) AS waits_since
+        FROM grouped g
+        GROUP BY 1, 2
+    ), thresholds AS MATERIALIZED (
+        SELECT array_agg(coalesce(s.share * 4294967296, 0)::bigint ORDER BY n)
+        FROM generate_series(0, 127) n
+        LEFT JOIN stratum s ON s.destination * 2 + s.is_dead::int = n
+    ), sampled AS MATERIALIZED (
+        -- A lane's head is its first message at or after head_sequence: that number itself may belong to another
+        -- destination's message, or lie in a jump.
+        SELECT l.destination, l.state = 'X' AS is_dead, l.aggregate_id, l.head_sequence,
+            (SELECT m.created_at
+                FROM {{p}}outbox_message m
+                WHERE m.aggregate_id = l.aggregate_id
+                    AND m.aggregate_sequence >= l.head_sequence
+                    AND (m.destinations >> l.destination) & 1 = 1
+                ORDER BY m.aggregate_sequence
+                LIMIT 1) AS head_at,
+            CASE WHEN NOT p_counts_messages THEN 0
+                WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) THEN ( -- the lane may span a jump
+                    SELECT count(*) - 1
+                    FROM {{p}}outbox_message m
+                    WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
+                ELSE (
+                    SELECT a.last_sequence - l.head_sequence
+                    FROM {{p}}outbox_aggregate a
+                    WHERE a.tenant_id = l.tenant_id
+                        AND a.aggregate_type = l.aggregate_type
+                        AND a.aggregate_key = l.aggregate_key) END AS span
+        FROM {{p}}outbox_lane l
+        -- Multiplicative hashing spreads the sample evenly, whatever pattern the ids have.
+        WHERE ((l.aggregate_id & 2147483647) * 2654435761) & 4294967295
+            < (TABLE thresholds)[l.destination * 2 + (l.state = 'X')::int + 1]
+    ), measured AS (
+        -- A span includes messages for other destinations, so a lane's own are counted while all spans are small.
+        SELECT l.destination, l.is_dead, l.head_at,
+            CASE WHEN l.span > 0 AND (SELECT sum(o.span) FROM sampled o) <= 10000 THEN (
+                SELECT greatest(count(*) - 1, 0)
+                FROM {{p}}outbox_message m
+                WHERE m.aggregate_id = l.aggregate_id
+                    AND m.aggregate_sequence >= l.head_sequence
+                    AND (m.destinations >> l.destination) & 1 = 1) ELSE l.span END AS behind
+        FROM sampled l
+        OFFSET 0 -- keeps the subquery to one run for a lane
+    ), scaled AS (
+        SELECT s.destination, s.is_dead,
+            least(min(l.head_at), CASE WHEN s.share < 1 THEN s.waits_since END) AS head_at,
+            round(s.lanes * avg(CASE WHEN l.head_at IS NULL THEN 0 ELSE l.behind + 1 END)) AS messages,
+            round(s.lanes * avg(l.behind)) AS behind
+        FROM stratum s
+        LEFT JOIN measured l ON l.destination = s.destination AND l.is_dead = s.is_dead
+        GROUP BY s.destination, s.is_dead, s.lanes, s.share, s.waits_since
+    ), by_tenant AS (
+        SELECT t.destination, jsonb_object_agg(t.tenant_id, t.lanes) AS tenants
+        FROM (SELECT g.destination, g.tenant_id, sum(g.lanes) AS lanes FROM grouped g GROUP BY 1, 2) t
+        WHERE p_counts_messages
+        GROUP BY t.destination
+    )
+    SELECT c.*, m.*, t.tenants
+    FROM (
+        SELECT h.name, h.destination,
+            coalesce(sum(g.lanes) FILTER (WHERE g.state = 'R' AND g.attempts = 0 AND g.held IS NULL), 0)::bigint,
+            coalesce(sum(g.lanes) FILTER (WHERE g.state = 'R' AND g.attempts > 0 AND g.held IS NULL), 0)::bigint,
+            coalesce(sum(g.lanes) FILTER (WHERE g.state = 'R' AND g.held IS NOT NULL), 0)::bigint,
+            coalesce(sum(g.lanes) FILTER (WHERE g.state = 'L' AND NOT g.is_expired), 0)::bigint,
+            coalesce(sum(g.lanes) FILTER (WHERE g.is_expired), 0)::bigint,
+            coalesce(sum(g.lanes) FILTER (WHERE g.is_expired AND g.held IS NOT NULL), 0)::bigint,
+            coalesce(sum(g.lanes) FILTER (WHERE g.state = 'X'), 0)::bigint,
+            string_agg(DISTINCT g.held, ', ' ORDER BY g.held) FILTER (WHERE g.state = 'R' OR g.is_expired),
+            min(g.failing_since) FILTER (WHERE g.state <> 'X' AND g.attempts > 0 AND g.held IS NULL)
+        FROM hold h
+        LEFT JOIN grouped g ON g.destination = h.destination
+        GROUP BY h.name, h.destination) c
+    LEFT JOIN (
+        SELECT s.destination, min(s.head_at) AS head_at, sum(s.messages) AS messages,
+            sum(s.behind) FILTER (WHERE s.is_dead) AS behind_dead
+        FROM scaled s
+        GROUP BY s.destination) s ON s.destination = c.destination
+    LEFT JOIN by_tenant t ON t.destination = c.destination
+    CROSS JOIN LATERAL (SELECT s.head_at, coalesce(s.messages, 0)::bigint, coalesce(s.behind_dead, 0)::bigint) m
+$$;
+
+-- source: outbox/outbox_blocked.sql ffd496d913e3bd59d7c8c81aef34459d9e7a9f1a3d7dbeca54e23acb46b23e2f
+
+-- Dead, failing and held lanes by destination and code, with the tenant and the type that they share.
+-- p_by_cause splits the dead and the failing ones by cause too.
+-- A lane also counts as failing when its failure used no attempt, and it stays in its group while it is being retried.
+-- If more than p_heads_max lanes have failed with one code at a destination, their types and causes are not read.
+-- No locks. Reads every lane, and again if some have failed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_by_cause boolean DEFAULT false,
+    p_heads_max bigint DEFAULT NULL)
     RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
         tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz,
         cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT g.* FROM {{p}}outbox_blocked(p_tenant, p_limit, p_by_cause) g
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
+    -- The holds are computed once for each destination, not for each lane.
+    WITH tenant_holds AS MATERIALIZED (
+        SELECT jsonb_object_agg(d.name, {{p}}outbox_tenant_holds(d.name))
+        FROM {{p}}outbox_destination d
+    ), hold AS MATERIALIZED (
+        SELECT d.name, d.destination, {{p}}outbox_hold(d.name) AS code
+        FROM {{p}}outbox_destination d
+    ), grouped AS MATERIALIZED (
+        SELECT g.*,
+            CASE WHEN g.failed_at IS NOT NULL THEN concat(g.destination, g.state = 'X', g.error_code) END AS failure
+        FROM {{p}}outbox_lane_groups(p_tenant, EXISTS (
+            SELECT FROM hold h WHERE h.code IS NOT NULL OR (TABLE tenant_holds) -> h.name <> '{}')) g
+    ), examined AS MATERIALIZED (
+        SELECT g.failure
+        FROM grouped g
+        WHERE g.failure IS NOT NULL
+        GROUP BY g.failure
+        HAVING p_heads_max IS NULL OR sum(g.lanes) <= p_heads_max
+    ), lane AS (
+        SELECT h.name, l.*,
+            l.failed_at IS NOT NULL AND l.aggregate_id IS NULL AS is_unexamined,
+            CASE WHEN l.state = 'X' THEN NULL
+                WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
+                ELSE coalesce((TABLE tenant_holds) #>> ARRAY[h.name, l.tenant_id], h.code) END AS held,
+            CASE WHEN l.aggregate_id IS NOT NULL THEN (
+                SELECT m.message_type
+                FROM {{p}}outbox_message m
+                WHERE m.aggregate_id = l.aggregate_id
+                    AND m.aggregate_sequence >= l.head_sequence
+                    AND (m.destinations >> l.destination) & 1 = 1
+                ORDER BY m.aggregate_sequence
+                LIMIT 1) END AS message_type
+        FROM (
+            SELECT l.destination, l.tenant_id, l.state, l.attempts, l.due_at, l.failed_at, l.failing_since,
+                l.error_code, l.error_text, 1 AS lanes, l.aggregate_id, l.head_sequence
+            FROM {{p}}outbox_lane l
+            WHERE EXISTS (TABLE examined)
+                AND (p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")
+                AND l.failed_at IS NOT NULL
+                AND concat(l.destination, l.state = 'X', l.error_code) IN (TABLE examined)
+            UNION ALL
+            SELECT g.destination, g.tenant_id COLLATE "C", g.state, g.attempts, g.due_at, g.failed_at, g.failing_since,
+                g.error_code, g.error_text, g.lanes, NULL, NULL
+            FROM grouped g
+            WHERE g.failure IS NULL OR g.failure NOT IN (TABLE examined)) l
+        JOIN hold h ON h.destination = l.destination
+        OFFSET 0 -- keeps each subquery to one run for a lane
+    )
+    SELECT l.name,
+        CASE WHEN l.state = 'X' THEN 'dead' WHEN l.held IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C"
+            AS group_state,
+        coalesce(l.held, l.error_code) COLLATE "C" AS group_code,
+        sum(l.lanes)::bigint,
+        min(coalesce(l.failed_at, CASE WHEN l.due_at <= statement_timestamp() THEN l.due_at END)),
+        min(l.error_text COLLATE "C"),
+        count(DISTINCT l.tenant_id),
+        CASE WHEN min(l.tenant_id) = max(l.tenant_id) THEN min(l.tenant_id) END,
+        CASE WHEN min(l.message_type) = max(l.message_type) AND NOT bool_or(l.is_unexamined) THEN min(l.message_type) END,
+        min(l.failing_since) FILTER (WHERE l.attempts > 0),
+        min(l.due_at) FILTER (WHERE l.state = 'R' AND l.held IS NULL),
+        CASE WHEN p_by_cause AND l.held IS NULL AND NOT l.is_unexamined THEN coalesce(c.cause, 'none') END COLLATE "C"
+            AS group_cause,
+        CASE WHEN min(c.cause) = max(c.cause) AND NOT bool_or(l.is_unexamined) THEN min(c.error_class) END,
+        CASE WHEN min(c.cause) = max(c.cause) AND NOT bool_or(l.is_unexamined) THEN min(c.error_location) END
+    FROM lane l
+    LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence,
+        CASE WHEN p_by_cause AND NOT l.is_unexamined THEN l.failed_at END) c ON true
+    WHERE l.state = 'X'
+        OR l.failed_at IS NOT NULL
+        OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
+        OR ((l.held IS NOT NULL OR l.attempts > 0) AND (l.state = 'R' OR l.due_at <= statement_timestamp()))
+    GROUP BY l.name, group_state, group_code, group_cause
+    ORDER BY group_state, sum(l.lanes) DESC, l.name COLLATE "C", group_code NULLS FIRST,
+        group_cause NULLS FIRST
+    LIMIT p_limit
 $$;
 
--- source: outbox/outbox_blocked_groups.sql 68a55b6aea8e0d58141f5ca6a571d2aea7efec33cb3566f757f49e92e1f2d889
+-- source: outbox/outbox_tenant_states.sql 69f72b1b73198b9449e31a3562ec859b69fa477fceae839e0c31895e0b860d5f
 
--- The name under which 0.7.0 calls outbox_blocked without p_by_cause.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit bigint)
-    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
-        tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT g.destination, g.state, g.code, g.lanes, g.since, g.error_text, g.tenants, g.tenant_id, g.message_type,
-        g.failing_since, g.next_at
-    FROM {{p}}outbox_blocked(p_tenant, p_limit) g
+-- The tenants that are paused or failing at a destination: paused ones first, then the oldest outages.
+-- No locks. If there are any, it reads every lane, and the heads of their failed ones unless those are over 10,000.
+CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_states(p_tenant text, p_limit bigint)
+    RETURNS TABLE (tenant_id text, destination text, breaker text, lanes bigint, failures bigint, failing_since timestamptz, probe_at timestamptz,
+        retry_at timestamptz, error_code text, error_text text, message_type text, paused_at timestamptz, paused_by text, pause_reason text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
+    WITH chosen AS MATERIALIZED (
+        SELECT *
+        FROM {{p}}outbox_failing_tenants() t
+        FULL JOIN {{p}}outbox_tenant_pause p USING (destination, tenant_id)
+        WHERE p_tenant IS NULL OR tenant_id = p_tenant COLLATE "C"
+        ORDER BY p.paused_at, t.opened_at, tenant_id, destination
+        LIMIT p_limit
+    ), total AS MATERIALIZED (
+        SELECT x.destination, x.tenant_id, sum(g.lanes)::bigint AS lanes,
+            sum(g.lanes) FILTER (WHERE g.failed_at IS NOT NULL) AS failed,
+            min(g.error_text COLLATE "C") FILTER (WHERE g.error_code = x.error_code) AS error_text
+        FROM {{p}}outbox_lane_groups(p_tenant, true) g
+        JOIN chosen x ON x.destination = g.destination AND x.tenant_id = g.tenant_id
+        WHERE EXISTS (TABLE chosen) AND g.state <> 'X'
+        GROUP BY x.destination, x.tenant_id
+    ), shared AS MATERIALIZED (
+        SELECT l.destination, l.tenant_id, min(m.message_type) AS message_type
+        FROM (
+            SELECT l.destination, l.tenant_id, l.aggregate_id, l.head_sequence
+            FROM {{p}}outbox_lane l
+            WHERE (SELECT sum(t.failed) FROM total t) <= 10000
+                AND l.state <> 'X'
+                AND l.failed_at IS NOT NULL
+                AND (l.destination, l.tenant_id) IN (SELECT t.destination, t.tenant_id FROM total t)
+            OFFSET 0) l
+        CROSS JOIN LATERAL (
+            SELECT m.message_type
+            FROM {{p}}outbox_message m
+            WHERE m.aggregate_id = l.aggregate_id
+                AND m.aggregate_sequence >= l.head_sequence
+                AND (m.destinations >> l.destination) & 1 = 1
+            ORDER BY m.aggregate_sequence
+            LIMIT 1) m
+        GROUP BY l.destination, l.tenant_id
+        HAVING min(m.message_type) = max(m.message_type)
+    )
+    SELECT x.tenant_id, d.name, coalesce(x.state, 'passing'), coalesce(t.lanes, 0), coalesce(x.failures, 0),
+        x.failing_since, CASE WHEN x.opened_at IS NOT NULL THEN x.probe_at END,
+        CASE WHEN x.retry_at > statement_timestamp() THEN x.retry_at END, x.error_code, t.error_text, s.message_type,
+        x.paused_at, x.user_name, x.reason
+    FROM chosen x
+    JOIN {{p}}outbox_destination d ON d.destination = x.destination
+    LEFT JOIN total t ON t.destination = x.destination AND t.tenant_id = x.tenant_id
+    LEFT JOIN shared s ON s.destination = x.destination AND s.tenant_id = x.tenant_id
+    ORDER BY x.paused_at, x.opened_at, x.tenant_id, x.destination
 $$;
 
 -- source: outbox/outbox_only_refused.sql 2aef3c04b03a2816ca37b2e76f1b9a3f01659ecb5f8983ca3603ecd315091154
@@ -1630,4 +1942,96 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_attempt_causes(p_message uuid)
         cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     SELECT a.* FROM {{p}}outbox_attempts(p_message) a
+$$;
+
+-- source: outbox/outbox_gauges.sql dee662767831f838b4b6a3ea8b76f8db132d57c138de937c95e38ec4caca79ce
+
+-- The figures behind the outbox's metrics, by destination and tenant, and how many tenants were left out.
+CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label text, value bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    WITH place AS MATERIALIZED (
+        SELECT b.*,
+            coalesce(extract(epoch FROM clock_timestamp() - b.head_at) * 1000000, 0)::bigint AS head_age_us,
+            coalesce(extract(epoch FROM clock_timestamp() - b.failing_since) * 1000000, 0)::bigint AS failing_age_us
+        FROM {{p}}outbox_backlogs(true) b
+    ), tenant AS MATERIALIZED (
+        SELECT t.key COLLATE "C" AS tenant_id, sum(t.value::bigint)::bigint AS lanes
+        FROM place p, jsonb_each_text(p.tenants) t
+        GROUP BY 1
+    ), tenant_holds AS MATERIALIZED (
+        SELECT jsonb_object_agg(d.name, {{p}}outbox_tenant_holds(d.name))
+        FROM {{p}}outbox_destination d
+    ), failing AS MATERIALIZED (
+        SELECT t.destination, t.tenant_id
+        FROM {{p}}outbox_failing_tenants() t
+        JOIN {{p}}outbox_destination d ON d.destination = t.destination
+        WHERE (TABLE tenant_holds) #>> ARRAY[d.name, t.tenant_id] <> 'TENANT_PAUSED'
+    )
+    SELECT x.name, p.destination, x.value FROM place p CROSS JOIN LATERAL (VALUES ('ready', p.ready), ('waiting', p.waiting), ('held', p.held), ('leased', p.leased),
+        ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us),
+        ('failing_age_us', p.failing_age_us)) x (name, value)
+    UNION ALL
+    SELECT 'breaker_open', d.name, (d.name IN (SELECT u.destination FROM {{p}}outbox_outages() u WHERE u.only_tenant IS NULL))::int FROM {{p}}outbox_destination d
+    UNION ALL
+    SELECT 'tenants_failing', d.name, (SELECT count(*) FROM failing f WHERE f.destination = d.destination) FROM {{p}}outbox_destination d
+    UNION ALL
+    (SELECT 'tenant_failing', f.tenant_id, count(*) FROM failing f GROUP BY f.tenant_id ORDER BY 2 LIMIT 100)
+    UNION ALL
+    (SELECT 'tenant', t.tenant_id, t.lanes FROM tenant t ORDER BY 3 DESC, 2 LIMIT 100)
+    UNION ALL
+    SELECT 'tenants_rest', NULL, greatest(count(*) - 100, 0) FROM tenant
+    UNION ALL
+    SELECT x.name, NULL, x.value FROM {{p}}outbox_total t CROSS JOIN LATERAL (VALUES ('sent', t.sent), ('failed', t.failed),
+        ('dead_letters', t.dead_letters), ('fenced', t.fenced)) x (name, value)
+    UNION ALL
+    SELECT 'workers', NULL, count(*) FROM {{p}}outbox_worker w WHERE w.expected_by >= clock_timestamp()
+    UNION ALL
+    SELECT 'workers_silent', NULL, count(*) FROM {{p}}outbox_worker w WHERE w.expected_by < clock_timestamp()
+    UNION ALL
+    SELECT 'inbox_duplicates', NULL, count(*) FROM (SELECT 1 FROM {{p}}inbox_repeat r WHERE r.outcome = 'duplicate' LIMIT 10000) r
+    UNION ALL
+    SELECT 'inbox_conflicts', NULL, count(*) FROM (SELECT 1 FROM {{p}}inbox_repeat r WHERE r.outcome = 'conflict' LIMIT 10000) r
+    UNION ALL
+    SELECT 'applied_us', NULL, m.median FROM (SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY
+            greatest(extract(epoch FROM f.stated_at - m.created_at) * 1000000, 0)::bigint) AS median
+        FROM (SELECT r.aggregate_id, r.aggregate_sequence, r.stated_at FROM {{p}}outbox_receipt r WHERE r.fact = 'Applied' ORDER BY r.id DESC LIMIT 1000) f
+        JOIN {{p}}outbox_message m ON m.aggregate_id = f.aggregate_id AND m.aggregate_sequence = f.aggregate_sequence) m WHERE m.median IS NOT NULL
+$$;
+
+-- source: outbox/outbox_status.sql 65ef11cc4ba1bff2bd3d8cd804a268d17ee9c95b7430d258821d6d4da0fcc60c
+
+-- The state of each destination.
+CREATE OR REPLACE FUNCTION {{p}}outbox_status()
+    RETURNS TABLE (destination text, ready bigint, waiting bigint, leased bigint, dead bigint, head_at timestamptz,
+        held bigint, held_because text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT b.destination, b.ready, b.waiting, b.leased + b.expired - b.expired_held, b.dead, b.head_at,
+        b.held + b.expired_held, b.held_because
+    FROM {{p}}outbox_backlogs(false) b
+    ORDER BY b.destination
+$$;
+
+-- source: outbox/outbox_blocked_causes.sql bccaf0340c1d9985ab2f0af6a6fa0586d67b74d1ea845b7cbc5979ffeb5eea46
+
+-- The name under which 0.7.0 calls outbox_blocked with p_by_cause.
+-- replaced in: 0.8.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_causes(p_tenant text, p_limit bigint, p_by_cause boolean)
+    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
+        tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz,
+        cause text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT g.* FROM {{p}}outbox_blocked(p_tenant, p_limit, p_by_cause) g
+$$;
+
+-- source: outbox/outbox_blocked_groups.sql 68a55b6aea8e0d58141f5ca6a571d2aea7efec33cb3566f757f49e92e1f2d889
+
+-- The name under which 0.7.0 calls outbox_blocked without p_by_cause.
+-- replaced in: 0.8.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit bigint)
+    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
+        tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT g.destination, g.state, g.code, g.lanes, g.since, g.error_text, g.tenants, g.tenant_id, g.message_type,
+        g.failing_since, g.next_at
+    FROM {{p}}outbox_blocked(p_tenant, p_limit) g
 $$;

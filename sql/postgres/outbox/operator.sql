@@ -26,8 +26,8 @@ FROM {{p}}outbox_receipts($1::uuid) r;
 SELECT r.revision, r.payload FROM {{p}}outbox_reveal($1::uuid, $2::int8, $3::text, $4::text) r;
 
 -- name: operate
--- $1 message, $2 destination, $3 discard, $4 user, $5 reason, $6 reconciliation, $7 override.
-SELECT {{p}}outbox_operate($1::uuid, $2::text, $3::bool, $4::text, $5::text, $6::text, $7::bool);
+-- $1 message, $2 destination, $3 discard, $4 user, $5 reason, $6 reconciliation, $7 override, $8 the lane's due time.
+SELECT {{p}}outbox_operate($1::uuid, $2::text, $3::bool, $4::text, $5::text, $6::text, $7::bool, $8::text::timestamptz);
 
 -- name: correct
 -- $1 message, $2 the revision it corrects, $3 payload, $4 diff, $5 user, $6 reason.

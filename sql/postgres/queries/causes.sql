@@ -11,13 +11,13 @@ FROM {{p}}outbox_attempts($1::uuid, NULL) a;
 
 -- name: blocked
 -- statement: reads
--- params: tenant_id text, limit int, by_cause bool
+-- params: tenant_id text, limit int, by_cause bool, heads_max int?
 -- row: destination text, state text, code text, lanes int, since time, error_text text, tenants int, tenant_id text,
 -- row: message_type text, failing_since time, next_at time, cause text, error_class text, error_location text
 -- The routine's file names its locks and index.
 SELECT g.destination, g.state, g.code, g.lanes, g.since, g.error_text, g.tenants, g.tenant_id, g.message_type,
     g.failing_since, g.next_at, g.cause, g.error_class, g.error_location
-FROM {{p}}outbox_blocked($1::text, $2::int8, $3::int8 <> 0) g;
+FROM {{p}}outbox_blocked($1::text, $2::int8, $3::int8 <> 0, $4::int8) g;
 
 -- name: lanes
 -- statement: reads

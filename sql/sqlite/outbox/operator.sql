@@ -4,16 +4,39 @@
 WITH hold (name, stop, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
         coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all), CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
     LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?1 GROUP BY j.key) w ON w.key = h.name),
-lane AS (SELECT d.name, d.destination, l.state, l.attempts, l.aggregate_id, l.head_sequence,
+grouped AS MATERIALIZED (
+    SELECT * FROM {{p}}outbox_lane_group
+    UNION ALL
+    SELECT destination, tenant_id, 'R', 0, min(due_us), NULL, NULL, NULL, NULL, count(*)
+    FROM {{p}}outbox_lane_plain
+    WHERE destination IN (SELECT destination FROM {{p}}outbox_tenant_hold)
+    GROUP BY destination, tenant_id
+    UNION ALL
+    SELECT destination, NULL, 'R', 0, min(due_us), NULL, NULL, NULL, NULL, count(*)
+    FROM {{p}}outbox_lane_plain
+    WHERE destination IN (SELECT destination FROM {{p}}outbox_destination EXCEPT SELECT destination FROM {{p}}outbox_tenant_hold)
+    GROUP BY destination),
+head AS MATERIALIZED (
+    SELECT s.destination, min(s.head_us) AS head_us, max(s.is_partial) AS is_partial
+    FROM {{p}}outbox_lane_sample s
+    GROUP BY s.destination),
+lane AS (SELECT d.name, d.destination, l.state, l.attempts, l.lanes,
+        min(l.due_us, coalesce(l.failed_us, l.due_us), coalesce(iif(l.attempts > 0, l.failing_since_us, NULL), l.due_us)) AS waits_since_us,
         CASE WHEN l.state = 'R' AND l.due_us >= 253402214400000000 THEN l.error_code WHEN l.state = 'R' OR (l.state = 'L' AND l.due_us <= ?1)
             THEN coalesce(h.stop, (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) END AS held
-    FROM {{p}}outbox_destination d LEFT JOIN hold h ON h.name = d.name LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination)
-SELECT x.name, coalesce(sum(x.state = 'R' AND x.attempts = 0 AND x.held IS NULL), 0), coalesce(sum(x.state = 'R' AND x.attempts > 0 AND x.held IS NULL), 0),
-    coalesce(sum(x.state = 'L' AND x.held IS NULL), 0), coalesce(sum(x.state = 'X'), 0),
-    min((SELECT m.created_us FROM {{p}}outbox_message m WHERE m.aggregate_id = x.aggregate_id AND m.aggregate_sequence >= x.head_sequence
-        AND (m.destinations >> x.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1)),
-    count(x.held), replace(group_concat(DISTINCT x.held), ',', ', ')
-FROM lane x GROUP BY x.name ORDER BY x.name;
+    FROM {{p}}outbox_destination d LEFT JOIN hold h ON h.name = d.name LEFT JOIN grouped l ON l.destination = d.destination)
+SELECT x.name,
+    coalesce(sum(x.lanes) FILTER (WHERE x.state = 'R' AND x.attempts = 0 AND x.held IS NULL), 0),
+    coalesce(sum(x.lanes) FILTER (WHERE x.state = 'R' AND x.attempts > 0 AND x.held IS NULL), 0),
+    coalesce(sum(x.lanes) FILTER (WHERE x.state = 'L' AND x.held IS NULL), 0),
+    coalesce(sum(x.lanes) FILTER (WHERE x.state = 'X'), 0),
+    iif(s.is_partial, min(coalesce(s.head_us, min(x.waits_since_us)), min(x.waits_since_us)), s.head_us),
+    coalesce(sum(x.lanes) FILTER (WHERE x.held IS NOT NULL), 0),
+    replace(group_concat(DISTINCT x.held), ',', ', ')
+FROM lane x
+LEFT JOIN head s ON s.destination = x.destination
+GROUP BY x.name
+ORDER BY x.name;
 
 -- name: message
 -- ?1 its id, ?2 now_us. A row for each destination. The payload of the last revision, for its size and digest. dispatched_revision: the one that was current when the

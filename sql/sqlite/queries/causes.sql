@@ -19,7 +19,7 @@ ORDER BY a.at_us, d.name, a.attempt;
 
 -- name: blocked
 -- A lane stays in its group while it is being retried.
--- No locks. Reads every lane, and the head of each that has failed.
+-- No locks. The rule is that of PostgreSQL's outbox_blocked.
 WITH worker_hold AS (
     SELECT j.key AS name, min(j.value) AS code
     FROM {{p}}outbox_worker w, json_each(w.holds) j
@@ -34,15 +34,37 @@ WITH worker_hold AS (
     FROM {{p}}outbox_hold h
     JOIN {{p}}outbox_destination d ON d.name = h.name
     LEFT JOIN worker_hold w ON w.name = h.name
+), grouped AS MATERIALIZED (
+    SELECT g.*,
+        iif(g.failed_us IS NULL, NULL, printf('%d/%d/%s', g.destination, g.state = 'X', g.error_code)) AS failure
+    FROM (
+        SELECT * FROM {{p}}outbox_lane_group
+        WHERE ?1 IS NULL OR tenant_id = ?1
+        UNION ALL
+        SELECT destination, tenant_id, 'R', 0, min(due_us), NULL, NULL, NULL, NULL, count(*)
+        FROM {{p}}outbox_lane_plain
+        WHERE (?1 IS NULL OR tenant_id = ?1)
+            AND destination IN (
+                SELECT h.destination FROM hold h WHERE coalesce(h.stop, h.code) IS NOT NULL
+                UNION
+                SELECT t.destination FROM {{p}}outbox_tenant_hold t)
+        GROUP BY destination, tenant_id) g
+), examined AS MATERIALIZED (
+    SELECT g.failure, g.destination
+    FROM grouped g
+    WHERE g.failure IS NOT NULL
+    GROUP BY g.failure
+    HAVING ?4 IS NULL OR sum(g.lanes) <= ?4
 ), lane AS (
     SELECT h.name, l.*,
+        l.failed_us IS NOT NULL AND l.aggregate_id IS NULL AS is_unexamined,
         CASE WHEN l.state = 'X' THEN NULL
             WHEN l.due_us >= 253402214400000000 THEN l.error_code
             ELSE coalesce(h.stop, (
                 SELECT t.code
                 FROM {{p}}outbox_tenant_hold t
                 WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) END AS held,
-        CASE WHEN l.failed_us IS NOT NULL THEN (
+        CASE WHEN l.aggregate_id IS NOT NULL THEN (
             SELECT m.message_type
             FROM {{p}}outbox_message m
             WHERE m.aggregate_id = l.aggregate_id
@@ -50,25 +72,36 @@ WITH worker_hold AS (
                 AND (m.destinations >> l.destination) & 1 = 1
             ORDER BY m.aggregate_sequence
             LIMIT 1) END AS message_type
-    FROM hold h
-    CROSS JOIN {{p}}outbox_lane l ON l.destination = h.destination
-    WHERE ?1 IS NULL OR l.tenant_id = ?1
+    FROM (
+        SELECT l.destination, l.tenant_id, l.state, l.attempts, l.due_us, l.failed_us, l.failing_since_us, l.error_code,
+            l.error_text, 1 AS lanes, l.aggregate_id, l.head_sequence
+        FROM {{p}}outbox_lane l
+        WHERE l.destination IN (SELECT e.destination FROM examined e)
+            AND (?1 IS NULL OR l.tenant_id = ?1)
+            AND l.failed_us IS NOT NULL
+            AND printf('%d/%d/%s', l.destination, l.state = 'X', l.error_code) IN (SELECT e.failure FROM examined e)
+        UNION ALL
+        SELECT g.destination, g.tenant_id, g.state, g.attempts, g.due_us, g.failed_us, g.failing_since_us, g.error_code,
+            g.error_text, g.lanes, NULL, NULL
+        FROM grouped g
+        WHERE g.failure IS NULL OR g.failure NOT IN (SELECT e.failure FROM examined e)) l
+    CROSS JOIN hold h ON h.destination = l.destination
     LIMIT -1 -- keeps each subquery to one run for a lane
 )
 SELECT l.name,
     CASE WHEN l.state = 'X' THEN 'dead' WHEN l.held IS NOT NULL THEN 'held' ELSE 'failing' END AS group_state,
     coalesce(l.held, l.error_code) AS group_code,
-    count(*),
+    sum(l.lanes),
     min(coalesce(l.failed_us, CASE WHEN l.due_us <= ?20 THEN l.due_us END)),
     min(l.error_text),
     count(DISTINCT l.tenant_id),
     CASE WHEN min(l.tenant_id) = max(l.tenant_id) THEN min(l.tenant_id) END,
-    CASE WHEN min(l.message_type) = max(l.message_type) THEN min(l.message_type) END,
+    CASE WHEN min(l.message_type) = max(l.message_type) AND NOT max(l.is_unexamined) THEN min(l.message_type) END,
     min(l.failing_since_us) FILTER (WHERE l.attempts > 0),
     min(l.due_us) FILTER (WHERE l.state = 'R' AND l.held IS NULL),
-    CASE WHEN ?3 AND l.held IS NULL THEN coalesce(c.cause, 'none') END AS group_cause,
-    CASE WHEN min(c.cause) = max(c.cause) THEN min(c.error_class) END,
-    CASE WHEN min(c.cause) = max(c.cause) THEN min(c.error_location) END
+    CASE WHEN ?3 AND l.held IS NULL AND NOT l.is_unexamined THEN coalesce(c.cause, 'none') END AS group_cause,
+    CASE WHEN min(c.cause) = max(c.cause) AND NOT max(l.is_unexamined) THEN min(c.error_class) END,
+    CASE WHEN min(c.cause) = max(c.cause) AND NOT max(l.is_unexamined) THEN min(c.error_location) END
 FROM lane l
 LEFT JOIN {{p}}outbox_attempt c
     ON c.aggregate_id = l.aggregate_id AND c.aggregate_sequence = l.head_sequence AND c.destination = l.destination
@@ -87,7 +120,7 @@ WHERE l.state = 'X'
     OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
     OR ((l.held IS NOT NULL OR l.attempts > 0) AND (l.state = 'R' OR l.due_us <= ?20))
 GROUP BY l.name, group_state, group_code, group_cause
-ORDER BY group_state, count(*) DESC, l.name, group_code, group_cause
+ORDER BY group_state, sum(l.lanes) DESC, l.name, group_code, group_cause
 LIMIT ?2;
 
 -- name: lanes

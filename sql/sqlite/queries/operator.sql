@@ -208,21 +208,53 @@ FROM {{p}}outbox_destination d CROSS JOIN {{p}}outbox_lane l ON l.destination = 
 WHERE ?1 IS NULL OR l.tenant_id = ?1 GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT ?2;
 
 -- name: tenant_states
--- No locks. Reads these tenants' lanes by outbox_lane_due, and the head of each that has failed.
+-- No locks. The rule is that of PostgreSQL's outbox_tenant_states.
 WITH chosen AS MATERIALIZED (
     SELECT k.destination, k.tenant_id, t.state, t.failures, t.failing_since_us, t.opened_us, t.probe_us, t.retry_us, t.error_code, p.paused_us, p.user_name, p.reason
     FROM (SELECT destination, tenant_id FROM {{p}}outbox_failing_tenant UNION SELECT destination, tenant_id FROM {{p}}outbox_tenant_pause) k
     LEFT JOIN {{p}}outbox_failing_tenant t USING (destination, tenant_id) LEFT JOIN {{p}}outbox_tenant_pause p USING (destination, tenant_id)
-    WHERE ?1 IS NULL OR k.tenant_id = ?1 ORDER BY p.paused_us NULLS LAST, t.opened_us NULLS LAST, 2, 1 LIMIT ?2)
-SELECT x.tenant_id, d.name, coalesce(x.state, 'passing'), count(x.aggregate_id), coalesce(x.failures, 0), x.failing_since_us, iif(x.opened_us, x.probe_us, NULL),
-    iif(x.retry_us > ?20, x.retry_us, NULL), x.error_code, min(x.error_text), CASE WHEN min(x.message_type) = max(x.message_type) THEN min(x.message_type) END,
+    WHERE ?1 IS NULL OR k.tenant_id = ?1 ORDER BY p.paused_us NULLS LAST, t.opened_us NULLS LAST, 2, 1 LIMIT ?2),
+grouped AS MATERIALIZED (
+    SELECT * FROM (SELECT * FROM {{p}}outbox_lane_group LIMIT iif(EXISTS (SELECT 1 FROM chosen), -1, 0))
+    UNION ALL
+    SELECT destination, tenant_id, 'R', 0, min(due_us), NULL, NULL, NULL, NULL, count(*)
+    FROM {{p}}outbox_lane_plain
+    WHERE destination IN (SELECT destination FROM chosen) AND +tenant_id IN (SELECT tenant_id FROM chosen)
+    GROUP BY destination, tenant_id),
+total AS MATERIALIZED (
+    SELECT x.destination, x.tenant_id, sum(g.lanes) AS lanes, sum(g.lanes) FILTER (WHERE g.failed_us IS NOT NULL) AS failed,
+        min(g.error_text) FILTER (WHERE g.error_code = x.error_code) AS error_text
+    FROM grouped g
+    CROSS JOIN chosen x ON x.destination = g.destination AND x.tenant_id = g.tenant_id
+    WHERE g.state <> 'X'
+    GROUP BY x.destination, x.tenant_id),
+head AS MATERIALIZED (
+    SELECT l.destination, l.tenant_id, (
+        SELECT m.message_type
+        FROM {{p}}outbox_message m
+        WHERE m.aggregate_id = l.aggregate_id
+            AND m.aggregate_sequence >= l.head_sequence
+            AND (m.destinations >> l.destination) & 1 = 1
+        ORDER BY m.aggregate_sequence
+        LIMIT 1) AS message_type
+    FROM {{p}}outbox_lane l
+    WHERE l.destination IN (SELECT t.destination FROM total t WHERE t.failed > 0 AND (SELECT sum(o.failed) FROM total o) <= 10000)
+        AND +l.state <> 'X'
+        AND l.failed_us IS NOT NULL
+        AND (+l.destination, +l.tenant_id) IN (SELECT t.destination, t.tenant_id FROM total t)),
+shared AS MATERIALIZED (
+    SELECT h.destination, h.tenant_id, min(h.message_type) AS message_type
+    FROM head h
+    GROUP BY h.destination, h.tenant_id
+    HAVING min(h.message_type) = max(h.message_type))
+SELECT x.tenant_id, d.name, coalesce(x.state, 'passing'), coalesce(t.lanes, 0), coalesce(x.failures, 0), x.failing_since_us,
+    iif(x.opened_us, x.probe_us, NULL), iif(x.retry_us > ?20, x.retry_us, NULL), x.error_code, t.error_text, s.message_type,
     x.paused_us, x.user_name, x.reason
-FROM (SELECT c.*, l.aggregate_id, iif(l.error_code = c.error_code, l.error_text, NULL) AS error_text,
-        CASE WHEN l.failed_us IS NOT NULL THEN (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id
-                AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
-    FROM chosen c LEFT JOIN {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due ON l.destination = c.destination AND l.tenant_id = c.tenant_id AND l.state <> 'X') x
+FROM chosen x
 JOIN {{p}}outbox_destination d ON d.destination = x.destination
-GROUP BY x.destination, x.tenant_id ORDER BY x.paused_us NULLS LAST, x.opened_us NULLS LAST, x.tenant_id, x.destination;
+LEFT JOIN total t ON t.destination = x.destination AND t.tenant_id = x.tenant_id
+LEFT JOIN shared s ON s.destination = x.destination AND s.tenant_id = x.tenant_id
+ORDER BY x.paused_us NULLS LAST, x.opened_us NULLS LAST, x.tenant_id, x.destination;
 
 -- name: tenant_set_paused
 -- Needs the write transaction. Index: the primary keys.

@@ -2,6 +2,7 @@
 #ifndef TRILHA_DOCTOR_CHECK_H
 #define TRILHA_DOCTOR_CHECK_H
 
+#include "base/arena.h"
 #include "doctor/doctor.h"
 #include "doctor/instances.h"
 #include "trilha/delivery.h"
@@ -19,6 +20,12 @@ typedef enum trilha_extra {
   TRILHA_EXTRAS
 } trilha_extra;
 
+typedef struct trilha_doctor_standings {
+  trilha_buffer rows; /* of trilha_outbox_standing */
+  trilha_arena texts;
+  bool is_read;
+} trilha_doctor_standings;
+
 typedef struct trilha_doctor {
   const trilha_doctor_options *options;
   const char *check, *subject; /* of the findings that follow */
@@ -35,6 +42,7 @@ typedef struct trilha_doctor {
   trilha_error write_error;           /* why the log's database takes no writes, if a check found that */
   trilha_buffer unserved;             /* this outbox's destinations that are stalled or have no worker */
   trilha_buffer hung;                 /* those of them whose worker hangs */
+  trilha_doctor_standings standings;  /* of this outbox */
   trilha_consumer_states *partitions; /* as the brokers just reported them, which the store may not have taken */
   bool is_locked_out;                 /* a check has timed out behind another session's lock */
 } trilha_doctor;
@@ -140,6 +148,11 @@ void trilha_doctor_dead_letters(trilha_doctor *d);
 void trilha_doctor_keys(trilha_doctor *d);
 void trilha_doctor_subject_keys(trilha_doctor *d);
 
+/* standings.c. The first call for an outbox reads them. The texts are valid until they are forgotten. */
+trilha_status trilha_doctor_each_standing(trilha_doctor *d, trilha_outbox_standing_visit visit, void *user,
+                                          trilha_error *error) TRILHA_MUST_USE;
+void trilha_doctor_forget_standings(trilha_doctor *d);
+
 /* An outbox. */
 void trilha_doctor_outbox_role(trilha_doctor *d);
 void trilha_doctor_workers(trilha_doctor *d);
@@ -168,7 +181,7 @@ void trilha_doctor_name_time_limit(trilha_doctor *d);
 void trilha_doctor_delayed(trilha_doctor *d);
 
 /* losses.c. They add to other checks: the first to an outbox's lanes, the second to a restore. */
-void trilha_doctor_losses(trilha_doctor *d, bool has_lanes);
+void trilha_doctor_losses(trilha_doctor *d, bool has_gap);
 void trilha_doctor_receiver(trilha_doctor *d);
 
 /* Either of the two. */

@@ -204,6 +204,7 @@ static void check_open_outbox(walk *w, const trilha_doctor_outbox *where, trilha
     check_database_once(w, where->url);
     run_checks(&w->d, outbox_checks);
   }
+  trilha_doctor_forget_standings(&w->d);
   w->d.outbox = NULL;
   w->d.where = NULL;
 }

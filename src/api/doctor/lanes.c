@@ -7,10 +7,12 @@
 #include "trilha/browse.h"
 #include "trilha/cause.h"
 #include "trilha/outbox_browse.h"
+#include "view/resend.h"
 
 enum {
   LATE_S = 300,
   FAILING_S = 25,    /* a message that has failed for this long is a problem */
+  HEADS_MAX = 10000, /* lanes with one code whose causes are read */
   TENANTS_NAMED = 10 /* failing tenants with a finding of their own, at each destination */
 };
 
@@ -33,7 +35,7 @@ typedef struct survey {
   size_t count;
   trilha_buffer tenants, groups; /* copies of the rows, because a visitor cannot ask for an example */
   size_t examples;
-  bool has_lanes, has_unhandled;
+  bool has_lanes, has_unhandled, has_gap;
 } survey;
 
 static destination *find(survey *s, trilha_text name) {
@@ -51,13 +53,13 @@ static trilha_status note_standing(void *user, const trilha_outbox_standing *sta
   const int64_t sendable = standing->ready + standing->waiting + standing->leased + standing->held;
   if (sendable + standing->dead == 0 || s->count == TRILHA_OUTBOX_DESTINATIONS_MAX) return TRILHA_OK;
   s->has_lanes = true;
-  s->items[s->count++] = (destination){.name = trilha_text_of(trilha_arena_copy(&s->arena, standing->destination)),
-                                       .head_at = trilha_text_of(trilha_arena_copy(&s->arena, standing->head_at)),
+  s->items[s->count++] = (destination){.name = standing->destination,
+                                       .head_at = standing->head_at,
                                        .sendable = sendable,
                                        .is_explained = standing->dead + standing->held > 0,
                                        .is_stopped = mentions(standing->held_because, "DESTINATION_PAUSED") ||
                                                      mentions(standing->held_because, "DISPATCH_HELD")};
-  return s->items[s->count - 1].name.data == NULL ? TRILHA_NO_MEMORY : TRILHA_OK;
+  return TRILHA_OK;
 }
 
 /* --- wording -------------------------------------------------------------------------------------------------- */
@@ -293,7 +295,10 @@ static void report_dead(survey *s, const trilha_outbox_blocked_group *group) {
   d->about.actions = TRILHA_ACTION_RETRY_LANES | TRILHA_ACTION_DISCARD_LANES;
   fix_for_tenant(d, "outbox retry --reason 'cause fixed' --yes");
   if (group->code.data != NULL) trilha_doctor_fix_option(d, "code", group->code);
-  if (needs_cause(s, group)) trilha_doctor_fix_option(d, "cause", group->cause->id);
+  if (group->cause->id.data == NULL)
+    trilha_buffer_add_string(&d->fix, " --all");
+  else if (needs_cause(s, group))
+    trilha_doctor_fix_option(d, "cause", group->cause->id);
   add_whose(s, group);
   trilha_doctor_evidence(
       d, "{It is|They are} not retried, and later messages of {its aggregate|their aggregates} wait",
@@ -465,32 +470,38 @@ static trilha_status keep_group(void *user, const trilha_outbox_blocked_group *r
                                 &cause->location,
                                 NULL};
   if (!keep_all(s, texts)) return TRILHA_NO_MEMORY;
+  s->has_gap |= trilha_view_waits_for_earlier(row);
   trilha_buffer_append(&s->groups, &g, sizeof g);
   return s->groups.failed;
 }
 
-static trilha_status check_blocked(survey *s, trilha_error *error) {
+static trilha_status read_blocked(survey *s, trilha_error *error) {
   trilha_outbox *outbox = s->d->outbox;
   trilha_status status = trilha_outbox_tenant_states(outbox, s->tenant, TRILHA_BROWSE_ROWS_MAX, keep_tenant, s, error);
-  const trilha_outbox_blocked_filter filter = {.tenant_id = s->tenant, .by_cause = true};
+  const trilha_outbox_blocked_filter filter = {.tenant_id = s->tenant, .by_cause = true, .heads_max = HEADS_MAX};
   if (status == TRILHA_OK && s->has_lanes) status = trilha_outbox_blocked(outbox, &filter, keep_group, s, error);
+  return status;
+}
+
+static void check_blocked(survey *s) {
   const trilha_outbox_tenant_state *tenants = (const void *)s->tenants.data;
   const trilha_outbox_blocked_group *group;
   for (size_t i = 0; i < s->tenants.size / sizeof *tenants; i++) check_tenant(s, &tenants[i]);
   for (size_t i = 0; (group = group_at(s, i)) != NULL; i++) check_group(s, group);
   trilha_buffer_done(&s->tenants);
   trilha_buffer_done(&s->groups);
-  return status;
 }
 
 void trilha_doctor_lanes(trilha_doctor *d) {
   survey s = {.d = d};
   trilha_error error = {0};
-  trilha_status status = trilha_outbox_status(d->outbox, note_standing, &s, &error);
-  if (status == TRILHA_OK) trilha_doctor_losses(d, s.has_lanes);
-  if (status == TRILHA_OK) trilha_doctor_delayed(d);
+  trilha_status status = trilha_doctor_each_standing(d, note_standing, &s, &error);
+  const bool has_standings = status == TRILHA_OK;
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_breakers(d->outbox, note_breaker, &s, &error);
-  if (status == TRILHA_OK) status = check_blocked(&s, &error);
+  if (status == TRILHA_OK) status = read_blocked(&s, &error);
+  if (has_standings) trilha_doctor_losses(d, s.has_gap);
+  if (has_standings) trilha_doctor_delayed(d);
+  check_blocked(&s);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   if (s.has_unhandled) trilha_doctor_unhandled(d, s.tenant);
   if (status == TRILHA_OK && s.has_lanes) trilha_doctor_crashed_messages(d);
@@ -504,7 +515,8 @@ void trilha_doctor_lanes(trilha_doctor *d) {
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant) {
   survey s = {.d = d, .tenant = tenant, .has_lanes = true};
   trilha_error error = {0};
-  const trilha_status status = check_blocked(&s, &error);
+  const trilha_status status = read_blocked(&s, &error);
+  check_blocked(&s);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   if (s.has_unhandled) trilha_doctor_unhandled(d, tenant);
   trilha_arena_done(&s.arena);

@@ -45,12 +45,12 @@ static trilha_status report_gap(void *user, const trilha_outbox_blocked_group *g
   return TRILHA_OK;
 }
 
-void trilha_doctor_losses(trilha_doctor *d, bool has_lanes) {
+void trilha_doctor_losses(trilha_doctor *d, bool has_gap) {
   trilha_error error = {0};
   const size_t before = d->reported;
   trilha_status status = trilha_outbox_losses(d->outbox, report_loss, d, &error);
-  if (status == TRILHA_OK && d->reported == before && has_lanes)
-    status = trilha_outbox_blocked(d->outbox, NULL, report_gap, d, &error);
+  if (status == TRILHA_OK && d->reported == before && has_gap)
+    status = trilha_outbox_blocked(d->outbox, &(trilha_outbox_blocked_filter){.heads_max = 1}, report_gap, d, &error);
   if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
 }
 

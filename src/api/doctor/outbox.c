@@ -291,7 +291,7 @@ void trilha_doctor_workers(trilha_doctor *d) {
   trilha_error error = {0};
   trilha_status status = trilha_outbox_workers(d->outbox, note_worker, &s, &error);
   if (status == TRILHA_OK) status = trilha_outbox_routes(d->outbox, note_route, &s, &error);
-  if (status == TRILHA_OK) status = trilha_outbox_status(d->outbox, check_served, &s, &error);
+  if (status == TRILHA_OK) status = trilha_doctor_each_standing(d, check_served, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) status = trilha_inspect_stalls(d->outbox, keep_stall, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) trilha_doctor_hung_workers(d);
   for (size_t i = 0; i < s.stuck_count; i++) report_stuck(&s, &s.stuck[i]);

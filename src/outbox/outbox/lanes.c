@@ -159,8 +159,11 @@ trilha_status trilha_outbox_blocked(trilha_outbox *outbox, const trilha_outbox_b
                                     trilha_outbox_blocked_visit visit, void *user, trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   const trilha_outbox_blocked_filter f = filter != NULL ? *filter : (trilha_outbox_blocked_filter){0};
-  const trilha_sql_blocked_params params = {
-      .tenant_id = f.tenant_id, .limit = TRILHA_BROWSE_ROWS_MAX, .by_cause = f.by_cause};
+  const trilha_sql_blocked_params params = {.tenant_id = f.tenant_id,
+                                            .limit = TRILHA_BROWSE_ROWS_MAX,
+                                            .by_cause = f.by_cause,
+                                            .heads_max = f.heads_max,
+                                            .has_heads_max = f.heads_max > 0};
   group_visitor visitor = {visit, user, f.by_cause};
   return trilha_statement_on_outbox(outbox->store, trilha_sql_blocked(&params, visit_group, &visitor), error);
 }

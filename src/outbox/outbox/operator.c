@@ -110,9 +110,13 @@ static trilha_status operate(trilha_outbox *outbox, const trilha_outbox_operatio
   return outbox->store->op->operate(outbox->store, id, &reconciled, discard, error);
 }
 
+typedef struct head {
+  trilha_text id, due_at;
+} head;
+
 /* Dead heads, kept until the reading that found them is over. */
 typedef struct selected {
-  char (*ids)[TRILHA_UUID_TEXT_SIZE];
+  head *heads; /* their texts are those of `lanes` */
   size_t count;
   const trilha_outbox_operation *operation;
   size_t limit;
@@ -126,7 +130,7 @@ typedef struct selected {
 } selected;
 
 static void selected_done(selected *s) {
-  free(s->ids);
+  free(s->heads);
   trilha_buffer_done(&s->old_ids);
   trilha_buffer_done(&s->refused);
   trilha_buffer_done(&s->lanes);
@@ -193,8 +197,7 @@ static trilha_status keep_lane(void *user, const trilha_outbox_lane *lane) {
 static trilha_status select_lane(selected *s, const trilha_outbox_lane *lane) {
   if (lane->message_id.size != TRILHA_UUID_TEXT_SIZE - 1) return TRILHA_OK;
   if (s->count == s->limit || is_left(s, lane->message_id, lane->head_at)) return TRILHA_OK;
-  memcpy(s->ids[s->count], lane->message_id.data, lane->message_id.size);
-  s->ids[s->count++][lane->message_id.size] = '\0';
+  s->heads[s->count++] = (head){lane->message_id, lane->due_at};
   return s->operation->visit == NULL ? TRILHA_OK : s->operation->visit(s->operation->context, lane);
 }
 
@@ -227,14 +230,15 @@ static trilha_status operate_each(trilha_outbox *outbox, const selected *s, tril
   trilha_error first = {0};
   for (bool goes_on = true; goes_on && tally->untried > 0;) {
     trilha_error own = {0};
-    const char *id = s->ids[tally->selected - tally->untried--];
-    operation.message_id = trilha_text_of(id);
+    const head *next = &s->heads[tally->selected - tally->untried--];
+    operation.message_id = next->id;
+    operation.due_at = next->due_at;
     if (operate(outbox, &operation, discard, &own) == TRILHA_OK) {
       tally->done++;
     } else if (strcmp(own.code, "LANE_NOT_DEAD") == 0) {
       tally->passed++; /* that one somebody else has changed meanwhile */
     } else {
-      keep_first_failure(tally, id, &own, &first);
+      keep_first_failure(tally, next->id.data, &own, &first);
       goes_on = is_of_one_message(&own);
     }
   }
@@ -258,8 +262,8 @@ static trilha_status operate_on_selection(trilha_outbox *outbox, selected *s, bo
   asked.status = of_removed_route ? (trilha_text){0} : TRILHA_TEXT("DeadLettered");
   if (asked.limit <= 0 || asked.limit > TRILHA_OUTBOX_LANES_MAX) asked.limit = TRILHA_OUTBOX_LANES_MAX;
   each.destination = asked.destination;
-  s->ids = calloc((size_t)asked.limit, sizeof *s->ids);
-  if (s->ids == NULL) return trilha_error_no_memory(error);
+  s->heads = calloc((size_t)asked.limit, sizeof *s->heads);
+  if (s->heads == NULL) return trilha_error_no_memory(error);
   s->limit = (size_t)asked.limit;
   if (s->leaves_old && !asked.by_place) asked.limit = TRILHA_OUTBOX_LANES_MAX; /* old heads must not use up the limit */
   status = select_page(outbox, &asked, s, error);

@@ -151,6 +151,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20270104130000_outbox_ledger_check.sql',
     '../../../sql/sqlite/outbox/20270104131000_outbox_pause_everywhere.sql',
     '../../../sql/sqlite/outbox/20270104150000_outbox_refusals.sql',
+    '../../../sql/sqlite/outbox/20270104180000_outbox_lane_groups.sql',
     '../../../sql/sqlite/outbox/20270104235959_needs_0_7_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

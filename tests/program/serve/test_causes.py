@@ -111,7 +111,8 @@ def test_a_read_that_loses_its_connection_reports_no_unknown_commit_and_a_write_
         add_dead_lanes(app, range(1, 2), TAX)
         discard = ("outbox", "discard", *WHERE, "--cause", TAX)
         for routine, words in (("operate", (*discard, "--override", "--yes")), ("unreconciled", discard), ("status", ("outbox", "status", *BILLING))):
-            [(arguments, result)] = app.sql(f"SELECT pg_get_function_arguments(f), pg_get_function_result(f) FROM to_regproc('{{p}}outbox_{routine}') f")
+            [(arguments, result)] = app.sql("SELECT pg_get_function_arguments(oid), pg_get_function_result(oid) FROM pg_proc"
+                                            f" WHERE proname = 'outbox_{routine}' ORDER BY pronargs DESC LIMIT 1")
             app.sql(f"CREATE OR REPLACE FUNCTION {{p}}outbox_{routine}({arguments}) RETURNS {result} LANGUAGE plpgsql"
                     " AS 'BEGIN PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60); END'")
             outcome = app.folder.run(*words, TRILHA_STORE=app.url)

@@ -25,7 +25,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lanes(p_tenant text, p_destination text, 
                 WHEN l.state = 'R' OR (l.state = 'L' AND l.due_at <= statement_timestamp())
                     THEN coalesce((TABLE tenant_holds) #>> ARRAY[h.name, l.tenant_id], h.code) END AS held,
             CASE WHEN l.state = 'X' THEN 'DeadLettered'
-                WHEN l.state = 'L' AND l.due_at > clock_timestamp() THEN 'Dispatching'
+                WHEN l.state = 'L' AND l.due_at > statement_timestamp() THEN 'Dispatching'
                 WHEN l.attempts > 0 THEN 'Failed'
                 ELSE 'Pending' END AS status
         FROM {{p}}outbox_lane l

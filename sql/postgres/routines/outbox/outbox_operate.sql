@@ -1,14 +1,17 @@
 -- Retries a dead or failed head, or discards any head that is not under a live lease. Discarding a head that may have been sent needs a reconciliation: the operator's
--- words, a receipt recorded since its last failure, or an override. Locks the lane; one that is not dead is searched among its tenant's in outbox_lane_due.
+-- words, a receipt recorded since its last failure, or an override. Locks the lane.
+-- outbox_lane_due finds one that is not dead by its due time: p_due, or that of a lane that is set aside. Failing that, it reads the tenant's.
 -- A retry of a failed head only ends its backoff, and keeps its count of attempts.
 CREATE OR REPLACE FUNCTION {{p}}outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text,
-    p_override boolean)
+    p_override boolean, p_due timestamptz)
     RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     m {{p}}outbox_message%ROWTYPE;
     l record;
     d smallint;
     due timestamptz;
+    earliest timestamptz;
+    latest timestamptz;
     said text := nullif(p_reconciliation, '');
 BEGIN
     SELECT * INTO m FROM {{p}}outbox_message o WHERE o.message_id = p_message;
@@ -16,11 +19,15 @@ BEGIN
     d := {{p}}outbox_destination_number(p_destination);
     SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
     WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state = 'X' FOR UPDATE;
-    IF NOT FOUND THEN
+    FOR step IN 1..2 LOOP
+        EXIT WHEN l.row_at IS NOT NULL;
+        earliest := CASE step WHEN 1 THEN coalesce(p_due, '9999-12-31 00:00:00+00') ELSE '-infinity' END;
+        latest := CASE step WHEN 1 THEN coalesce(p_due, 'infinity') ELSE 'infinity' END;
         SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
         WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state <> 'X'
+            AND o.due_at BETWEEN earliest AND latest
             AND (p_discard OR (o.state = 'R' AND (o.failed_at IS NOT NULL OR o.attempts > 0) AND o.due_at < '9999-12-31 00:00:00+00')) FOR UPDATE;
-    END IF;
+    END LOOP;
     IF m.aggregate_sequence IS DISTINCT FROM (SELECT o.aggregate_sequence FROM {{p}}outbox_message o WHERE o.aggregate_id = m.aggregate_id
             AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> d) & 1 = 1 ORDER BY o.aggregate_sequence LIMIT 1) THEN
         RAISE EXCEPTION '%', CASE WHEN p_discard THEN 'the message is not the head of its lane: `trilha outbox lanes` lists the heads, which can be discarded'
@@ -52,5 +59,16 @@ BEGIN
         m.aggregate_sequence, p_message, p_user, p_reason, said);
     IF p_discard THEN PERFORM {{p}}outbox_lane_park(d, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence + 1, due); END IF;
     PERFORM {{p}}outbox_hint();
+END
+$$;
+
+-- The same without the due time.
+-- replaced in: 0.8.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text,
+    p_reason text, p_reconciliation text, p_override boolean)
+    RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM {{p}}outbox_operate(p_message, p_destination, p_discard, p_user, p_reason, p_reconciliation, p_override,
+        NULL);
 END
 $$;

@@ -14,10 +14,10 @@
 #include "trilha/inspect.h"
 #include "view/object.h"
 
-enum { PAGE_ROWS = 500, IDLE_MS = 5000, POLL_MS = 250 };
+enum { PAGE_ROWS = 1000, IDLE_MS = 5000, POLL_MS = 250 };
 
 typedef struct candidate {
-  trilha_text id, destination;
+  trilha_text id, destination, due_at;
   bool is_untried; /* no handler may have run for it */
 } candidate;
 
@@ -76,10 +76,11 @@ static void begin_page(sweep *s) {
   s->rows = 0;
 }
 
-static trilha_status keep(sweep *s, trilha_text id, trilha_text destination, bool is_untried) {
-  const candidate kept = {trilha_text_of(trilha_arena_copy(&s->arena, id)),
-                          trilha_text_of(trilha_arena_copy(&s->arena, destination)), is_untried};
-  if (kept.id.data == NULL || kept.destination.data == NULL) return TRILHA_NO_MEMORY;
+static trilha_status keep(sweep *s, candidate kept) {
+  trilha_text *const texts[] = {&kept.id, &kept.destination, &kept.due_at};
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+    if (texts[i]->data != NULL && (texts[i]->data = trilha_arena_copy(&s->arena, *texts[i])) == NULL)
+      return TRILHA_NO_MEMORY;
   s->page[s->count++] = kept;
   return TRILHA_OK;
 }
@@ -89,7 +90,7 @@ static trilha_status keep(sweep *s, trilha_text id, trilha_text destination, boo
 static trilha_status note_delayed(void *user, const trilha_delayed_message *message) {
   sweep *s = user;
   if (!matches(s->version, message->version) || !is_earlier(s, message->written_at)) return TRILHA_OK;
-  return keep(s, message->message_id, TRILHA_TEXT(""), true);
+  return keep(s, (candidate){.id = message->message_id});
 }
 
 static trilha_status cancel_delayed(sweep *s, trilha_error *error) {
@@ -123,7 +124,7 @@ static trilha_status note_head(void *user, const trilha_outbox_lane *lane) {
   /* An owner is left of a lease that ran out, so its worker may have sent the message. */
   const bool is_untried = lane->owner.data == NULL && (trilha_text_is(lane->error_code, "NO_HANDLER") ||
                                                        (lane->error_code.data == NULL && lane->attempts == 0));
-  return keep(s, lane->message_id, lane->destination, is_untried);
+  return keep(s, (candidate){lane->message_id, lane->destination, lane->due_at, is_untried});
 }
 
 typedef struct version_check {
@@ -146,6 +147,7 @@ static trilha_status discard_head(sweep *s, const candidate *head, trilha_error 
   trilha_outbox_operation operation = s->operation;
   operation.message_id = head->id;
   operation.destination = head->destination;
+  operation.due_at = head->due_at;
   if (operation.reconciliation.size == 0 && head->is_untried)
     operation.reconciliation = TRILHA_TEXT("it was waiting for a handler");
   if (status == TRILHA_OK) status = trilha_outbox_discard(s->outbox, &operation, NULL, &own);

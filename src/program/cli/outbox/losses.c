@@ -32,7 +32,7 @@ static trilha_status hint_gap(void *user, const trilha_outbox_blocked_group *gro
 
 void trilha_cli_hint_losses(trilha_cli *cli, trilha_outbox *outbox) {
   trilha_error ignored = {0};
-  (void)!trilha_outbox_blocked(outbox, NULL, hint_gap, cli, &ignored);
+  (void)!trilha_outbox_blocked(outbox, &(trilha_outbox_blocked_filter){.heads_max = 1}, hint_gap, cli, &ignored);
   (void)!trilha_outbox_losses(outbox, hint_loss, cli, &ignored);
 }
 

@@ -134,6 +134,8 @@ trilha_status trilha_pg_outbox_operate(trilha_outbox_store *store, const unsigne
   trilha_pg_add_text(&p, operation->reason);
   trilha_pg_add_text(&p, operation->reconciliation);
   trilha_pg_add_bool(&p, operation->override_reconciliation);
+  int64_t due_us = 0;
+  trilha_pg_add_text(&p, trilha_timestamp_parse(operation->due_at, &due_us) ? operation->due_at : (trilha_text){0});
   return trilha_pg_outbox_call(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_operate, &p, &r, err);
 }
 
