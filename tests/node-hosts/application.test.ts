@@ -137,17 +137,19 @@ if (process.env.TRILHA_TEST_HOSTS === 'newest')
     assert.match(await answer.text(), /"placed"/);
   });
 
-test("an empty or malformed url ends the relay, and not the application's start", async (t) => {
+test("an empty url is refused, and a malformed one ends the relay and not the application's start", async (t) => {
   const shop = await Shop.open(t, 'sqlite');
-  for (const url of ['', 'nonsense://']) {
-    const relay = shop.bus.startRelay({ url, schema: 'shop', handlers: { mail: ignore } });
-    await assert.rejects(relay.done, { code: /URL/ });
-    shop.logged.length = 0;
-    const app = await NestFactory.createApplicationContext(application(shop, [], { url }), QUIET);
-    shop.atEnd(() => app.close());
-    await until(() => shop.logged.includes('worker.failed'));
-    assert.equal((await app.get(EventBusService).health(60_000)).status, 'down');
-  }
+  const startRelay = (url: string) => shop.bus.startRelay({ url, schema: 'shop', handlers: { mail: ignore } });
+  const start = (url: string) => NestFactory.createApplicationContext(application(shop, [], { url }), QUIET);
+  assert.throws(() => startRelay(''), /url is undefined or empty/);
+  await assert.rejects(start(''), /url is undefined or empty/);
+
+  await assert.rejects(startRelay('nonsense://').done, { code: /URL/ });
+  shop.logged.length = 0;
+  const app = await start('nonsense://');
+  shop.atEnd(() => app.close());
+  await until(() => shop.logged.includes('worker.failed'));
+  assert.equal((await app.get(EventBusService).health(60_000)).status, 'down');
 });
 
 test('the declarations compile', () => {

@@ -395,7 +395,10 @@ if (onPostgres) {
     const types = [
       { tipo: 'demand', versao: '1.0.0', schema: { type: 'object', properties: { who: sealed, text: sealed } } },
     ];
-    const { bus, store } = await freshBus(t, { types });
+    // The store is a TEMPLATE copy, where opening sealed fields needs the erasure ledger. That is beside a keyring's file.
+    const keyFile = join(scratch, randomUUID());
+    writeFileSync(keyFile, KEYS, { mode: 0o600 });
+    const { bus, store } = await freshBus(t, { types, keys: undefined, keyring: `file:${keyFile}` });
     await sql(
       store,
       "INSERT INTO core.sealed_grant (colonia, tipo, granted_by, reason) VALUES ('D-4', 'demand', 'test', 'test')",
