@@ -124,7 +124,13 @@ export class DeclaredHandlers {
 
   #logOverdueStart(): void {
     const { session } = this.#bus;
-    const fault = session.closing ? undefined : this.notStarted();
+    let fault: HostFault | undefined;
+    try {
+      fault = session.closing ? undefined : this.notStarted();
+    } catch {
+      // The start has failed: NestJS 10 overflows its stack when asked for a provider whose factory threw.
+      return clearInterval(this.#startTimer);
+    }
     if (fault !== undefined) session.warnOnce(fault.name, fault.message);
     if (fault !== undefined || session.closing || this.#starting === undefined) clearInterval(this.#startTimer);
   }
