@@ -50,6 +50,7 @@ import {
   RunningRelay,
   installOutbox,
 } from './relay/relay.js';
+import { type ReplayOptions, replayEvents } from './log/replay.js';
 import { type SearchOptions, type SearchPage, searchEvents } from './log/search.js';
 import { type RetryOptions, retryArguments, retryOf } from './log/retry.js';
 import { Session } from './session/session.js';
@@ -123,7 +124,6 @@ export interface Health {
   deadMessages?: number;
 }
 
-const REPLAY_EVENTS_MAX = 100_000;
 const DEAD_LETTERS_PAGE_MAX = 500;
 /** The part of a drain that is left when signals abort, so that handlers can clean up. */
 const ABORT_SHARE = 0.1;
@@ -163,8 +163,6 @@ export class EventBus {
   declare publish: EventBus['publicar'];
   /** The same as inscrever(). */
   declare subscribe: EventBus['inscrever'];
-  /** The same as replayDeSequence(). */
-  declare replay: EventBus['replayDeSequence'];
   /** The same as consultarEventos(). */
   declare queryEvents: EventBus['consultarEventos'];
   /** The same as obterEventoPorId(). */
@@ -394,39 +392,22 @@ export class EventBus {
     return event === null ? null : reviveEvent(event);
   }
 
-  /** Returns the events after a sequence number, redacted and in order. It stops at 100,000, with a warning.
-   * With `colonia`, the sealed fields that this colony has a grant for are opened, and the replay is audited. */
-  async replayDeSequence<T extends string = string>(
+  /** Returns all events after a sequence number, redacted and in order. If they may not fit in memory, use consume(). */
+  replay<T extends string = string>(
+    after: number | bigint,
+    tipos?: readonly T[],
+    options?: ReplayOptions,
+  ): Promise<StoredEvent<T>[]> {
+    return replayEvents(this.#session, 'replay', after, tipos, options);
+  }
+
+  /** Works like replay(), but stops at 100,000 events, with a warning. Then call it again after the last one. */
+  replayDeSequence<T extends string = string>(
     deSequence: number | bigint,
     tipos?: readonly T[],
-    options?: {
-      /** Opens the sealed fields that this colony has a grant for. Default: they stay sealed. */
-      colonia?: string;
-    },
+    options?: ReplayOptions,
   ): Promise<StoredEvent<T>[]> {
-    if (deSequence === undefined || deSequence === null)
-      throw invalidArgument('deSequence is required; 0 replays from the start');
-    refuseUnknownOptions('replayDeSequence', options ?? {}, { colonia: true });
-    const events: EventoConsultado[] = [];
-    const add = (part: unknown): void => {
-      for (const event of part as unknown[]) events.push(reviveEvent(event));
-    };
-    add(
-      await this.#session.job(
-        'replay',
-        { deSequence, tipos, colonia: options?.colonia, limit: REPLAY_EVENTS_MAX },
-        add,
-      ),
-    );
-    if (events.length === REPLAY_EVENTS_MAX) {
-      this.#session.log({
-        level: 'warn',
-        name: 'replay.ceiling',
-        message: 'Teto de iterações do replay atingido',
-        fields: { events: String(events.length), cursor: String(events[events.length - 1].sequence_number) },
-      });
-    }
-    return events as StoredEvent<T>[];
+    return replayEvents(this.#session, 'replayDeSequence', deSequence, tipos, options);
   }
 
   /** Returns the `titular_id` by which a tombstone names this data subject. */
@@ -786,7 +767,6 @@ export class EventBus {
 const ALIASES = {
   publish: 'publicar',
   subscribe: 'inscrever',
-  replay: 'replayDeSequence',
   queryEvents: 'consultarEventos',
   getEvent: 'obterEventoPorId',
   getLastSequence: 'obterMaiorSequence',

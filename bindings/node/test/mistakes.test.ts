@@ -214,7 +214,6 @@ test('each Portuguese method has an English alias that calls it', async (t) => {
   const aliases = {
     publish: 'publicar',
     subscribe: 'inscrever',
-    replay: 'replayDeSequence',
     queryEvents: 'consultarEventos',
     getEvent: 'obterEventoPorId',
     getLastSequence: 'obterMaiorSequence',

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { SearchOptions } from 'trilha';
-import { freshBus } from './fixture.js';
+import { freshBus, publish, range } from './fixture.js';
 
 const KEEP = { 'x-redacao': 'manter' };
 const properties = {
@@ -38,4 +38,12 @@ test('searchEvents matches typed values, nested and hashed fields, and pages', a
   assert.doesNotMatch(JSON.stringify(logged), /52998224725/);
   await assert.rejects(find({ where: {} }), { code: 'FILTER_INVALID' });
   await assert.rejects(find({ where: { v: NaN } }), /where\.v must be/);
+});
+
+test('replay() returns every event, and replayDeSequence() stops at 100,000 with a warning', async (t) => {
+  const { bus, logged } = await freshBus(t);
+  for (let i = 0; i < 100; i++) await Promise.all(range(1001).map((n) => publish(bus, 'a', n)));
+  const warnings = () => logged.filter(({ name }) => name === 'replay.ceiling').map(({ fields }) => fields.cursor);
+  assert.deepEqual([(await bus.replay(0)).length, warnings()], [100_100, []]);
+  assert.deepEqual([(await bus.replayDeSequence(0)).length, warnings()], [100_000, ['100000']]);
 });
