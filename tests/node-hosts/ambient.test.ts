@@ -180,10 +180,20 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
     await shop.has('kept', 4, 6);
   });
 
-  test(`a subscriber leaves its publisher's transaction of ${name}`, async (t) => {
+  test(`a publish in a transaction of ${name} is refused, and the subscriber of an accepted one leaves it`, async (t) => {
     const shop = await Shop.open(t, 'postgresql');
     const { save, transactional } = await open(shop);
     const { bus } = shop;
+    await assert.rejects(
+      transactional(() => bus.publish(EVENT)),
+      { code: 'PUBLISH_IN_TRANSACTION' },
+    );
+    let late: Promise<unknown> | undefined;
+    const committed = Promise.withResolvers();
+    await transactional(async () => void (late = committed.promise.then(() => bus.publish(EVENT))));
+    committed.resolve();
+    await late;
+
     const saved = new EventEmitter();
     bus.subscribe('placed', 'c', () => save('subscriber').then(() => saved.emit('row')));
     const rollBackAround = (publish: () => unknown) =>
@@ -191,13 +201,12 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
         transactional(() => Promise.all([once(saved, 'row'), publish()]).then(undo)),
         /undone/,
       );
-    await rollBackAround(() => bus.publish(EVENT));
     await rollBackAround(() => allowSeparateCommit(() => bus.publish(EVENT)));
     const mail = ({ message_id }) => rollBackAround(() => bus.publish({ ...EVENT, event_id: message_id }));
     await bus.installOutbox({ schema: 'shop', routes: { paid: 'mail' } });
     await transaction(shop.pool, (tx) => shop.outbox.enqueue(tx, message('k', 'paid')));
     await bus.startRelay({ schema: 'shop', handlers: { mail }, once: true }).done;
-    await shop.has('subscriber', 3, 0);
+    await shop.has('subscriber', 2, 0);
     assert.equal((await bus.replay(0)).length, 3);
   });
 }

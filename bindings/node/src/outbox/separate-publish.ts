@@ -1,6 +1,7 @@
 // A publish on the bus commits by itself, so the rollback of a transaction around it would leave its event in the log.
 import { TrilhaError } from '../foundation/errors.js';
 import { currentDelivery } from '../handlers/delivery.js';
+import { inAmbientTransaction } from './ambient.js';
 import { findFrame } from './scope.js';
 
 function refusal(inHandler: boolean): TrilhaError {
@@ -12,7 +13,7 @@ function refusal(inHandler: boolean): TrilhaError {
 }
 
 /**
- * @internal Refuses a publish that belongs to a transaction(), unless that has committed. While its commit is under way,
+ * @internal Refuses a publish that belongs to a transaction, unless that has committed. While its commit is under way,
  * it returns a promise after which to ask again. A handler is retried, and the log stores an `event_id` once.
  */
 export function refusePublishInTransaction(hasEventId: boolean): Promise<void> | undefined {
@@ -20,6 +21,6 @@ export function refusePublishInTransaction(hasEventId: boolean): Promise<void> |
   if (inHandler && hasEventId) return undefined;
   const scope = findFrame(({ inWork, left }) => inWork && !left)?.scope;
   if (scope?.state === 'closing') return scope.ended;
-  if (scope !== undefined) throw refusal(inHandler);
+  if (scope !== undefined || inAmbientTransaction()) throw refusal(inHandler);
   return undefined;
 }
