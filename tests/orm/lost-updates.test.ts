@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Pool } from 'pg';
 import { type EventBus, openBus } from 'trilha';
 import { Inbox, Outbox, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
+import { DataSource, EntitySchema } from 'typeorm';
 import { gate, ignore } from './joining.js';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
 
@@ -26,6 +27,15 @@ const LOCKS: Record<string, (key: string) => string> = {
   'an advisory lock': (key) => `SELECT 1 AS value FROM pg_advisory_xact_lock(hashtext('${key}'))`,
   'a lock in a routine': (key) => `SELECT lock_through('${key}') AS value`,
 };
+
+interface Stock {
+  id: number;
+  items: number;
+  tags: string[];
+  at: Date;
+  shelf: Stock;
+  boxes: Stock[];
+}
 
 const outbox = new Outbox({ schema: 'shop', origin: 'shop' });
 const range = (count: number): number[] => [...Array(count).keys()];
@@ -138,6 +148,109 @@ for (const [name, open] of Object.entries(LIBRARIES))
       ).done;
       assert.equal(await read(key), 28);
     });
+
+    const READS: Record<string, (key: string, second: string) => Promise<number>> = {
+      'a list': (key, second) =>
+        value(`SELECT id, points AS value FROM customer WHERE id IN ('${key}', '${second}') ORDER BY id <> '${key}'`),
+      'a join': (key) =>
+        value(`SELECT c.id AS c_id, c.points AS value, i.customer FROM customer c
+          LEFT JOIN invoice i ON i.customer = c.id WHERE c.id = '${key}'`),
+      'a query that the change leaves empty': (key) =>
+        value(`SELECT id, points AS value FROM customer WHERE id = '${key}' AND points % 2 = 0`).catch(() => read(key)),
+    };
+    const increment = (key: string) => other.query('UPDATE customer SET points = points + 1 WHERE id = $1', [key]);
+
+    for (const [where, readIn] of Object.entries(READS))
+      test(`under a lock, only a change of the updated row repeats a handler that has read it in ${where}`, async () => {
+        const [key, second] = [await customer(), await customer()];
+        const beside = (changed: string): Promise<number> => {
+          let change: Promise<unknown> | undefined;
+          return deliver(1, async () => {
+            await value(LOCKS['an advisory lock'](randomUUID()));
+            const points = await readIn(key, second);
+            await (change ??= increment(changed));
+            await write(key, points + 1);
+            await write(key, 'points + 1');
+          });
+        };
+        assert.deepEqual([await beside(second), await beside(key), await read(key)], [1, 2, 5]);
+      });
+
+    test('a read before the lock is checked, unless the handler reads the row again', async () => {
+      const key = await customer();
+      const calls = [];
+      const lockedRead = () => value(`SELECT points AS value FROM customer WHERE id = '${key}' FOR UPDATE`);
+      for (const readAgain of [undefined, () => read(key), lockedRead]) {
+        let change: Promise<unknown> | undefined;
+        const effect = async (): Promise<void> => {
+          const points = await read(key);
+          await (change ??= increment(key));
+          await value(LOCKS['an advisory lock'](key));
+          await write(key, ((await readAgain?.()) ?? points) + 1);
+        };
+        calls.push(await deliver(1, effect));
+      }
+      assert.deepEqual([calls, await read(key)], [[2, 1, 1], 6]);
+    });
+
+    test("a session's lock on tx does not outlast a call that is repeated", async () => {
+      const key = await customer();
+      let change: Promise<unknown> | undefined;
+      const calls = await deliver(1, async (tx) => {
+        await value('SELECT 1 AS value FROM pg_advisory_lock(7)', tx);
+        try {
+          const points = await read(key, tx);
+          await (change ??= increment(key));
+          await write(key, points + 1, tx);
+        } finally {
+          await value('SELECT pg_advisory_unlock(7) AS value', tx);
+        }
+      });
+      const { rows } = await other.query('SELECT pg_try_advisory_xact_lock(7) AS free');
+      assert.deepEqual([calls, await read(key), rows], [2, 2, [{ free: true }]]);
+    });
+
+    if (name === 'typeorm')
+      test('under a lock, save() loses no update of an entity that was found with its relations', async (t) => {
+        await other.query(`CREATE TABLE shelf (id serial PRIMARY KEY, tags jsonb, at timestamptz DEFAULT now(), items integer);
+          CREATE TABLE box (id serial PRIMARY KEY, "shelfId" integer REFERENCES shelf, items integer);
+          INSERT INTO shelf (tags, items) VALUES ('["a"]', 0); INSERT INTO box ("shelfId", items) VALUES (1, 0), (1, 0)`);
+        const columns = { id: { type: 'int', primary: true }, items: { type: 'int' } } as const;
+        const Box = new EntitySchema<Stock>({
+          name: 'box',
+          columns,
+          relations: { shelf: { type: 'many-to-one', target: 'shelf' } },
+        });
+        const Shelf = new EntitySchema<Stock>({
+          name: 'shelf',
+          columns: { ...columns, tags: { type: 'jsonb' }, at: { type: 'timestamptz' } },
+          relations: { boxes: { type: 'one-to-many', target: 'box', inverseSide: 'shelf' } },
+        });
+        const source = await new DataSource({ type: 'postgres', url, entities: [Box, Shelf] }).initialize();
+        t.after(() => source.destroy());
+        const inbox = new Inbox(source, { schema: 'shop', consumer: 'shelves' });
+        async function callsBeside(statement: string): Promise<number> {
+          let [calls, change] = [0, undefined as Promise<unknown> | undefined];
+          await inbox.process({ message_id: randomUUID(), body: '' }, async () => {
+            calls++;
+            await source.query('SELECT pg_advisory_xact_lock(8)');
+            const shelf = await source.manager.findOneOrFail(Shelf, { where: { id: 1 }, relations: { boxes: true } });
+            const box = shelf.boxes.find(({ id }) => id === 1) as Stock;
+            await (change ??= other.query(statement));
+            shelf.tags.push('b');
+            await source.manager.save(Box, { id: 1, items: box.items + 1 });
+            await source.manager.save(Shelf, { id: 1, tags: shelf.tags, items: shelf.items + 1 });
+          });
+          return calls;
+        }
+        const calls = [];
+        for (const row of ['box WHERE id = 2', 'box WHERE id = 1', 'shelf WHERE id = 1'])
+          calls.push(await callsBeside(`UPDATE ${row.replace('WHERE', 'SET items = items + 1 WHERE')}`));
+        const { rows } = await other.query(
+          'SELECT s.items AS shelf, b.items AS box FROM shelf s, box b WHERE b.id = 1',
+        );
+        assert.deepEqual([calls, rows], [[1, 2, 2], [{ shelf: 4, box: 4 }]]);
+      });
 
     for (const [kind, lock] of Object.entries(LOCKS)) {
       const number = (key: string) => value(lock(key)).then(() => addNumber(key));

@@ -138,7 +138,7 @@ export class HandlerLevel {
   /** Every statement of the transaction passes here, one at a time. `channel` runs others ahead of it. */
   async send<T>(
     statement: PgStatement,
-    send: (text?: string) => Promise<T>,
+    send: (text?: string, values?: readonly unknown[]) => Promise<T>,
     scope: Scope,
     channel: Channel,
   ): Promise<T> {
@@ -165,13 +165,13 @@ export class HandlerLevel {
       if (traits.leaves === 'changes' || ofCursor) this.#replays = undefined;
       if (traits.leaves === 'settings') this.#replays?.push((query) => query(text, values as string[]));
       if (traits.leaves === 'settings' && /\brollback\b/i.test(text)) this.#reads.forget();
+      if (sender !== 'application') return await send();
       // Without a lock or a named level, an update after a read gets the snapshot.
-      if (this.#level !== FRESH || sender !== 'application' || (this.#locked ?? this.#asked) === undefined)
-        return await send();
-      const conflict = await this.#reads.check(text, traits, channel.query);
-      if (conflict !== undefined) throw (this.failure = conflict);
+      const checks = this.#level === FRESH && (this.#locked ?? this.#asked) !== undefined;
+      if (checks) this.#endOn(await this.#reads.check({ text, values }, traits, channel.query));
       const result = await send();
-      this.#reads.note({ text, values, send }, traits, result);
+      this.#reads.note({ text, values, send }, traits, result, this.#locked === undefined);
+      if (checks) this.#endOn(await this.#reads.checkReload({ text, values }, traits));
       return result;
     } catch (error) {
       if (this.#level === SNAPSHOT && sqlStateOf(error) === '40001' && isProvenRace(error)) this.#lose(error as Error);
@@ -183,6 +183,10 @@ export class HandlerLevel {
     } finally {
       this.#noticeWait();
     }
+  }
+
+  #endOn(conflict: Error | undefined): void {
+    if (conflict !== undefined) throw (this.failure = conflict);
   }
 
   /** Any other input or output takes a turn of the event loop. Without a query so far, there is no snapshot. */

@@ -26,7 +26,8 @@ function ownerLease(scope: Scope, connection: PgConnection): PgConnection {
   guardConnection(connection, true);
   const transaction = new PgTransaction(scope, connection, (...given) => connection.query(...given));
   const session = new SharedSession(connection);
-  const lease = leaseOf(connection, transaction.runOwn, {
+  const run: RunCall = (call) => session.watchUnlock(call, transaction.runOwn);
+  const lease = leaseOf(connection, run, {
     release(error: unknown) {
       transaction.release();
       // The pool may call the next caller's callback.

@@ -4,6 +4,7 @@ import type { PgCall, PgConnection, RunCall } from './pg-lease.js';
 
 const LOCK = /\bpg_(?:try_)?advisory_lock(?:_shared)?\s*\(/i;
 const UNLOCK = /^\s*select\s+(?:pg_catalog\.)?pg_advisory_unlock(?:_shared)?\s*\([^;]*;?\s*$/i;
+const ANY_UNLOCK = /\bpg_advisory_unlock/i;
 const LISTEN = /^\s*listen\s[^;]*;?\s*$/i;
 const UNLISTEN = /^\s*unlisten\s[^;]*;?\s*$/i;
 const ignore = (): void => undefined;
@@ -33,16 +34,21 @@ export class SharedSession {
       return await this.connection.query(...call.given);
     if (joins && (listens || LOCK.test(text)))
       this.#borrowers.set(borrower, [...(this.#borrowers.get(borrower) ?? []), ...(listens ? [text] : [])]);
-    if (!unlocks) return await run(call);
-    try {
+    if (unlocks && joins) {
       // What was written under the lock is not committed yet, so the transaction holds the lock from here on.
-      const hold = text.replace(/advisory_unlock/i, 'try_advisory_xact_lock');
-      if (joins) await run({ text: hold, values, given: [hold, values] });
-      return await run(call);
-    } catch (error) {
+      const hold = text.replace(/advisory_unlock/gi, 'try_advisory_xact_lock');
+      await this.watchUnlock({ text: hold, values, given: [hold, values] }, run, text);
+    }
+    return await this.watchUnlock(call, run);
+  }
+
+  /** A failed unlock, as in a transaction that must be repeated, closes the connection. Otherwise the lock would stay. */
+  watchUnlock(call: PgCall, run: RunCall, text = call.text): Promise<unknown> {
+    if (!ANY_UNLOCK.test(text)) return run(call);
+    return run(call).catch((error: unknown) => {
       this.#error ||= error;
       throw error;
-    }
+    });
   }
 
   /** The transaction's owner is done with the connection. After an `error`, nobody may use it. */

@@ -1,10 +1,14 @@
 // Keeps a handler at READ COMMITTED from losing an update of a row that its locks do not cover. Before it updates a
-// table, each plain read of one row of that table is repeated with a lock, and must give the same result.
-import { inspect } from 'node:util';
+// table, what it has read of that table without a lock is compared with the table's present rows, which are then locked.
+//
+// A plain read of one row is repeated. The rows of a list or a join are found by their primary key, among those that
+// the UPDATE will change, so a change of another listed row is no lost race.
 import { TrilhaError } from '../foundation/errors.js';
 import type { Queries, Values } from './database.js';
+import { ReadRows, type Result, comparable } from './read-rows.js';
 import { codeOf } from './sql-text.js';
 import type { Traits } from './statement-traits.js';
+import { type Targets, reloadedBy, targetsOf } from './update-targets.js';
 
 const ONE_TABLE = /^\s*select\b(?:(?!\bfrom\b)[^])*\bfrom\b[^,]*?\bwhere\b/;
 /** What cannot be locked, or may give another result for the same row. */
@@ -14,63 +18,129 @@ const UPDATE = /^\s*(?:update|insert)\b/;
 /** The only transaction in progress whose row a query can see is its own. */
 const IS_OWN = `pg_catalog.pg_xact_status((pg_catalog.pg_current_xact_id()::text::int8 - pg_catalog.age(xmin))::text::xid8) = 'in progress' AS trilha_own`;
 
-interface Read {
-  table: string;
+interface Sent {
   text: string;
   values: readonly unknown[];
-  row: string;
-  /** Sends another text with the same values and parsers. */
-  send(text: string): Promise<unknown>;
 }
 
-/** Undefined unless the result has exactly one. An ORM may change the row itself. */
-function rowOf(result: unknown): string | undefined {
-  const { rows } = Object(result) as { rows?: unknown[] };
-  return rows?.length === 1
-    ? inspect(rows[0], { depth: null, maxArrayLength: null, maxStringLength: null })
-    : undefined;
+interface Query extends Sent {
+  /** Sends another text with the same parsers, and by default the same values. */
+  send(text: string, values?: readonly unknown[]): Promise<unknown>;
+}
+
+interface Read extends Query {
+  /** Those of its tables whose rows remain to be checked. */
+  tables: Set<string>;
+  rows: ReadRows;
+  ofOneTable: boolean;
+}
+
+function isRepeatable({ text, rows, ofOneTable }: Read): boolean {
+  if (!ofOneTable || rows.count !== 1) return false;
+  const code = codeOf(text);
+  return ONE_TABLE.test(code) && !NOT_REPEATABLE.test(code);
+}
+
+const isSame = (one: Sent, other: Sent): boolean =>
+  one.text === other.text && comparable(one.values) === comparable(other.values);
+
+/** Undefined if the query no longer finds just one row. */
+async function repeatDiffers(read: Read, query: Queries['query']): Promise<boolean | undefined> {
+  const present = new ReadRows((await read.send(`${read.text}\nFOR NO KEY UPDATE`)) as Result);
+  if (present.count !== 1) return undefined;
+  if (present.equals(read.rows)) return false;
+  // A trigger of one of the handler's writes may have changed it.
+  const select = codeOf(read.text).indexOf('select') + 'select'.length;
+  const rows = await query(`SELECT ${IS_OWN},${read.text.slice(select)}`, read.values as Values);
+  return !rows.some((row) => row.trilha_own as unknown);
+}
+
+/** In the form that ReadRows.differsFrom() takes. */
+async function presentRows(
+  read: Read,
+  { table, from, values }: Targets,
+  own = 'false AS trilha_own',
+): Promise<ReadRows> {
+  const key = `(SELECT pg_catalog.array_to_string(c.conkey, ',') FROM pg_catalog.pg_constraint c
+    WHERE c.conrelid = $${values.length + 1}::text::regclass AND c.contype = 'p') AS trilha_key`;
+  const text = `SELECT ${key}, ${own}, * FROM ${from}`;
+  return new ReadRows((await read.send(text, [...values, table])) as Result);
+}
+
+/** Each read may have parsers of its own, and the change may be the handler's, so a difference is confirmed. */
+async function anyDiffers(reads: Read[], present: ReadRows, targets: Targets): Promise<boolean> {
+  for (const read of reads)
+    if (read.rows.differsFrom(present) && read.rows.differsFrom(await presentRows(read, targets, IS_OWN))) return true;
+  return false;
+}
+
+function lostRace(table: string): Error {
+  const message = `another transaction changed a row of ${table} between the handler's read and its update`;
+  return new TrilhaError({
+    code: 'STORE_CONTENTION',
+    kind: 'unavailable',
+    sqlstate: '40001',
+    retriable: true,
+    message,
+  });
 }
 
 /** @internal */
 export class UnlockedReads {
   #reads: Read[] = [];
+  /** Those that came before the first lock. */
+  #early: Read[] = [];
 
-  note({ text, values, send }: Pick<Read, 'text' | 'values' | 'send'>, traits: Traits, result: unknown): void {
-    const code = traits.leaves === 'nothing' && traits.scans.length === 1 ? codeOf(text) : '';
-    const row = ONE_TABLE.test(code) && !NOT_REPEATABLE.test(code) ? rowOf(result) : undefined;
-    if (row !== undefined) this.#reads.push({ table: traits.scans[0], text, values, row, send });
+  /** Call it after a statement. A read before the first lock counts until the handler repeats it, or locks its table's rows. */
+  note(query: Query, { leaves, scans, locks = [] }: Traits, result: unknown, beforeLock: boolean): void {
+    for (const read of beforeLock ? [] : this.#early) {
+      if (isSame(read, query)) read.tables.clear();
+      for (const table of locks) read.tables.delete(table);
+    }
+    if (leaves !== 'nothing' || scans.length === 0 || !(result as Partial<Result> | undefined)?.rows?.length) return;
+    const rows = new ReadRows(result as Result);
+    const read = { ...query, tables: new Set(scans), rows, ofOneTable: scans.length === 1 };
+    this.#reads.push(read);
+    if (beforeLock) this.#early.push(read);
   }
 
   /** Call it when the handler changes rows in a way that check() would take for another transaction's. */
   forget(): void {
-    this.#reads = [];
+    [this.#reads, this.#early] = [[], []];
   }
 
   /** Call it before a statement. Returns a lost race, if a row that the statement may update has changed since its read. */
   async check(
-    text: string,
+    { text, values }: Sent,
     { overwrites, scans, inserts }: Traits,
     query: Queries['query'],
   ): Promise<Error | undefined> {
     if (this.#reads.length === 0 || !overwrites || !UPDATE.test(codeOf(text))) return undefined;
-    const target = inserts[0] ?? scans[0];
-    const due = this.#reads.filter(({ table }) => table === target);
-    this.#reads = this.#reads.filter(({ table }) => table !== target);
-    for (const read of due) {
-      if ((rowOf(await read.send(`${read.text}\nFOR NO KEY UPDATE`)) ?? read.row) === read.row) continue;
-      // A trigger of one of the handler's writes may have changed it.
-      const select = codeOf(read.text).indexOf('select') + 'select'.length;
-      const rows = await query(`SELECT ${IS_OWN},${read.text.slice(select)}`, read.values as Values);
-      if (rows.some((row) => row.trilha_own as unknown)) continue;
-      const message = `another transaction changed a row of ${target} between the handler's read and its update`;
-      return new TrilhaError({
-        code: 'STORE_CONTENTION',
-        kind: 'unavailable',
-        sqlstate: '40001',
-        retriable: true,
-        message,
-      });
+    const table = inserts[0] ?? scans[0];
+    this.#reads = this.#reads.filter(({ tables }) => tables.size > 0);
+    const byKey: Read[] = [];
+    for (const read of this.#reads.filter(({ tables }) => tables.has(table))) {
+      const differs = isRepeatable(read) ? await repeatDiffers(read, query) : undefined;
+      if (differs) return lostRace(table);
+      if (differs === undefined) byKey.push(read);
+      else read.tables.delete(table);
     }
+    const targets = byKey.length > 0 ? targetsOf(text, values) : undefined;
+    if (targets === undefined) return undefined;
+    const present = await presentRows(byKey[0], targets);
+    if (await anyDiffers(byKey, present, targets)) return lostRace(table);
+    for (const read of byKey) if (read.rows.markChecked(present)) read.tables.delete(table);
     return undefined;
+  }
+
+  /**
+   * Call it after note(). TypeORM's save() loads its rows again, and sends no UPDATE if they already have the new values,
+   * as when another transaction has added the same amount.
+   */
+  async checkReload(query: Sent, { leaves, scans: [table] }: Traits): Promise<Error | undefined> {
+    const targets = leaves === 'nothing' ? reloadedBy(query.text, query.values) : undefined;
+    const earlier = targets ? this.#reads.filter((read) => read.tables.has(table) && !isSame(read, query)) : [];
+    if (targets === undefined || earlier.length === 0) return undefined;
+    return (await anyDiffers(earlier, await presentRows(earlier[0], targets), targets)) ? lostRace(table) : undefined;
   }
 }
