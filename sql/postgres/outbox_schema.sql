@@ -219,6 +219,12 @@ CREATE FUNCTION billing.outbox_claim_probed(p_destination smallint, p_lease_end 
     LANGUAGE sql;
 CREATE FUNCTION billing.outbox_claim_room(p_destination smallint, p_max_in_flight bigint, p_throttled boolean) RETURNS bigint
     LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_claim_suspect(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_aggregate bigint) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_content(p_destination smallint, p_aggregate bigint, p_head bigint, p_sequence bigint, p_revision bigint, p_payload text, p_small bigint, p_bytes bigint) RETURNS text
     LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_copy_detach(p_dry_run boolean, p_user text, p_reason text, OUT messages bigint, OUT unsettled bigint) RETURNS record
@@ -598,6 +604,12 @@ CREATE FUNCTION billing.outbox_never_purged(p_older_ms bigint) RETURNS boolean
 CREATE FUNCTION billing.outbox_newest_write() RETURNS timestamp with time zone
     LANGUAGE sql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_next_suspect(p_destination text, p_failed_before_us bigint) RETURNS TABLE(aggregate_id bigint, crashes bigint, due_us bigint, was_accompanied boolean, any_blamed boolean, any_expired boolean)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_numbering(p_aggregates bigint[]) RETURNS bigint
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1196,6 +1208,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_worker_died(text, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_end_expired_leases(text, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_count_crashes(tid[], bigint, bigint, bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_next_suspect(text, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_claim_suspect(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_suspect_accompanied(text, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_crashes_allowed(text)', '', 'EXECUTE', ''),
     ('function', 'outbox_suspects_apart(tid[], text)', '', 'EXECUTE', ''),
     ('function', 'outbox_space_crashes(smallint, bigint, bigint)', '', 'EXECUTE', ''),
@@ -1466,6 +1481,11 @@ CREATE FUNCTION billing.outbox_subject_page(p_search uuid, p_tenant text, p_aggr
 CREATE FUNCTION billing.outbox_subject_pending(p_erasures jsonb) RETURNS bigint
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_suspect_accompanied(p_destination text, p_aggregate bigint, p_token bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_suspects() RETURNS TABLE(destination text, message_id uuid, message_type text, crashes bigint, dead boolean, next_at timestamp with time zone, paused_until timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
@@ -1780,7 +1800,8 @@ CREATE TABLE billing.outbox_lane (
     failed_at timestamp with time zone,
     failing_since timestamp with time zone,
     spared boolean,
-    expired_leases integer
+    expired_leases integer,
+    accompanied_sequence bigint
 )
 WITH (fillfactor='80', autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000', autovacuum_vacuum_cost_delay='0');
 ALTER TABLE ONLY billing.outbox_lane ALTER COLUMN error_text SET STATISTICS 0;
@@ -2358,6 +2379,7 @@ CREATE INDEX inbox_repeat_message_idx ON billing.inbox_repeat USING btree (tenan
 CREATE INDEX outbox_delayed_due ON billing.outbox_delayed USING btree (id_taken, due_at, written_at, message_id);
 CREATE UNIQUE INDEX outbox_delayed_key ON billing.outbox_delayed USING btree (tenant_id, delay_key) WHERE (delay_key IS NOT NULL);
 CREATE INDEX outbox_delivery_due ON billing.outbox_delivery USING btree (delivered_at, aggregate_id);
+CREATE INDEX outbox_lane_crashed ON billing.outbox_lane USING btree (destination, expired_leases, due_at) WHERE (expired_leases > 0);
 CREATE UNIQUE INDEX outbox_lane_dead ON billing.outbox_lane USING btree (destination, tenant_id, aggregate_id) WHERE (state = 'X'::"char");
 CREATE UNIQUE INDEX outbox_lane_due ON billing.outbox_lane USING btree (destination, tenant_id, due_at, aggregate_id) WHERE (state <> 'X'::"char");
 CREATE INDEX outbox_lane_leased ON billing.outbox_lane USING btree (destination, tenant_id, due_at) WHERE (state = 'L'::"char");

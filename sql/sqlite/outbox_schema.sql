@@ -718,10 +718,12 @@ CREATE TABLE billing_outbox_lane (
     lease_token   INTEGER NOT NULL DEFAULT 0,
     error_code    TEXT,
     error_text    TEXT,
-    failed_us     INTEGER, failing_since_us INTEGER, spared INTEGER, expired_leases INTEGER,
+    failed_us     INTEGER, failing_since_us INTEGER, spared INTEGER, expired_leases INTEGER, accompanied_sequence INTEGER,
     CONSTRAINT outbox_lane_pkey PRIMARY KEY (destination, aggregate_id),
     CONSTRAINT outbox_lane_state_known CHECK (state IN ('R', 'L', 'X'))
 ) STRICT, WITHOUT ROWID;
+
+CREATE INDEX billing_outbox_lane_crashed ON billing_outbox_lane (destination, expired_leases, due_us) WHERE expired_leases > 0;
 
 CREATE INDEX billing_outbox_lane_dead ON billing_outbox_lane (destination, failed_us) WHERE state = 'X';
 

@@ -62,6 +62,7 @@ typedef struct trilha_claim_gate {
   bool failing;       /* a send has failed since the destination last accepted a message */
   bool any_throttled; /* a throttled tenant has lanes */
   bool any_expired;   /* it met an expired lease, which it cannot take until the statement count_crashes has ended it */
+  bool any_suspect;   /* it passed by a lane with two or more crashes */
   int64_t outage_since_us; /* the first failure of the destination's outage; 0: there is none */
   int64_t server_us;       /* as in a lease */
 } trilha_claim_gate;
@@ -101,6 +102,9 @@ typedef struct trilha_claim {
   const trilha_throttled_tenant *grants;
   size_t grant_count;
   int64_t probe_ms; /* between two probes of a tenant */
+  /* Not 0: the claim takes only this aggregate's lane, which the statement next_suspect has named. No other claim takes
+   * a lane with two or more crashes. */
+  int64_t suspect;
 } trilha_claim;
 
 typedef struct trilha_outbox_row { /* one message of a leased lane */

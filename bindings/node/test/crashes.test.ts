@@ -180,7 +180,7 @@ test('many bad messages pause only their destination, for longer each time, unti
   await app.bus.installOutbox({ schema: 'shop', routes: { a: 'mail', good: 'mail', other: 'sms' } });
   const operator = app.bus.outboxOperator({ schema: 'shop' });
   const goodAfter = join(app.folder, 'go');
-  const plan: Plan = { parts: ['relay'], fault: 'kill', goodAfter, withSms: true };
+  const plan: Plan = { parts: ['relay'], fault: 'kill', goodAfter, destinations: ['mail', 'sms'] };
   for (const i of range(7)) await app.send('relay', BAD + i);
   await enqueue(app.store, 'good', 'good', 0);
   for (const attempt of [1, 2]) {
@@ -212,6 +212,60 @@ test('many bad messages pause only their destination, for longer each time, unti
   assert.doesNotMatch(JSON.stringify(await app.bus.health(PATIENCE_MS)), /is paused until/);
   app.start({ ...plan, fault: 'none' });
   await until(() => app.handled(-1) && range(7).every((i) => app.handled(BAD + i)));
+});
+
+for (const destinations of [
+  ['mail', 'pdf'],
+  ['pdf', 'mail'],
+]) {
+  const plan: Plan = { parts: ['relay'], fault: 'kill', destinations, goodExtraMs: 400 };
+  const deployWithPdf = async (t: TestContext) => {
+    const app = await deploy(t);
+    await app.bus.installOutbox({ schema: 'shop', routes: { a: 'mail', invoice: 'pdf' } });
+    return { ...app, sendBad: (i: number) => enqueue(app.store, `bad${i}`, 'invoice', BAD + i) };
+  };
+
+  test(`of ${destinations.join(' and ')}, only the one whose messages all crash is blamed and paused`, async (t) => {
+    const app = await deployWithPdf(t);
+    for (const n of GOOD) await app.send('relay', n);
+    for (const i of range(20)) await app.sendBad(i);
+    await app.superviseUntil(plan, () => app.entries('relay.crash_pause').length > 0);
+    assert.deepEqual(GOOD.filter(app.handled), GOOD);
+    assert.ok(GOOD.every((n) => app.attempts(n).length <= 3));
+    const advice = [...app.entries('relay.crashing'), ...app.entries('relay.crash_pause')];
+    assert.deepEqual(
+      [...new Set(advice.map(({ fields }) => `${fields?.destination} ${fields?.type}`))],
+      ['pdf invoice'],
+    );
+    const health = JSON.stringify(await app.bus.health(PATIENCE_MS));
+    assert.match(health, /for pdf .3 in a row/);
+    assert.doesNotMatch(health, /for mail|mail is paused/);
+  });
+
+  test(`with ${destinations.join(' and ')}, a new bad message at every restart does not starve a good one`, async (t) => {
+    const app = await deployWithPdf(t);
+    await app.send('relay', 0);
+    // The fourth start is needed if the bad suspect goes first.
+    for (let i = 0; i < 4 && !app.handled(0); i++) {
+      await app.sendBad(i);
+      await once(app.start(plan), 'exit');
+    }
+    assert.ok(app.handled(0) && app.attempts(0).length <= 3, `attempts: ${app.attempts(0).join()}`);
+  });
+}
+
+test('a good message that outlasts its turn is not blamed for the bad ones that then run beside it', async (t) => {
+  const app = await deploy(t);
+  await app.bus.installOutbox({ schema: 'shop', routes: { a: 'mail', invoice: 'pdf' } });
+  await app.send('relay', 0);
+  for (let i = 0; i < 7 && !app.handled(0); i++) {
+    await enqueue(app.store, `bad${i}`, 'invoice', BAD + i);
+    await app.bus.outboxOperator({ schema: 'shop' }).probe('pdf', { reason: 'as if the restart took minutes' });
+    const child = app.start({ parts: ['relay'], fault: 'kill', destinations: ['pdf', 'mail'], goodExtraMs: 8000 });
+    await until(() => hasEnded(child) || app.handled(0));
+  }
+  assert.ok(app.handled(0), `attempts: ${app.attempts(0).join()}`);
+  assert.doesNotMatch(JSON.stringify(app.entries('relay.crashing')), /mail/);
 });
 
 test('with a single attempt, only the third message of an aggregate dies of its crashes', async (t) => {

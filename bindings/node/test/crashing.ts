@@ -31,8 +31,10 @@ export interface Plan {
   parts: Part[];
   fault: keyof typeof faults;
   maxAttempts?: number;
-  /** The relay has a second destination. */
-  withSms?: boolean;
+  /** The relay's destinations, in their order. The default is mail. */
+  destinations?: string[];
+  /** Good calls last so much longer than bad ones. */
+  goodExtraMs?: number;
   listener?: [event: 'uncaughtException' | 'unhandledRejection', reaction: keyof typeof reactions];
   /** Good calls last until this file exists. */
   goodAfter?: string;
@@ -46,6 +48,7 @@ async function main(options: BusOptions, journal: string, plan: Plan): Promise<v
     note({ name: 'began', n, attempt });
     await sleep(n < 0 ? 0 : CALL_MS);
     if (n >= BAD) await faults[plan.fault]();
+    if (plan.goodExtraMs) await sleep(plan.goodExtraMs);
     while (n >= 0 && plan.goodAfter !== undefined && !existsSync(plan.goodAfter)) await sleep(10);
     note({ name: 'handled', n });
   };
@@ -56,7 +59,7 @@ async function main(options: BusOptions, journal: string, plan: Plan): Promise<v
     if (part === 'relay')
       bus.startRelay({
         schema: 'shop',
-        handlers: { mail: handler, ...(plan.withSms && { sms: handler }) },
+        handlers: Object.fromEntries((plan.destinations ?? ['mail']).map((name) => [name, handler])),
         leaseMs,
         maxAttempts,
       });

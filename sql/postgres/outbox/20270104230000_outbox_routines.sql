@@ -172,7 +172,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lane_groups(p_tenant text, p_with_plain b
         l.due_at >= '9999-12-31 00:00:00+00', l.state = 'L' AND l.due_at <= statement_timestamp()
 $$;
 
--- source: outbox/outbox_claim.sql eddd37e7b5e181192d6004e0ac5464ce23cf8e3ae497d0b6572eeb692f10d021
+-- source: outbox/outbox_claim.sql c032c0dc8b0b927222148373bcd7814a834f7a48eb2a3e97a01814c5bbd3c5a8
 
 -- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after p_after: each gives up to its
 -- share, until there are p_limit. The claim obeys dispatch_held and the breaker.
@@ -183,6 +183,7 @@ $$;
 -- `kind` says which columns a row has. The others are NULL.
 --   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for outbox_settle_lanes.
 --   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`, and more_due.
+--   suspect  At most one: the claim has passed by a lane with two or more crashes, which is for outbox_claim_suspect. It has no columns.
 --   expired  At most one, just before the summary: the claim has met an expired lease. It has no columns.
 --   summary  The last row: next_after to server_started_at. next_after is the next claim's p_after, or '' after a whole round.
 --            `gate` is 'shut', 'probe' (one lane was allowed) or 'free'.
@@ -225,6 +226,7 @@ DECLARE
     share bigint;
     rows_at tid[];            -- where the lanes lie that it gives
     any_expired boolean := false;
+    any_suspect boolean := false;
     last_due timestamptz;
     cut_short boolean;        -- suspects or expired leases kept it from giving all that it selected
     allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
@@ -308,18 +310,21 @@ BEGIN
             share := least(share, greatest(p_quota - in_flight, 0));
         END IF;
         -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
-        SELECT array_agg(p.row_at), bool_or(p.is_expired) IS TRUE, max(p.was_due), bool_or(p.is_expired OR p.crashes >= 2)
+        SELECT array_agg(p.row_at), bool_or(p.is_expired) IS TRUE, max(p.was_due), bool_or(p.is_expired OR p.is_suspect)
         INTO rows_at, any_expired, last_due, cut_short
-        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.state = 'L' AS is_expired, l.expired_leases AS crashes FROM {{p}}outbox_lane l
+        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.state = 'L' AS is_expired, l.attempts > 0 AND l.expired_leases >= 2 AS is_suspect
+            FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
                 AND (l.failed_at >= p_failed_before) IS NOT TRUE
-                AND CASE WHEN l.state = 'R' AND l.attempts > 0 AND l.expired_leases > 0
-                    THEN l.expired_leases <= (SELECT {{p}}outbox_crashes_allowed(p_owner)) ELSE true END
             ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
         IF any_expired THEN
             rows_at := '{}';
         ELSIF cut_short THEN
-            rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
+            any_suspect := true;
+            rows_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
+                WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.state <> 'L' AND l.due_at >= lowest AND l.due_at <= begun
+                    AND (l.failed_at >= p_failed_before) IS NOT TRUE AND (l.attempts > 0 AND l.expired_leases >= 2) IS NOT TRUE
+                ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED);
         END IF;
         taken := coalesce(cardinality(rows_at), 0);
         IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
@@ -347,6 +352,10 @@ BEGIN
     leased_from := NULL;
     taken := NULL;
     more_due := NULL;
+    IF any_suspect THEN
+        kind := 'suspect';
+        RETURN NEXT;
+    END IF;
     IF any_expired THEN
         kind := 'expired';
         RETURN NEXT;
@@ -386,11 +395,11 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim_granted.sql cb4aac6561081ba29cbc3816e8717260024531c7ec48f7617616db2d311cbf0f
+-- source: outbox/outbox_claim_granted.sql 29f5a3e1f09ece08a6e54c32c56ef42a28266012de63b1edf1e57e4d2c54a21e
 
 -- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects with the members read below.
 -- A tenant first gives lanes that were never tried, then up to `retries` others in the order of their due times. A probe reserves one lane for those, and
--- takes a lane out of its backoff if the breaker is open and nothing is due. It leaves a lane that rests after crashes.
+-- takes a lane out of its backoff if the breaker is open and nothing is due. It leaves the lanes with two or more crashes to outbox_claim_suspect.
 -- The other parameters and the result are those of outbox_claim, without the tenants' rows.
 -- Locks: the tenants' breakers in order, then lanes, skipping locked ones. Index: outbox_lane_due, at most 1,024 entries from each end of a tenant's due lanes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamptz,
@@ -444,27 +453,29 @@ BEGIN
         untried := share - (g.probe AND share > 1)::int;
         rows_at := '{}';
         IF NOT g.newest_first THEN
-            rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM {{p}}outbox_lane l
+            rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at, l.attempts, l.expired_leases FROM {{p}}outbox_lane l
                     WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at LIMIT 1024) o
-                WHERE o.failed_at IS NULL LIMIT untried);
+                WHERE o.failed_at IS NULL AND (o.attempts > 0 AND o.expired_leases >= 2) IS NOT TRUE LIMIT untried);
         END IF;
-        rows_at := rows_at || ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM {{p}}outbox_lane l
+        rows_at := rows_at || ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at, l.attempts, l.expired_leases FROM {{p}}outbox_lane l
                 WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at DESC LIMIT 1024) o
-            WHERE o.failed_at IS NULL AND o.row_at <> ALL (rows_at) LIMIT untried - cardinality(rows_at));
+            WHERE o.failed_at IS NULL AND (o.attempts > 0 AND o.expired_leases >= 2) IS NOT TRUE AND o.row_at <> ALL (rows_at)
+            LIMIT untried - cardinality(rows_at));
         rows_at := rows_at || ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun AND l.ctid <> ALL (rows_at)
-                AND (l.failed_at >= p_failed_before) IS NOT TRUE ORDER BY l.due_at LIMIT least(share - cardinality(rows_at), g.retries));
+                AND (l.failed_at >= p_failed_before) IS NOT TRUE AND (l.attempts > 0 AND l.expired_leases >= 2) IS NOT TRUE
+            ORDER BY l.due_at LIMIT least(share - cardinality(rows_at), g.retries));
         -- A place can have been reused since it was read, so each row is checked again under its lock.
-        rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.destination, l.tenant_id, l.state, l.due_at FROM {{p}}outbox_lane l
-                WHERE l.ctid = ANY (rows_at) FOR UPDATE SKIP LOCKED OFFSET 0) o
-            WHERE o.destination = p_destination AND o.tenant_id = g.tenant AND o.state = 'R' AND o.due_at <= begun);
+        rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.destination, l.tenant_id, l.state, l.due_at,
+                    l.attempts > 0 AND l.expired_leases >= 2 AS is_suspect
+                FROM {{p}}outbox_lane l WHERE l.ctid = ANY (rows_at) FOR UPDATE SKIP LOCKED OFFSET 0) o
+            WHERE o.destination = p_destination AND o.tenant_id = g.tenant AND o.state = 'R' AND o.due_at <= begun AND o.is_suspect IS NOT TRUE);
         IF rows_at = '{}' AND breaker IN ('open', 'held') THEN
             rows_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
                 WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'R' AND l.due_at < '9999-12-31 00:00:00+00'
-                    AND l.failed_at < coalesce(p_failed_before, 'infinity') AND (l.attempts > 0 AND l.expired_leases >= 3) IS NOT TRUE
+                    AND l.failed_at < coalesce(p_failed_before, 'infinity') AND (l.attempts > 0 AND l.expired_leases >= 2) IS NOT TRUE
                 ORDER BY l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED);
         END IF;
-        rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
         CONTINUE WHEN rows_at = '{}';
         lease_end := begun + p_lease_ms * interval '1 ms';
         RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
@@ -477,6 +488,11 @@ BEGIN
         left_over := left_over - cardinality(rows_at);
     END LOOP;
     IF allowed = 1 AND lease_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, lease_end); END IF;
+    IF kind IS NULL AND EXISTS (SELECT FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.expired_leases >= 2 AND l.attempts > 0 AND l.state::text = 'R' AND l.due_at <= begun) THEN
+        kind := 'suspect';
+        RETURN NEXT;
+    END IF;
     SELECT b.failing_since IS NOT NULL, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END INTO destination_failing, outage_since
     FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
     kind := 'summary';
@@ -504,9 +520,10 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim_lanes.sql c8149d5174efe4f39c77c25965315834814cf46656d189c226e088ec756b7267
+-- source: outbox/outbox_claim_lanes.sql 7f035cc3d17ac7cbc5a333d30c7c3784097073dcac566bc2415a9c4bf84ba6c3
 
--- outbox_claim for the workers of 0.7.0, which always pass false for p_ends_expired.
+-- outbox_claim for the workers of 0.7.0, which always pass false for p_ends_expired. They ignore the row 'suspect', and get such a lane here while
+-- they hold no other that has crashed.
 -- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
     p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint,
@@ -517,9 +534,84 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_own
         due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
         next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    suspect bigint;
 BEGIN
+    IF EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.expired_leases >= 2 AND l.state::text = 'R')
+        AND NOT EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.expired_leases > 0 AND l.lease_owner = p_owner AND l.due_at > clock_timestamp()) THEN
+        SELECT n.aggregate_id INTO suspect FROM {{p}}outbox_next_suspect({{p}}outbox_destination_name(p_destination, 'infinity'),
+            {{p}}outbox_to_us(p_failed_before)) n;
+    END IF;
+    IF suspect IS NOT NULL THEN
+        RETURN QUERY WITH claimed AS MATERIALIZED (
+            SELECT * FROM {{p}}outbox_claim_suspect(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight, suspect))
+        SELECT * FROM claimed WHERE EXISTS (SELECT FROM claimed o WHERE o.kind = 'lease');
+        IF FOUND THEN RETURN; END IF;
+    END IF;
     RETURN QUERY SELECT * FROM {{p}}outbox_claim(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight, p_after, p_limit,
         p_tenants, p_since, p_leased_since, p_share, p_share_tenants, p_shares);
+END
+$$;
+
+-- source: outbox/outbox_claim_suspect.sql dfcc4b07b6c5d2a81a24fc02232b3cfce3836276ed1a3355481555edcd0c2d2a
+
+-- Leases the lane that outbox_next_suspect has named, if that is still allowed. No other claim leases a lane with two or more crashes: the worker first
+-- waits until its process runs nothing else, so that only this lane can be charged for the next crash.
+-- The other parameters and the result are those of outbox_claim. Locks: that lane, unless it is locked. Index: outbox_lane_crashed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_suspect(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamptz,
+    p_started timestamptz, p_max_in_flight bigint, p_aggregate bigint)
+    RETURNS TABLE (kind text, tenant_id text,
+        aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
+        place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
+        due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
+        next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_sort = off SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    allowed constant bigint := {{p}}outbox_claim_gate(p_destination, p_started);
+    room bigint := allowed; -- NULL: no limit
+    begun timestamptz;
+    lease_end timestamptz;
+    row_at tid;
+    tenant text COLLATE "C";
+    s record;
+BEGIN
+    IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
+        room := least(room, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
+    END IF;
+    begun := clock_timestamp();
+    lease_end := begun + p_lease_ms * interval '1 ms';
+    SELECT l.ctid, l.tenant_id INTO row_at, tenant FROM {{p}}outbox_lane l
+    WHERE l.destination = p_destination AND l.expired_leases >= 2 AND l.aggregate_id = p_aggregate AND l.attempts > 0 AND l.state::text = 'R' AND l.due_at <= begun
+        AND (l.failed_at >= p_failed_before) IS NOT TRUE
+    ORDER BY l.expired_leases, l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED;
+    SELECT * INTO s FROM {{p}}outbox_lease_state(p_destination, tenant, begun);
+    room := least(room, p_quota - (SELECT count(*) FROM {{p}}outbox_lane l
+        WHERE p_quota IS NOT NULL AND l.destination = p_destination AND l.tenant_id = tenant AND l.state = 'L' AND l.due_at > begun));
+    IF row_at IS NOT NULL AND NOT s.tenant_paused AND (room > 0) IS NOT FALSE THEN
+        RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner, lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
+        WHERE l.ctid = row_at RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+            l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, s.has_breaker,
+            NULL::timestamptz, NULL::timestamptz, NULL::bigint, NULL::boolean,
+            NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean, NULL::timestamptz;
+        IF allowed = 1 THEN PERFORM {{p}}outbox_claim_probed(p_destination, lease_end); END IF;
+        kind := 'tenant';
+        tenant_id := tenant;
+        taken := 1;
+        more_due := true;
+        RETURN NEXT;
+    END IF;
+    kind := 'summary';
+    tenant_id := NULL;
+    taken := NULL;
+    more_due := NULL;
+    next_after := '';
+    gate := CASE allowed WHEN 0 THEN 'shut' WHEN 1 THEN 'probe' ELSE 'free' END;
+    destination_failing := s.failing;
+    outage_since := s.outage_since;
+    any_throttled := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun);
+    server_started_at := pg_postmaster_start_time();
+    RETURN NEXT;
 END
 $$;
 
@@ -1025,6 +1117,39 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_next_suspect.sql b4936c55c2249c3e9fe5187b5a4d8c71cc467e5ccca307eb5ea9a7e03b76c95b
+
+-- Of a destination's lanes that have crashed twice or more, the one that outbox_claim_suspect should lease next: the fewest crashes, then the longest wait.
+-- Always one row. The lane's columns are NULL if none may be leased now. any_blamed: a waiting head of the destination has crashed three times.
+-- any_expired: outbox_end_expired_leases may yield a lane.
+-- A tenant's throttle does not apply, because one result ends a suspicion. A wait that its receiver asked for does.
+-- No locks. Indexes: outbox_lane_crashed, outbox_lane_leased. The cast of the state rules out outbox_lane_due, which holds the whole backlog.
+CREATE OR REPLACE FUNCTION {{p}}outbox_next_suspect(p_destination text, p_failed_before_us bigint)
+    RETURNS TABLE (aggregate_id bigint, crashes bigint, due_us bigint, was_accompanied boolean, any_blamed boolean, any_expired boolean)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_sort = off SET jit = off AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    d constant smallint := (SELECT o.destination FROM {{p}}outbox_destination o WHERE o.name = p_destination);
+BEGIN
+    any_expired := EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = d AND l.state = 'L' AND l.due_at <= begun);
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_lease_state(d, '', begun) s WHERE s.paused OR s.probe_at > begun AND EXISTS (
+            SELECT FROM {{p}}outbox_breaker_hold h WHERE h.destination = d AND h.failing_since = s.outage_since)) THEN
+        SELECT l.aggregate_id, l.expired_leases, {{p}}outbox_to_us(greatest(l.due_at, 'epoch')),
+            l.accompanied_sequence IS NOT DISTINCT FROM l.head_sequence
+        INTO aggregate_id, crashes, due_us, was_accompanied
+        FROM {{p}}outbox_lane l
+        WHERE l.destination = d AND l.expired_leases >= 2 AND l.attempts > 0 AND l.state::text = 'R' AND l.due_at <= begun
+            AND ({{p}}outbox_to_us(l.failed_at) >= nullif(p_failed_before_us, 0)) IS NOT TRUE
+            AND NOT EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = d AND p.tenant_id = l.tenant_id)
+            AND NOT EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = d AND b.tenant_id = l.tenant_id AND b.retry_at > begun)
+        ORDER BY l.expired_leases, l.due_at LIMIT 1;
+    END IF;
+    any_blamed := aggregate_id IS NOT NULL AND EXISTS (SELECT FROM {{p}}outbox_lane l
+        WHERE l.destination = d AND l.expired_leases >= 3 AND l.attempts > 0 AND l.state::text = 'R');
+    RETURN NEXT;
+END
+$$;
+
 -- source: outbox/outbox_operate.sql 65acfa7051f2953111bafc91cbf238d911b1cdc1de7c0c49eb5d7a7c70453576
 
 -- Retries a dead or failed head, or discards any head that is not under a live lease. Discarding a head that may have been sent needs a reconciliation: the operator's
@@ -1510,6 +1635,18 @@ BEGIN
         WHERE x.since < d.horizon AND ((idle AND (x.state = 'L' OR NOT sending)) OR old_lockers ? x.locker) HAVING count(*) > 0;
     END LOOP;
 END
+$$;
+
+-- source: outbox/outbox_suspect_accompanied.sql 6036d3bf55f3d5f8cdec46a9fc860a378301531328c32e3cd1ed526cfd7745f6
+
+-- Records that other calls are about to run beside a leased head with two crashes, because they or it took too long. A crash would then prove nothing, so
+-- the head is again one crash short of isolation. The worker does this once for a head, and waits longer at its next turn.
+-- Locks the lane. Index: outbox_lane_crashed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_suspect_accompanied(p_destination text, p_aggregate bigint, p_token bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+    UPDATE {{p}}outbox_lane l SET expired_leases = 1, accompanied_sequence = l.head_sequence
+    WHERE l.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = p_destination)
+        AND l.expired_leases = 2 AND l.aggregate_id = p_aggregate AND l.lease_token = p_token AND l.lease_owner IS NOT NULL
 $$;
 
 -- source: outbox/outbox_tenants.sql e078918f78635754b903cbfd558c66d303d1a95e805b2c6c01fe9d0e5fefb945

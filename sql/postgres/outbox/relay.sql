@@ -8,6 +8,15 @@ SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c
 FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::int8, $4::int8, $5::timestamptz, $6::timestamptz, $7::int8, $8::text, $9::int8,
     $10::text[], $11::timestamptz[], $12::timestamptz[], $13::int8, $14::text[], $15::int8[]) c;
 
+-- name: claim_suspect
+-- $1 to $7 as in claim, $8 the aggregate.
+/* acknowledges nothing */
+SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.lease_until, c.place, c.failed_at,
+    c.failing_since, c.expired_leases, c.error_code, c.has_breaker, c.due_from, c.leased_from, c.taken, c.more_due,
+    c.next_after, c.gate, c.destination_failing, c.outage_since, c.any_throttled, c.server_started_at
+FROM {{p}}outbox_claim_suspect({{p}}outbox_destination_number($1::text), $2::text, $3::int8, $4::int8, $5::timestamptz, $6::timestamptz, $7::int8,
+    $8::int8) c;
+
 -- name: claim_throttled
 -- $1 to $7 as in claim, $8 the grants, $9 ms between two probes.
 /* acknowledges nothing */

@@ -8,6 +8,21 @@
 SELECT CASE WHEN $1::text IS NOT NULL THEN {{p}}outbox_worker_died($1::text, $3::int8, $4::int8, $5::int8)
     ELSE {{p}}outbox_end_expired_leases($2::text, $3::int8, $4::int8, $5::int8) END;
 
+-- name: next_suspect
+-- statement: reads
+-- params: destination text, failed_before_us int
+-- row: aggregate_id int, crashes int, due_us int, was_accompanied bool, any_blamed bool, any_expired bool
+-- No locks. Indexes: outbox_lane_crashed, outbox_lane_leased.
+SELECT s.aggregate_id, s.crashes, s.due_us, s.was_accompanied::int::int8, s.any_blamed::int::int8, s.any_expired::int::int8
+FROM {{p}}outbox_next_suspect($1::text, $2::int8) s;
+
+-- name: suspect_accompanied
+-- statement: writes
+-- params: destination text, aggregate_id int, token int
+-- Locks the lane. Index: outbox_lane_crashed.
+/* acknowledges nothing */
+SELECT FROM {{p}}outbox_suspect_accompanied($1::text, $2::int8, $3::int8) f;
+
 -- name: suspect_messages
 -- statement: reads
 -- row: receiver text, id uuid, type text, crashes int, dead bool, next_at time, paused_until time

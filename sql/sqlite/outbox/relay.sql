@@ -12,16 +12,20 @@ ORDER BY tenant_id LIMIT 1;
 SELECT count(*) FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE destination = ?1 AND tenant_id = ?2 AND state = 'L' AND due_us > ?3;
 
 -- name: due
--- ?1 destination, ?2 tenant, ?3 now_us, ?4 limit, ?5 failed before, or 0, ?6 owner. Index: outbox_lane_due: what is blocked is not in the range.
--- It skips the suspects that cannot run beside the owner's: see outbox_crashes_allowed on PostgreSQL. The last column marks an expired lease.
+-- ?1 destination, ?2 tenant, ?3 now_us, ?5 failed before, or 0. Index: outbox_lane_due: what is blocked is not in the range.
+-- The caller steps until it has enough. The last column marks an expired lease.
 SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts, l.failed_us, l.failing_since_us,
     l.expired_leases, l.error_code, l.state = 'L'
 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.due_us <= ?3 AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)
-    AND (l.state = 'L' OR l.attempts = 0 OR coalesce(l.expired_leases, 0) = 0 OR l.expired_leases <= (
-        SELECT CASE coalesce(max(o.expired_leases), 0) WHEN 0 THEN 2147483647 WHEN 1 THEN 1 ELSE 0 END
-        FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_leased WHERE o.state = 'L' AND o.lease_owner = ?6 AND o.due_us > ?3))
-ORDER BY l.due_us LIMIT ?4 + 0;
+ORDER BY l.due_us;
+
+-- name: suspect
+-- As due, for the lane of aggregate ?4 if it has two or more crashes. Index: the primary key.
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts, l.failed_us, l.failing_since_us,
+    l.expired_leases, l.error_code, 0
+FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
+WHERE l.destination = ?1 AND l.aggregate_id = ?4 AND l.state = 'R' AND l.due_us <= ?3 AND l.attempts > 0 AND l.expired_leases >= 2;
 
 -- name: oldest_untried
 -- As due, for the lanes that were never tried among the first 1,024 that are due.
@@ -30,7 +34,7 @@ SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_se
 FROM (SELECT o.* FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_due
     WHERE o.destination = ?1 AND o.tenant_id = ?2 AND o.state <> 'X' AND o.due_us <= ?3 ORDER BY o.due_us LIMIT 1024) l
 CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
-WHERE l.failed_us IS NULL AND ?5 IS NOT NULL LIMIT ?4 + 0;
+WHERE l.failed_us IS NULL AND ?5 IS NOT NULL;
 
 -- name: newest_untried
 -- As due, for the lanes that were never tried among the last 1,024 that are due.
@@ -39,16 +43,16 @@ SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_se
 FROM (SELECT o.* FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_due
     WHERE o.destination = ?1 AND o.tenant_id = ?2 AND o.state <> 'X' AND o.due_us <= ?3 ORDER BY o.due_us DESC LIMIT 1024) l
 CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
-WHERE l.failed_us IS NULL AND ?5 IS NOT NULL LIMIT ?4 + 0;
+WHERE l.failed_us IS NULL AND ?5 IS NOT NULL;
 
 -- name: next_in_backoff
--- As due, for the failed lanes that are not due yet, and do not rest after crashes.
+-- As due, for the failed lanes that are not due yet, and are no suspects of two crashes.
 SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts, l.failed_us, l.failing_since_us,
     l.expired_leases, l.error_code, l.state = 'L'
 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.state <> 'L' AND l.due_us > ?3 AND l.due_us < 253402214400000000
-    AND l.failed_us IS NOT NULL AND (?5 = 0 OR l.failed_us < ?5) AND (l.attempts = 0 OR coalesce(l.expired_leases, 0) < 3)
-ORDER BY l.due_us LIMIT ?4 + 0;
+    AND l.failed_us IS NOT NULL AND (?5 = 0 OR l.failed_us < ?5) AND (l.attempts = 0 OR coalesce(l.expired_leases, 0) < 2)
+ORDER BY l.due_us;
 
 -- name: any_expired
 -- ?1 destination, ?3 now_us. Index: outbox_lane_leased.

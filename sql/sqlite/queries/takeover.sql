@@ -39,6 +39,31 @@ UPDATE {{p}}outbox_lane AS l INDEXED BY {{p}}outbox_lane_leased SET state = 'R',
 WHERE l.state = 'L' AND iif(?1 IS NULL, l.destination = (SELECT n.destination FROM {{p}}outbox_destination n WHERE n.name = ?2) AND l.due_us <= ?20, l.lease_owner = ?1);
 SELECT changes();
 
+-- name: next_suspect
+-- As outbox_next_suspect. No locks. Indexes: outbox_lane_crashed, outbox_lane_leased.
+SELECT l.aggregate_id, l.expired_leases, l.due_us, l.accompanied_sequence IS l.head_sequence,
+    EXISTS (SELECT 1 FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_crashed
+        WHERE o.destination = l.destination AND o.expired_leases > 0 AND o.expired_leases >= 3 AND o.attempts > 0 AND o.state = 'R'),
+    EXISTS (SELECT 1 FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_leased WHERE o.destination = d.destination AND o.state = 'L' AND o.due_us <= ?20)
+FROM {{p}}outbox_destination d
+LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination AND l.aggregate_id = (
+    SELECT o.aggregate_id FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_crashed
+    WHERE o.destination = d.destination AND o.expired_leases > 0 AND o.expired_leases >= 2 AND o.attempts > 0 AND o.state = 'R' AND o.due_us <= ?20
+        AND (?2 = 0 OR o.failed_us IS NULL OR o.failed_us < ?2) AND coalesce(d.crash_pause_until_us, 0) <= ?20
+        AND NOT (SELECT s.dispatch_held FROM {{p}}outbox_state s) AND d.destination NOT IN (SELECT p.destination FROM {{p}}outbox_pause p)
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_breaker b CROSS JOIN {{p}}outbox_breaker_hold h
+            WHERE b.destination = d.destination AND b.probe_us > ?20 AND h.destination = b.destination AND h.failing_since_us = b.failing_since_us)
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause p WHERE p.destination = d.destination AND p.tenant_id = o.tenant_id)
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_breaker b WHERE b.destination = d.destination AND b.tenant_id = o.tenant_id AND b.retry_us > ?20)
+    ORDER BY o.expired_leases, o.due_us LIMIT 1)
+WHERE d.name = ?1;
+
+-- name: suspect_accompanied
+-- As outbox_suspect_accompanied. Needs the write transaction. Index: the primary key.
+UPDATE {{p}}outbox_lane SET expired_leases = 1, accompanied_sequence = head_sequence
+WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND aggregate_id = ?2
+    AND expired_leases = 2 AND lease_token = ?3 AND state = 'L';
+
 -- name: suspect_messages
 -- As outbox_suspects. No locks. Reads every lane.
 SELECT d.name, m.message_id, m.message_type, l.expired_leases, l.state = 'X', iif(l.state = 'R', max(l.due_us, coalesce(d.crash_pause_until_us, 0)), NULL),

@@ -85,11 +85,12 @@ struct trilha_consumer {
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */
   trilha_suspects suspects;
-  trilha_suspicion suspicion; /* with which its running suspects were admitted */
-  trilha_retry retry;         /* with concurrency: a copy of the oldest retry, for operators */
-  int64_t limit_token;        /* of the lease that has the time limit; the heartbeat's own */
-  unsigned limit_ms;          /* as recorded on that lease */
-  unsigned own_limit_ms;      /* that the handler enforces itself */
+  bool has_entered;             /* in base/suspects, for its running calls */
+  trilha_suspect_ticket ticket; /* of an isolated event */
+  trilha_retry retry;           /* with concurrency: a copy of the oldest retry, for operators */
+  int64_t limit_token;          /* of the lease that has the time limit; the heartbeat's own */
+  unsigned limit_ms;            /* as recorded on that lease */
+  unsigned own_limit_ms;        /* that the handler enforces itself */
   trilha_concurrency concurrency;
   const trilha_deferred_handler *deferred; /* NULL: concurrent calls run on threads */
   /* Set while calls run concurrently. Returns when a dead letter's event may be run, or the consumer must end. */
@@ -153,11 +154,11 @@ trilha_status trilha_consumer_withdraw_attempt(trilha_consumer *c, const trilha_
 int64_t trilha_consumer_crashes_max(const trilha_consumer *c);
 /* How often the process may have died in the call of this suspect. */
 int64_t trilha_consumer_crashes_of(const trilha_consumer *c, const trilha_event *event, const trilha_due_event *due);
-/* Waits until the event may run beside the process's other suspects. Call it before the attempt is recorded. False: the
- * consumer must end. */
-bool trilha_consumer_admit_suspect(trilha_consumer *c, const trilha_event *event, int64_t crashes);
-/* Call it when the results of all admitted suspects are stored. */
-void trilha_consumer_release_suspects(trilha_consumer *c);
+/* Waits until the process's suspects let the event run: alone, if it has crashed twice. Call it before the attempt is
+ * recorded, and not beside running calls while trilha_suspects_hold_others(). False: the consumer must end. */
+bool trilha_consumer_admit(trilha_consumer *c, const trilha_event *event, int64_t crashes);
+/* Call it when no admitted call is running, and the results of suspects are stored. */
+void trilha_consumer_release(trilha_consumer *c);
 
 /* takeover.c. Call these at the start and the end of a run. */
 void trilha_consumer_begin_takeover(trilha_consumer *c);

@@ -92,22 +92,34 @@ static void log_isolated(const trilha_consumer *c, const trilha_event *event, in
               "a process died or lost its lease while it held this event, which is now delivered again", &fields);
 }
 
-/* The suspects of one consumer share an admission: it never runs an isolated event beside another. */
-bool trilha_consumer_admit_suspect(trilha_consumer *c, const trilha_event *event, int64_t crashes) {
-  enum { POLL_MS = 20 };
-  const trilha_suspicion suspicion = trilha_suspicion_after(crashes);
-  if (c->suspicion != TRILHA_UNSUSPECTED) return true;
-  while (!trilha_suspect_admit(suspicion)) {
+/* An event's crash counts whoever ran beside it, so it is as patient as a handler's usual time limit. */
+static bool try_to_enter(trilha_consumer *c, int64_t crashes, int64_t due_us) {
+  enum { PATIENCE_MS = 30000 };
+  if (crashes < TRILHA_CRASHES_BEFORE_ISOLATION) return trilha_suspects_enter();
+  const trilha_suspect_rank rank = {crashes, due_us, PATIENCE_MS, crashes >= TRILHA_CRASHES_BEFORE_BLAME};
+  return trilha_suspects_ask(&c->ticket, rank) >= TRILHA_SUSPECT_ALONE;
+}
+
+/* The calls of one consumer share an admission: it never runs an isolated event beside another. */
+bool trilha_consumer_admit(trilha_consumer *c, const trilha_event *event, int64_t crashes) {
+  const bool isolated = crashes >= TRILHA_CRASHES_BEFORE_ISOLATION;
+  if (c->has_entered && !isolated) return true;
+  trilha_consumer_release(c);
+  const int64_t due_us = isolated ? trilha_clock_wall_us() : 0;
+  while (!try_to_enter(c, crashes, due_us)) {
     /* A release of the lease would erase the event's count. */
-    if (trilha_consumer_pause(c, POLL_MS)) trilha_consumer_note_crash(c);
-    if (trilha_consumer_must_end(c)) return false;
+    if (trilha_consumer_pause(c, TRILHA_SUSPECT_POLL_MS) && crashes > 0) trilha_consumer_note_crash(c);
+    if (!trilha_consumer_must_end(c)) continue;
+    trilha_consumer_release(c);
+    return false;
   }
-  c->suspicion = suspicion;
-  if (suspicion == TRILHA_ISOLATED && !trilha_consumer_is_retrying(c)) log_isolated(c, event, crashes);
+  c->has_entered = true;
+  if (isolated && !trilha_consumer_is_retrying(c)) log_isolated(c, event, crashes);
   return true;
 }
 
-void trilha_consumer_release_suspects(trilha_consumer *c) {
-  trilha_suspect_release(c->suspicion);
-  c->suspicion = TRILHA_UNSUSPECTED;
+void trilha_consumer_release(trilha_consumer *c) {
+  if (c->has_entered) trilha_suspects_leave();
+  c->has_entered = false;
+  trilha_suspects_withdraw(&c->ticket);
 }

@@ -198,13 +198,13 @@ trilha_status trilha_consumer_deliver(trilha_consumer *c, const trilha_event *ev
     trilha_call call = {.op = &log_feed, .feed = c, .events = &events[i], .due = &due[i], .count = 1};
     if (!trilha_consumer_is_retrying(c)) c->gave_receipt = false; /* an earlier attempt's receipt is still valid */
     trilha_status status = TRILHA_OK;
-    if (!trilha_consumer_admit_suspect(c, &events[i], trilha_consumer_crashes_of(c, &events[i], &due[i]))) break;
+    if (!trilha_consumer_admit(c, &events[i], trilha_consumer_crashes_of(c, &events[i], &due[i]))) break;
     if (trilha_consumer_suspects(c, &events[i]))
       status = trilha_consumer_record_attempt(c, &events[i], &due[i], &call.attempt, err);
     else
       call.count = call_size(c, &events[i], &due[i], count - i);
     if (status == TRILHA_OK) status = trilha_call_deliver(&c->caller, &call, err);
-    trilha_consumer_release_suspects(c);
+    trilha_consumer_release(c);
     if (status != TRILHA_OK) return status;
     if (trilha_consumer_is_retrying(c)) break;
     n = call.count;

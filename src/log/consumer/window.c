@@ -25,7 +25,6 @@ typedef struct turn {
   size_t next_recorded;
   trilha_suspects suspects;
   int64_t suspects_end;     /* the log's end when the turn began */
-  size_t open_suspects;     /* calls whose crash would count */
   bool caught_up;           /* the last page was empty */
   int64_t scanned_to;       /* by that page */
   bool left_over_end;       /* without concurrency: everything that needs the window has been read */
@@ -84,7 +83,6 @@ static void finish(turn *t, trilha_entry *e, bool succeeded) {
   t->must_record |= e->crashes > 0;
   if (e->job.failures > 0) report_soon(t);
   e->succeeded = succeeded;
-  t->open_suspects -= e->recorded_crashes > e->crashes;
   e->recorded_crashes = 0;
   free_event(e);
   trilha_schedule_finish(&t->w.schedule, &e->job.task);
@@ -116,7 +114,6 @@ static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed
 /* Its call ended, or never began, without a crash. */
 static void withdraw_attempt(turn *t, trilha_entry *e) {
   if (e->recorded_crashes <= e->crashes) return;
-  t->open_suspects--;
   e->recorded_crashes = e->crashes;
   t->must_record = true;
   trilha_progress_note(&t->w, e);
@@ -255,27 +252,27 @@ static trilha_status start(turn *t, trilha_entry *e, trilha_error *err) {
   return trilha_pool_start(t->w.pool, &e->job, err);
 }
 
-static trilha_status release_ended_suspects(turn *t, trilha_error *err) {
-  if (t->w.consumer->suspicion == TRILHA_UNSUSPECTED || t->open_suspects > 0) return TRILHA_OK;
+static trilha_status release_ended_calls(turn *t, trilha_error *err) {
+  if (!t->w.consumer->has_entered || trilha_pool_running(t->w.pool) > 0) return TRILHA_OK;
   const trilha_status status = t->must_record ? checkpoint(t, false, err) : TRILHA_OK;
-  trilha_consumer_release_suspects(t->w.consumer);
+  trilha_consumer_release(t->w.consumer);
   return status;
 }
 
 static trilha_status start_calls(turn *t, trilha_error *err) {
   trilha_entry *taken[TRILHA_CONCURRENCY_MAX];
   size_t count = 0;
-  if (trilha_pool_running(t->w.pool) > 0 && !trilha_deadline_passed(t->yield_until)) return TRILHA_OK;
+  if (trilha_pool_running(t->w.pool) > 0 && (!trilha_deadline_passed(t->yield_until) || trilha_suspects_hold_others()))
+    return TRILHA_OK;
   t->yield_until = (trilha_deadline){0};
-  trilha_status status = release_ended_suspects(t, err);
+  trilha_status status = release_ended_calls(t, err);
   for (trilha_job *job; status == TRILHA_OK && (job = trilha_pool_take(t->w.pool, count)) != NULL;) {
     trilha_entry *e = trilha_entry_of(&job->task);
     status = finish_without_call(t, e, err);
     if (job->task.state == TRILHA_TASK_FINISHED) continue;
     taken[count++] = e;
+    if (!trilha_consumer_admit(t->w.consumer, job->event, e->crashes)) break;
     if (e->crashes == 0) continue;
-    if (!trilha_consumer_admit_suspect(t->w.consumer, job->event, e->crashes)) break;
-    t->open_suspects++;
     e->recorded_crashes = e->crashes + 1;
     t->must_record = true;
     trilha_progress_note(&t->w, e);
@@ -417,7 +414,7 @@ trilha_status trilha_consumer_follow_window(trilha_consumer *c, trilha_error *er
     if (status == TRILHA_OK) status = trilha_pool_new(c, &t.w.schedule, &window_feed, &t, &t.w.pool, err);
     if (status == TRILHA_OK) status = follow(&t, err);
   }
-  trilha_consumer_release_suspects(c);
+  trilha_consumer_release(c);
   trilha_pool_free(t.w.pool);
   for (trilha_task *task; (task = trilha_schedule_drop(&t.w.schedule, &t.w.stream)) != NULL;)
     trilha_entry_free(trilha_entry_of(task));

@@ -36,12 +36,13 @@ void trilha_relay_close_lane(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   trilha_relay_group *group = lane->group;
   trilha_relay_set_state(lane, TRILHA_LANE_CLOSED);
-  trilha_relay_release_suspect(lane);
+  if (lane->isolated) trilha_relay_end_isolation(lane);
   if (lane->answer != NULL || lane->cause != NULL) trilha_relay_drop_answer(lane);
   trilha_budget_return(&round->budget, &lane->ticket, trilha_relay_use_of(lane), round->settled_ms);
   round->open--;
   trilha_relay_window_note_close(round, group);
   if (--group->open > 0) return;
+  trilha_suspects_leave();
   trilha_relay_window_judge(round, group);
   put_group_by(round, group);
 }
@@ -158,13 +159,15 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   trilha_relay_route_found(round);
   if (round->gate.shut && !was_shut) trilha_relay_log_crash_pause(round);
   if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
-  if (asked->grant_count == 0) plan_next(round, group->count > 0, after);
+  if (round->gate.any_suspect && round->isolation.aggregate_id == 0) trilha_relay_look_for_suspect(round);
+  if (asked->grant_count == 0 && asked->suspect == 0) plan_next(round, group->count > 0, after);
   for (size_t i = 0; i < group->count; i++)
     group->lanes[i] = (trilha_sending){.round = round,
                                        .group = group,
                                        .lease = &group->leases[i],
                                        .lease_end = end,
                                        .probe = round->gate.probe,
+                                       .isolated = asked->suspect != 0,
                                        .outage_since_us = round->gate.outage_since_us};
   return TRILHA_OK;
 }
@@ -225,14 +228,18 @@ static void enter(trilha_sending *lane, bool sends) {
   lane->round->open++;
   trilha_relay_shorten_suspect_run(lane);
   if (!sends) lane->outcome.kind = TRILHA_LANE_RELEASED;
-  if (!sends || trilha_relay_fail_if_exhausted(lane) || lane->count == 0 || !trilha_relay_admit_suspect(lane))
+  if (!sends || trilha_relay_fail_if_exhausted(lane) || lane->count == 0) {
     trilha_relay_finish(lane);
-  else
-    trilha_relay_await_turn(lane);
+    return;
+  }
+  trilha_relay_log_if_suspect(lane);
+  trilha_relay_await_turn(lane);
 }
 
 static void enter_group(trilha_relay_round *round, trilha_relay_group *group, bool sends) {
   group->open = group->count;
+  trilha_suspects_enter_anyway();
+  if (group->lanes->isolated) round->isolation.lane = group->lanes;
   trilha_relay_window_note_claim(round, group);
   if (trilha_relay_may_postpone(round))
     for (size_t i = 0; i < group->count; i++) trilha_batching_note_tenant(&round->batching, group->leases[i].tenant_id);
@@ -289,8 +296,7 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
   *ret_count = group->count;
   enter_group(round, group, true);
   if (!trilha_relay_trusts_group(round->worker, group)) trilha_relay_give_back(round);
-  /* Before the admitted suspect begins, or its crash would count against the postponed ones. */
-  return group->has_postponed ? trilha_relay_settle(round, err) : TRILHA_OK;
+  return TRILHA_OK;
 }
 
 static bool is_same_lease(const trilha_lane_lease *a, const trilha_lane_lease *b) {
@@ -376,7 +382,7 @@ static trilha_claim_schedule_view view_of(const trilha_relay_round *round) {
       .any_throttled = round->gate.any_throttled};
 }
 
-trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
+static trilha_status claim_as_scheduled(trilha_relay_round *round, trilha_error *err) {
   trilha_turn_step step = TRILHA_TURN_BEGUN;
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK) {
@@ -395,5 +401,16 @@ trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
     }
     if (status == TRILHA_OK && round->gate.any_expired) return trilha_relay_end_expired_leases(round, err);
   }
+  return status;
+}
+
+/* A round that has to yield may have a suspect that should go first. */
+trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
+  const bool yielded = round->yields;
+  round->yields = round->isolation.holds_round || !trilha_suspects_enter();
+  if (round->yields && !yielded) trilha_relay_look_for_suspect(round);
+  if (round->yields) return TRILHA_OK;
+  const trilha_status status = claim_as_scheduled(round, err);
+  trilha_suspects_leave();
   return status;
 }

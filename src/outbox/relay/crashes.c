@@ -19,6 +19,11 @@ trilha_status trilha_relay_end_leases_of(const trilha_relay_worker *worker, cons
   return trilha_statement_on_outbox(worker->store, trilha_sql_count_crashes_into(&params, ret_lanes), err);
 }
 
+void trilha_relay_note_crashes(trilha_relay_round *round) {
+  if (round->worker->is_starting) trilha_suspects_note_crash();
+  trilha_relay_look_for_suspect(round);
+}
+
 trilha_status trilha_relay_end_expired_leases(trilha_relay_round *round, trilha_error *err) {
   trilha_sql_count_crashes_params params = limits_of(round->worker->relay);
   params.destination = round->transport->destination;
@@ -28,6 +33,7 @@ trilha_status trilha_relay_end_expired_leases(trilha_relay_round *round, trilha_
       trilha_statement_on_outbox(round->worker->store, trilha_sql_count_crashes_into(&params, &lanes), err);
   if (status != TRILHA_OK) return status;
   if (lanes > 0) trilha_relay_log_resting(round->worker);
+  if (lanes > 0) trilha_relay_note_crashes(round);
   trilha_relay_rescan(round);
   trilha_claim_schedule_wake_throttled(&round->schedule, trilha_clock_monotonic_ns());
   return TRILHA_OK;

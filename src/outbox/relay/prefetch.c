@@ -12,7 +12,7 @@ enum { CALLS_AT_ONCE = TRILHA_RELAY_LANES_MAX / 2 }; /* one tenant's share, beca
 /* Locked. When the queue's lanes are to be given back. */
 static trilha_deadline expiry_of(const trilha_relay_prefetch *p) {
   if (p->queue.count == 0) return TRILHA_NO_DEADLINE;
-  if (p->held) return trilha_deadline_in_ms(0);
+  if (p->held || trilha_suspects_hold_others()) return trilha_deadline_in_ms(0);
   return (trilha_deadline){p->queue.head->begun_ns + TRILHA_RELAY_PREFETCH_MS * INT64_C(1000000)};
 }
 

@@ -67,7 +67,6 @@ typedef enum trilha_lane_state {
 /* A lane under our lease. */
 struct trilha_sending {
   trilha_lane_state state;
-  trilha_suspicion suspicion;                        /* with which it was admitted */
   trilha_sending *next;                              /* in the queue it is in */
   trilha_sending *older_in_flight, **link_in_flight; /* while it is being sent: in_flight.c */
   trilha_sending *older_call, **link_call;           /* in the round's `calls`, until it has arrived */
@@ -98,6 +97,7 @@ struct trilha_sending {
   trilha_hold hold;              /* that the failure asks for */
   bool slow;                     /* the failure took long */
   bool probe;                    /* claimed as the one lane that a held breaker lets through */
+  bool isolated;                 /* claimed in its turn as a suspect */
   bool running;                  /* counted in its round's `prefetch` */
   bool crashed;                  /* its call was running when the process began to exit with a failure */
   bool lease_lost;               /* a renewal during its call was refused */
@@ -127,6 +127,17 @@ void trilha_relay_await_turn(trilha_sending *lane);
 typedef struct trilha_relay_suspect_run { /* messages that may have been sent under a lease that expired */
   int64_t aggregate_id, last_sequence;
 } trilha_relay_suspect_run;
+
+typedef struct trilha_relay_isolation { /* isolation.c */
+  trilha_deadline look_by;              /* for the next suspect; zero at the start */
+  int64_t aggregate_id;                 /* of that suspect; 0: there is none */
+  trilha_suspect_rank rank;
+  trilha_suspect_ticket ticket;
+  bool holds_round;     /* other destinations go first, and this one claims nothing */
+  bool is_first_turn;   /* a crash beside other calls is not to count against it */
+  trilha_sending *lane; /* while it has the process to itself */
+  trilha_deadline alone_until;
+} trilha_relay_isolation;
 
 typedef struct trilha_relay_prefetch { /* prefetch.c */
   trilha_relay_queue queue;
@@ -158,10 +169,9 @@ struct trilha_relay_group {
   size_t bytes;     /* of payload */
   int64_t claim_ns; /* how long its claim and the read of its messages took */
 
-  int64_t youngest_ms, oldest_ms;  /* the ages of its youngest fresh head, and of its oldest head that is no retry */
-  uint64_t closed_before;          /* the round's `closed`, when it was claimed */
-  bool has_suspect, has_postponed; /* a suspect was admitted; one was not */
-  int64_t inherited_until_us;      /* in a copy, its messages from up to then are not sent; 0: none */
+  int64_t youngest_ms, oldest_ms; /* the ages of its youngest fresh head, and of its oldest head that is no retry */
+  uint64_t closed_before;         /* the round's `closed`, when it was claimed */
+  int64_t inherited_until_us;     /* in a copy, its messages from up to then are not sent; 0: none */
 };
 
 /* Threads for a transport that sends one at a call. */
@@ -251,6 +261,8 @@ struct trilha_relay_round {
     int lines;
   } tenant_log, destination_log; /* of breakers that open or close */
   struct trilha_relay_log_limit suspect_log;
+  trilha_relay_isolation isolation;
+  bool yields; /* its last turn made no claim, because a suspect has the process or waits for it */
   trilha_relay_suspect_run suspect_runs[TRILHA_RELAY_SUSPECT_RUNS]; /* by aggregate */
   trilha_relay_senders senders;
   trilha_relay_prefetch prefetch;
@@ -286,6 +298,7 @@ struct trilha_relay_worker {
   trilha_relay_outage outage;
   trilha_relay_promotion promotion;
   bool claim_failed;                   /* and ended this turn: settlements may still pass */
+  bool is_starting;                    /* between trilha_suspects_begin_start() and its end */
   bool has_started;                    /* trilha_relay_start_worker() has passed */
   char failure[TRILHA_ERROR_CODE_MAX]; /* that it has not recovered from; it writes this under the relay's lock */
   bool failure_is_transient;           /* likewise */
@@ -476,14 +489,22 @@ void trilha_relay_free_cached_group(trilha_relay_round *round);
 bool trilha_relay_may_postpone(const trilha_relay_round *round);
 trilha_postponed trilha_relay_postponed(const trilha_relay_round *round);
 
-/* suspects.c. The first three take a lane that was just claimed. */
+/* suspects.c. Each takes a lane that was just claimed. */
 void trilha_relay_shorten_suspect_run(trilha_sending *lane);
 /* True: its outcome is a dead letter. */
 bool trilha_relay_fail_if_exhausted(trilha_sending *lane);
-/* False: its outcome gives it back. */
-bool trilha_relay_admit_suspect(trilha_sending *lane);
-/* Call it when any lane is closed. */
-void trilha_relay_release_suspect(const trilha_sending *lane);
+void trilha_relay_log_if_suspect(const trilha_sending *lane);
+
+/* isolation.c */
+/* Finds the round's next suspect, asks for its turn and claims it. Call it for all rounds before any of them claims. */
+trilha_status trilha_relay_isolate(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+trilha_deadline trilha_relay_next_isolation(const trilha_relay_round *round);
+/* A lane with two or more crashes may be due. */
+void trilha_relay_look_for_suspect(trilha_relay_round *round);
+/* Call it when an isolated lane is closed. */
+void trilha_relay_end_isolation(const trilha_sending *lane);
+/* The round stops asking for a turn. One that it has already goes on. */
+void trilha_relay_withdraw_suspect(trilha_relay_round *round);
 
 /* takeover.c */
 /* When it is time. The worker's store must be open. A failure is logged and stops nothing. */
@@ -497,6 +518,8 @@ trilha_status trilha_relay_end_leases_of(const trilha_relay_worker *worker, cons
                                          trilha_error *err) TRILHA_MUST_USE;
 /* Call it after a claim that has met an expired lease. The next claim is then due at once. */
 trilha_status trilha_relay_end_expired_leases(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+/* Call it after crashes were counted at the round's destination. */
+void trilha_relay_note_crashes(trilha_relay_round *round);
 void trilha_relay_log_resting(const trilha_relay_worker *worker);
 /* Call it when the gate has just shut. It logs only if crashes are the reason. */
 void trilha_relay_log_crash_pause(trilha_relay_round *round);
@@ -538,7 +561,7 @@ void trilha_relay_ask_for_grants(trilha_relay_round *round, size_t lanes);
 /* Whether the lane's message `at` may be sent together with its next one. */
 bool trilha_relay_may_follow(const trilha_sending *lane, size_t at);
 bool trilha_relay_batches(const trilha_relay_round *round);
-/* Whether a breaker, a throttle or a full transport keeps the lane from sending now. */
+/* Whether a breaker, a throttle, a suspect or a full transport keeps the lane from sending now. */
 bool trilha_relay_is_held(const trilha_sending *lane);
 /* Brings the lanes that may share a call with the first that waits right behind it. Returns how many lanes that makes.
  */

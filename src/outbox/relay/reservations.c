@@ -50,7 +50,7 @@ int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const
   trilha_relay_reservation wanted = {.state = TRILHA_RESERVATION_PENDING}, *unused = NULL;
   if (!describe(relay, destination, message_id, &wanted) || strlen(relay->owner) >= owner_size) return 0;
   int left = atomic_load(&relay->offers[wanted.transport]);
-  if (left <= 0) return 0;
+  if (left <= 0 || trilha_suspects_hold_others()) return 0;
   wanted.begun_ns = trilha_clock_monotonic_ns();
   wanted.report_trusted_until = trilha_deadline_in_ms(TRILHA_RELAY_REPORT_MS);
   pthread_mutex_lock(&relay->lock);

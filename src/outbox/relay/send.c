@@ -196,6 +196,7 @@ bool trilha_relay_is_held(const trilha_sending *lane) {
   const trilha_relay_round *round = lane->round;
   int64_t again_ms = 0;
   if (round->gate.shut && !lane->probe) return true;
+  if (!lane->isolated && trilha_suspects_hold_others()) return true;
   if (trilha_ticket_is_held(&lane->ticket, lane->group->begun_ns)) return true;
   return round->transport->capacity != NULL && round->transport->capacity(round->transport->user, &again_ms) == 0;
 }

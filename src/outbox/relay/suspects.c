@@ -1,16 +1,11 @@
-/* relay/suspects: finds the message that crashes its process, without blaming those beside it (docs/adr/0106).
+/* relay/suspects: what a worker does with a claimed lane whose earlier leases ended in crashes (docs/adr/0106).
  *
  * Nothing is written before a call, so a crash counts against the head of every leased lane. Such a lane then settles
- * after each message, and after a second crash it runs apart from all other suspects. The claim skips the suspects that
- * cannot run beside those of this relay. Any that it returns nevertheless are given back, which keeps their count. */
+ * after each message, so that the next crash counts against the right one. isolation.c handles a second crash. */
 #include "base/error.h"
 #include "relay/relay_internal.h"
 
-enum {
-  POSTPONE_MS = 250, /* of a suspect that waits for one of another claim, relay or consumer */
-  LOG_LINES = 10,
-  LOG_PERIOD_MS = 60000
-};
+enum { LOG_LINES = 10, LOG_PERIOD_MS = 60000 };
 
 /* Any message of the run may have been the cause. Forgetting a run only costs one more crash. */
 void trilha_relay_shorten_suspect_run(trilha_sending *lane) {
@@ -32,7 +27,7 @@ bool trilha_relay_fail_if_exhausted(trilha_sending *lane) {
   const int64_t crashes = lane->lease->expired_leases;
   const int64_t used = relay->policy.attempts_max != 0 ? lane->lease->attempts : crashes;
   /* If no send has failed, every attempt was a crash. A lane left by 0.3.0 or earlier has no count of crashes. */
-  const int64_t in_a_row = lane->lease->failed_us == 0 ? lane->lease->attempts : crashes;
+  const int64_t in_a_row = lane->lease->failed_us == 0 && !lane->isolated ? lane->lease->attempts : crashes;
   const bool may_be_bystander = crashes > 0 && in_a_row < TRILHA_CRASHES_BEFORE_BLAME;
   if (used < relay->options.attempts_max || may_be_bystander) return false;
   trilha_error_set(&lane->result.error, TRILHA_TIMEOUT, "LEASES_RAN_OUT",
@@ -43,40 +38,17 @@ bool trilha_relay_fail_if_exhausted(trilha_sending *lane) {
 }
 
 /* Thousands of lanes can share a first crash. */
-static void log_suspect(const trilha_sending *lane) {
+void trilha_relay_log_if_suspect(const trilha_sending *lane) {
+  if (lane->lease->expired_leases == 0) return;
   trilha_relay_round *round = lane->round;
   struct trilha_relay_log_limit *limit = &round->suspect_log;
   if (trilha_deadline_passed(limit->until))
     *limit = (struct trilha_relay_log_limit){.until = trilha_deadline_in_ms(LOG_PERIOD_MS)};
-  if (lane->suspicion != TRILHA_ISOLATED && ++limit->lines > LOG_LINES) return;
+  if (!lane->isolated && ++limit->lines > LOG_LINES) return;
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "destination", round->transport->destination);
   trilha_fields_string(&fields, "message_id", lane->messages->message_id);
   trilha_fields_i64(&fields, "crashes", lane->lease->expired_leases);
   trilha_emit(&round->worker->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.suspect",
               "a process died or lost its lease while it held this message, which is now sent again", &fields);
-}
-
-bool trilha_relay_admit_suspect(trilha_sending *lane) {
-  const trilha_suspicion suspicion = trilha_suspicion_after(lane->lease->expired_leases);
-  if (suspicion == TRILHA_UNSUSPECTED) return true;
-  if (trilha_suspect_admit(suspicion)) {
-    lane->suspicion = suspicion;
-    lane->group->has_suspect = true;
-    log_suspect(lane);
-    return true;
-  }
-  lane->outcome.kind = TRILHA_LANE_RELEASED;
-  lane->outcome.delay_ms = lane->group->has_suspect ? 0 : POSTPONE_MS;
-  lane->group->has_postponed = true;
-  return false;
-}
-
-/* The suspects that claims have skipped meanwhile lie before the low-water marks. They also skip them for a
- * lane that was leased only to become a dead letter. */
-void trilha_relay_release_suspect(const trilha_sending *lane) {
-  if (lane->suspicion == TRILHA_UNSUSPECTED && lane->lease->expired_leases < TRILHA_CRASHES_BEFORE_ISOLATION) return;
-  trilha_relay_worker *worker = lane->round->worker;
-  trilha_suspect_release(lane->suspicion);
-  for (size_t i = 0; i < worker->relay->options.transport_count; i++) trilha_relay_rescan(&worker->rounds[i]);
 }

@@ -30,6 +30,7 @@ void trilha_relay_take_over(trilha_relay_worker *worker) {
                               relay->owner, &relay->options.outbox.diagnostics);
   if (!trilha_owner_file_poll(relay->owner_file, take_over, worker)) return;
   trilha_relay_log_resting(worker);
+  for (size_t i = 0; i < relay->options.transport_count; i++) trilha_relay_note_crashes(&worker->rounds[i]);
   trilha_relay_ring(relay);
 }
 

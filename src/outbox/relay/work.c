@@ -52,8 +52,7 @@ static bool may_claim(const trilha_relay_round *round) {
          round->postponed != TRILHA_POSTPONE_BOTH;
 }
 
-static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
-  trilha_status status = trilha_relay_claim(round, err);
+static trilha_status after_claim(trilha_relay_round *round, trilha_status status, trilha_error *err) {
   if (status != TRILHA_OK && trilha_relay_awaits_route(round->worker->relay, err)) {
     trilha_relay_route_missing(round);
     trilha_error_clear(err);
@@ -80,16 +79,29 @@ static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   round->postponed = trilha_relay_postponed(round);
   if (status == TRILHA_OK && is_time_to_settle(round)) status = settle(round, err);
   if (status == TRILHA_OK) status = adopt(round, err); /* what was saved meanwhile need not wait for the claim too */
-  if (status == TRILHA_OK && may_claim(round)) status = claim(round, err);
+  if (status == TRILHA_OK && may_claim(round)) status = after_claim(round, trilha_relay_claim(round, err), err);
   if (status == TRILHA_OK) trilha_relay_dispatch(round); /* before the next destination waits for the database */
   trilha_relay_update_offer(round);
   return status;
+}
+
+static void end_start(trilha_relay_worker *w) {
+  if (w->is_starting) trilha_suspects_end_start();
+  w->is_starting = false;
+}
+
+static void withdraw_suspects(trilha_relay_worker *w) {
+  end_start(w);
+  for (size_t i = 0; w->rounds != NULL && i < rounds_of(w); i++) trilha_relay_withdraw_suspect(&w->rounds[i]);
 }
 
 static trilha_status go_round(trilha_relay_worker *w, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   collect(w);
   trilha_relay_wake_failed_heads(w);
+  for (size_t i = 0; status == TRILHA_OK && i < rounds_of(w); i++)
+    status = after_claim(&w->rounds[i], trilha_relay_isolate(&w->rounds[i], err), err);
+  end_start(w);
   for (size_t i = 0; status == TRILHA_OK && i < rounds_of(w); i++) status = turn(&w->rounds[i], err);
   if (status != TRILHA_OK) return status;
   status = trilha_relay_promote(w, err);
@@ -131,9 +143,10 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
     if (round->waiting.count > 0) next = trilha_deadline_earlier(next, round->renew_by);
     next = trilha_deadline_earlier(next, trilha_relay_next_renewal(round));
     next = trilha_deadline_earlier(next, trilha_relay_prefetch_expiry(round));
+    next = trilha_deadline_earlier(next, trilha_relay_next_isolation(round));
     if (full || !may_claim(round)) continue;
-    next = trilha_deadline_earlier(
-        next, (trilha_deadline){trilha_claim_schedule_due_ns(&round->schedule, round->gate.any_throttled)});
+    const trilha_deadline due = {trilha_claim_schedule_due_ns(&round->schedule, round->gate.any_throttled)};
+    next = trilha_deadline_earlier(next, round->yields ? trilha_deadline_in_ms(TRILHA_SUSPECT_POLL_MS) : due);
   }
   return next;
 }
@@ -167,8 +180,11 @@ static size_t sum_of(const trilha_relay_worker *w, bool sending_only) {
 }
 
 static bool is_dry(const trilha_relay_worker *w) {
-  for (size_t i = 0; i < rounds_of(w); i++)
-    if (!trilha_claim_schedule_is_exhausted(&w->rounds[i].schedule, w->rounds[i].gate.any_throttled)) return false;
+  for (const trilha_relay_round *round = w->rounds; round < w->rounds + rounds_of(w); round++) {
+    const bool may_have_suspect = trilha_relay_next_isolation(round).monotonic_ns != TRILHA_NO_DEADLINE.monotonic_ns;
+    if (!trilha_claim_schedule_is_exhausted(&round->schedule, round->gate.any_throttled)) return false;
+    if (round->yields || may_have_suspect) return false;
+  }
   return sum_of(w, false) == 0;
 }
 
@@ -235,6 +251,7 @@ static void abandon(trilha_relay_worker *w, bool goes_on) {
       trilha_relay_renew_calls(&w->rounds[i]);
       renewal = trilha_deadline_earlier(renewal, trilha_relay_next_renewal(&w->rounds[i]));
     }
+    withdraw_suspects(w);
     const bool keeps_calls = w->relay->hosted && !trilha_relay_stops(w->relay);
     if (sum_of(w, true) == 0 || (keeps_calls && goes_on && !has_expiring_call(w))) return;
     sleep_until(w, renewal);
@@ -397,8 +414,11 @@ static trilha_status make_rounds(trilha_relay_worker *w, trilha_error *err) {
 
 trilha_status trilha_relay_worker_work(trilha_relay_worker *worker, trilha_error *err) {
   worker->thread = pthread_self();
+  worker->is_starting = true;
+  trilha_suspects_begin_start();
   trilha_status status = make_rounds(worker, err);
   if (status == TRILHA_OK) status = work(worker, err);
+  withdraw_suspects(worker);
   if (worker->store != NULL) trilha_relay_watches_end(worker);
   for (size_t i = 0; worker->rounds != NULL && i < rounds_of(worker); i++) {
     trilha_relay_senders_done(&worker->rounds[i].senders);

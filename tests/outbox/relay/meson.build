@@ -6,8 +6,9 @@ foreach name, program : {'relay' : 'test_relay', 'relay-lanes' : 'test_lanes', '
     'relay-quota' : 'test_quota', 'relay-window' : 'test_window', 'relay-session' : 'test_session', 'relay-deprecation' : 'test_deprecation',
     'relay-outage' : 'test_outage', 'relay-restored' : 'test_restored', 'relay-isolation' : 'test_isolation',
     'relay-delayed' : 'test_delayed', 'relay-reset' : 'test_reset', 'relay-prefetch' : 'test_prefetch',
-    'relay-postpone' : 'test_postpone', 'relay-reservations' : 'test_reservations'}
-  built = executable(program, program + '.c', dependencies : dep_relay_destination)
+    'relay-postpone' : 'test_postpone', 'relay-reservations' : 'test_reservations', 'relay-suspects' : 'test_suspects'}
+  built = executable(program, program + '.c', dependencies : dep_relay_destination,
+    link_args : name == 'relay-suspects' ? ['-Wl,--wrap=clock_gettime', '-Wl,--wrap=pthread_cond_timedwait'] : [])
   foreach store : name in ['relay-floors', 'relay-session', 'relay-isolation', 'relay-reservations'] ? ['postgresql'] : stores_of_tests # floors and sessions are PostgreSQL's alone
     test(name + '-' + store, built, protocol : 'tap', suite : ['relay', 'threads'], timeout : 300,
       env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store] + (name == 'relay' and store == 'postgresql' ? own_server : []))

@@ -158,19 +158,31 @@ static void note_claimed(model *m, const trilha_lane_lease *lease, int destinati
   if (m->held < LEASES_MAX) m->leases[m->held++] = (held){*lease, key, destination};
 }
 
-/* Such a lane may keep the other suspects out of a claim. */
-static bool has_isolated_lane(const model *m, int destination) {
-  for (int key = 0; key < KEYS; key++) {
-    const known_lane *lane = &m->lanes[key][destination];
-    if (may_be_claimed(m, key, destination) && lane->crashes + (lane->token != 0) >= 2) return true;
-  }
-  return false;
+static bool must_be_found(const model *m, int key, int destination) {
+  const known_lane *lane = &m->lanes[key][destination];
+  return head_of(m, key, destination) != 0 && may_be_claimed(m, key, destination) &&
+         lane->crashes + (lane->token != 0) < 2;
 }
 
-static bool must_be_found(const model *m, int key, int destination, bool isolating) {
-  const known_lane *lane = &m->lanes[key][destination];
-  const bool is_suspect = lane->crashes > 0 || lane->token != 0;
-  return head_of(m, key, destination) != 0 && may_be_claimed(m, key, destination) && !(isolating && is_suspect);
+static trilha_status keep_suspect(void *aggregate_id, const trilha_sql_next_suspect_row *row, trilha_error *err) {
+  *(int64_t *)aggregate_id = row->aggregate_id;
+  return TRILHA_OK;
+}
+
+/* A lane with two crashes has a claim of its own. */
+static void claim_suspect(model *m, trilha_claim asked, int destination, bool lasts) {
+  const trilha_sql_next_suspect_params params = {.destination = asked.destination};
+  trilha_lane_lease lease;
+  trilha_text after = {0};
+  size_t count = 0;
+  assert_int_equal(
+      trilha_statement_on_outbox(m->store, trilha_sql_next_suspect(&params, keep_suspect, &asked.suspect), NULL),
+      TRILHA_OK);
+  expect(m, asked.suspect != 0, "a claim has passed by a suspect that is not found");
+  asked.lanes = 1;
+  assert_int_equal(m->store->op->claim(m->store, &asked, &m->arena, &lease, &count, &after, NULL), TRILHA_OK);
+  expect(m, count == 1 && lease.expired_leases >= 2, "a suspect is not leased in its turn");
+  note_claimed(m, &lease, destination, lasts);
 }
 
 /* With a limit of three crashes, no lane rests. Without a backoff, a pause ends at once. */
@@ -195,19 +207,16 @@ static void claim(model *m, bool all) {
   size_t count = 0, wanted = 0;
   trilha_text after = {0};
   trilha_error err = {0};
-  char owner[32]; /* a new one, which holds no suspect yet */
-  snprintf(owner, sizeof owner, "model %d", m->claimed);
-  const bool isolating = has_isolated_lane(m, destination);
   trilha_claim_gate gate = {0};
   const trilha_claim asked = {.ret_gate = &gate,
                               .destination = trilha_text_of(names[destination]),
-                              .owner = trilha_text_of(owner),
+                              .owner = TRILHA_TEXT("model"),
                               .after = TRILHA_TEXT(""),
                               .lanes = all ? LANES : 1 + roll(m, 2),
                               .quota = LANES,
                               .lease_ms = lasts ? FAR_MS : 1};
   trilha_clock_sleep_ms(8); /* short leases are over, and lanes that were released with messages left are due */
-  for (int key = 0; all && key < KEYS; key++) wanted += must_be_found(m, key, destination, isolating);
+  for (int key = 0; all && key < KEYS; key++) wanted += must_be_found(m, key, destination);
   if (m->store->op->claim(m->store, &asked, &m->arena, leases, &count, &after, &err) != TRILHA_OK)
     fail_msg("%s: %s", err.code, err.text);
   if (gate.any_expired) {
@@ -217,9 +226,11 @@ static void claim(model *m, bool all) {
   }
   size_t with_messages = 0;
   for (size_t i = 0; i < count; i++) {
-    with_messages += must_be_found(m, leases[i].aggregate_key.data[0] - '0', destination, isolating);
+    with_messages += must_be_found(m, leases[i].aggregate_key.data[0] - '0', destination);
+    expect(m, leases[i].expired_leases < 2, "a usual claim leases a lane that has crashed twice");
     note_claimed(m, &leases[i], destination, lasts);
   }
+  if (gate.any_suspect) claim_suspect(m, asked, destination, lasts);
   expect(m, !all || with_messages == wanted, "a lane with work is not found");
   ask_the_predicate(m);
 }

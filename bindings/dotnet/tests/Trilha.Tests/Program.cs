@@ -3,7 +3,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Trilha.Tests;
 
-/// <summary>With "worker STORE CONNECTION [PASSWORD_FILE]" it runs a relay, and with "saver" one that also saves; with "receiver BROKER CONNECTION" the guide's receiver; otherwise a small web application.</summary>
+/// <summary>With "worker STORE CONNECTION [PASSWORD_FILE]" it runs a relay, with "saver" one that also saves, and with "crasher" one that bad messages kill; with "receiver BROKER CONNECTION" the guide's receiver; otherwise a small web application.</summary>
 public class Program
 {
     public static async Task Main(string[] args)
@@ -11,6 +11,11 @@ public class Program
         if (args is ["worker", var store, var connectionString, .. var rest])
         {
             await WorkAsync(new(Enum.Parse<Store>(store), connectionString), rest.FirstOrDefault());
+            return;
+        }
+        if (args is ["crasher", var kind, var crashing])
+        {
+            await CrashAsync(new(Enum.Parse<Store>(kind), crashing));
             return;
         }
         if (args is ["saver", _, var saved])
@@ -78,6 +83,22 @@ public class Program
         );
         await app.Host.WaitForShutdownAsync();
         Console.WriteLine(string.Join('\n', app.Log));
+    }
+
+    // A good message outlasts a bad one, so it is delivered only when none runs beside it.
+    private static async Task CrashAsync(TestDatabase database)
+    {
+        App app = new(database)
+        {
+            Handle = async call =>
+            {
+                await Task.Delay(call.Note == "bad" ? 300 : 1500);
+                if (call.Note == "bad")
+                    System.Diagnostics.Process.GetCurrentProcess().Kill();
+            },
+        };
+        await app.StartRelayAsync(options => options.InitialBackoff = options.MaxBackoff = TimeSpan.FromMinutes(5));
+        await app.Host.WaitForShutdownAsync();
     }
 
     // It kills itself after the first commit with a lease. That message's handler never ends.

@@ -7,6 +7,7 @@
 -- `kind` says which columns a row has. The others are NULL.
 --   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for outbox_settle_lanes.
 --   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`, and more_due.
+--   suspect  At most one: the claim has passed by a lane with two or more crashes, which is for outbox_claim_suspect. It has no columns.
 --   expired  At most one, just before the summary: the claim has met an expired lease. It has no columns.
 --   summary  The last row: next_after to server_started_at. next_after is the next claim's p_after, or '' after a whole round.
 --            `gate` is 'shut', 'probe' (one lane was allowed) or 'free'.
@@ -49,6 +50,7 @@ DECLARE
     share bigint;
     rows_at tid[];            -- where the lanes lie that it gives
     any_expired boolean := false;
+    any_suspect boolean := false;
     last_due timestamptz;
     cut_short boolean;        -- suspects or expired leases kept it from giving all that it selected
     allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
@@ -132,18 +134,21 @@ BEGIN
             share := least(share, greatest(p_quota - in_flight, 0));
         END IF;
         -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
-        SELECT array_agg(p.row_at), bool_or(p.is_expired) IS TRUE, max(p.was_due), bool_or(p.is_expired OR p.crashes >= 2)
+        SELECT array_agg(p.row_at), bool_or(p.is_expired) IS TRUE, max(p.was_due), bool_or(p.is_expired OR p.is_suspect)
         INTO rows_at, any_expired, last_due, cut_short
-        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.state = 'L' AS is_expired, l.expired_leases AS crashes FROM {{p}}outbox_lane l
+        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.state = 'L' AS is_expired, l.attempts > 0 AND l.expired_leases >= 2 AS is_suspect
+            FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
                 AND (l.failed_at >= p_failed_before) IS NOT TRUE
-                AND CASE WHEN l.state = 'R' AND l.attempts > 0 AND l.expired_leases > 0
-                    THEN l.expired_leases <= (SELECT {{p}}outbox_crashes_allowed(p_owner)) ELSE true END
             ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
         IF any_expired THEN
             rows_at := '{}';
         ELSIF cut_short THEN
-            rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
+            any_suspect := true;
+            rows_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
+                WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.state <> 'L' AND l.due_at >= lowest AND l.due_at <= begun
+                    AND (l.failed_at >= p_failed_before) IS NOT TRUE AND (l.attempts > 0 AND l.expired_leases >= 2) IS NOT TRUE
+                ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED);
         END IF;
         taken := coalesce(cardinality(rows_at), 0);
         IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
@@ -171,6 +176,10 @@ BEGIN
     leased_from := NULL;
     taken := NULL;
     more_due := NULL;
+    IF any_suspect THEN
+        kind := 'suspect';
+        RETURN NEXT;
+    END IF;
     IF any_expired THEN
         kind := 'expired';
         RETURN NEXT;

@@ -1,6 +1,6 @@
 -- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects with the members read below.
 -- A tenant first gives lanes that were never tried, then up to `retries` others in the order of their due times. A probe reserves one lane for those, and
--- takes a lane out of its backoff if the breaker is open and nothing is due. It leaves a lane that rests after crashes.
+-- takes a lane out of its backoff if the breaker is open and nothing is due. It leaves the lanes with two or more crashes to outbox_claim_suspect.
 -- The other parameters and the result are those of outbox_claim, without the tenants' rows.
 -- Locks: the tenants' breakers in order, then lanes, skipping locked ones. Index: outbox_lane_due, at most 1,024 entries from each end of a tenant's due lanes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_granted(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamptz,
@@ -54,27 +54,29 @@ BEGIN
         untried := share - (g.probe AND share > 1)::int;
         rows_at := '{}';
         IF NOT g.newest_first THEN
-            rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM {{p}}outbox_lane l
+            rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at, l.attempts, l.expired_leases FROM {{p}}outbox_lane l
                     WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at LIMIT 1024) o
-                WHERE o.failed_at IS NULL LIMIT untried);
+                WHERE o.failed_at IS NULL AND (o.attempts > 0 AND o.expired_leases >= 2) IS NOT TRUE LIMIT untried);
         END IF;
-        rows_at := rows_at || ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM {{p}}outbox_lane l
+        rows_at := rows_at || ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at, l.attempts, l.expired_leases FROM {{p}}outbox_lane l
                 WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at DESC LIMIT 1024) o
-            WHERE o.failed_at IS NULL AND o.row_at <> ALL (rows_at) LIMIT untried - cardinality(rows_at));
+            WHERE o.failed_at IS NULL AND (o.attempts > 0 AND o.expired_leases >= 2) IS NOT TRUE AND o.row_at <> ALL (rows_at)
+            LIMIT untried - cardinality(rows_at));
         rows_at := rows_at || ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun AND l.ctid <> ALL (rows_at)
-                AND (l.failed_at >= p_failed_before) IS NOT TRUE ORDER BY l.due_at LIMIT least(share - cardinality(rows_at), g.retries));
+                AND (l.failed_at >= p_failed_before) IS NOT TRUE AND (l.attempts > 0 AND l.expired_leases >= 2) IS NOT TRUE
+            ORDER BY l.due_at LIMIT least(share - cardinality(rows_at), g.retries));
         -- A place can have been reused since it was read, so each row is checked again under its lock.
-        rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.destination, l.tenant_id, l.state, l.due_at FROM {{p}}outbox_lane l
-                WHERE l.ctid = ANY (rows_at) FOR UPDATE SKIP LOCKED OFFSET 0) o
-            WHERE o.destination = p_destination AND o.tenant_id = g.tenant AND o.state = 'R' AND o.due_at <= begun);
+        rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.destination, l.tenant_id, l.state, l.due_at,
+                    l.attempts > 0 AND l.expired_leases >= 2 AS is_suspect
+                FROM {{p}}outbox_lane l WHERE l.ctid = ANY (rows_at) FOR UPDATE SKIP LOCKED OFFSET 0) o
+            WHERE o.destination = p_destination AND o.tenant_id = g.tenant AND o.state = 'R' AND o.due_at <= begun AND o.is_suspect IS NOT TRUE);
         IF rows_at = '{}' AND breaker IN ('open', 'held') THEN
             rows_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
                 WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'R' AND l.due_at < '9999-12-31 00:00:00+00'
-                    AND l.failed_at < coalesce(p_failed_before, 'infinity') AND (l.attempts > 0 AND l.expired_leases >= 3) IS NOT TRUE
+                    AND l.failed_at < coalesce(p_failed_before, 'infinity') AND (l.attempts > 0 AND l.expired_leases >= 2) IS NOT TRUE
                 ORDER BY l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED);
         END IF;
-        rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
         CONTINUE WHEN rows_at = '{}';
         lease_end := begun + p_lease_ms * interval '1 ms';
         RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
@@ -87,6 +89,11 @@ BEGIN
         left_over := left_over - cardinality(rows_at);
     END LOOP;
     IF allowed = 1 AND lease_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, lease_end); END IF;
+    IF kind IS NULL AND EXISTS (SELECT FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.expired_leases >= 2 AND l.attempts > 0 AND l.state::text = 'R' AND l.due_at <= begun) THEN
+        kind := 'suspect';
+        RETURN NEXT;
+    END IF;
     SELECT b.failing_since IS NOT NULL, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END INTO destination_failing, outage_since
     FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
     kind := 'summary';

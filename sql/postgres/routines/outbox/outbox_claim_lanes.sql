@@ -1,4 +1,5 @@
--- outbox_claim for the workers of 0.7.0, which always pass false for p_ends_expired.
+-- outbox_claim for the workers of 0.7.0, which always pass false for p_ends_expired. They ignore the row 'suspect', and get such a lane here while
+-- they hold no other that has crashed.
 -- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
     p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint,
@@ -9,7 +10,20 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_own
         due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
         next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    suspect bigint;
 BEGIN
+    IF EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.expired_leases >= 2 AND l.state::text = 'R')
+        AND NOT EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.expired_leases > 0 AND l.lease_owner = p_owner AND l.due_at > clock_timestamp()) THEN
+        SELECT n.aggregate_id INTO suspect FROM {{p}}outbox_next_suspect({{p}}outbox_destination_name(p_destination, 'infinity'),
+            {{p}}outbox_to_us(p_failed_before)) n;
+    END IF;
+    IF suspect IS NOT NULL THEN
+        RETURN QUERY WITH claimed AS MATERIALIZED (
+            SELECT * FROM {{p}}outbox_claim_suspect(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight, suspect))
+        SELECT * FROM claimed WHERE EXISTS (SELECT FROM claimed o WHERE o.kind = 'lease');
+        IF FOUND THEN RETURN; END IF;
+    END IF;
     RETURN QUERY SELECT * FROM {{p}}outbox_claim(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight, p_after, p_limit,
         p_tenants, p_since, p_leased_since, p_share, p_share_tenants, p_shares);
 END

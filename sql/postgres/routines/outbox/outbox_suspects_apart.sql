@@ -1,5 +1,7 @@
 -- Of the lanes that a claim has locked, those that the worker may lease together, by the rule of outbox_crashes_allowed. Earlier ones win.
 -- The caller has set the search path. No further locks. Reads the lanes by their addresses.
+-- Only a claim of 0.7.0 that began before the migration still calls it.
+-- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_suspects_apart(p_rows tid[], p_worker text) RETURNS tid[] LANGUAGE plpgsql AS $$
 DECLARE
     kept tid[] := '{}';

@@ -249,10 +249,17 @@ static trilha_status deliver_suspect(dispatch *d, trilha_call *call, trilha_erro
     return fail(call, trilha_call_crashed(&c->caller, call->events), err);
   }
   call->attempt = crashed == 0 ? 2 : crashed + 1;
-  (void)trilha_consumer_admit_suspect(c, call->events, call->attempt - 1); /* one that must end finishes this call */
+  (void)trilha_consumer_admit(c, call->events, call->attempt - 1); /* one that must end finishes this call */
   trilha_status status = store_attempt(call, call->attempt, err);
   if (status == TRILHA_OK) status = trilha_call_deliver(&c->caller, call, err);
-  trilha_consumer_release_suspects(c);
+  trilha_consumer_release(c);
+  return status;
+}
+
+static trilha_status deliver_unsuspected(trilha_consumer *c, trilha_call *call, trilha_error *err) {
+  (void)trilha_consumer_admit(c, call->events, 0);
+  const trilha_status status = trilha_call_deliver(&c->caller, call, err);
+  trilha_consumer_release(c);
   return status;
 }
 
@@ -315,7 +322,7 @@ static trilha_status step(dispatch *d, trilha_error *err) {
   const trilha_status status =
       gather(d, suspect || c->options.batch_handler == NULL ? 1 : c->options.batch_max, &call, err);
   if (status != TRILHA_OK) return status;
-  return suspect ? deliver_suspect(d, &call, err) : trilha_call_deliver(&c->caller, &call, err);
+  return suspect ? deliver_suspect(d, &call, err) : deliver_unsuspected(c, &call, err);
 }
 
 trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *ret_passed,

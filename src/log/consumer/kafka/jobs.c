@@ -160,7 +160,10 @@ trilha_status trilha_kafka_window_start(trilha_kafka_feed *f, trilha_error *err)
   trilha_consumer *c = f->consumer;
   trilha_status status = TRILHA_OK;
   size_t count = 0;
-  if (trilha_pool_running(w->pool) > 0 && !trilha_deadline_passed(w->yield_until)) return TRILHA_OK;
+  if (trilha_pool_running(w->pool) == 0)
+    trilha_consumer_release(c);
+  else if (!trilha_deadline_passed(w->yield_until) || trilha_suspects_hold_others())
+    return TRILHA_OK;
   w->yield_until = (trilha_deadline){0};
   for (bool alone = false; status == TRILHA_OK && !alone && !trilha_consumer_must_end(c);) {
     trilha_kafka_job *job = (trilha_kafka_job *)trilha_pool_take(w->pool, count);
@@ -172,6 +175,8 @@ trilha_status trilha_kafka_window_start(trilha_kafka_feed *f, trilha_error *err)
     else
       w->taken[count++] = &job->job;
   }
+  if (count > 0) /* a consumer that must end finishes these calls */
+    (void)trilha_consumer_admit(c, w->taken[0]->event, w->taken[0]->alone ? w->taken[0]->attempt - 1 : 0);
   if (status == TRILHA_OK) status = store_attempts(f, count, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = trilha_pool_start(w->pool, w->taken[i], err);
   w->failed |= status != TRILHA_OK;

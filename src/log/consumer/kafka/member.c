@@ -287,6 +287,7 @@ static trilha_status poll_for_window(trilha_kafka_feed *f, int64_t wait_ms, tril
 
 /* It waits for Kafka while no call runs, and otherwise for the calls. */
 static trilha_status work_concurrently(trilha_kafka_feed *f, trilha_error *err) {
+  if (!trilha_kafka_has_running_calls(f)) trilha_consumer_release(f->consumer);
   const bool pending_first = trilha_kafka_has_due(f) && trilha_consumer_retry_wait_ms(f->consumer, 1) == 0;
   const bool busy = pending_first || trilha_kafka_has_running_calls(f);
   trilha_status status = poll_for_window(f, busy ? 0 : trilha_kafka_window_idle_ms(f, POLL_MS), err);

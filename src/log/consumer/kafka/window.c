@@ -30,6 +30,7 @@ void trilha_kafka_window_close(trilha_kafka_feed *f) {
   trilha_kafka_window *w = f->window;
   if (w == NULL) return;
   trilha_pool_free(w->pool);
+  trilha_consumer_release(f->consumer);
   trilha_schedule_done(&w->schedule);
   free(w->by_id);
   free(w->taken);

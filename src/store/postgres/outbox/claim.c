@@ -1,4 +1,5 @@
-/* store/postgres/outbox/claim: calls outbox_claim or outbox_claim_granted, and decodes their rows. */
+/* store/postgres/outbox/claim: calls outbox_claim, outbox_claim_granted or outbox_claim_suspect, and decodes their
+ * rows. */
 #include "base/assert.h"
 #include "base/error.h"
 #include "store/postgres/outbox/outbox.h"
@@ -129,6 +130,10 @@ static trilha_status call_claim(trilha_pg_outbox *o, const trilha_claim *claim, 
   trilha_pg_add_time_or_null(&p, claim->failed_before_us);
   trilha_pg_add_time(&p, claim->started_us);
   add_limit(&p, claim->max_in_flight);
+  if (claim->suspect != 0) {
+    trilha_pg_add_i64(&p, claim->suspect);
+    return trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_claim_suspect, &p, ret_result, err);
+  }
   if (claim->grant_count == 0) {
     add_round(&p, claim);
     return trilha_pg_outbox_call_often(o, trilha_sql_postgres_outbox_claim, &p, ret_result, err);
@@ -152,6 +157,7 @@ trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_cl
   const int summary = PQntuples(r) - 1;
   TRILHA_ASSERT(summary >= 0 && column_is(r, summary, KIND, "summary"));
   const int64_t server_us = trilha_pg_time_or_zero(r, summary, SERVER_STARTED_AT);
+  trilha_claim_gate gate = read_gate(r, summary);
   int64_t count = 0, taken = 0;
   for (int row = 0; row < summary; row++) {
     if (column_is(r, row, KIND, "lease")) {
@@ -162,11 +168,13 @@ trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_cl
     } else if (column_is(r, row, KIND, "tenant")) {
       taken += trilha_pg_get_i64(r, row, TAKEN);
       report_tenant(claim, r, row);
+    } else if (column_is(r, row, KIND, "suspect")) {
+      gate.any_suspect = true;
     }
   }
   TRILHA_ASSERT(claim->grant_count > 0 || count <= taken);
   status = copy(arena, trilha_pg_get_text(r, summary, NEXT_AFTER), ret_after, err);
-  if (claim->ret_gate != NULL) *claim->ret_gate = read_gate(r, summary);
+  if (claim->ret_gate != NULL) *claim->ret_gate = gate;
   if (status == TRILHA_OK) *ret_count = (size_t)count;
   return status;
 }

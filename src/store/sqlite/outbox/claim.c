@@ -8,10 +8,9 @@ typedef struct claiming {
   const trilha_claim *claim;
   int64_t destination, now_us, lanes;
   trilha_claim_gate gate;
-  bool paused;                /* by an operator, a restore or crashes */
-  bool any_state;             /* some tenant has a breaker or is paused */
-  bool has_breaker;           /* the tenant whose turn it is */
-  trilha_suspicion suspicion; /* of the suspects among `leases` */
+  bool paused;      /* by an operator, a restore or crashes */
+  bool any_state;   /* some tenant has a breaker or is paused */
+  bool has_breaker; /* the tenant whose turn it is */
   trilha_arena *arena;
   trilha_lane_lease *leases;
   size_t count;
@@ -58,7 +57,7 @@ static trilha_status limit_share(claiming *k, trilha_text tenant, int64_t *share
     if (status != TRILHA_OK) return status;
     k->has_breaker = sqlite3_column_type(state, 1) != SQLITE_NULL;
     const bool paused = sqlite3_column_int(state, 0) != 0, throttled = sqlite3_column_int(state, 1) != 0;
-    if (paused || (throttled && k->claim->grant_count == 0)) *share = 0;
+    if (paused || (throttled && k->claim->grant_count == 0 && k->claim->suspect == 0)) *share = 0;
   }
   if (k->claim->quota == 0 || *share == 0) return TRILHA_OK;
   status = prepare(k, trilha_sql_sqlite_outbox_in_flight, tenant, &count, err);
@@ -108,15 +107,6 @@ static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err)
   return trilha_sqlite_outbox_run(k->c, put, NULL, err);
 }
 
-/* As outbox_suspects_apart on PostgreSQL: an isolated suspect is leased beside no other suspect. */
-static bool admit(claiming *k, const trilha_lane_lease *lane) {
-  const trilha_suspicion suspicion = trilha_suspicion_after(lane->expired_leases);
-  if (suspicion == TRILHA_UNSUSPECTED) return true;
-  if (k->suspicion != TRILHA_UNSUSPECTED) return k->suspicion == TRILHA_SUSPECTED && suspicion == TRILHA_SUSPECTED;
-  k->suspicion = suspicion;
-  return true;
-}
-
 /* Leases up to `share` of the lanes that `query` selects, or none if one of them has an expired lease. */
 static trilha_status take(claiming *k, const char *query, trilha_text tenant, int64_t share, trilha_error *err) {
   enum { IS_EXPIRED = 10 };
@@ -126,9 +116,7 @@ static trilha_status take(claiming *k, const char *query, trilha_text tenant, in
   bool row = false;
   trilha_status status = prepare(k, query, tenant, &due, err);
   if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(due, 4, share);
   sqlite3_bind_int64(due, 5, k->claim->failed_before_us);
-  if (sqlite3_bind_parameter_count(due) >= 6) trilha_sqlite_bind(due, 6, k->claim->owner);
   status = trilha_sqlite_step(k->c, due, &row, err);
   while (status == TRILHA_OK && row) {
     if (sqlite3_column_int(due, IS_EXPIRED) != 0) {
@@ -137,9 +125,14 @@ static trilha_status take(claiming *k, const char *query, trilha_text tenant, in
       return TRILHA_OK;
     }
     status = read_due(k, due, &k->leases[k->count], err);
-    if (status == TRILHA_OK && admit(k, &k->leases[k->count])) k->count++;
-    if (status == TRILHA_OK) status = trilha_sqlite_step(k->c, due, &row, err);
+    if (status != TRILHA_OK) return status;
+    const bool is_suspect = k->leases[k->count].expired_leases >= TRILHA_CRASHES_BEFORE_ISOLATION;
+    k->gate.any_suspect |= is_suspect;
+    k->count += !is_suspect;
+    if ((int64_t)(k->count - first) == share) break;
+    status = trilha_sqlite_step(k->c, due, &row, err);
   }
+  sqlite3_reset(due);
   /* Only now: the scan's own index is what changes. */
   for (size_t i = first; status == TRILHA_OK && i < k->count; i++) status = lease(k, &k->leases[i], err);
   return status;
@@ -152,6 +145,25 @@ static trilha_status claim_of(claiming *k, trilha_text tenant, trilha_error *err
     if (trilha_text_equal(claim->shares[i].tenant_id, tenant)) share = claim->shares[i].lanes;
   const trilha_status status = limit_share(k, tenant, &share, err);
   return status == TRILHA_OK ? take(k, trilha_sql_sqlite_outbox_due, tenant, share, err) : status;
+}
+
+/* As outbox_claim_suspect on PostgreSQL. */
+static trilha_status claim_suspect(claiming *k, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *find = NULL;
+  bool row = false;
+  int64_t share = 1;
+  trilha_status status = prepare(k, trilha_sql_sqlite_outbox_suspect, (trilha_text){0}, &find, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(find, 4, k->claim->suspect);
+  status = trilha_sqlite_step(k->c, find, &row, err);
+  if (status != TRILHA_OK || !row) return status;
+  status = read_due(k, find, k->leases, err);
+  sqlite3_reset(find);
+  if (status == TRILHA_OK) status = limit_share(k, k->leases->tenant_id, &share, err);
+  if (status != TRILHA_OK || share <= 0) return status;
+  k->leases->has_breaker = k->has_breaker;
+  k->count = 1;
+  return lease(k, k->leases, err);
 }
 
 /* Records a throttled tenant's turn, as a probe or not. *ret_taken is false if its breaker does not allow that. */
@@ -299,7 +311,8 @@ static trilha_status claim_in(claiming *k, trilha_text *ret_after, trilha_error 
   if (status != TRILHA_OK || k->gate.shut) return status;
   k->lanes = k->gate.probe ? 1 : claim->lanes;
   if (claim->max_in_flight != 0) status = limit_in_flight(k, err);
-  if (status == TRILHA_OK && claim->grant_count == 0) status = claim_round(k, ret_after, err);
+  if (status == TRILHA_OK && claim->grant_count == 0)
+    status = claim->suspect != 0 ? claim_suspect(k, err) : claim_round(k, ret_after, err);
   for (size_t i = 0; status == TRILHA_OK && i < claim->grant_count && (int64_t)k->count < k->lanes; i++)
     status = claim_granted(k, &claim->grants[i], err);
   return status == TRILHA_OK && k->gate.probe && k->count > 0 ? note_probe(k, err) : status;
