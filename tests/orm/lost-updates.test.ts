@@ -108,6 +108,7 @@ for (const [name, open] of Object.entries(LIBRARIES))
         await allowSeparateCommit(() => library.insert(db, key));
         await write(key, points + 1);
       },
+      'and does not await that': (key) => read(key).then(() => void addPoint(key).catch(ignore)),
       'in a routine': async (key) => await value(`SELECT set_points('${key}', ${(await read(key)) + 1}) AS value`),
       'and swallows errors': (key) => addPoint(key).catch(ignore),
       'and replaces errors': (key) => addPoint(key).catch(() => assert.fail('could not save')),

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import { TrilhaError } from '../foundation/errors.js';
-import { now } from '../foundation/timers.js';
+import { now, setImmediate } from '../foundation/timers.js';
 import type { HandlerLevel } from './handler-level.js';
 import type { Part, Savepoints } from './savepoints.js';
 
@@ -31,6 +31,8 @@ export class Scope {
   savepoints: Savepoints | undefined;
   /** Only in a handler's transaction whose level the application has not chosen. */
   level: HandlerLevel | undefined;
+  /** After the work, a turn of the event loop in which an ORM's call that was not awaited reaches the pool. */
+  lastTurn: Promise<void> | undefined;
   /** The client, and the objects below it through which its statements pass. */
   readonly owners = new Set<unknown>();
   readonly delivery: Delivery | undefined = currentDelivery();
@@ -66,7 +68,13 @@ export class Scope {
     this.state = 'open';
     try {
       const result = await enter({ scope: this, inWork: true }, work);
-      while (this.#running.size > 0) await Promise.all(this.#running);
+      do {
+        while (this.#running.size > 0) await Promise.all(this.#running);
+        // On SQLite, a turn would let other requests meet a transaction that is otherwise synchronous.
+        if (this.savepoints?.channel.dialect !== 'postgres') break;
+        await (this.lastTurn = new Promise((resolve) => setImmediate(resolve)));
+        this.lastTurn = undefined;
+      } while (this.#running.size > 0);
       if (this.doom !== undefined) throw this.doom;
       return result;
     } finally {

@@ -20,6 +20,7 @@ export function refusePublishInTransaction(hasEventId: boolean): Promise<void> |
   const inHandler = currentDelivery() !== undefined;
   if (inHandler && hasEventId) return undefined;
   const scope = findFrame(({ inWork, left }) => inWork && !left)?.scope;
+  if (scope?.lastTurn !== undefined) return scope.lastTurn;
   if (scope?.state === 'closing') return scope.ended;
   if (scope !== undefined || inAmbientTransaction()) throw refusal(inHandler);
   return undefined;
