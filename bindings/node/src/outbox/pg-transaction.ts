@@ -26,11 +26,11 @@ export class PgTransaction extends SharedTransaction<PgCall> {
     const direct = channelOf((text, values) => query(text, values));
     function sendStatement({ text, values, given, done }: PgCall, sender: PgStatement['sender']): Promise<unknown> {
       const send = async (otherText?: string, otherValues = values): Promise<unknown> => {
-        const config = typeof given[0] === 'string' ? {} : (given[0] as object);
-        const result =
-          otherText === undefined
-            ? query(...given)
-            : query({ ...config, name: undefined, text: otherText, values: otherValues });
+        const other =
+          typeof given[0] === 'string'
+            ? [otherText, otherValues]
+            : [{ ...(given[0] as object), name: undefined, text: otherText, values: otherValues }];
+        const result = query(...(otherText === undefined ? given : other));
         // `pg` itself keeps later statements behind a Submittable.
         return isSubmittable(given[0]) ? done : result;
       };
