@@ -115,6 +115,15 @@ def test_every_spelling_of_a_path_names_the_same_file():
     assert list(project.folder.glob("new/migrações/*.sql"))
 
 
+def test_a_database_with_a_hard_link_is_refused_until_that_is_removed():
+    project = Project().init()
+    (project.folder / "second.db").hardlink_to(project.folder / "trilha.db")
+    for name in ("trilha.db", "second.db"):
+        assert "STORE_SECOND_NAME" in project.run("events", "list", "--store", f"sqlite:{name}", fails=True)
+    (project.folder / "second.db").unlink()
+    project.run("events", "list")
+
+
 def test_a_quoted_folder_may_end_with_a_backslash():
     project = Project()
     project.write("my types/a.yaml", TYPE)

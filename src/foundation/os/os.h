@@ -28,6 +28,7 @@ typedef struct trilha_os_features {
   bool polling_of_files;        /* poll() takes more than sockets */
   bool certificate_bundle;      /* the system's certificate authorities are a file */
   bool sqlite_on_network;       /* processes of one host can share a database on a network file system */
+  bool sqlite_hard_links;       /* locks show whether a database is open under another of its names */
 } trilha_os_features;
 
 extern const trilha_os_features trilha_os_has;

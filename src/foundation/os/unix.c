@@ -20,7 +20,8 @@ const trilha_os_features trilha_os_has = {.services = true,
                                           .replacing_of_open_files = true,
                                           .polling_of_files = true,
                                           .certificate_bundle = true,
-                                          .sqlite_on_network = true};
+                                          .sqlite_on_network = true,
+                                          .sqlite_hard_links = true};
 
 /* --- sockets --- */
 

@@ -305,6 +305,16 @@ static trilha_status check_volume(const char *path, trilha_error *err) {
   return trilha_error_platform(err, "SQLite on a network drive or a \\\\wsl$ path, only on a local drive");
 }
 
+/* Each name of a file gets its own WAL. */
+static trilha_status check_names(const char *path, trilha_error *err) {
+  struct stat st;
+  if (trilha_os_has.sqlite_hard_links || stat(path, &st) != 0 || st.st_nlink <= 1) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_SECOND_NAME",
+                          "the database '%s' has several hard links, and using two would lose commits; remove the "
+                          "others, which `fsutil hardlink list` shows",
+                          path);
+}
+
 static trilha_status name_store(trilha_sqlite_store *s, trilha_text url, trilha_error *err) {
   TRILHA_BUFFER_SCOPED path = {0}, shown = {0};
   trilha_status status = trilha_sqlite_url_translate(url, &shown, err);
@@ -313,6 +323,7 @@ static trilha_status name_store(trilha_sqlite_store *s, trilha_text url, trilha_
   if (status == TRILHA_OK) status = trilha_sqlite_resolve(path.data, &s->path, err);
   if (status == TRILHA_OK) status = check_volume(s->path, err); /* a link can lead elsewhere */
   if (status == TRILHA_OK) status = check_file(s->path, err);
+  if (status == TRILHA_OK) status = check_names(s->path, err);
   if (status != TRILHA_OK) return status;
   return trilha_buffer_finish(&shown, &s->display_url, NULL, err);
 }
