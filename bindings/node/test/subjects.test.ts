@@ -51,6 +51,19 @@ test('an application reports, exports and erases a person', async (t) => {
   assert.doesNotMatch(JSON.stringify(logged), /a secret/);
 });
 
+test('events of an outbox that no longer exists fail a request until their origin is retired', async (t) => {
+  const keyFile = join(mkdtempSync(join(scratch, 'subjects-')), 'keys');
+  writeFileSync(keyFile, `${KEYS}\n`, { mode: 0o600 });
+  const types = [{ tipo: 'a', versao: '1.0.0', schema }];
+  const { bus } = await freshBus(t, { keys: undefined, keyring: `file:${keyFile}`, types });
+  const aggregate = { tenant_id: 'acme', aggregate_type: 'order', aggregate_key: '1', aggregate_sequence: 1 };
+  await bus.publicar({ tipo: 'a', origem: 'shop', ...aggregate, payload: { who: 4711 } });
+  const person = { subject: 4711, tenantId: 'acme' };
+
+  await assert.rejects(bus.reportSubject({ ...person, retiredOrigins: ['billing'] }), { code: 'SUBJECT_INCOMPLETE' });
+  assert.equal((await bus.reportSubject({ ...person, retiredOrigins: ['billing', 'shop'] })).records.length, 1);
+});
+
 test('an erasure that the database lost delays no publish', async (t) => {
   const folder = mkdtempSync(join(scratch, 'subjects-'));
   writeFileSync(join(folder, 'keys'), `one:${Buffer.alloc(32, 7).toString('base64')}\n`, { mode: 0o600 });

@@ -8,7 +8,8 @@
 
 /* The arguments that may have several values. */
 static const char LISTS[] =
-    "credentialProcess destinations files headers maxInFlight outboxes.tenants retiredRoutes routes sources tenantIds "
+    "credentialProcess destinations files headers maxInFlight outboxes.tenants retiredOrigins retiredRoutes routes "
+    "sources tenantIds "
     "tipos where webhooks.allowNetworks webhooks.headers webhooks.secrets";
 /* Those that may be objects. */
 static const char OBJECTS[] = "erasures retention";

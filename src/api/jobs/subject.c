@@ -37,6 +37,7 @@ static trilha_status subject_request(trilha_job *job, trilha_error *error) {
                   .force = trilha_job_flag(job, "force")},
       .scope = {.erase_mentions = trilha_job_flag(job, "mentions"), .exact = trilha_job_flag(job, "exact")},
       .erases = trilha_job_flag(job, "erases")};
+  call.scope.retired_origins = trilha_job_list(job, "retiredOrigins", &call.scope.retired_origin_count);
   trilha_status status = read_sources(job, &sources, error);
   if (status != TRILHA_OK) return status;
   call.scope.sources = (const trilha_subject_source *)(const void *)sources.data;
@@ -64,7 +65,8 @@ static trilha_status subject_id(trilha_job *job, trilha_error *error) {
 
 const trilha_job_kind trilha_subject_jobs[] = {
     {"subject", subject_request,
-     .arguments = "subject tenantId kind exact sources user reason withValues erases dryRun mentions force"},
+     .arguments =
+         "subject tenantId kind exact sources retiredOrigins user reason withValues erases dryRun mentions force"},
     {"subjectId", subject_id, .arguments = "subject tenantId"},
     {0},
 };

@@ -168,6 +168,12 @@ static trilha_status keep_purge(void *user, const trilha_sql_inbox_history_row *
   return TRILHA_OK;
 }
 
+static bool is_retired(const trilha_subject_scope *scope, const char *origem) {
+  for (size_t i = 0; scope->retired_origins != NULL && i < scope->retired_origin_count; i++)
+    if (trilha_text_is(scope->retired_origins[i], origem)) return true;
+  return false;
+}
+
 /* An outbox that lacks the aggregate is not where the event came from, unless it has purged idle aggregates. */
 static trilha_status name_unknown_outbox(trilha_person *p, const trilha_person_origin *origin, trilha_error *err) {
   const trilha_sql_aggregate_id_params params = {.tenant_id = trilha_text_of(origin->tenant_id),
@@ -183,14 +189,16 @@ static trilha_status name_unknown_outbox(trilha_person *p, const trilha_person_o
       status = trilha_statement_on_outbox(store, trilha_sql_inbox_history(keep_purge, &purged_before_us), err);
     if (status != TRILHA_OK) return status;
   }
-  if (aggregate != 0) return TRILHA_OK;
+  if (aggregate != 0 || is_retired(&p->parts->scope, origin->origem)) return TRILHA_OK;
   if (origin->at_us < purged_before_us)
     return notice(p, "origin", origin->origem,
                   "no searched outbox knows the events of this origin, probably because of a purge: if they came from "
                   "another outbox, add it to `sources`",
                   err);
   return trilha_person_gap(p, "outbox", origin->origem,
-                           "events of this origin came from an outbox that was not searched: add it to `sources`", err);
+                           "events of this origin came from an outbox that was not searched: add it to `sources`. If "
+                           "it no longer exists, add the origin to `retired_origins`",
+                           err);
 }
 
 static trilha_status name_unknown_outboxes(trilha_person *p, trilha_error *err) {

@@ -303,6 +303,7 @@ static trilha_status take_text(loading *l, trilha_setting setting, const char *t
 bool trilha_config_uses(const trilha_config_sources *sources, trilha_text section) {
   if (sources->part == NULL || trilha_text_is(section, sources->part)) return true;
   if (strcmp(sources->part, "destinations") == 0) return trilha_text_is(section, "sources");
+  if (strcmp(sources->part, "sources") == 0) return trilha_text_is(section, "retired_origins");
   const bool sends_requests = strcmp(sources->part, "archive") == 0 || strcmp(sources->part, "telemetry") == 0;
   return sends_requests && trilha_text_is(section, "proxy");
 }

@@ -19,6 +19,9 @@ static inline void trilha_subject_sources_init(trilha_subject_sources *sources, 
     sources->list[i] = (trilha_subject_source){all[i].name.data, all[i].store.data, all[i].schema.data};
   sources->scope =
       (trilha_subject_scope){.sources = sources->list, .source_count = count, .visit = visit, .user = user};
+  if (config != NULL)
+    sources->scope.retired_origins =
+        trilha_config_list(config, TRILHA_SETTING_RETIRED_ORIGINS, &sources->scope.retired_origin_count);
 }
 
 #endif

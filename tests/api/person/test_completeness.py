@@ -131,6 +131,21 @@ def test_a_request_without_a_tenant_fails_while_a_tenant_s_message_has_the_perso
         assert json.loads(log.erase("ana", "--json").out)["complete"] and holding(log.db) == []
 
 
+def test_events_of_an_outbox_that_no_longer_exists_fail_a_request_until_their_origin_is_retired() -> None:
+    with Scene() as scene:
+        log, gone = Log(scene, STRICT), scene.database("gone")
+        gone.install("bus")
+        enqueue(gone, ANA)
+        gone.run("worker", "run", "--schema", "billing", "--once", "--destination", "bus", "--bus", "--log", log.db.url, **log.env)
+        listed = ("subject", "erase", "--list", log.folder.write("people", "ana"), *ACME, "--reason", "request", "--yes")
+        log.folder.write("other.yaml", json.dumps({"retired_origins": ["another"]}))
+        log.folder.write("retired.yaml", json.dumps({"retired_origins": ["another", "billing"]}))
+        for command in (("subject", "report", "ana", *ACME), ("subject", "erase", "ana", *ACME, "--reason", "request", "--yes"), listed):
+            assert "retired_origins" in log.run(*command, "--config", "other.yaml", status=4).err
+            log.run(*command, "--config", "retired.yaml")
+        assert json.loads(log.erase("ana", *ACME, "--json", TRILHA_RETIRED_ORIGINS="billing").out)["complete"]
+
+
 def test_an_id_inside_a_text_is_a_mention_if_it_is_a_whole_word() -> None:
     words = {"c-17": (["call c-17", "(C-17)", "c-17's", "ask c-17.", "/customers/c-17/", "\u201cc-17\u201d", "c-170,c-17", "a\nc-17", json.dumps("a\nc-17")],
                       ["c-170", "abc-17", "c-17x", "c-17-2", "\u00e7c-17", "c-17\u00e3"]),

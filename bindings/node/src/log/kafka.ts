@@ -59,7 +59,7 @@ export interface KafkaSettings {
     name: string;
     /** Its event types: exact names, or prefixes that end in '*'. */
     types: readonly string[];
-    /** Its partition count. Producers wait while the topic has another. Default: the count that they first see. */
+    /** Its partition count. Producers wait while the topic has another. Default: 12. */
     partitions?: number;
     /** The replication factor for `trilha kafka topics --create`. Default: up to 3. */
     replicas?: number;

@@ -24,6 +24,8 @@ export interface SubjectOptions {
   exact?: boolean;
   /** Outboxes in other databases, or that need another role. */
   sources?: readonly SubjectSource[];
+  /** The `origem` of each outbox that no longer exists. Events from them leave the request complete. */
+  retiredOrigins?: readonly string[];
   /** For the audit trail. Default: the bus's `user`. */
   user?: string;
   /** For the audit trail. Do not name the person in it. */
@@ -163,6 +165,7 @@ const OPTIONS: OptionNames<SubjectOptions> = {
   kind: true,
   exact: true,
   sources: true,
+  retiredOrigins: true,
   user: true,
   reason: true,
 };

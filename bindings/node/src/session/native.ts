@@ -131,6 +131,7 @@ const JOB_LISTS = [
   'destinations',
   'files',
   'maxInFlight',
+  'retiredOrigins',
   'retiredRoutes',
   'routes',
   'sources',

@@ -21,8 +21,7 @@ void trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit vis
                                 trilha_cli_subject_scope *ret) {
   ret->config = NULL;
   /* A script may run without the variables that this section uses. */
-  ret->lacks_sources =
-      cli->config_path != NULL && trilha_cli_load_section(cli, "sources", &ret->config) != TRILHA_EXIT_OK;
+  ret->lacks_sources = trilha_cli_load_section(cli, "sources", &ret->config) != TRILHA_EXIT_OK;
   if (ret->lacks_sources) trilha_cli_say(cli, SAY_NO_SOURCES_READ);
   trilha_subject_sources_init(&ret->sources, ret->config, visit, user);
   ret->sources.scope.skip_inaccessible = true;
