@@ -77,12 +77,26 @@ def test_an_unreachable_broker_a_missing_topic_and_a_new_partition_count_hold_th
             s.configure(**change)
             assert code in s.ok(*WORKER, "--once").err
             assert [(lane["attempts"], lane["error_code"]) for lane in s.lanes()] == [(0, None)]
-        s.configure(brokers=[cluster()["brokers"]], topics=[{"name": topic.name, "types": ["*"]}])
+        s.configure(brokers=[cluster()["brokers"]], topics=[{"name": topic.name, "types": ["*"], "partitions": 3}])
         worker = s.spawn(*WORKER)
         until(lambda: not s.lanes(), s.log)
         topic.grow(4)
         until(lambda: "has 4 partitions instead of 3" in s.log(), s.log)
         s.stop(worker)
+
+
+def test_a_topic_without_a_declared_count_that_grows_between_two_starts_takes_no_messages():
+    topic = Topic()
+    with Service(topic.settings(topics=[{"name": topic.name, "types": ["*"]}])) as s:
+        s.install_outbox()
+        s.enqueue([("k", {})])
+        s.ok(*WORKER, "--once")
+        topic.grow(13)
+        s.enqueue([("k", {})])
+        assert "has 13 partitions instead of 12; set `partitions: 13`" in s.ok(*WORKER, "--once").err and len(topic.records()) == 1
+        s.configure(topics=[{"name": topic.name, "types": ["*"], "partitions": 13}])
+        s.ok(*WORKER, "--once")
+        assert len(topic.records()) == 2
 
 
 def test_a_failed_producer_is_replaced_and_loses_nothing():

@@ -30,15 +30,13 @@ static void check_replication(trilha_doctor *d, const trilha_kafka_topic *t) {
 }
 
 static void check_partitions(trilha_doctor *d, const trilha_kafka_topic *t) {
-  if (t->declared_partitions == t->partitions) return;
+  if (t->partitions == (t->declared_partitions != 0 ? t->declared_partitions : TRILHA_KAFKA_PARTITIONS_DEFAULT)) return;
   trilha_doctor_fix_configured(d, "kafka lag");
-  if (t->declared_partitions == 0)
-    trilha_doctor_report(
-        d, TRILHA_FINDING_WARNING,
-        "set `partitions: %lld` for %s. Without it, a change of the count between two starts moves keys unnoticed",
-        "defina `partitions: %lld` para %s. Sem isso, uma mudança da contagem entre duas execuções move chaves sem "
-        "aviso",
-        (long long)t->partitions, t->name);
+  if (t->declared_partitions == 0) /* a service that only consumes the topic need not declare them */
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "set `partitions: %lld` for %s. Without it, producers expect %d and hold its messages",
+                         "defina `partitions: %lld` para %s. Sem isso, os produtores esperam %d e retêm suas mensagens",
+                         (long long)t->partitions, t->name, TRILHA_KAFKA_PARTITIONS_DEFAULT);
   else
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "%s has %lld partitions and the settings declare %lld, so producers hold. Change the setting "

@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include "kafka/client.h"
 
-enum { DEFAULT_PARTITIONS = 12, DEFAULT_REPLICAS = 3 };
+enum { DEFAULT_REPLICAS = 3 };
 /* Room for the largest payload, its sealed fields and its headers. */
 #define CREATED_MESSAGE_BYTES "4194304"
 
@@ -134,7 +134,7 @@ static trilha_status create_topic(trilha_kafka_client *admin, const trilha_kafka
                                   int64_t brokers, trilha_error *err) {
   const int64_t most = brokers < DEFAULT_REPLICAS ? brokers : DEFAULT_REPLICAS;
   const int64_t replicas = wanted->replicas != 0 ? wanted->replicas : most;
-  const int64_t partitions = wanted->partitions != 0 ? wanted->partitions : DEFAULT_PARTITIONS;
+  const int64_t partitions = trilha_kafka_partitions_of(wanted);
   char why[256];
   rd_kafka_NewTopic_t *topic = rd_kafka_NewTopic_new(wanted->name, (int)partitions, (int)replicas, why, sizeof why);
   if (topic == NULL) return trilha_error_set(err, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID", "%s", why);

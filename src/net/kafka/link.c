@@ -25,10 +25,9 @@ static trilha_kafka_link_partition *next_partition(trilha_kafka_link *link, tril
 
 /* --- topics ----------------------------------------------------------------------------------------------------- */
 
-static void record_partitions(trilha_kafka_link *link, size_t topic, int32_t found) {
+static void record_partitions(trilha_kafka_link *link, size_t topic) {
   trilha_kafka_link_topic *t = &link->topics[topic];
-  const int32_t declared = (int32_t)link->client.settings->topics[topic].partitions;
-  const int32_t count = declared != 0 ? declared : found;
+  const int32_t count = (int32_t)trilha_kafka_partitions_of(&link->client.settings->topics[topic]);
   t->partitions = calloc((size_t)count, sizeof *t->partitions);
   if (t->partitions == NULL) {
     trilha_error_no_memory(&link->client.failure);
@@ -74,7 +73,7 @@ static void check_policies(trilha_kafka_link *link, const rd_kafka_metadata_t *m
 
 static void update_topic(trilha_kafka_link *link, size_t topic, int32_t found, bool denied) {
   trilha_kafka_link_topic *t = &link->topics[topic];
-  if (found > 0 && t->count == 0) record_partitions(link, topic, found);
+  if (found > 0 && t->count == 0) record_partitions(link, topic);
   rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR_NO_ERROR;
   if (found == 0)
     code = denied ? RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED : RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;

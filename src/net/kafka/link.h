@@ -59,7 +59,7 @@ typedef struct trilha_kafka_link_topic {
   const char *name;
   rd_kafka_topic_t *handle;
   trilha_kafka_link_partition *partitions;
-  int32_t count;               /* declared or first seen, and kept across connections; 0: not known yet */
+  int32_t count;               /* by the settings; 0: the topic was not found yet */
   int32_t found;               /* the count in the last metadata */
   size_t batch_bytes;          /* a larger record travels alone */
   trilha_kafka_fault fault;    /* by the metadata */

@@ -70,10 +70,11 @@ static void explain_fault(const trilha_kafka_link_topic *t, int32_t partition, r
                      "topics --create`",
                      t->name);
   else if (code == RD_KAFKA_RESP_ERR_INVALID_PARTITIONS)
-    trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_PARTITIONS_CHANGED",
-                     "the topic %s has %d partitions instead of %d, which would move keys and break their order; when "
-                     "its consumers have caught up, set `partitions: %d` for it and restart",
-                     t->name, t->found, t->count, t->found);
+    trilha_error_set(
+        err, TRILHA_UNAVAILABLE, "KAFKA_PARTITIONS_CHANGED",
+        "the topic %s has %d partitions instead of %d; set `partitions: %d` in its entry of kafka.topics and restart. "
+        "If it has gained some, which moves keys and breaks their order, first let its consumers catch up",
+        t->name, t->found, t->count, t->found);
   else if (code == TRILHA_KAFKA_COMPACTED)
     trilha_error_set(
         err, TRILHA_UNAVAILABLE, "KAFKA_TOPIC_COMPACTED",

@@ -5,7 +5,7 @@
 #include "base/arena.h"
 #include "trilha/delivery.h"
 
-enum { TRILHA_KAFKA_TOPICS_MAX = 64, TRILHA_KAFKA_PARTITIONS_MAX = 4096 };
+enum { TRILHA_KAFKA_TOPICS_MAX = 64, TRILHA_KAFKA_PARTITIONS_MAX = 4096, TRILHA_KAFKA_PARTITIONS_DEFAULT = 12 };
 
 /* Texts are terminated. */
 typedef struct trilha_kafka_words {
@@ -19,6 +19,11 @@ typedef struct trilha_kafka_topic_settings {
   int64_t partitions, replicas; /* 0: not declared */
   bool compacted;               /* its compaction is meant */
 } trilha_kafka_topic_settings;
+
+/* The count never comes from the brokers: a producer has no store, so it would miss a change between two starts. */
+static inline int64_t trilha_kafka_partitions_of(const trilha_kafka_topic_settings *topic) {
+  return topic->partitions != 0 ? topic->partitions : TRILHA_KAFKA_PARTITIONS_DEFAULT;
+}
 
 typedef struct trilha_kafka_start {
   bool given;
