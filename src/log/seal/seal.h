@@ -151,8 +151,9 @@ trilha_status trilha_sealer_follow_ledger(trilha_sealer *sealer, trilha_text use
                                           trilha_ledger_check *ret_check, trilha_error *err) TRILHA_MUST_USE;
 /* Whether the error says that the ledger is missing, foreign or incomplete. */
 bool trilha_ledger_is_lost(const trilha_error *error);
-/* Before a consumer reads: applies the ledger at its first call, and once for each unattended change of the log's
- * database. UNAVAILABLE (ERASURE_NOT_APPLIED) if the colony could otherwise open erased values. Thread-safe. */
+/* Before a consumer reads: applies the ledger once for each unattended change of the log's database, and at the first
+ * call for a colony that opens sealed values. UNAVAILABLE (ERASURE_NOT_APPLIED) if the colony could otherwise open
+ * erased values. Thread-safe. */
 trilha_status trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text colony,
                                             trilha_error *err) TRILHA_MUST_USE;
 /* Starts the ledger of a log that has types with subjects, but has sealed and erased nothing. */

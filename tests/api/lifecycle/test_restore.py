@@ -6,7 +6,7 @@ from support import postgres, tap, wait_until
 from support.lifecycle import Database
 from support.outboxes import Outbox
 from support.restores import BILLING, PURGE, Scene, deliver, install_release, lanes, new_id, on_postgresql
-from support.server import Server
+from support.server import KIND, Server
 from support.stores import parsed
 
 
@@ -134,6 +134,20 @@ def test_a_breaker_that_4xx_answers_keep_open_is_explained_and_its_closing_is_lo
         del receiver.receive
         app.run("outbox", "probe", *BILLING, "--destination", "erp")
         assert "relay.breaker_closed" in deliver(app, *receiver.worker).err
+
+
+@tap.only_if(KIND == "sqlite")
+def test_a_restore_holds_the_consumers_also_after_a_reboot():
+    with Scene() as scene:
+        scene.app.install_log()
+        consume = ("consume", "--colony", "D-4", "--type", "pedido.criado", "--each", "--shell", "cat >>seen")
+        scene.app.run(*consume, "--once")
+        scene.app.restore("begin")
+        scene.app.sql("UPDATE {core}consumer_lease SET boot_id = 'an earlier boot'")
+        consumer = scene.app.start(*consume, stderr="consumer.log")
+        scene.callback(consumer.communicate)
+        scene.callback(consumer.kill)
+        wait_until(lambda: "consumer.held_by_restore" in (scene.folder.path / "consumer.log").read_text(), "the consumer waits for the restore")
 
 
 def test_a_restored_log_numbers_above_every_cursor_and_holds_its_consumers():
