@@ -18,14 +18,6 @@ internal static partial class Log
     );
 
     [LoggerMessage(
-        201,
-        LogLevel.Warning,
-        "In the messages of module {Module}, {Member} differs when it is read back. "
-            + "If it is a cache, mark it with [JsonIgnore]. If handlers need it, mark it with [JsonInclude], or add a converter with UseJson."
-    )]
-    public static partial void MemberDiffers(this ILogger logger, string module, string member);
-
-    [LoggerMessage(
         203,
         LogLevel.Warning,
         "Module {Module} sends {MessageName} to {Destination}, but its database does not have that route, so new messages do not go there. "

@@ -28,20 +28,6 @@ internal static partial class Log
     )]
     public static partial void MigrationChangesOutbox(this ILogger logger, string module, string former, string schema);
 
-    [LoggerMessage(
-        384,
-        LogLevel.Warning,
-        "Messages of the module {Module} wait in {Schema} under the aggregate type {Former}, while its entities now write {Current}, so newer messages can overtake them. "
-            + "If you have just called UseSharedSchema or renamed the module, undo that until they are delivered. If an AggregateKey means that entity, give it the new type."
-    )]
-    public static partial void AggregatesRenamed(
-        this ILogger logger,
-        string module,
-        string schema,
-        string former,
-        string current
-    );
-
     [LoggerMessage(386, LogLevel.Debug, "The search for messages of an earlier layout in {Schema} ended: {Result}")]
     public static partial void LayoutChecked(this ILogger logger, string schema, string result);
 }

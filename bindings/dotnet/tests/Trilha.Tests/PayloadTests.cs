@@ -41,6 +41,13 @@ public class PayloadTests
         ["Invoice.fee"] = new Invoice().WithFee(12),
         ["Invoice.Cents"] = new Invoice { Local = 12 },
         ["Invoice.IsOpen"] = new Invoice { IsOpen = false },
+        ["Basket.added"] = new Basket().With(basket => basket.TryAdd("secret")),
+        ["Basket.listed"] = new Basket().With(basket => basket.List("secret")),
+        ["Basket.queued"] = new Basket().With(basket => basket.Queue("secret")),
+        ["Basket.slots"] = new Basket().With(basket => basket.Put(1)),
+        ["Basket.spent"] = new Basket().With(basket => basket.Spend(1)),
+        ["Basket.copied"] = new Basket().With(basket => basket.Keep("secret")),
+        ["Basket.inherited"] = new Basket().With(basket => basket.Inherit("secret")),
         ["Stamped.Id"] = new Stamped(),
         ["Value (text that is cut inside a character; cut it with StringInfo)"] = new Box<string>("secret \ud83d"),
     };
@@ -105,7 +112,7 @@ public class PayloadTests
         Assert.Equivalent(sent, Assert.Single(await app.Tester.GetMessagesAsync<Shipped>()), strict: true);
         JsonSerializerOptions plain = new(JsonSerializerDefaults.Web) { IncludeFields = true };
         Assert.Equal([JsonSerializer.Serialize(sent, plain)], app.Stored("payload"));
-        Assert.False(app.Logged("differs"));
+        Assert.DoesNotContain(app.Log, line => line.StartsWith("Warning"));
     }
 
     [Fact]
@@ -121,13 +128,13 @@ public class PayloadTests
     }
 
     [Fact]
-    public async Task A_private_field_that_may_be_a_cache_is_named_once()
+    public async Task A_private_field_that_each_reader_fills_is_a_cache()
     {
         Memo sent = new();
-        sent.Lookup("secret");
+        sent.Prepare("secret");
+        _ = (sent.Square(2), sent.Shout("a"), await sent.FetchAsync(1));
         await using var app = await SendAsync(sent, sent);
-        Assert.Single(app.Log, line => line.Contains("Memo.lengths differs"));
-        Assert.False(app.Logged("secret"));
+        Assert.DoesNotContain(app.Log, line => line.StartsWith("Warning"));
         Assert.Equal(2, app.Stored("payload").Count);
     }
 
@@ -150,7 +157,6 @@ public class PayloadTests
         await app.Get<TrilhaOutbox>().InstallAsync();
         await app.SendAsync(new Parcel(new(7)));
         Assert.Equal(["{\"id\":{\"value\":7}}"], app.Stored("payload"));
-        Assert.False(app.Logged("differs"));
     }
 
     [Fact]
@@ -383,14 +389,95 @@ public class PayloadTests
         public Guid Id => field == Guid.Empty ? field = Guid.NewGuid() : field;
     }
 
-    private sealed class Memo
+    private abstract class Container
     {
-        private readonly Dictionary<string, int> lengths = [];
+        protected readonly List<string> inherited = [];
+    }
+
+    private sealed class Basket : Container
+    {
+        private readonly HashSet<string> added = [];
+        private readonly List<string> listed = [],
+            copied = [];
+        private readonly Queue<string> queued = [];
+        private readonly int[] slots = new int[1];
+        private int spent;
 
         public int Order { get; init; }
 
-        public int Lookup(string word) =>
-            lengths.TryGetValue(word, out var known) ? known : lengths[word] = word.Length;
+        public Basket With(Action<Basket> change)
+        {
+            change(this);
+            return this;
+        }
+
+        public bool TryAdd(string item) => added.Add(item);
+
+        public bool HasAny(IEnumerable<string> items) => items.Any(item => added.Contains(item));
+
+        public void List(string item) => listed.Add(item);
+
+        public IEnumerable<string> Lines(string prefix)
+        {
+            foreach (var item in listed)
+                yield return prefix + item;
+        }
+
+        public void Queue(string item) => queued.Enqueue(item);
+
+        public string Next() => queued.Dequeue();
+
+        public void Put(int count) => slots[0] = count;
+
+        public int At(int index) => slots[index];
+
+        public int Spend(int amount) => spent += amount;
+
+        public void ApplyTo(Tally tally) => tally.Count = spent;
+
+        public void Keep(string item) => copied.Add(item);
+
+        public List<string> Copy()
+        {
+            List<string> copy = [];
+            copy.AddRange(copied);
+            return copy;
+        }
+
+        public void Inherit(string item) => inherited.Add(item);
+
+        public bool Inherits(string item) => inherited.Contains(item);
+    }
+
+    private sealed class Memo
+    {
+        private readonly Dictionary<string, int> lengths = [];
+        private readonly ConcurrentDictionary<string, string> shouts = [];
+        private readonly Dictionary<int, int> fetched = [];
+        private readonly int[] squares = new int[4];
+
+        public int Order { get; init; }
+
+        public int Lookup(string word) => IsKnown(word) ? lengths[word] : lengths[word] = word.Length;
+
+        public int LookupAll(string[] words) => words.Sum(word => Lookup(word));
+
+        public void Prepare(string word) => Lookup(word);
+
+        public void Forget(string word) => lengths.Remove(word);
+
+        public string Shout(string word) => shouts.GetOrAdd(word, each => each.ToUpperInvariant());
+
+        public int Square(int number) => squares[number] > 0 ? squares[number] : squares[number] = number * number;
+
+        public async Task<int> FetchAsync(int key)
+        {
+            await Task.Yield();
+            fetched.TryAdd(key, key);
+            return fetched[key];
+        }
+
+        private bool IsKnown(string word) => lengths.ContainsKey(word);
     }
 
     private sealed record Whole(string Name)

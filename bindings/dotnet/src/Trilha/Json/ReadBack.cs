@@ -9,8 +9,7 @@ namespace Trilha;
 
 /// <summary>A member that differs between a message and its copy. The path holds no value, not even a dictionary's key.</summary>
 /// <param name="Path">Below the message, such as <c>.Lines.Total</c>.</param>
-/// <param name="IsLoss">False if the member may be a cache.</param>
-internal sealed record Difference(string Path, bool IsLoss = true)
+internal sealed record Difference(string Path)
 {
     public static readonly Difference Here = new("");
 
@@ -24,7 +23,7 @@ internal sealed record Difference(string Path, bool IsLoss = true)
 }
 
 /// <summary>Compares a real message with what a handler would read from its payload.</summary>
-/// <remarks>A value has a contract if it is written as JSON. A comparison returns the first loss, or else the first other difference.</remarks>
+/// <remarks>A value has a contract if it is written as JSON. A comparison returns the first loss.</remarks>
 internal sealed class ReadBack(bool comparesComputed)
 {
     // A private field can lead to any number of objects. The payload's size limits the rest.
@@ -47,13 +46,10 @@ internal sealed class ReadBack(bool comparesComputed)
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // A handler of this class gets the same exception, and another receiver may have a class of its own.
-            return new($" (reading it throws {error.GetType().Name})", IsLoss: false);
+            // A handler of this class gets the same exception, and so a dead letter. Another receiver may have a class of its own.
+            return null;
         }
     }
-
-    private static Difference? Worse(Difference? first, Difference? second) =>
-        first is null || (!first.IsLoss && second is { IsLoss: true }) ? second : first;
 
     private static bool Implements(object value, Type generic) =>
         Array.Exists(value.GetType().GetInterfaces(), each =>
@@ -153,18 +149,12 @@ internal sealed class ReadBack(bool comparesComputed)
             if (Compare(state.Field.GetValue(sent), state.Field.GetValue(read), null) is not { } difference)
                 continue;
             showsPrivateState = true;
-            if (state.Role != FieldRole.Backing)
-                found = Worse(
-                    found,
-                    difference.In(state.Name) with
-                    {
-                        IsLoss = difference.IsLoss && state.Role == FieldRole.Value,
-                    }
-                );
+            if (state.HoldsValue)
+                found ??= difference.In(state.Name);
         }
         if (showsPrivateState || (comparesComputed && members.Computed.Length > 0 && !IsConverted(sent, read, members)))
-            found = Worse(found, CompareGetters(sent, read, members.Computed, mayThrow: true));
-        return showsPrivateState ? Worse(found, CompareGetters(sent, read, members.Unwritten, mayThrow: true)) : found;
+            found ??= CompareGetters(sent, read, members.Computed, mayThrow: true);
+        return showsPrivateState ? found ?? CompareGetters(sent, read, members.Unwritten, mayThrow: true) : found;
     }
 
     private Difference? CompareGetters(object sent, object read, Member[] members, bool mayThrow = false)
@@ -177,7 +167,7 @@ internal sealed class ReadBack(bool comparesComputed)
                 // A getter that reads the clock or makes an id differs from itself too.
                 var value = get(sent);
                 if (Compare(value, get(read), contract) is { } difference && IsSteady(value, get(sent), contract))
-                    found = Worse(found, difference.In(name));
+                    found ??= difference.In(name);
             }
             catch (Exception error) when (mayThrow && error is not OutOfMemoryException)
             {
@@ -188,7 +178,7 @@ internal sealed class ReadBack(bool comparesComputed)
     }
 
     private bool IsSteady(object? first, object? second, JsonTypeInfo? contract) =>
-        contract?.Type == typeof(object) || Compare(first, second, contract) is not { IsLoss: true };
+        contract?.Type == typeof(object) || Compare(first, second, contract) is null;
 
     private Difference? CompareCollections(IEnumerable sent, IEnumerable read, JsonTypeInfo? contract)
     {
@@ -204,7 +194,7 @@ internal sealed class ReadBack(bool comparesComputed)
         )
             return own;
         if (sent is IDictionary sentEntries && read is IDictionary readEntries)
-            return Worse(own, CompareEntries(sentEntries, readEntries, contract, item));
+            return own ?? CompareEntries(sentEntries, readEntries, contract, item);
         if (contract?.Kind == JsonTypeInfoKind.Dictionary)
             return own;
         var found = CompareItems(sent, read, item);
@@ -213,7 +203,7 @@ internal sealed class ReadBack(bool comparesComputed)
             && (Implements(read, typeof(ISet<>)) || read.GetType().Name == typeof(ConcurrentBag<>).Name)
         )
             found = CompareItems(Sorted(sent), Sorted(read), item);
-        return Worse(own, found);
+        return own ?? found;
 
         IEnumerable Sorted(IEnumerable set) =>
             set.Cast<object?>()
@@ -225,11 +215,13 @@ internal sealed class ReadBack(bool comparesComputed)
 
     private Difference? CompareItems(IEnumerable sent, IEnumerable read, JsonTypeInfo? item)
     {
-        Difference? found = null;
         using var copies = read.Cast<object?>().GetEnumerator();
         foreach (var original in sent)
-            found = Worse(found, copies.MoveNext() ? Compare(original, copies.Current, item) : Difference.Here);
-        return copies.MoveNext() ? Difference.Here : found;
+        {
+            if ((copies.MoveNext() ? Compare(original, copies.Current, item) : Difference.Here) is { } found)
+                return found;
+        }
+        return copies.MoveNext() ? Difference.Here : null;
     }
 
     private Difference? CompareEntries(IDictionary sent, IDictionary read, JsonTypeInfo? contract, JsonTypeInfo? item)
@@ -243,7 +235,7 @@ internal sealed class ReadBack(bool comparesComputed)
         foreach (DictionaryEntry entry in sent)
         {
             if (read.Contains(entry.Key))
-                found = Worse(found, Compare(entry.Value, read[entry.Key], item));
+                found ??= Compare(entry.Value, read[entry.Key], item);
             else if (keepsKeys)
                 return Difference.Here;
         }

@@ -5,28 +5,15 @@ using System.Text.Json.Serialization;
 
 namespace Trilha;
 
-/// <summary>What it means that a field differs between a message and the handler's copy.</summary>
-internal enum FieldRole
-{
-    /// <summary>A value is lost: the handler can read the field, or only callers give it its value.</summary>
-    Value,
-
-    /// <summary>A getter reads it or a method fills it on demand, so only the properties can show a loss.</summary>
-    Backing,
-
-    /// <summary>It may be a cache, or state that only methods reach.</summary>
-    Unknown,
-}
-
 /// <summary>A field of a message, with the property that exposes it, if any. Together they are the state that must arrive.</summary>
-internal sealed class StateField(FieldInfo info, PropertyInfo? property)
+internal sealed class StateField(FieldInfo info, PropertyInfo? property, Type holder)
 {
     public const BindingFlags Declared =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     private static readonly ConcurrentDictionary<Type, List<StateField>> ByType = new();
 
-    private FieldRole? role;
+    private bool? holdsValue;
 
     public FieldInfo Field => info;
     public PropertyInfo? Property => property;
@@ -36,7 +23,8 @@ internal sealed class StateField(FieldInfo info, PropertyInfo? property)
     public bool IsSetFromOutside =>
         info is { IsPrivate: false, IsFamily: false, IsInitOnly: false } || IsVisible(property?.SetMethod);
 
-    public FieldRole Role => role ??= FindRole();
+    /// <summary>Whether a value is lost if it differs in the handler's copy. Otherwise it is a cache, or only the properties can show a loss.</summary>
+    public bool HoldsValue => holdsValue ??= IsVisibleOrGiven() || IsReadAsItIs();
 
     /// <summary>The fields of a type and its base classes, except ignored ones, delegates and the internals of .NET.</summary>
     public static List<StateField> AllOf(Type type) => ByType.GetOrAdd(type, Find);
@@ -71,12 +59,17 @@ internal sealed class StateField(FieldInfo info, PropertyInfo? property)
             || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(KeyValuePair<,>));
         if (type.IsInterface || (IsFramework(type) && !isTuple))
             return [];
-        var own = type.GetFields(Declared)
-            .Where(each => !each.FieldType.IsAssignableTo(typeof(Delegate)))
-            .Select(each => new StateField(each, PropertyOf(each)))
-            .Where(each => !IsIgnored(each.Field) && !IsIgnored(each.Property));
-        return [.. own, .. AllOf(type.BaseType!)];
+        return
+        [
+            .. (isTuple ? [type] : Lineage(type))
+                .SelectMany(each => each.GetFields(Declared))
+                .Where(each => !each.FieldType.IsAssignableTo(typeof(Delegate)))
+                .Select(each => new StateField(each, PropertyOf(each), type))
+                .Where(each => !IsIgnored(each.Field) && !IsIgnored(each.Property)),
+        ];
     }
+
+    private static IEnumerable<Type> Lineage(Type type) => IsFramework(type) ? [] : [type, .. Lineage(type.BaseType!)];
 
     private static PropertyInfo? PropertyOf(FieldInfo field) =>
         Array.Find(field.DeclaringType!.GetProperties(Declared), property =>
@@ -102,7 +95,37 @@ internal sealed class StateField(FieldInfo info, PropertyInfo? property)
     private bool Sets(MethodBase method) =>
         method.Stores(info) || (property?.SetMethod is { } setter && method.Calls(setter));
 
-    private FieldRole FindRole()
+    private bool HasResult(MethodInfo method) =>
+        method.ReturnType != typeof(void) && method.ReturnType != info.DeclaringType;
+
+    // As Charge(amount) and WithTotal(total) are.
+    private bool IsCommand(MethodInfo method) =>
+        method is { IsPrivate: false, IsSpecialName: false } && method.GetParameters().Length > 0 && !HasResult(method);
+
+    // Whoever reads a cache also fills it. A method that only reads the field gives the handler another answer.
+    private bool IsReadAsItIs()
+    {
+        var types = Lineage(holder).ToList();
+        var methods = types
+            .SelectMany(MethodsOf)
+            .OfType<MethodInfo>()
+            .Where(each => !each.IsSpecialName && (IsVisible(each) || each.IsVirtual))
+            .ToList();
+        var users = methods
+            .Select(each => (Method: each, Code: each.WithCallees(types)))
+            .Where(each => each.Code.Exists(code => code.Uses(info)))
+            .ToList();
+        return users.Exists(each =>
+                !each.Code.Exists(code => code.Stores(info) || code.AddsTo(info))
+                && (HasResult(each.Method) || !each.Code.Exists(code => code.RemovesFrom(info)))
+            )
+            || (
+                methods.Exists(each => IsCommand(each) && each.AddsTo(info))
+                && users.Exists(each => HasResult(each.Method) && each.Method.GetParameters().Length == 0)
+            );
+    }
+
+    private bool IsVisibleOrGiven()
     {
         var owner = info.DeclaringType!;
         if (
@@ -110,33 +133,23 @@ internal sealed class StateField(FieldInfo info, PropertyInfo? property)
                 ? IsVisible(property!.GetMethod)
                 : info is { IsPrivate: false, IsFamily: false }
         )
-            return FieldRole.Value;
+            return true;
         var writers = MethodsOf(owner).Where(Sets).OfType<MethodInfo>().ToList();
         if (
             VisibleProperties(owner).Any(each => each.GetMethod!.Uses(info))
             || writers.Exists(method => HasResult(method) && method.GetParameters().Length == 0)
         )
-            return FieldRole.Backing;
+            return false;
         // The object that a constructor has made can still be filled as a cache, and a subclass can write a protected field.
-        var isValue =
-            writers.Count > 0
-                ? info.IsPrivate && writers.TrueForAll(IsCommand)
-                : (info.FieldType.IsValueType || info.FieldType == typeof(string))
-                    && (
-                        info.IsInitOnly
-                        || (
-                            info.IsPrivate
-                            && MethodsOf(owner).Any(method => method.GetParameters().Length > 0 && Sets(method))
-                        )
-                    );
-        return isValue ? FieldRole.Value : FieldRole.Unknown;
-
-        bool HasResult(MethodInfo method) => method.ReturnType != typeof(void) && method.ReturnType != owner;
-
-        // As Charge(amount) and WithTotal(total) are.
-        bool IsCommand(MethodInfo method) =>
-            method is { IsPrivate: false, IsSpecialName: false }
-            && method.GetParameters().Length > 0
-            && !HasResult(method);
+        return writers.Count > 0
+            ? info.IsPrivate && writers.TrueForAll(IsCommand)
+            : (info.FieldType.IsValueType || info.FieldType == typeof(string))
+                && (
+                    info.IsInitOnly
+                    || (
+                        info.IsPrivate
+                        && MethodsOf(owner).Any(method => method.GetParameters().Length > 0 && Sets(method))
+                    )
+                );
     }
 }

@@ -2,9 +2,11 @@ using System.Globalization;
 
 namespace Trilha;
 
-/// <summary>Stops a relay's start while messages wait that a module wrote before it called <c>UseSharedSchema</c>, or under another name.</summary>
+/// <summary>Finds waiting messages that a module wrote before it called <c>UseSharedSchema</c>, or under another name.</summary>
 /// <remarks>It needs a login that may read the outbox's tables, and sees only a database that is known outside a request.</remarks>
-internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
+/// <param name="host">The modules' host.</param>
+/// <param name="sources">The further outboxes of the relay, whose start it may stop. Null in a process without one.</param>
+internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string>? sources)
 {
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(5);
 
@@ -31,7 +33,7 @@ internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
                 // The relay and the health checks report a database that is down or not migrated.
                 host.Logger.LayoutChecked(modules.Key.Schema, error.Message);
             }
-            if (refusal is not null)
+            if (refusal is not null && sources is not null)
                 throw new InvalidOperationException(refusal);
         }
     }
@@ -79,10 +81,9 @@ internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
                         + "Undo that change until they are due, or cancel them (see `dotnet trilha outbox cancel --help`) and enqueue them again.";
                 }
                 else if (host.SharedOutboxes.HasTable(module, table))
-                {
-                    // No refusal, because an AggregateKey may rightly have a table's name.
-                    host.Logger.AggregatesRenamed(module.Name, schema, type, module.Qualify(table));
-                }
+                    await host
+                        .SharedOutboxes.Former.FindAsync(session, module, type, module.Qualify(table))
+                        .ConfigureAwait(false);
             }
         }
         return true;
@@ -94,7 +95,7 @@ internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string> sources)
     private async Task CheckFormerOutboxAsync(Session session, ModuleDefinition module)
     {
         var former = ModuleDefinition.DefaultSchema(module.Name);
-        if (sources.Concat(host.Modules.Select(each => each.Schema)).Contains(former))
+        if (sources is null || sources.Concat(host.Modules.Select(each => each.Schema)).Contains(former))
             return;
         var prefix = session.Dialect.Prefix(former);
         var exists =

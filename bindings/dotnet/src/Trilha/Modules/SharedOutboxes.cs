@@ -14,6 +14,8 @@ internal sealed class SharedOutboxes(TrilhaHost host)
 
     private readonly ConcurrentDictionary<ModuleDefinition, HashSet<string>> models = new();
 
+    public FormerAggregates Former { get; } = new();
+
     public void NoteModel(ModuleDefinition module, IEnumerable<string> tableNames) => models[module] = [.. tableNames];
 
     public bool HasTable(ModuleDefinition module, string table) =>

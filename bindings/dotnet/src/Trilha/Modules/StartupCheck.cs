@@ -17,6 +17,14 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
         await ignored.CheckAsync(host).ConfigureAwait(false);
         host.SharedOutboxes.CheckRoutes(addresses);
         var relay = services.GetService<IRelay>();
+        // A relay makes this check itself. A connection could create a SQLite file.
+        if (relay is null && host.Recorder is null)
+            await new LayoutCheck(host, sources: null)
+                .RunAsync(
+                    [.. host.Modules.Where(module => addresses[module].Dialect == Dialect.Postgres)],
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
         var delivers =
             host.Recorder is not null || relay is not null || addresses.Values.All(address => address.IsInMemory);
         if (!delivers && destinations.Keys.Except(host.ExternalInboxes).Any())

@@ -73,9 +73,6 @@ internal sealed record OutgoingMessage(
 {
     private const int PayloadBytesMax = 1024 * 1024;
 
-    /// <summary>A member that differs when the payload is read back, but may be a cache.</summary>
-    public string? Doubt { get; private init; }
-
     /// <summary>The object itself if it is a message, followed by what the mappers make of it.</summary>
     public static IEnumerable<OutgoingMessage> From(
         ModuleDefinition module,
@@ -115,14 +112,14 @@ internal sealed record OutgoingMessage(
         var definition = module.FindMessage(message.GetType()) ?? throw module.Undeclared(message.GetType());
         var payload = JsonSerializer.Serialize(message, definition.Type, module.Json);
         var bytes = Encoding.UTF8.GetByteCount(payload);
-        return bytes <= PayloadBytesMax
-            ? new(Guid.CreateVersion7(), definition, aggregate, headers, payload)
-            {
-                Doubt = module.Checks.Check(message, definition, payload),
-            }
-            : throw new TrilhaException(
+        if (bytes > PayloadBytesMax)
+        {
+            throw new TrilhaException(
                 "PAYLOAD_TOO_LARGE",
                 $"{definition.Name} has {bytes} bytes as JSON, and the limit is {PayloadBytesMax}. Store the content elsewhere, and send its key."
             );
+        }
+        module.Checks.Check(message, definition, payload);
+        return new(Guid.CreateVersion7(), definition, aggregate, headers, payload);
     }
 }

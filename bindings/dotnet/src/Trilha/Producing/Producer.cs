@@ -32,6 +32,9 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         WriteEnd end
     )
     {
+        await Host
+            .SharedOutboxes.Former.RequireDeliveredAsync(session, Module, outgoing.Messages)
+            .ConfigureAwait(false);
         var needsMark = record is not null && events.Count > 0 && end != WriteEnd.Commit;
         var request = RequestFor(session, outgoing) with
         {
@@ -51,7 +54,7 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
     }
 
     /// <summary>Leaves the write to the record's commit, which must come next.</summary>
-    public Task WriteAtCommitAsync(
+    public async Task WriteAtCommitAsync(
         Session session,
         TransactionRecord record,
         Outgoing outgoing,
@@ -59,6 +62,9 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         TransactionReport report
     )
     {
+        await Host
+            .SharedOutboxes.Former.RequireDeliveredAsync(session, Module, outgoing.Messages)
+            .ConfigureAwait(false);
         var request = RequestFor(session, outgoing);
         FinalWrite write = new(new(request, selectsState: false), Module.Schema, report, session.CancellationToken)
         {
@@ -71,7 +77,7 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         };
         record.Involve(this, enqueues: outgoing.Messages.Count > 0);
         record.WriteAtCommit(write, events);
-        return PlanCache.KeepAsync(session, report.BackendId);
+        await PlanCache.KeepAsync(session, report.BackendId).ConfigureAwait(false);
     }
 
     private WriteRequest RequestFor(Session session, Outgoing outgoing)
@@ -89,11 +95,6 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
                     .ThenBy(message => message.Aggregate.Type, StringComparer.Ordinal)
                     .ThenBy(message => message.Aggregate.Key, StringComparer.Ordinal),
             ];
-        }
-        foreach (var message in messages)
-        {
-            if (message.Doubt is { } member)
-                Module.Checks.ReportDoubt(Host.Logger, member);
         }
         var routes = Module.Checks.RoutesToCheck(session.Connection, messages);
         return new(Module, routes, immediate, delayed, outgoing.Audit) { RootRows = outgoing.RootRows };

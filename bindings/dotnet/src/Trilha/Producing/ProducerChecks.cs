@@ -15,26 +15,22 @@ internal sealed class ProducerChecks(ModuleDefinition module)
     private const int RecheckMs = 250;
 
     private readonly ConcurrentDictionary<(string Database, Route Route), KnownRoute> routes = new();
-    private readonly ConcurrentDictionary<string, bool> reportedDoubts = new();
 
     /// <summary>The classes that the handlers of this process read.</summary>
     public HashSet<Type> HandledHere { get; set; } = [];
 
-    /// <summary>Refuses a message that would not arrive as it is, and only where it is sent. Returns a member that differs, but may be a cache.</summary>
-    public string? Check(object message, MessageDefinition definition, string payload)
+    /// <summary>Refuses a message that would not arrive as it is, and only where it is sent.</summary>
+    public void Check(object message, MessageDefinition definition, string payload)
     {
         RequireOwnRoutes(definition);
         var type = definition.Type;
-        return MemberMap.ContractOf(type, module.Json) is { } contract
-            ? ReadBack.Find(message, contract, payload, HandledHere.Contains(type)) switch
-            {
-                null => null,
-                { IsLoss: false } doubt => type.Name + doubt.Path,
-                var loss => throw new InvalidOperationException(
-                    $"{type.Name} cannot be sent: {type.Name}{loss.Path} {MessageJson.LossAdvice}"
-                ),
-            }
-            : null;
+        if (
+            MemberMap.ContractOf(type, module.Json) is { } contract
+            && ReadBack.Find(message, contract, payload, HandledHere.Contains(type)) is { } loss
+        )
+            throw new InvalidOperationException(
+                $"{type.Name} cannot be sent: {type.Name}{loss.Path} {MessageJson.LossAdvice}"
+            );
     }
 
     /// <summary>A stored route takes every version of a name.</summary>
@@ -50,12 +46,6 @@ internal sealed class ProducerChecks(ModuleDefinition module)
                 );
             }
         }
-    }
-
-    public void ReportDoubt(ILogger logger, string member)
-    {
-        if (reportedDoubts.TryAdd(member, true))
-            logger.MemberDiffers(module.Name, member);
     }
 
     /// <summary>The routes of these messages that have not been seen lately in this database.</summary>

@@ -162,7 +162,48 @@ public class SharedOutboxTests
         var start = app.StartRelayAsync();
         await (wasQualified ? start : start.IsRefused("Delayed messages of the module \"purchasing\" wait"));
         Assert.True(app.Logged("outbox_all ended: done"));
-        Assert.Equal(!wasQualified, app.Logged("type orders, while its entities now write purchasing.orders"));
+    }
+
+    [Theory]
+    [InlineData(Store.Sqlite, true)]
+    [InlineData(Store.Postgres, true)]
+    [InlineData(Store.Postgres, false)]
+    public async Task An_entity_s_message_does_not_overtake_those_under_its_plain_name(Store store, bool hasRelay)
+    {
+        using var database = TestDatabase.Missing(store);
+        await using (var old = Shared(database, qualified: false))
+        {
+            old.Handle = _ => throw new MessageRejectedException("no");
+            await StartAsync(old);
+            await old.Db().Save(Order.Approved("first"));
+            await old.UntilAsync(() => Lanes("state = 'X'") == 1);
+        }
+        await using var app = Shared(database, qualified: true);
+        await (hasRelay ? app.StartRelayAsync() : app.Host.StartAsync());
+        await app.Db().Save(Order.Approved("of another order"));
+        await ApproveAgainAsync()
+            .IsRefused("would overtake messages that wait in outbox_all under the aggregate type orders");
+        Assert.DoesNotContain("second", app.Orders);
+
+        await using var repair = Shared(database, qualified: true);
+        await repair.StartRelayAsync();
+        var messages = repair.Get<TrilhaOperator>().ForTenant("outbox_all", "default");
+        var dead = Assert.Single(await messages.ListLanesAsync(MessageStatus.DeadLettered));
+        await messages.RetryAsync(dead.MessageId, dead.Destination, "u", "fixed");
+        await repair.UntilAsync(() => Lanes("1 = 1") == 0);
+        await ApproveAgainAsync();
+        await repair.UntilAsync(() => app.Reservations.Count == 3);
+        Assert.Equal("second", app.Reservations[^1]);
+
+        int Lanes(string condition) => database.Query($"SELECT 1 FROM outbox_all.outbox_lane WHERE {condition}").Count;
+
+        Task ApproveAgainAsync()
+        {
+            var db = app.Db();
+            var order = db.Orders.Single(each => each.Id == 1);
+            db.Enqueue(new Approved(order.Name = "second"), order);
+            return db.SaveChangesAsync();
+        }
     }
 
     [Theory, EveryCase]
