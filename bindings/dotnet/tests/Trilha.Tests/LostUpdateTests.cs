@@ -168,6 +168,16 @@ public class LostUpdateTests
             row => row.Count,
             1
         ),
+        ["after ExecuteUpdate of the same column"] = Of(
+            db => db.Stats,
+            (db, row) =>
+            {
+                db.Stats.ExecuteUpdate(set => set.SetProperty(each => each.Count, -1));
+                row.Count++;
+            },
+            row => row.Count,
+            1
+        ),
         ["json"] = OfDocument(row => row.Json = Next(row.Json), row => int.Parse(row.Json), 1),
         ["encrypted"] = OfDocument(row => row.Secret = Next(row.Secret), row => int.Parse(row.Secret), 1),
         ["owned as JSON"] = OfDocument(row => row.Owned.Count++, row => row.Owned.Count, 1),
@@ -184,11 +194,11 @@ public class LostUpdateTests
         ),
 
         // Two mismatches show that no rival is their cause, and the third call asks for REPEATABLE READ.
-        ["after ExecuteUpdate of the same column"] = Of(
+        ["after SQL that sets the same column"] = Of(
             db => db.Stats,
             (db, row) =>
             {
-                db.Stats.ExecuteUpdate(set => set.SetProperty(each => each.Count, -1));
+                db.Database.ExecuteSqlRaw("""UPDATE "Stats" SET "Count" = -1""");
                 row.Count++;
             },
             row => row.Count,

@@ -63,6 +63,17 @@ public class MissingWorkTests
     }
 
     [Fact]
+    public async Task A_context_from_a_pool_that_only_adds_a_row_and_stays_open_fails_the_attempt()
+    {
+        await using App app = new(Store.Sqlite) { Pooled = true, Register = services => services.AddTrilhaTesting() };
+        using (var request = app.Host.Services.CreateScope())
+            await request.ServiceProvider.GetRequiredService<PurchasingDb>().Save(Order.Approved("a"));
+        app.Handle = call => Task.FromResult(call.Context.Services.GetRequiredService<PurchasingDb>().Add(new Order()));
+        await app.Tester.DeliverAsync().IsRefused("left unsaved changes in a PurchasingDb");
+        AssertNotDone(app);
+    }
+
+    [Fact]
     public async Task A_separate_save_that_failed_is_the_handler_s_to_give_up()
     {
         await using var app = await SendAsync(Store.Postgres, async call =>

@@ -33,12 +33,7 @@ internal static class ComparableColumns
         if (!read.CanHaveOriginalValue(property))
             return false;
         var original = read.GetOriginalValue(property);
-        // The members of a complex value that was null have their types' defaults as originals, and NULL in their columns.
-        if (
-            IsInOptionalValue(property)
-            && original is ValueType
-            && original.Equals(Activator.CreateInstance(property.ClrType))
-        )
+        if (MayStandForNull(property, original))
             return false;
         try
         {
@@ -49,6 +44,18 @@ internal static class ComparableColumns
             return false; // the converter refuses an old value, or the document is disposed
         }
     }
+
+    /// <summary>The members of a complex value that was null have their types' defaults as originals, and NULL in their columns.</summary>
+    public static bool MayStandForNull(IProperty property, object? value) =>
+        value is ValueType && IsInOptionalValue(property) && value.Equals(Activator.CreateInstance(property.ClrType));
+
+    public static object? StoredForm(IProperty property, object? value) =>
+        (property.GetTypeMapping().Converter is { } converter ? converter.ConvertToProvider(value) : value) switch
+        {
+            JsonDocument document => document.RootElement.GetRawText(),
+            JsonElement element => element.GetRawText(),
+            var stored => stored,
+        };
 
     /// <summary>Without a comparer that copies it, an object that was changed in place is its own original.</summary>
     public static bool MayHaveLostOriginal(IUpdateEntry read, IUpdateEntry written, IProperty property) =>

@@ -16,8 +16,6 @@ internal sealed class RowComparisons
     /// <summary>Whether the running save was given any condition.</summary>
     public bool HasConditions => commands.Values.Any(comparison => comparison.Originals.Count > 0);
 
-    public UntrackedReads Untracked { get; } = new();
-
     public void NoteQueried(IUpdateEntry entry) => rows[entry] = new();
 
     /// <summary>The application may refresh only their token and save again, so another condition could fail for ever.</summary>

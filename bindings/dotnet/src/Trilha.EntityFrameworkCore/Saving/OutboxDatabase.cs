@@ -51,9 +51,9 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             compiled = WatchBulkWrite(compiled, write.Method.GetGenericArguments().FirstOrDefault(typeof(object)));
         var reload = ReloadQuery.Match(query);
         var queried = RootOf(query);
-        var isUntracked = UntrackedReads.IsUntracked(query, link.Context);
-        if (queried?.ClrType == query.Type && isUntracked)
-            compiled = UntrackedReads.Watch(compiled, queried);
+        var isUntracked = HandlerQuery.IsUntracked(query, link.Context);
+        if (reload is null)
+            compiled = HandlerQuery.Watch(compiled, new(query, link.Context.Model, isUntracked));
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {

@@ -6,7 +6,7 @@ using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Update;
 
 // The public ChangeTracker allocates for each entity, is closed when its context is disposed, and loses its event
-// handlers in a pool. This file and OutboxChangeTracker hold all uses of EF Core's internal API.
+// handlers in a pool. This file and OutboxChangeTracker hold all uses of the tracker's internal API.
 #pragma warning disable EF1001
 
 namespace Trilha;
@@ -151,12 +151,13 @@ internal sealed class TrackedEntities(DbContext context)
         public override void StateChanged(InternalEntityEntry entry, EntityState oldState, bool fromQuery)
         {
             // A query creates Pending too, because a context that is being disposed can no longer find its logger.
-            if (link.Pending is { } pending && !fromQuery)
+            if (link.NoteUse().Pending is { } pending && !fromQuery)
                 pending.StateChanged(entry, oldState);
             if (fromQuery && Delivery.Current is { } delivery)
             {
                 link.Comparisons.NoteQueried(entry);
-                delivery.Guard.IsExposed |= link.Comparisons.Untracked.HasChanged(entry);
+                if (delivery.ComparesValues && link.GuardedDelivery is not null)
+                    delivery.Guard.IsExposed |= EarlierReads.Of(delivery).NoteTracked(entry);
             }
             base.StateChanged(entry, oldState, fromQuery);
         }

@@ -17,7 +17,12 @@ internal static class UntrackedEntities
         {
             if (entry.GetCurrentValue(navigation) is not { } value)
                 continue;
-            if (navigation.IsCollection ? AnyIn((IEnumerable)value, tracked) : !tracked.Contains(value))
+            // EF Core ignores an object that the entity already held when it was loaded, as from `= new()`.
+            if (
+                navigation.IsCollection
+                    ? AnyIn((IEnumerable)value, tracked)
+                    : !tracked.Contains(value) && value != entry.GetRelationshipSnapshotValue(navigation)
+            )
                 return true;
         }
         return false;

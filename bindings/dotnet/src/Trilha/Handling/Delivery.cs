@@ -53,6 +53,9 @@ internal sealed class Delivery(
     /// <summary>Whether the handlers are running. Middleware and the final save are not part of that.</summary>
     public bool IsHandling { get; private set; }
 
+    /// <summary>Whether only comparisons keep this try from losing an update.</summary>
+    public bool ComparesValues => Guards(transaction) && !Guard.HasSnapshot;
+
     private ModuleDefinition Module => destination.Module;
 
     private bool IsOrdered => Module.OrderedInbox && !context.IsRecorded && host.Recorder is not { KeepsRelay: false };
