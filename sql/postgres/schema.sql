@@ -380,6 +380,11 @@ CREATE FUNCTION core.identity_notice(p_in_insert boolean) RETURNS void
 CREATE FUNCTION core.identity_unanswered(p_current text) RETURNS TABLE(previous text, newest_at timestamp with time zone)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.inherited_unread(p_cursors jsonb) RETURNS SETOF bigint
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off';
 CREATE FUNCTION core.instance_report(p_instance text, p_report jsonb) RETURNS SETOF text
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1092,6 +1097,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'identity_difference(text, text)', '', 'EXECUTE', ''),
     ('function', 'identity_known()', '', 'EXECUTE', ''),
     ('function', 'identity_unanswered(text)', '', 'EXECUTE', ''),
+    ('function', 'inherited_unread(jsonb)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'identity_notice(boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'jump_target(bigint)', '', 'EXECUTE', ''),
     ('function', 'newest_write()', '', 'EXECUTE', ''),
@@ -2028,6 +2034,7 @@ REVOKE ALL ON FUNCTION core.identity_difference(p_one text, p_other text) FROM P
 REVOKE ALL ON FUNCTION core.identity_known() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.identity_notice(p_in_insert boolean) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.identity_unanswered(p_current text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.inherited_unread(p_cursors jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.instance_report(p_instance text, p_report jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.instance_try_report() FROM PUBLIC;

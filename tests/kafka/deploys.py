@@ -224,18 +224,91 @@ def test_a_rolling_deploy_changes_the_topic_and_the_old_one_is_deleted_under_the
         s.catch_up()
 
 
-def test_unread_events_that_were_never_forwarded_are_reported_and_can_still_be_handled():
+def refused_move(s, missing):
+    s.feed("kafka")
+    handled, refused = s.orders(), s.run(*reader("", BOTH, "--once"))
+    assert refused.status != 0 and "KAFKA_LOG_UNREAD" in refused.err and f"lacks {missing} of" in refused.err and s.orders() == handled, refused
+    return refused.err
+
+
+def test_a_move_to_kafka_waits_until_the_colony_has_handled_the_events_that_were_never_forwarded():
+    for postgres in STORES:
+        with Shop(postgres) as s:
+            s.configure(forward={"types": BOTH, "from": "end"})
+            s.feed("log")
+            s.drain()
+            s.sell()
+            s.sell()
+            refused_move(s, 6)
+            s.spawn(*reader("", BOTH))
+            until(lambda: "KAFKA_LOG_UNREAD" in s.log(), s.log)  # noqa: B023
+            s.feed("log")
+            s.drain()
+            s.sell()
+            s.catch_up()
+
+
+def test_a_move_to_kafka_is_refused_only_if_deleted_records_were_unread_and_names_how_to_give_them_up():
+    for deleted in (6, 8):
+        with Shop(False, 1) as s:
+            s.feed("log")
+            s.drain()
+            s.sell()
+            s.drain()
+            s.sell()
+            s.topic.delete_before(deleted)
+            if deleted > 6:
+                s.ok(*refused_move(s, 2).split("`")[1].split()[1:])
+                del s.sent[6:8]
+            s.feed("kafka")
+            s.drain()
+            s.check()
+
+
+def test_unread_events_that_an_outbox_sends_must_be_in_the_topic_and_those_of_the_forwarder_may_follow():
     with Shop(False, 1) as s:
-        s.configure(forward={"types": BOTH, "from": "end"})
         s.feed("log")
         s.drain()
-        s.sell()
-        s.sell()
+        forward = s.settings.pop("forward")
+        s.install_outbox()
+        s.ok("outbox", "route", "*", "log", "--schema", "billing")
+        s.enqueue([("k", {"pedido": "routed"})])
+        worker = ("worker", "run", "--schema", "billing", "--once", "--destination")
+        s.ok(*worker, "log", "--bus")
+        refused_move(s, 1)
+        s.ok(*worker, "kafka", "--kafka")
+        s.drain()
+        s.feed("log")
+        s.drain()
+        s.publish(["later"], first=1)
+        s.configure(forward=forward)
         s.feed("kafka")
-        assert "kafka.log_unread" in s.drain().err and s.orders() == s.sent[6:]
-        s.feed("log")
         s.drain()
-        s.check()
+        s.ok("kafka", "forward", "--once")
+        s.drain()
+        assert s.orders() == ["routed", "later"]
+
+
+def test_a_copy_forwards_nothing_inherited_and_reads_nothing_that_its_original_has_read():
+    with Shop(False, 1) as s:
+        s.sell()
+        s.drain("", BOTH, "--from", "start")
+        s.publish(["inherited"], first=10)
+        for name in ("moved.db", "staging.db"):
+            s.ok("backup", name)
+        moved, staging = ("--store", "sqlite:moved.db"), ("--store", "sqlite:staging.db")
+        s.drain("", BOTH, *moved)  # the original has not gone on
+        refused = s.run("kafka", "forward", "--once", *staging)
+        assert refused.status != 0 and "COPY_HELD" in refused.err and len(s.topic.records()) == 6, refused
+        s.ok("kafka", "forward", "--once")
+        s.drain()
+        until(lambda: s.topic.committed() == 7)
+        s.spawn(*reader("", BOTH, *staging))
+        until(lambda: "consumer.copy_held" in s.log(), s.log)
+        assert f"stock does not read kafka:{s.topic.name}/0 (COPY_HELD)" in " ".join(s.run("doctor", *staging).out.split()) and s.orders()[6:] == ["inherited"]
+        s.ok("restore", "acknowledge", "--reason", "it replaces the original", *staging)
+        until(lambda: s.orders()[6:] == ["inherited"] * 2, s.log)
+        assert "COPY_HELD" not in s.run("doctor", *staging).out
 
 
 def test_a_return_to_the_log_without_the_handled_ids_is_refused_until_the_position_is_given():

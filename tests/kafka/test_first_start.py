@@ -66,15 +66,26 @@ def test_subscriptions_have_a_start_of_their_own_also_while_the_colony_is_paused
         assert s.orders() == ["a"], s.orders()
 
 
-def test_a_start_before_the_topic_exists_counts_and_a_possible_loss_since_is_reported():
-    topic = Topic(1)
-    with Service(None) as s:
-        s.configure(**topic.settings(consume={}))
-        start_and_kill(s, "KAFKA_TOPIC_MISSING")
-        s.ok("kafka", "topics", "--create")
-        write(topic, ["deleted", "a"])
-        topic.delete_before(1)
-        assert "kafka.position_unverified" in s.ok(*ONCE).err and s.orders() == ["a"], s.orders()
+def test_a_start_before_the_topic_exists_counts_and_the_partition_stops_if_retention_may_have_deleted_records_since():
+    for retention_ms in (3600000, 1000):
+        topic = Topic(1)
+        with Service(None) as s:
+            s.configure(**topic.settings(consume={}))
+            start_and_kill(s, "KAFKA_TOPIC_MISSING")
+            s.sql("UPDATE core.kafka_first_start SET since_ms = since_ms - 600000")
+            s.ok("kafka", "topics", "--create")
+            write(topic, ["deleted"])
+            topic.delete_before(1)
+            topic.configure("retention.ms", retention_ms)
+            if retention_ms == 1000:
+                for _ in range(2):
+                    stopped = s.run(*ONCE)
+                    assert stopped.status != 0 and "KAFKA_OFFSET_LOST" in stopped.err, stopped
+                move(s, topic)
+                topic.configure("retention.ms", 3600000)
+            write(topic, ["a"])
+            s.ok(*ONCE)
+            assert s.orders() == ["a"], s.orders()
 
 
 def test_a_first_start_from_the_beginning_counts_when_the_option_is_dropped():

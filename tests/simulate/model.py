@@ -121,7 +121,7 @@ class Model:
         self.done = collections.defaultdict(set)  # sink -> the items whose last delivery succeeded
         self.paused = set()  # colonies, and (outbox, destination)
         self.held = False  # by a restore that has begun
-        self.inherited = set()  # the messages that wait because the database is a copy
+        self.inherited = set()  # the messages and events that wait because the database is a copy
         self.stored = {}  # facts of other operations that go back with the database
         self.doubts = set()  # checks of `trilha doctor` whose result depends on the moment at which a process died
 

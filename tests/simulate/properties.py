@@ -79,7 +79,8 @@ def check_named(world, dead_letters):
             [row for row in dead_letters if (row["colonia"], row["event_id"]) not in model.refused])
     for colony in model.colonies:
         silent = [item for item in model.owed(colony) if (colony, item.id) not in named]
-        require(not silent or colony in model.paused or world.is_halted(), 1, "an event reached neither its consumer nor the dead letters", (colony, silent))
+        require(not silent or world.is_halted() or world.colony_waits(colony), 1, "an event reached neither its consumer nor the dead letters",
+                (colony, silent))
     for outbox in OUTBOXES:
         if delayed := [item for item in model.having(DELAYED) if item.outbox == outbox]:
             listed = world.run("outbox", "delayed", "--source", outbox, "--json", quiet=True).stdout

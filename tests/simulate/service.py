@@ -75,7 +75,7 @@ def remaining_work(world):
                 clock.end_backoffs(world)
                 return f"a lane to {lane['destination']}", lane
     cursors = {(row["colonia"], row["tipo"]): row for row in world.read("consumers", "list")}
-    for colony in (each for each in COLONIES if each not in world.model.paused):
+    for colony in (each for each in COLONIES if not world.colony_waits(each)):
         for name in world.model.colonies[colony]:
             if cursors.get((colony, name), {}).get("lag_events", math.inf) > 0:
                 return "a consumer's lag", cursors.get((colony, name))

@@ -235,8 +235,20 @@ class World(contextlib.ExitStack):
             return None
         types = [word for name in self.model.colonies[colony] for word in ("--type", name)]
         flags = [*flags, *(word for name, value in self.consumer_flags[colony].items() for word in (f"--{name.replace('_', '-')}", value))]
-        more.setdefault("may_fail", self.commands_may_fail())
-        return self.run("consume", "--colony", colony, *types, *flags, "--from", "start", "--once", *self.handler(colony, timeout_s), **more)
+        may_fail, first = more.pop("may_fail", self.commands_may_fail()), len(self.model.calls)
+        result = self.run("consume", "--colony", colony, *types, *flags, "--from", "start", "--once", *self.handler(colony, timeout_s),
+                          may_fail=may_fail or bool(self.model.inherited), **more)
+        inherited = [call for call in self.model.calls[first:] if call.item in self.model.inherited and call.sink == colony]
+        require(not inherited, 2, "a copy delivers an event that it inherited", inherited)
+        is_held = result.returncode and result.code == "COPY_HELD"
+        require(may_fail or is_held or not result.returncode or self.explains(result.text), 0, f"`trilha consume` failed with {result.code}",
+                result.text[-2000:])
+        return None if is_held else result
+
+    def colony_waits(self, colony: str) -> bool:
+        """Whether it is paused, or held in a copy."""
+        listed = self.read("consumers", "list", "--colony", colony) if self.model.inherited else ()
+        return colony in self.model.paused or any(row["state"] == "held" for row in listed)
 
     def lanes(self, outbox):
         return self.read("outbox", "lanes", "--source", outbox)

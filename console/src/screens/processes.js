@@ -81,7 +81,7 @@ export function consumers() {
             title: t('State', 'Estado'),
             value: (row) => row.state,
             show: (row) => [
-              badge(row.state === 'held' ? 'restoring' : row.state),
+              badge(row.state === 'held' && row.holder ? 'restoring' : row.state),
               note(row.paused_by && `${row.paused_by}: ${row.pause_reason}`),
               note(row.running_sequence && `#${row.running_sequence}: ${duration(row.running_seconds)}`),
               note(

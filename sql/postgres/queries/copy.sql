@@ -1,4 +1,4 @@
--- The statements that detach a copy of a database.
+-- The statements that hold or detach a copy of a database.
 
 -- name: log_activity
 -- statement: reads
@@ -32,6 +32,13 @@ SELECT count(*) FROM core.copy_detached;
 -- row: last_sequence int
 -- No locks. Reads a table that is empty except in a copy.
 SELECT max(c.last_sequence) FROM core.copy_detached c;
+
+-- name: log_inherited_unread
+-- statement: reads
+-- params: cursors json
+-- row: item int
+-- No locks. The function describes it.
+SELECT f.item FROM core.inherited_unread($1::text::jsonb) f (item);
 
 -- name: outbox_activity
 -- statement: reads

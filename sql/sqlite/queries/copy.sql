@@ -1,4 +1,4 @@
--- The statements that detach a copy of a database. ?1 of a `detach` is true for a dry run.
+-- The statements that hold or detach a copy of a database. ?1 of a `detach` is true for a dry run.
 -- ?20 is the wall clock in microseconds, ?21 the boot id and ?22 the time since boot.
 
 -- name: log_activity
@@ -33,6 +33,14 @@ SELECT count(*) FROM core_copy_detached;
 -- name: log_inherited
 -- No locks. Reads a table that is empty except in a copy.
 SELECT max(last_sequence) FROM core_copy_detached;
+
+-- name: log_inherited_unread
+-- As PostgreSQL's inherited_unread(). No locks. Reads a small table, and in a backup one entry of the types' index for each cursor.
+WITH copied AS MATERIALIZED (SELECT coalesce((SELECT min(j.next_sequence) FROM core_restore_step j WHERE j.action = 'jumped' AND j.id > s.id), 1 << 62) AS first_own
+    FROM (SELECT id, action FROM core_restore_step WHERE action IN ('copied', 'started', 'finished', 'acknowledged') ORDER BY id DESC LIMIT 1) s WHERE s.action = 'copied')
+SELECT json_extract(c.value, '$[0]') FROM copied CROSS JOIN json_each(?1) c
+WHERE json_extract(c.value, '$[1]') IS NULL OR EXISTS (SELECT 1 FROM core_event_position e
+    WHERE e.tipo = json_extract(c.value, '$[1]') AND e.sequence_number > json_extract(c.value, '$[2]') AND e.sequence_number < copied.first_own);
 
 -- name: outbox_activity
 -- No locks. Reads the workers.

@@ -192,6 +192,7 @@ void trilha_doctor_fix_restore_step(trilha_doctor *d, const char *step);
 void trilha_doctor_fix_reapply(trilha_doctor *d);
 /* Reports an outbox's wait for the erasure ledger, and the workers that lack it. Returns what it read. */
 trilha_outbox_holds trilha_doctor_holds(trilha_doctor *d, const trilha_restore_state *state);
+void trilha_doctor_report_copy_held(trilha_doctor *d, const char *colonia, const char *types);
 void trilha_doctor_counters(trilha_doctor *d);
 void trilha_doctor_growth(trilha_doctor *d);
 

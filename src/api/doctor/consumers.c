@@ -79,7 +79,8 @@ typedef enum condition {
   BEHIND,
   PATTERN,
   WINDOW_FULL,
-  STALLED
+  STALLED,
+  COPY_HELD
 } condition;
 
 /* The cursors of one consumer that are in the same condition. They make one finding. */
@@ -164,7 +165,7 @@ static condition condition_of(const trilha_doctor *d, const trilha_consumer_stat
   if (c->running_seconds >= stuck_after_s(d, c)) return STUCK;
   if (c->retry_failures != 0) return RETRYING;
   if (strcmp(c->state, "paused") == 0) return PAUSED;
-  if (strcmp(c->state, "held") == 0) return FINE; /* the restore is reported */
+  if (strcmp(c->state, "held") == 0) return c->holder == NULL ? COPY_HELD : FINE; /* a restore is reported */
   /* Failing brokers are reported. They cost a running member its partitions, so it would look stopped. */
   if (health != NULL && health->check_code != NULL) return FINE;
   if (c->holder == NULL && c->lag_events > 0 && (health == NULL || health->members == 0)) return STOPPED;
@@ -379,7 +380,8 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
                                       "consumer_behind",
                                       "type_unknown",
                                       "window_full",
-                                      "consumer_stalled"};
+                                      "consumer_stalled",
+                                      "consumer_held"};
   const trilha_consumer_state *c = t->first;
   TRILHA_BUFFER_SCOPED named = {0};
   name_types(t, &named);
@@ -404,6 +406,8 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
         "%s is paused. %lld {event|events} of %s {is|are} waiting. Resume it when the pause is over",
         "%s está pausado. %lld {evento|eventos} de %s {espera|esperam}. Retome-o quando a pausa terminar", c->colonia,
         (long long)t->lag_events, types);
+  } else if (t->condition == COPY_HELD) {
+    trilha_doctor_report_copy_held(d, c->colonia, types);
   } else if (t->condition == STOPPED) {
     report_stopped(d, states, t, types);
   } else if (t->condition == STALLED) {

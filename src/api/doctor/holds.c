@@ -1,4 +1,5 @@
-/* doctor/holds: an outbox that waits for the erasure ledger, and the workers that would wait after a failover. */
+/* doctor/holds: an outbox that waits for the erasure ledger, the workers that would wait after a failover, and the
+ * consumers that wait in a copy. */
 #include "doctor/check.h"
 
 /* The command runs on the log, and finds its outboxes itself. */
@@ -37,4 +38,18 @@ trilha_outbox_holds trilha_doctor_holds(trilha_doctor *d, const trilha_restore_s
         (long long)holds.workers_without_ledger);
   }
   return holds;
+}
+
+void trilha_doctor_report_copy_held(trilha_doctor *d, const char *colonia, const char *types) {
+  d->about.code = TRILHA_TEXT("COPY_HELD");
+  trilha_doctor_clear_fix(d);
+  trilha_doctor_fix_restore_step(d, "restore acknowledge --reason 'nothing was lost'");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "this database is a copy, so %s does not read %s (COPY_HELD). If it replaces the original and "
+                       "lost nothing, run `trilha restore acknowledge --reason TEXT`. In staging, run `trilha restore "
+                       "detach` instead",
+                       "este banco é uma cópia, e %s não lê %s (COPY_HELD). Se ele substitui o original e nada perdeu, "
+                       "execute `trilha restore acknowledge --reason TEXT`. Em homologação, execute `trilha restore "
+                       "detach` em vez disto",
+                       colonia, types);
 }

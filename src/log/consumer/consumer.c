@@ -254,6 +254,7 @@ static trilha_status list_states(trilha_store *store, trilha_text colonia, bool 
   if (status == TRILHA_OK) status = trilha_window_describe(store, colonia, g->items, g->count, err);
   if (status == TRILHA_OK) status = trilha_pause_describe(store, colonia, &g->arena, g->items, g->count, err);
   if (status == TRILHA_OK) status = trilha_retirement_describe(store, colonia, g->items, g->count, err);
+  if (status == TRILHA_OK) status = trilha_inherited_describe(store, g->items, g->count, err);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "listing consumers");
     trilha_consumer_states_release(states);

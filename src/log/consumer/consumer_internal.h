@@ -135,6 +135,14 @@ trilha_status trilha_consumer_record_failure(trilha_consumer *c, trilha_failed_d
 trilha_status trilha_consumer_read_positions(trilha_consumer *c, trilha_error *err);
 trilha_status trilha_consumer_check_cursors(trilha_consumer *c, trilha_error *err);
 
+/* inherited.c: whether the database is a copy that nobody has answered, and c->positions are before an event of its
+ * original. For a member of a Kafka group, only the first. */
+trilha_status trilha_consumer_has_inherited(const trilha_consumer *c, bool *ret_has, trilha_error *err);
+/* CONFLICT (COPY_HELD). */
+trilha_status trilha_consumer_copy_held(trilha_error *err);
+/* Logs that error once, and returns when it has ended or the consumer is asked to stop. Call it without a lease. */
+trilha_status trilha_consumer_wait_while_inherited(trilha_consumer *c, const trilha_error *why, trilha_error *err);
+
 /* crash.c: records that this holder delivers now, and learns whether the previous one died. */
 trilha_status trilha_consumer_begin_turn(trilha_consumer *c, trilha_error *err);
 /* Stores the attempts that earlier holders died in, if their event is in this page and needs a dead letter.

@@ -24,6 +24,10 @@ trilha_retirement_key trilha_retirement_key_of(const char *grupo, const char *ti
 trilha_status trilha_retirement_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
                                          size_t count, trilha_error *err) TRILHA_MUST_USE;
 
+/* inherited.c: gives the stopped items that a copy holds the state "held". */
+trilha_status trilha_inherited_describe(trilha_store *store, trilha_consumer_state *items, size_t count,
+                                        trilha_error *err) TRILHA_MUST_USE;
+
 /* retry.c */
 /* Adds the time limits of their holders to a list of consumers. */
 trilha_status trilha_limit_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,

@@ -284,6 +284,9 @@ static trilha_status hold(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_status status = trilha_periodic_start(&heartbeat, c->options.lease_ms / 3, TRILHA_NO_HEARTBEAT, &own);
   /* Again for each turn: a failover may have lost the colony's registration. */
   if (status == TRILHA_OK) status = c->store->delivery->cursors_prepare(c->store, c->options.colonia, soon(), &own);
+  bool inherited = false;
+  if (status == TRILHA_OK) status = trilha_consumer_has_inherited(c, &inherited, &own);
+  if (inherited) status = trilha_consumer_copy_held(&own);
   trilha_consumer_begin_chores(c);
   if (status == TRILHA_OK) status = c->forwarder != NULL ? trilha_kafka_forward(c, &own) : follow(c, p, &own);
   trilha_consumer_end_chores(c);
@@ -323,6 +326,10 @@ static bool passes_by_itself(const trilha_error *error) {
   return error->retriable || error->status == TRILHA_CONFLICT || error->status == TRILHA_UNAVAILABLE;
 }
 
+static bool awaits_operator(const trilha_error *error) {
+  return strcmp(error->code, "ERASURE_NOT_APPLIED") == 0 || strcmp(error->code, "COPY_HELD") == 0;
+}
+
 trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error *err) {
   if (c->created_by != getpid())
     return trilha_error_set(
@@ -344,11 +351,16 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
       status = TRILHA_OK;
       continue;
     }
+    if (!c->options.once && strcmp(own.code, "COPY_HELD") == 0) {
+      const trilha_error why = own;
+      trilha_error_clear(&own);
+      status = trilha_consumer_wait_while_inherited(c, &why, &own);
+    }
     if (status == TRILHA_OK) {
       ended = c->options.once && !atomic_load(&c->lost) && !atomic_load(&c->paused);
       continue;
     }
-    ended = !passes_by_itself(&own) || (c->options.once && strcmp(own.code, "ERASURE_NOT_APPLIED") == 0);
+    ended = !passes_by_itself(&own) || (c->options.once && awaits_operator(&own));
     if (ended) break;
     if (!atomic_load(&c->stopping)) say_retry(c, &own);
     trilha_consumer_pause(c, RETRY_MS);

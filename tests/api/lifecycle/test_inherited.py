@@ -1,4 +1,4 @@
-# lifecycle: a copy holds the messages that it inherited, and those behind them, until an operator answers.
+# lifecycle: a copy holds the messages and events that it inherited, and those behind them, until an operator answers.
 import contextlib
 import json
 import sqlite3
@@ -138,6 +138,56 @@ def test_a_copy_of_an_empty_template_holds_nothing() -> None:
         assert sorted(sent(copy)) == ["invoice", "reminder"]
 
 
+def consume(colony: str, *words: str) -> tuple[str, ...]:
+    return ("consume", "--colony", colony, "--type", "pedido.criado", *words, "--each", "--shell", f"cat >> {colony}")
+
+
+def handled(scene: Scene, colony: str) -> int:
+    return len((scene.folder.path / colony).read_text().splitlines())
+
+
+def with_consumers(scene: Scene) -> None:
+    """`mail` has handled one of two events, and `stock` both."""
+    scene.app.install_log()
+    for colony in ("mail", "stock"):
+        scene.app.publish(1)
+        scene.app.run(*consume(colony, "--once", "--from", "start"))
+
+
+def test_a_consumer_waits_before_an_inherited_event_and_one_that_has_none_goes_on() -> None:
+    with Scene() as scene:
+        with_consumers(scene)
+        copy = dumped(scene)
+        for count in (2, 3):  # before and after the copy's first write
+            refused = copy.folder.run(*consume("mail", "--once"), TRILHA_STORE=copy.url)
+            assert refused.status != 0 and "COPY_HELD" in refused.err and handled(scene, "mail") == 1, refused
+            copy.run(*consume("stock", "--once"))
+            assert handled(scene, "stock") == count
+            copy.publish(1)
+            assert {row["colonia"]: row["state"] for row in parsed(copy.run("consumers", "list", "--json").out)} == {"mail": "held", "stock": "stopped"}
+        for command in (("status",), ("doctor",), ("consumers", "list")):
+            shown = copy.folder.run(*command, TRILHA_STORE=copy.url)
+            assert all(text in shown.out + shown.err for text in ("is a copy", "trilha restore acknowledge", "trilha restore detach")), shown
+
+
+def test_a_waiting_consumer_gets_the_inherited_events_after_an_acknowledgement_and_none_after_a_detach() -> None:
+    for answer, count in ((lambda copy: copy.restore("acknowledge"), 3), (detach, 2)):
+        with Scene() as scene:
+            with_consumers(scene)
+            copy, log = scene.backup(), scene.folder.path / "consumer.log"
+            consumer = copy.start(*consume("mail"), stderr=log.name)
+            try:
+                wait_until(lambda log=log: "consumer.copy_held" in log.read_text(), "the consumer waits")
+                answer(copy)
+                own, = copy.publish(1)
+                wait_until(lambda own=own, copy=copy: copy.number("SELECT max(last_sequence) FROM {core}cursor_anchor") == own,
+                           "the copy's own event is handled")
+            finally:
+                consumer.terminate()
+                consumer.communicate()
+            assert handled(scene, "mail") == count and log.read_text().count("consumer.copy_held") == 1, log.read_text()
+
+
 @tap.only_if(KIND == "sqlite")
 def test_a_moved_file_holds_nothing() -> None:
     with Scene() as scene:
@@ -156,8 +206,11 @@ def test_an_announced_move_holds_nothing_even_after_the_announcement_has_ended()
         scene.app.enqueue("first", key="a")
         scene.app.run("outbox", "route", *BILLING, "*", "crm")
         scene.app.enqueue("second", key="b")
+        with_consumers(scene)
         scene.app.run("restore", "announce", "--for", "1h", "--reason", "major upgrade")
         moved = dumped(scene)
+        moved.run(*consume("mail", "--once"))
+        assert handled(scene, "mail") == 2
         assert sorted(sent(moved)) == ["first", "second"]
         moved.run("restore", "announce", "--for", "0s", "--reason", "done")
         assert names(moved.run(*WORKER[:-1], "crm", "--stdout", "--once").out) == ["second"]
@@ -169,10 +222,12 @@ def test_a_promoted_standby_holds_nothing() -> None:
         server = lossy_server.Server()
         scene.app = Database(scene.folder, server.direct)
         production(scene)
+        with_consumers(scene)
         server.copy()
         server.fail_over()
         promoted = Database(scene.folder, server.at("/" + server.direct.split("/")[3].split("?")[0]).url)
-        assert sorted(sent(promoted)) == ["invoice", "reminder"]
+        promoted.run(*consume("mail", "--once"))
+        assert sorted(sent(promoted)) == ["invoice", "reminder"] and handled(scene, "mail") == 2
         assert not any("COPY_HELD" in json.dumps(row) for row in parsed(promoted.folder.run("doctor", "--json", TRILHA_STORE=promoted.url).out))
 
 

@@ -38,7 +38,8 @@ def promoted(scene: Scene, name: str = "standby") -> Database:
     copy.sql("INSERT INTO {p}outbox_restore_step (at_us, action, newest_us, user_name, reason) VALUES (1, 'copied', 1, 'test', 'test')",
              "UPDATE {p}outbox_state SET copied_delayed_us = NULL")
     if "log" in copy.restore("status"):
-        copy.sql("INSERT INTO {core}restore_step (at_us, action, newest_us, user_name) VALUES (1, 'copied', 1, 'test')")
+        copy.sql("INSERT INTO {core}restore_step (at_us, action, newest_us, user_name) VALUES (1, 'copied', 1, 'test')",
+                 "INSERT INTO {core}restore_step (at_us, action, next_sequence, user_name) VALUES (1, 'jumped', 1, 'test')")
     return copy
 
 

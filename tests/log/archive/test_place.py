@@ -414,7 +414,7 @@ def test_newer_events_are_appended_when_the_restored_log_has_gone_on():
             backup.publish(2)
             backup.sql(f"INSERT INTO {{core}}event_log (event_id, tipo, origem, payload) VALUES ('{lost[1]}', '{TYPES[0]}', 'sent again', '{{}}')")
             known = ids(backup)
-            backup.consume("billing", *ALL_TYPES)
+            backup.run("consume", "--colony", "billing", "--once", *ALL_TYPES, "--exec", "cat")  # its cursors start at the end
             assert "4 events" in backup.run("restore", "status").out
             assert "new sequence numbers" in backup.run("archive", "recover", "--yes").out
             assert ids(backup) == [*known, lost[0], *lost[2:]]

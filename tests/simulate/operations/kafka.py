@@ -172,7 +172,7 @@ class Subscriber:
         require_lane_order(dict.fromkeys(each.item for each in self.records if not each.forwarded), "the topic")
         unsent = [item for item in model.having(COMMITTED) if item in model.done[LOG] and item.type in FORWARDED
                   and not any(each.forwarded and each.item is item for each in self.records)]
-        require(not unsent or self.world.is_halted(), 1, "the forwarder skipped an event", unsent)
+        require(not unsent or self.world.is_halted() or self.world.colony_waits("kafka-forwarder"), 1, "the forwarder skipped an event", unsent)
         self.world.state["colonies that may be behind"] = ["kafka-forwarder"] if unsent else []
         silent = [each.item for each in self.owed() if not self.waits(each)]
         require(not silent or (self.may_report and problems), 1, "a record did not reach the consumer of Kafka", silent)
@@ -230,7 +230,7 @@ def forward_to_kafka(world, quiet=False):
     """Forwards the log to its end. A running service does that itself."""
     subscriber(world)
     if not world.services and not world.model.held:
-        world.run("kafka", "forward", "--once", may_fail=world.commands_may_fail(), quiet=quiet)
+        world.run("kafka", "forward", "--once", may_fail=world.commands_may_fail() or bool(world.model.inherited), quiet=quiet)
 
 
 FLOW = ("deliver_to_kafka", "forward_to_kafka", "consume_from_kafka")

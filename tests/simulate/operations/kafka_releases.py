@@ -38,9 +38,9 @@ class Service:
             self.run("registry", "apply", "type.json")
         self.consume("together", "old", 1)
 
-    def run(self, *words):
+    def run(self, *words, may_fail=False):
         self.world.commands.append(f"(cd {SERVICE} && trilha {shlex.join(words)})")
-        return self.world.program.run(self.folder, list(words), {})
+        return self.world.program.run(self.folder, list(words), {}, may_fail=may_fail)
 
     def configure(self, source):
         settings = {"store": self.store.url, "keyring": "file:keys"}
@@ -61,8 +61,13 @@ class Service:
         file = self.folder / "handled"
         for group, types in LAYOUTS[layout].items():
             file.write_text("")
-            self.run("consume", "--colony", SERVICE, *(("--group", group) if group else ()), *(word for name in types for word in ("--type", name)),
-                     "--concurrency", str(concurrency), "--once", "--each", "--shell", "cat >> handled")
+            elsewhere = [number for number, (name, topic) in enumerate(self.events)
+                         if name in types and topic not in {source, *self.sources[name]} and not self.handled[number]]
+            words = [*(("--group", group) if group else ()), *(word for name in types for word in ("--type", name)), "--concurrency", str(concurrency)]
+            result = self.run("consume", "--colony", SERVICE, *words, "--once", "--each", "--shell", "cat >> handled", may_fail=bool(elsewhere))
+            if result.returncode:  # it would leave the log without them
+                require(result.code == "KAFKA_LOG_UNREAD", 0, f"`trilha consume` failed with {result.code}", result.text[-2000:])
+                continue
             self.handled.update(int(json.loads(line)["origem"]) for line in file.read_text().splitlines())
             for name in types:
                 self.sources[name].add(source)

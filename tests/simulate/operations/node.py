@@ -24,6 +24,11 @@ def alone(world):
     return works(world) and not world.services
 
 
+def may_consume(world) -> bool:
+    """A consumer that a copy holds would wait."""
+    return alone(world) and not world.model.inherited
+
+
 node_operation = functools.partial(operation, options=("node",))
 
 
@@ -76,13 +81,13 @@ def node_publish(world, tenant):
         world.acknowledge(item, sequence)
 
 
-@node_operation(when=alone, colony=COLONIES)
+@node_operation(when=may_consume, colony=COLONIES)
 def node_consume(world, colony):
     """Consumes to the end of the log."""
     return IDLE if colony in world.model.paused else consume(world, colony)
 
 
-@node_operation(when=alone, stores=("postgresql",), colony=COLONIES, fault=("none", "dies after a commit", "rolls back unnoticed"))
+@node_operation(when=may_consume, stores=("postgresql",), colony=COLONIES, fault=("none", "dies after a commit", "rolls back unnoticed"))
 def node_consume_atomically(world, colony, fault):
     """Confirms each event in the transaction of its effect."""
     world.store.sql("SET LOCAL client_min_messages = warning", "CREATE TABLE IF NOT EXISTS colony_effect (colony text, number integer)")

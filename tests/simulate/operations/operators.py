@@ -112,7 +112,7 @@ def reprocess(world, colony, times):
     """Runs a colony's dead letters again, by its running consumer if there is one. Five times use up their attempts."""
     some_dead_letters(world, colony)
     calls = len(world.model.calls)
-    for _ in range(0 if world.services and colony in world.model.paused else times):
+    for _ in range(0 if world.services and world.colony_waits(colony) else times):
         world.run("dlq", "reprocess", "--colony", colony, *(() if world.services else world.handler(colony)), may_fail=True)
     return None if world.model.calls[calls:] else IDLE
 

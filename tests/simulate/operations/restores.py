@@ -132,7 +132,7 @@ def restore(world, procedure):
             world.state["numbers given out"].clear()
         noticed = method == "tool" or world.store.kind == "postgresql"
         if noticed:
-            world.model.inherited = {item for item in moment.items if item.outbox}
+            world.model.inherited = set(moment.items)
         go_on_unattended(world, moment, noticed)
         return
     keys.run_with_ledger(world, "restore", "begin", *REASON)
@@ -340,7 +340,9 @@ def clone(world, detach):
             calls = len(world.model.calls)
             for outbox in OUTBOXES:
                 world.deliver(outbox, WEBHOOK, may_fail=True)
-            require(len(world.model.calls) == calls, 2, "a copy sends a message that it inherited", world.model.calls[calls:])
+            for colony in COLONIES:
+                world.consume(colony, may_fail=True)
+            require(len(world.model.calls) == calls, 2, "a copy delivers a message or an event that it inherited", world.model.calls[calls:])
         strangers = [Item(0, PLACED, "acme", "a", "ana", None, ()) for _ in range(2)]
         world.run("publish", "--ndjson", input="".join(json.dumps(world.request(item)) + "\n" for item in strangers))
         if archive.location(world):

@@ -146,7 +146,8 @@ def consume_requiring_full(world):
     if GRANTED not in world.model.paused and not world.commands_may_fail():
         properties.replay(world)
         failed = {row["event_id"] for row in world.dead_letters() if row["colonia"] == GRANTED}
-        world.consume(GRANTED, flags=["--require-full"])
+        if not world.consume(GRANTED, flags=["--require-full"]):
+            return IDLE
         failed &= {row["event_id"] for row in world.dead_letters() if row["colonia"] == GRANTED}  # these still wait for their retry
         for item in (each for each in world.model.owed(GRANTED) if each.erased and each.id not in failed):
             item.excused.add(GRANTED)

@@ -2,7 +2,10 @@
 #include "consumer/kafka/handover.h"
 #include "json/json.h"
 
-enum { RECENT_MS = 10000 }; /* retention is taken to keep a record at least this long */
+enum {
+  RECENT_MS = 10000,                          /* a limit of size is taken to keep a record at least this long */
+  DEFAULT_RETENTION_MS = 7 * 24 * 3600 * 1000 /* Kafka's, for a login that may not read the topic's own */
+};
 
 /* Only the first session counts. After it, whatever the store lacks was lost, and begins at the oldest record. */
 int64_t trilha_kafka_own_start(const trilha_kafka_feed *f) {
@@ -51,20 +54,12 @@ trilha_status trilha_kafka_read_starts(const trilha_kafka_feed *f, int64_t other
   return trilha_statement_on_log(c->store, trilha_sql_kafka_first_starts(&params, take_start, &found), err);
 }
 
-void trilha_kafka_check_start(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t since_ms,
-                              int64_t offset, int64_t first) {
-  const bool is_recent = since_ms == f->created_ms && trilha_clock_wall_us() / 1000 - since_ms < RECENT_MS;
-  if (since_ms == 0 || is_recent || first == 0 || offset != first) return;
-  trilha_fields fields = {0};
-  trilha_fields_text(&fields, "colonia", partition->colonia);
-  trilha_fields_text(&fields, "topic", partition->topic);
-  trilha_fields_i64(&fields, "partition", partition->number);
-  trilha_fields_i64(&fields, "offset", offset);
-  trilha_emit(
-      &f->consumer->diagnostics, TRILHA_WARNING, "kafka.position_unverified",
-      "the partition has no record left from before this consumer's first start; reading begins at the oldest one, and "
-      "any that retention has deleted since that start must be sent again",
-      &fields);
+int64_t trilha_kafka_checked_start(const trilha_kafka_topic *topic, int64_t since_ms, int64_t offset, int64_t first) {
+  const int64_t age_ms = trilha_clock_wall_us() / 1000 - since_ms;
+  const int64_t retention_ms = topic->retention_ms != 0 ? topic->retention_ms : DEFAULT_RETENTION_MS;
+  const bool may_have_expired =
+      (retention_ms > 0 && age_ms > retention_ms) || (topic->retention_bytes > 0 && age_ms > RECENT_MS);
+  return may_have_expired && offset == first ? 0 : offset;
 }
 
 trilha_status trilha_kafka_place_types(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
@@ -81,7 +76,7 @@ trilha_status trilha_kafka_place_types(trilha_kafka_feed *f, const trilha_kafka_
     if (*offset < 0 || *offset > a->at.end_offset) *offset = a->at.end_offset;
     const bool continues_in_kafka = a->stored_next < 0 && a->committed >= 0; /* as a new group does when it is seeded */
     if (continues_in_kafka && a->committed < *offset) *offset = a->committed;
-    if (status == TRILHA_OK) trilha_kafka_check_start(f, &a->at.partition, since_ms, *offset, first);
+    if (!continues_in_kafka) *offset = trilha_kafka_checked_start(&f->described[a->topic], since_ms, *offset, first);
   }
   return status;
 }

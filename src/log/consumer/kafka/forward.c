@@ -147,7 +147,7 @@ static unsigned topic_index(const trilha_kafka_settings *s, trilha_text type) {
 
 static trilha_status create_consumer(const trilha_reprocessor *parts, forwarder *w, bool once, trilha_error *err) {
   const trilha_kafka_settings *s = w->settings;
-  const trilha_consumer_options options = {.colonia = TRILHA_TEXT("kafka-forwarder"),
+  const trilha_consumer_options options = {.colonia = TRILHA_TEXT(TRILHA_KAFKA_FORWARDER),
                                            .types = s->forward_types.items,
                                            .type_count = s->forward_types.count,
                                            .handler = no_handler,

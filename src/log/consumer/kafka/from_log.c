@@ -42,38 +42,6 @@ trilha_status trilha_kafka_begin_feed(const trilha_kafka_feed *f, uint64_t types
   return status;
 }
 
-static trilha_status note_event(void *user, const trilha_due_row *row, trilha_error *err) {
-  *(bool *)user = true;
-  return TRILHA_OK;
-}
-
-trilha_status trilha_kafka_warn_of_unread(const trilha_kafka_feed *f, uint64_t types, trilha_error *err) {
-  const trilha_consumer *c = f->consumer;
-  const bool from_start = !f->settings->forward_start.given || f->settings->forward_start.from == TRILHA_FROM_START;
-  trilha_status status = TRILHA_OK;
-  for (size_t i = 0; status == TRILHA_OK && i < c->options.type_count; i++) {
-    if (!trilha_has_bit(types & f->log.types, i) ||
-        (from_start && trilha_kafka_matches(&f->settings->forward_types, c->types[i])))
-      continue;
-    trilha_log_mark mark = {0};
-    int64_t scanned_to = 0;
-    bool unread = false;
-    status = c->store->delivery->events_due(c->store, c->options.colonia, &f->log.cursors[i], 1, &mark, 1,
-                                            trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), note_event, &unread,
-                                            &scanned_to, err);
-    if (!unread) continue;
-    trilha_fields fields = {0};
-    trilha_fields_text(&fields, "colonia", c->options.colonia);
-    trilha_fields_text(&fields, "tipo", c->types[i]);
-    trilha_fields_i64(&fields, "last_sequence", f->log.cursors[i].last_sequence);
-    trilha_emit(&c->diagnostics, TRILHA_WARNING, "kafka.log_unread",
-                "the colony left unread events in the log; if the topic lacks them, run this consumer once without "
-                "kafka.consume",
-                &fields);
-  }
-  return status;
-}
-
 static trilha_status pass_item(void *user, const trilha_sql_kafka_passed_on_log_row *row, trilha_error *err) {
   trilha_kafka_run *run = user;
   run->items[row->item].kind = TRILHA_KAFKA_PASS;

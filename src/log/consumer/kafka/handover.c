@@ -124,11 +124,8 @@ trilha_status trilha_kafka_take_over(trilha_kafka_feed *f, trilha_kafka_wait *wa
   trilha_status status = trilha_kafka_history_load(f->consumer, &h, err);
   if (status == TRILHA_OK) status = trilha_kafka_await_readers(f->consumer, &h, wait, err);
   if (status != TRILHA_OK || wait->holder[0] != '\0') return status;
-  trilha_kafka_fed fed;
-  status = trilha_kafka_fed_load(f->consumer, &fed, err);
-  if (status == TRILHA_OK) status = take_from_groups(f, &h, ~(h.held | h.shared | wait->shared), err);
+  status = take_from_groups(f, &h, ~(h.held | h.shared | wait->shared), err);
   if (status == TRILHA_OK) status = trilha_kafka_begin_feed(f, ~wait->shared, h.held, err);
   if (status == TRILHA_OK) status = trilha_kafka_read_cursors(f, err);
-  if (status == TRILHA_OK) status = trilha_kafka_warn_of_unread(f, ~(fed.types | h.held), err);
   return status == TRILHA_OK ? trilha_kafka_find_predecessors(f, err) : status;
 }

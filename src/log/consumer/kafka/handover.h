@@ -112,10 +112,12 @@ trilha_status trilha_kafka_carry(trilha_kafka_feed *f, const trilha_kafka_histor
 trilha_status trilha_kafka_read_cursors(trilha_kafka_feed *f, trilha_error *err);
 /* Records that Kafka feeds these types, and fences the log's consumers. It has fed `earlier` ones before. */
 trilha_status trilha_kafka_begin_feed(const trilha_kafka_feed *f, uint64_t types, uint64_t earlier, trilha_error *err);
-/* Warns of those types that have unread events in the log, unless this process forwards them all. */
-trilha_status trilha_kafka_warn_of_unread(const trilha_kafka_feed *f, uint64_t types, trilha_error *err);
 /* Marks the events that the colony handled from the log as items to pass. */
 trilha_status trilha_kafka_drop_passed_on_log(const trilha_kafka_feed *f, trilha_kafka_run *run, trilha_error *err);
+
+/* unread.c: for the types that the colony last read from the log. KAFKA_LOG_UNREAD if their topics lack an unread
+ * event. Needs f->log and the probe. */
+trilha_status trilha_kafka_require_unread(trilha_kafka_feed *f, const trilha_kafka_history *h, trilha_error *err);
 
 /* repeats.c: sets f->has_predecessors. */
 trilha_status trilha_kafka_find_predecessors(trilha_kafka_feed *f, trilha_error *err);

@@ -235,9 +235,9 @@ trilha_status trilha_kafka_note_start(const trilha_kafka_feed *f, uint64_t types
 /* For each of the consumer's types, the stored start, or `otherwise_ms`. */
 trilha_status trilha_kafka_read_starts(const trilha_kafka_feed *f, int64_t otherwise_ms,
                                        int64_t ret_ms[TRILHA_CONSUMER_TYPES_MAX], trilha_error *err);
-/* Warns if retention may have deleted records between a start and the offset that was found for it. */
-void trilha_kafka_check_start(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t since_ms,
-                              int64_t offset, int64_t first);
+/* Returns the offset that was found for a start. If retention may have deleted records since that start, it returns 0,
+ * which stops the partition as any other loss does. */
+int64_t trilha_kafka_checked_start(const trilha_kafka_topic *topic, int64_t since_ms, int64_t offset, int64_t first);
 /* Replaces each TRILHA_KAFKA_UNPLACED among the offsets of a claimed partition. */
 trilha_status trilha_kafka_place_types(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
                                        const trilha_kafka_types *types, trilha_error *err);
@@ -257,6 +257,11 @@ trilha_status trilha_kafka_probe_offset(trilha_kafka_feed *f, const trilha_kafka
  * after an error. An item without a message is a record that the broker no longer has. */
 trilha_status trilha_kafka_probe_fetch(trilha_kafka_feed *f, const trilha_kafka_due *due, size_t wanted,
                                        trilha_kafka_held *held, size_t *ret_count, trilha_error *err);
+/* Visits the event ids of a partition's records from *next on, which it advances, to the end or until `visit` returns
+ * false. */
+trilha_status trilha_kafka_probe_ids(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t *next,
+                                     bool (*visit)(void *user, const unsigned char id[16]), void *user,
+                                     trilha_error *err);
 /* Sets f->cluster. */
 trilha_status trilha_kafka_probe_cluster(trilha_kafka_feed *f, trilha_error *err);
 /* Counts the members of the group; 0 also if the cluster refuses the request. After an error, close the probe. */
@@ -435,6 +440,7 @@ trilha_status trilha_kafka_window_settle(trilha_kafka_feed *f, int64_t wait_ms, 
 /* The time until a job can start, up to most_ms. */
 int64_t trilha_kafka_window_idle_ms(const trilha_kafka_feed *f, int64_t most_ms);
 
+#define TRILHA_KAFKA_FORWARDER "kafka-forwarder" /* its colony */
 /* forward.c: one turn of a forwarder that holds its lease. */
 trilha_status trilha_kafka_forward(trilha_consumer *c, trilha_error *err);
 void trilha_kafka_forwarder_free(struct trilha_kafka_forwarder *take_forwarder);

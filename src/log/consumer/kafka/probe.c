@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/fault.h"
+#include "base/uuid.h"
 #include "consumer/kafka/kafka_internal.h"
 
 enum { HASHED_VALUE_BYTES = 256 };
@@ -180,6 +181,36 @@ trilha_status trilha_kafka_probe_fetch(trilha_kafka_feed *f, const trilha_kafka_
   }
   if (started) rd_kafka_consume_stop(topic, partition);
   *ret_count = count;
+  return status;
+}
+
+/* A partition that retention shortens meanwhile ends there. */
+trilha_status trilha_kafka_probe_ids(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t *next,
+                                     bool (*visit)(void *user, const unsigned char id[16]), void *user,
+                                     trilha_error *err) {
+  static const char doing[] = "looking for unread events";
+  const int32_t partition = (int32_t)a->at.partition.number;
+  rd_kafka_topic_t *topic = topic_of(f, a);
+  rd_kafka_message_t *answer = NULL, *message = NULL;
+  if (topic == NULL) return trilha_error_no_memory(err);
+  if (!seek(topic, partition, *next, TRILHA_KAFKA_REQUEST_MS, &answer))
+    return trilha_kafka_fail(RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, doing, err);
+  trilha_status status = next_record(topic, partition, *next, answer, &message, err);
+  while (message != NULL) {
+    trilha_kafka_headers *headers = trilha_kafka_detach_headers(message);
+    unsigned char id[16];
+    const bool wants_more =
+        headers != NULL && (!trilha_uuid_parse(headers->fields[TRILHA_CE_ID], id) || visit(user, id));
+    if (headers == NULL) status = trilha_error_no_memory(err);
+    if (trilha_kafka_client_is_stopping(&f->probe)) status = trilha_kafka_fail(RD_KAFKA_RESP_ERR__INTR, doing, err);
+    *next = message->offset + 1;
+    free(headers);
+    rd_kafka_message_destroy(message);
+    if (status != TRILHA_OK || !wants_more) break;
+    answer = rd_kafka_consume(topic, partition, TRILHA_KAFKA_REQUEST_MS);
+    status = next_record(topic, partition, *next, answer, &message, err);
+  }
+  rd_kafka_consume_stop(topic, partition);
   return status;
 }
 

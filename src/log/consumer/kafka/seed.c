@@ -47,12 +47,13 @@ static trilha_status search_by_time(seeding *s, const trilha_kafka_topic *topic,
   if (status == TRILHA_OK)
     status = trilha_kafka_topic_offsets(&f->probe, topic, RD_KAFKA_OFFSET_END, s->end, s->faults, err);
   if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(&f->probe, topic, s->since_ms, s->group, s->faults, err);
-  for (int64_t i = 0; status == TRILHA_OK && i < topic->partitions; i++) {
-    const trilha_kafka_partition partition = trilha_kafka_partition_of(f, s->topic, i);
-    s->type[i] = s->type[i] > s->end[i] ? TRILHA_KAFKA_AFTER_OLD_RECORDS : s->group[i];
-    if (s->faults[i] == 0) trilha_kafka_check_start(f, &partition, s->since_ms, s->group[i], s->first[i]);
-  }
-  return status == TRILHA_OK ? adopt_committed(s, topic, err) : status;
+  for (int64_t i = 0; status == TRILHA_OK && i < topic->partitions; i++)
+    s->type[i] = s->type[i] > s->end[i] ? TRILHA_KAFKA_AFTER_OLD_RECORDS
+                                        : trilha_kafka_checked_start(topic, s->since_ms, s->group[i], s->first[i]);
+  if (status == TRILHA_OK) status = adopt_committed(s, topic, err);
+  for (int64_t i = 0; status == TRILHA_OK && !s->continues && i < topic->partitions; i++)
+    s->group[i] = trilha_kafka_checked_start(topic, s->since_ms, s->group[i], s->first[i]);
+  return status;
 }
 
 static trilha_status read_offsets(seeding *s, const trilha_kafka_topic *topic, trilha_error *err) {

@@ -158,6 +158,7 @@ static trilha_status prepare(trilha_kafka_feed *f, trilha_error *err) {
   if (status == TRILHA_OK) status = trilha_kafka_history_load(f->consumer, &history, err);
   if (status == TRILHA_OK) status = trilha_kafka_find_former_topics(f, &history, err);
   if (status == TRILHA_OK) status = describe_topics(f, err);
+  if (status == TRILHA_OK) status = trilha_kafka_require_unread(f, &history, err);
   if (status == TRILHA_OK) status = trilha_kafka_open_member(f, err);
   if (status == TRILHA_OK) status = trilha_kafka_begin_feed(f, ~f->log.types, history.known, err);
   if (status == TRILHA_OK) status = trilha_kafka_seed_known(f, &history, err);
@@ -167,6 +168,35 @@ static trilha_status prepare(trilha_kafka_feed *f, trilha_error *err) {
 void trilha_kafka_release_lease(trilha_consumer *c) {
   if (c->lease.token != 0) (void)!c->store->delivery->lease_release(c->store, &c->lease, soon(), NULL);
   c->lease.token = 0;
+}
+
+/* A member commits only what its store has. So if the group's offset in Kafka is further, the original has gone on. */
+static trilha_status is_behind_its_group(trilha_kafka_feed *f, bool *ret_behind, trilha_error *err) {
+  TRILHA_KAFKA_HISTORY_SCOPED h = {0};
+  TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
+  trilha_status status = trilha_kafka_history_load(f->consumer, &h, err);
+  if (status == TRILHA_OK && f->client.rk == NULL) status = trilha_kafka_open_member(f, err);
+  for (size_t topic = 0; status == TRILHA_OK && topic < f->settings->topic_count; topic++)
+    for (int32_t i = 0; trilha_has_bit(f->topics, topic) && i < f->described[topic].partitions; i++)
+      rd_kafka_topic_partition_list_add(list, f->described[topic].name, i);
+  if (status == TRILHA_OK) status = trilha_kafka_read_committed(f, list, TRILHA_KAFKA_REQUEST_MS, err);
+  for (int i = 0; status == TRILHA_OK && i < list->cnt; i++)
+    for (const trilha_kafka_offset *o = h.offsets; o < h.offsets + h.offset_count; o++)
+      *ret_behind |= h.groups[o->group].is_own && o->active && o->partition == list->elems[i].partition &&
+                     trilha_text_is(o->topic, list->elems[i].topic) && o->next < list->elems[i].offset;
+  return status;
+}
+
+/* The stored problem shows the hold to the health checks, until a member claims the partitions. */
+static trilha_status refuse_in_copy(trilha_kafka_feed *f, trilha_error *err) {
+  const trilha_consumer *c = f->consumer;
+  const trilha_kafka_partition group = {.colonia = c->options.colonia, .grupo = c->options.grupo};
+  bool is_copy = false, behind = false;
+  trilha_status status = trilha_consumer_has_inherited(c, &is_copy, err);
+  if (status == TRILHA_OK && is_copy) status = is_behind_its_group(f, &behind, err);
+  if (status != TRILHA_OK || !behind) return status;
+  status = f->op->note_problem(c->store, &group, TRILHA_TEXT("COPY_HELD"), err);
+  return status == TRILHA_OK ? trilha_consumer_copy_held(err) : status;
 }
 
 typedef struct obstacle {
@@ -185,6 +215,7 @@ static trilha_status try_lease(trilha_kafka_feed *f, trilha_kafka_wait *wait, ob
   if (status == TRILHA_OK && restore.in_progress) (void)snprintf(o->holder, sizeof o->holder, "trilha restore");
   if (status != TRILHA_OK || restore.in_progress) return status;
   if (f->probe.rk == NULL) status = prepare(f, err);
+  if (status == TRILHA_OK) status = refuse_in_copy(f, err);
   if (status == TRILHA_OK) status = has_strangers(f, false, &o->strangers, err);
   if (o->strangers) (void)snprintf(o->holder, sizeof o->holder, "a member without a lease in this store");
   if (status != TRILHA_OK || o->strangers) return status;

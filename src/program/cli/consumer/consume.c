@@ -98,7 +98,8 @@ static void add_concurrency(trilha_cli_table *table, const trilha_consumer_state
 static void states_table(trilha_cli *cli, const trilha_consumer_states *states) {
   static const char *const headings[] = {"COLONIA", "GRUPO",  "TIPO",      "CURSOR",    "LAG",   "LAG_S",
                                          "STATE",   "HOLDER", "RUNNING_S", "IN_FLIGHT", "OLDEST"};
-  bool any_held = false, any_concurrent = false;
+  const trilha_consumer_state *held = NULL;
+  bool any_concurrent = false;
   for (size_t i = 0; i < states->count; i++) any_concurrent |= states->items[i].concurrency != 0;
   const size_t columns = sizeof headings / sizeof headings[0] - (any_concurrent ? 0 : 2);
   trilha_cli_table table;
@@ -113,7 +114,7 @@ static void states_table(trilha_cli *cli, const trilha_consumer_states *states) 
     trilha_cli_table_add_if(&table, !state->is_subscription, state->last_sequence);
     trilha_cli_table_add_if(&table, state->lag_events >= 0, state->lag_events);
     trilha_cli_table_add_if(&table, state->lag_seconds >= 0, state->lag_seconds);
-    any_held = any_held || strcmp(state->state, "held") == 0;
+    if (strcmp(state->state, "held") == 0) held = state;
     trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, state_words(state->state))));
     trilha_cli_table_add(&table, trilha_text_of(state->holder));
     trilha_cli_table_add_if(&table, state->running_sequence != 0, state->running_seconds);
@@ -122,7 +123,8 @@ static void states_table(trilha_cli *cli, const trilha_consumer_states *states) 
   trilha_cli_table_print(cli, &table);
   trilha_cli_table_done(&table);
   trilha_cli_flush(&cli->out);
-  if (any_held) trilha_cli_hint(cli, SAY_CONSUMERS_HELD);
+  if (held != NULL && held->holder != NULL) trilha_cli_hint(cli, SAY_CONSUMERS_HELD);
+  if (held != NULL && held->holder == NULL) trilha_cli_hint(cli, SAY_CONSUMERS_IN_COPY);
   const char *hinted = "";
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *state = &states->items[i];
