@@ -183,7 +183,7 @@ CREATE FUNCTION billing.outbox_cancel_delayed_outcome(tenant_id text, delay_key 
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_after text, p_limit bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_share bigint, p_share_tenants text[], p_shares bigint[]) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
+CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_after text, p_limit bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_share bigint, p_share_tenants text[], p_shares bigint[], p_known_only boolean DEFAULT false) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -218,6 +218,8 @@ CREATE FUNCTION billing.outbox_claim_lanes(p_destination smallint, p_owner text,
 CREATE FUNCTION billing.outbox_claim_probed(p_destination smallint, p_lease_end timestamp with time zone) RETURNS void
     LANGUAGE sql;
 CREATE FUNCTION billing.outbox_claim_room(p_destination smallint, p_max_in_flight bigint, p_throttled boolean) RETURNS bigint
+    LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_claim_skip(p_destination smallint, p_from text, p_before text, p_limit bigint, p_at timestamp with time zone, OUT last_tenant text, OUT skipped bigint) RETURNS record
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_claim_suspect(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_aggregate bigint) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
@@ -904,6 +906,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_claim_gate(smallint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_claim_probed(smallint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_claim_room(smallint, bigint, boolean)', '', 'EXECUTE', ''),
+    ('function', 'outbox_claim_skip(smallint, text, text, bigint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_lease_state(smallint, text, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_lease_report(smallint, text, bigint, text, text, bigint, bigint, timestamptz, tid, boolean, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_lease_new_lane(text, uuid, text, bigint)', 'relay', 'EXECUTE', ''),
@@ -916,6 +919,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_wake_failed_heads(text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_set_hung(text, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_throttled_tenants(smallint, bigint, boolean, timestamptz, timestamptz)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_throttled_tenants(smallint, bigint, boolean, timestamptz, timestamptz, timestamptz, timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breakers_read(smallint, text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breakers_write(smallint, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_quota_scope(text, boolean)', 'relay', 'EXECUTE', ''),
@@ -980,7 +984,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_destination_number(text)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_claim(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, text, bigint, text[], timestamptz[], timestamptz[], bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_claim(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, text, bigint, text[], timestamptz[], timestamptz[], bigint, text[], bigint[], boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_fetch(smallint, bigint[], bigint[], bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_fetch(smallint, bigint[], bigint[], bigint, bigint, text[], text[], text[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_renew(smallint, text, timestamptz, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
@@ -1521,6 +1525,11 @@ CREATE FUNCTION billing.outbox_text_behind(beginning text) RETURNS text
     LANGUAGE plpgsql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean, p_started timestamp with time zone, p_failed_before timestamp with time zone) RETURNS TABLE(tenant_id text, version bigint, state text, failing_since timestamp with time zone, slow boolean, probe_due boolean)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean, p_started timestamp with time zone, p_failed_before timestamp with time zone, p_recovering_from timestamp with time zone, p_failing_from timestamp with time zone) RETURNS TABLE(tenant_id text, version bigint, state text, failing_since timestamp with time zone, slow boolean, probe_due boolean, served_at timestamp with time zone, skipped bigint)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'

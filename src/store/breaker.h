@@ -47,6 +47,7 @@ typedef struct trilha_breaker_set {
 typedef struct trilha_throttled_tenant {
   trilha_text tenant_id;
   int64_t version, failing_since_us;
+  int64_t served_us; /* its last turn */
   trilha_breaker_state state;
   bool slow, probe_due;
 
@@ -54,6 +55,20 @@ typedef struct trilha_throttled_tenant {
   bool newest_first, probe;
   int64_t lanes, retries; /* in all, and of those the most that have failed before */
 } trilha_throttled_tenant;
+
+typedef enum trilha_throttled_kind { TRILHA_RECOVERING, TRILHA_FAILING, TRILHA_THROTTLED_KINDS } trilha_throttled_kind;
+
+/* The throttled tenants that have a lane to send, kind by kind in the order of their last turns. */
+typedef struct trilha_throttled_list {
+  bool with_slow;
+  int64_t from_us[TRILHA_THROTTLED_KINDS]; /* it leaves out tenants whose last turn was earlier */
+  trilha_throttled_tenant *tenants;        /* room for the claim's lanes, of each kind */
+
+  /* Set by the store. */
+  size_t count;
+  int64_t skipped; /* tenants that it read in vain */
+  int64_t now_us;
+} trilha_throttled_list;
 
 typedef struct trilha_tenant_share {
   trilha_text tenant_id;

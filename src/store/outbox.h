@@ -60,11 +60,12 @@ typedef struct trilha_claim_gate {
   bool shut;          /* nothing */
   bool probe;         /* one lane */
   bool failing;       /* a send has failed since the destination last accepted a message */
-  bool any_throttled; /* a throttled tenant has lanes */
+  bool any_throttled; /* a throttled tenant has lanes, or many tenants are throttled */
   bool any_expired;   /* it met an expired lease, which it cannot take until the statement count_crashes has ended it */
   bool any_suspect;   /* it passed by a lane with two or more crashes */
   int64_t outage_since_us; /* the first failure of the destination's outage; 0: there is none */
   int64_t server_us;       /* as in a lease */
+  int64_t skipped;         /* tenants that it found paused or throttled, or with a first lane that waits */
 } trilha_claim_gate;
 
 /* A destination's circuit breaker: the columns of outbox_breaker. A time of 0 is NULL. */
@@ -87,9 +88,11 @@ typedef struct trilha_claim {
   int64_t lease_ms;
   int64_t failed_before_us; /* lanes whose head failed then or later, by the database's clock, are passed by; 0: none */
   /* Tenants that are known, in the order of this round: those behind `after`, then the others; both by bytes. Others
-   * are found as well. A store whose scans meet nothing dead looks from the first lane always, and tells no floors. */
+   * are found as well, unless `known_only`. A store whose scans meet nothing dead always looks from the first lane. */
   const trilha_tenant_floor *known;
   size_t known_count;
+  bool known_only;
+  bool crowded;                /* `known_only` claims may follow, so a store without floors reports its looks too */
   trilha_tenant_looked looked; /* NULL: nobody wants to know */
   void *user;
   trilha_claim_gate *ret_gate; /* may be NULL */
@@ -106,6 +109,12 @@ typedef struct trilha_claim {
    * a lane with two or more crashes. */
   int64_t suspect;
 } trilha_claim;
+
+typedef struct trilha_fetch_limits {
+  int64_t run;       /* messages of one lane */
+  int64_t run_bytes; /* of their payloads, beyond the first */
+  int64_t bytes;     /* of all lanes: the message that reaches it is the last */
+} trilha_fetch_limits;
 
 typedef struct trilha_outbox_row { /* one message of a leased lane */
   size_t lane;                     /* which of the leases given */
@@ -272,11 +281,11 @@ typedef struct trilha_outbox_operations {
    * "" after a whole round, which may have begun anywhere. NOT_FOUND (DESTINATION_UNKNOWN). */
   trilha_status (*claim)(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                          trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after, trilha_error *err);
-  /* The messages of those lanes from their heads on, in order, lane by lane: at most `run` of each and, beyond the
-   * first, run_bytes, or fewer. Their texts live as long as `arena`. */
+  /* The messages of those lanes from their heads on, in order, lane by lane: as many as the limits allow, or fewer.
+   * Their texts live as long as `arena`. */
   trilha_status (*fetch)(trilha_outbox_store *store, trilha_text destination, const trilha_lane_lease *leases,
-                         size_t count, int64_t run, int64_t run_bytes, trilha_arena *arena,
-                         trilha_outbox_row_visit visit, void *user, trilha_error *err);
+                         size_t count, trilha_fetch_limits limits, trilha_arena *arena, trilha_outbox_row_visit visit,
+                         void *user, trilha_error *err);
   /* Reads the lease and its lane's head, from the lane's report if that has both. Texts live in `arena`. May be NULL.
    */
   trilha_status (*read_saved_lane)(trilha_outbox_store *store, trilha_saved_lane *lane, trilha_arena *arena,
@@ -294,10 +303,9 @@ typedef struct trilha_outbox_operations {
   /* Fills in the breakers whose tenant_id is set, and the destination's. */
   trilha_status (*breakers_read)(trilha_outbox_store *store, trilha_text destination, trilha_breaker_set *set,
                                  trilha_error *err);
-  /* Lists up to twice claim->lanes tenants, those that have waited longest first. Their names live in the arena. */
-  trilha_status (*throttled_tenants)(trilha_outbox_store *store, const trilha_claim *claim, bool with_slow,
-                                     trilha_arena *arena, trilha_throttled_tenant *tenants, size_t *ret_count,
-                                     trilha_error *err);
+  /* Fills in the list. The tenants' names live in the arena. */
+  trilha_status (*throttled_tenants)(trilha_outbox_store *store, const trilha_claim *claim, trilha_throttled_list *list,
+                                     trilha_arena *arena, trilha_error *err);
 
   /* Notifies the watchers of all processes that something may be due. NULL where a store cannot. */
   trilha_status (*hint)(trilha_outbox_store *store, trilha_error *err);

@@ -97,6 +97,13 @@ void trilha_watch_arm(trilha_watch *w, int64_t number, int64_t first_ms) {
   pthread_mutex_unlock(&watcher->lock);
 }
 
+void trilha_watch_skip_question(trilha_watch *w, int64_t until_ns) {
+  if (w->watcher == NULL) return;
+  pthread_mutex_lock(&w->watcher->lock);
+  if (until_ns > w->unasked_until_ns) w->unasked_until_ns = until_ns;
+  pthread_mutex_unlock(&w->watcher->lock);
+}
+
 bool trilha_watch_is_due(const trilha_watch *w) {
   return !is_armed(w) || now_of(w) >= w->recheck_ns;
 }

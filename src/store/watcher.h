@@ -86,6 +86,8 @@ void trilha_watch_disarm(trilha_watch *watch);
 /* Call it after a read that found nothing. The question is first asked within `first_ms`, and then less and less often,
  * down to once in interval_ms. */
 void trilha_watch_arm(trilha_watch *watch, int64_t number, int64_t first_ms);
+/* Until then the question is not asked, and counts as answered yes. For one that costs more than its owner's read. */
+void trilha_watch_skip_question(trilha_watch *watch, int64_t until_ns);
 /* Whether the owner should read now. */
 bool trilha_watch_is_due(const trilha_watch *watch);
 static inline bool trilha_watch_has_fired(const trilha_watch *watch) {

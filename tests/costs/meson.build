@@ -8,6 +8,12 @@ foreach name, program : {'batches' : costs_batches, 'wire' : costs_wire, 'waitin
   test('costs-' + name, program, protocol : 'tap', suite : ['costs', 'plain'], timeout : 300, priority : 1,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=postgresql'] + own_server)
 endforeach
+costs_tenants = executable('test_costs_tenants', 'test_tenants.c', 'backlog.c', dependencies : [dep_outbox_producer, dep_policy, dep_pq, dep_sqlite, dep_dl],
+  export_dynamic : true)
+foreach store : stores_of_tests
+  test('costs-tenants-' + store, costs_tenants, protocol : 'tap', suite : ['costs', 'plain'], timeout : 300,
+    env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
+endforeach
 # Sanitizers would count themselves.
 if get_option('b_sanitize') == 'none'
   costs_build = '-O@0@'.format(get_option('optimization')) + (get_option('fault_points') ? ' with fault points' : '')

@@ -172,7 +172,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lane_groups(p_tenant text, p_with_plain b
         l.due_at >= '9999-12-31 00:00:00+00', l.state = 'L' AND l.due_at <= statement_timestamp()
 $$;
 
--- source: outbox/outbox_claim.sql c032c0dc8b0b927222148373bcd7814a834f7a48eb2a3e97a01814c5bbd3c5a8
+-- source: outbox/outbox_claim.sql fd347f39fa2f2a2efc203e517b7bea44f42b2ae12d69f00a4397e6ac4448bc87
 
 -- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after p_after: each gives up to its
 -- share, until there are p_limit. The claim obeys dispatch_held and the breaker.
@@ -183,6 +183,8 @@ $$;
 -- `kind` says which columns a row has. The others are NULL.
 --   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for outbox_settle_lanes.
 --   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`, and more_due.
+--            A tenant that cannot be served has one only if p_tenants names it.
+--   skipped  At most one. `taken` counts the tenants that cannot be served: they are paused or throttled, or their first lane waits.
 --   suspect  At most one: the claim has passed by a lane with two or more crashes, which is for outbox_claim_suspect. It has no columns.
 --   expired  At most one, just before the summary: the claim has met an expired lease. It has no columns.
 --   summary  The last row: next_after to server_started_at. next_after is the next claim's p_after, or '' after a whole round.
@@ -195,10 +197,11 @@ $$;
 --
 -- A tenant's share is p_share, or its entry of p_shares if p_share_tenants names it. p_quota limits a tenant's lanes in flight, and p_max_in_flight the
 -- destination's; both count all workers, and NULL is no limit. Paused tenants give nothing, and throttled ones are left to outbox_claim_granted.
+-- p_known_only visits only p_tenants, which costs nothing for the tenants that cannot be served.
 -- p_failed_before: skips lanes whose head failed then or later, for a relay that is to end. p_started: see outbox_claim_gate.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamptz,
     p_started timestamptz, p_max_in_flight bigint, p_after text, p_limit bigint, p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[],
-    p_share bigint, p_share_tenants text[], p_shares bigint[])
+    p_share bigint, p_share_tenants text[], p_shares bigint[], p_known_only boolean DEFAULT false)
     RETURNS TABLE (kind text, tenant_id text,
         aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
         place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -238,6 +241,11 @@ DECLARE
     any_state boolean;        -- some tenant has a breaker or is paused; NULL: not read yet
     watched boolean := false; -- this one has a breaker
     passed_by boolean := false;
+    first_due timestamptz;    -- of found_tenant
+    first_state "char";
+    skipped bigint := 0;
+    in_a_row bigint := 0;     -- visits of paused or throttled tenants
+    stretch bigint;
 BEGIN
     begun := clock_timestamp();
     SELECT s.paused, s.failing, s.probe_at, s.outage_since INTO held, failing, next_probe, open_since
@@ -254,18 +262,20 @@ BEGIN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
     END IF;
     kind := 'tenant';
-    WHILE left_over > 0 AND NOT any_expired AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
+    WHILE left_over > 0 AND NOT any_expired AND visits < greatest(2 * p_limit, CASE WHEN any_state OR skipped > 0 THEN 256 END) LOOP
         -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
         next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
         found_tenant := NULL;
-        IF next_known IS NOT NULL THEN
-            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+        IF p_known_only THEN
+            NULL;
+        ELSIF next_known IS NOT NULL THEN
+            SELECT l.tenant_id, l.due_at, l.state INTO found_tenant, first_due, first_state FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id < next_known ORDER BY l.tenant_id, l.due_at LIMIT 1;
         ELSIF wrapped AND p_after <> '' THEN
-            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            SELECT l.tenant_id, l.due_at, l.state INTO found_tenant, first_due, first_state FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id <= p_after ORDER BY l.tenant_id, l.due_at LIMIT 1;
         ELSE
-            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            SELECT l.tenant_id, l.due_at, l.state INTO found_tenant, first_due, first_state FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t ORDER BY l.tenant_id, l.due_at LIMIT 1;
         END IF;
         lowest := '-infinity';
@@ -290,10 +300,25 @@ BEGIN
             any_state := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination)
                 OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
         END IF;
+        IF found_tenant IS NOT NULL AND first_due > begun THEN
+            skipped := skipped + (first_state <> 'L')::int;
+            CONTINUE;
+        END IF;
         IF any_state THEN
             SELECT s.has_breaker, s.tenant_paused OR s.throttled INTO watched, passed_by
             FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
-            IF passed_by THEN
+            in_a_row := CASE WHEN passed_by THEN in_a_row + 1 ELSE 0 END;
+            IF passed_by AND found_tenant IS NOT NULL THEN
+                stretch := 0;
+                IF in_a_row >= 4 THEN -- it also counts tenants without lanes, so the stretches begin short
+                    SELECT s.last_tenant, s.skipped INTO t, stretch FROM {{p}}outbox_claim_skip(p_destination, t,
+                        coalesce(next_known, CASE WHEN wrapped THEN nullif(p_after, '') END), 16 * in_a_row, begun) s;
+                    t := coalesce(t, found_tenant); -- it was resumed just now
+                END IF;
+                skipped := skipped + 1 + coalesce(stretch, 0);
+                visits := visits + coalesce(stretch, 0) / 64; -- a second claim would walk on past the round's beginning
+                CONTINUE;
+            ELSIF passed_by THEN
                 tenant_id := t;
                 taken := 0;
                 more_due := false;
@@ -350,8 +375,13 @@ BEGIN
     tenant_id := NULL;
     due_from := NULL;
     leased_from := NULL;
-    taken := NULL;
     more_due := NULL;
+    IF skipped > 0 THEN
+        kind := 'skipped';
+        taken := skipped;
+        RETURN NEXT;
+    END IF;
+    taken := NULL;
     IF any_suspect THEN
         kind := 'suspect';
         RETURN NEXT;
@@ -360,10 +390,12 @@ BEGIN
         kind := 'expired';
         RETURN NEXT;
     END IF;
-    IF any_state OR (visits = 0 AND left_over = 0) THEN
+    IF any_state OR (visits = 0 AND (left_over = 0 OR p_known_only)) THEN
         begun := clock_timestamp();
-        any_throttled := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun
-            AND EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
+        any_throttled := EXISTS (SELECT FROM (SELECT o.tenant_id, row_number() OVER (ROWS CURRENT ROW) AS place FROM {{p}}outbox_tenant_breaker o
+                WHERE o.destination = p_destination AND o.throttled_until > begun) b
+            WHERE b.place > 32 -- among so many, outbox_throttled_tenants looks for those with lanes
+                OR EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
     END IF;
     kind := 'summary';
     next_after := t;
@@ -550,6 +582,27 @@ BEGIN
     END IF;
     RETURN QUERY SELECT * FROM {{p}}outbox_claim(p_destination, p_owner, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight, p_after, p_limit,
         p_tenants, p_since, p_leased_since, p_share, p_share_tenants, p_shares);
+END
+$$;
+
+-- source: outbox/outbox_claim_skip.sql f09be2fdb82789d822a408cb1a201a4a41d51d33c425265ae990aa698143d99b
+
+-- Skips a stretch of paused or throttled tenants, at a third of the cost of visiting each. It begins at p_from, which is one of them, and ends before the
+-- next other tenant that has a lane, before p_before, or after p_limit. Returns the last one, and how many follow p_from. p_before may be NULL.
+-- No locks. Indexes: the primary keys, and one descent of outbox_lane_due between two tenants. The caller has set the search path and the planner's settings.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim_skip(p_destination smallint, p_from text, p_before text, p_limit bigint, p_at timestamptz,
+    OUT last_tenant text, OUT skipped bigint) LANGUAGE plpgsql AS $$
+BEGIN
+    SELECT g.tenant_id, g.place - 1 INTO last_tenant, skipped
+    FROM (SELECT c.tenant_id, row_number() OVER in_order AS place, lead(c.tenant_id) OVER in_order AS next_id, lead(c.is_barred) OVER in_order AS goes_on
+        FROM ((SELECT b.tenant_id, b.throttled_until > p_at AS is_barred FROM {{p}}outbox_tenant_breaker b
+                WHERE b.destination = p_destination AND b.tenant_id >= p_from COLLATE "C" ORDER BY b.tenant_id)
+            UNION ALL (SELECT p.tenant_id, true FROM {{p}}outbox_tenant_pause p
+                WHERE p.destination = p_destination AND p.tenant_id >= p_from COLLATE "C" ORDER BY p.tenant_id)) c
+        WINDOW in_order AS (ORDER BY c.tenant_id ROWS CURRENT ROW)) g
+    WHERE g.goes_on IS NOT TRUE OR g.place > p_limit OR g.next_id >= p_before COLLATE "C" OR EXISTS (SELECT FROM {{p}}outbox_lane l
+        WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > g.tenant_id AND l.tenant_id < g.next_id OFFSET 0)
+    LIMIT 1;
 END
 $$;
 
@@ -1368,7 +1421,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_settle_lanes.sql a88a41b7c743debbce8fd482a715f24fbf0e7928dba2a9a4f730d9f9e4539cc6
+-- source: outbox/outbox_settle_lanes.sql be295750821a0de6a2d50406655aa28f7cdf26f7ee213ce3751bea016ee32d2e
 
 -- Ends leases. The arrays have one entry for each lane, and so has the result. False means that the lease is no longer
 -- this worker's: nothing of that lane was changed, and its next owner sends the messages again.
@@ -1576,7 +1629,8 @@ BEGIN
         error_code = CASE WHEN x.has_no_cause AND x.next = o.head_sequence AND o.failed_at IS NOT NULL
             THEN o.error_code ELSE p_codes[x.place] END,
         error_text = CASE WHEN x.has_no_cause AND x.next = o.head_sequence AND o.failed_at IS NOT NULL
-            THEN o.error_text ELSE p_errors[x.place] END,
+            THEN o.error_text -- a new one is hidden here, which spares the trigger a second update
+            WHEN p_errors[x.place] IS NOT NULL THEN {{p}}outbox_public_cause(p_codes[x.place], p_errors[x.place]) END,
         failed_at = CASE
             WHEN x.is_failure THEN clock_timestamp()
             WHEN x.has_no_cause AND x.next = o.head_sequence THEN o.failed_at END
@@ -1700,6 +1754,67 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenants(p_tenant text, p_limit bigint, p_
     WHERE p_destination IS NULL OR d.name = p_destination
     ORDER BY t.lanes DESC, t.tenant_id, d.name COLLATE "C"
     LIMIT p_limit
+$$;
+
+-- source: outbox/outbox_throttled_tenants.sql 05548d80c252528ff02e7e8e34ec47de179e16d8b2699a6b6c0ac0a8deff3f00
+
+-- The throttled tenants that have a lane to send. It returns up to p_limit that are recovering and as many that are failing, so that neither kind hides
+-- the other. Each kind is in the order of its last turns, from p_recovering_from or p_failing_from on; NULL begins at the one that has waited longest.
+-- The last row has no tenant: `skipped` counts those that it read in vain, and served_at is the time of the call.
+-- p_started: see outbox_claim_gate. p_failed_before: see outbox_claim.
+-- No locks. Indexes: outbox_tenant_breaker_turn, and a tenant's first entry in outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean, p_started timestamptz, p_failed_before timestamptz,
+    p_recovering_from timestamptz, p_failing_from timestamptz)
+    RETURNS TABLE (tenant_id text, version bigint, state text, failing_since timestamptz, slow boolean, probe_due boolean, served_at timestamptz, skipped bigint)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    turns NO SCROLL CURSOR (recovering boolean, since timestamptz) FOR
+        SELECT t.tenant_id, {{p}}outbox_to_us(t.changed_at), t.state, t.failing_since, t.slow_until IS NOT NULL, t.probe_due, t.served_at,
+            t.throttled_until > begun AND (t.retry_at > begun) IS NOT TRUE AND (p_with_slow OR t.slow_until IS NULL) AND (t.state <> 'held' OR t.probe_due)
+            AND NOT EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination AND p.tenant_id = t.tenant_id OFFSET 0)
+            AND EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = t.tenant_id AND l.state <> 'X'
+                AND l.due_at <= CASE WHEN t.probe_due AND t.state IN ('open', 'held') THEN '9999-12-30 00:00:00+00' ELSE begun END
+                AND (l.due_at <= begun OR (l.state = 'R' AND l.failed_at IS NOT NULL)) AND (l.failed_at >= p_failed_before) IS NOT TRUE OFFSET 0)
+        FROM (SELECT b.*, (b.probe_at > begun) IS NOT TRUE OR b.changed_at < p_started AS probe_due FROM {{p}}outbox_tenant_breaker b
+            WHERE b.destination = p_destination AND b.throttled_until IS NOT NULL AND (b.state = 'passing') = recovering AND b.served_at >= since) t
+        ORDER BY t.served_at;
+    is_recovering boolean;
+    can_send boolean;
+    listed bigint;
+    in_vain bigint := 0;
+BEGIN
+    FOREACH is_recovering IN ARRAY ARRAY[true, false] LOOP
+        listed := 0;
+        OPEN turns (is_recovering, coalesce(CASE WHEN is_recovering THEN p_recovering_from ELSE p_failing_from END, '-infinity'));
+        WHILE listed < p_limit LOOP -- a FOR loop would read 50 rows ahead
+            FETCH turns INTO tenant_id, version, state, failing_since, slow, probe_due, served_at, can_send;
+            EXIT WHEN NOT FOUND;
+            IF can_send THEN
+                listed := listed + 1;
+                RETURN NEXT;
+            ELSE
+                in_vain := in_vain + 1;
+            END IF;
+        END LOOP;
+        CLOSE turns;
+    END LOOP;
+    RETURN QUERY SELECT NULL::text, NULL::bigint, NULL::text, NULL::timestamptz, NULL::boolean, NULL::boolean, begun, in_vain;
+END
+$$;
+
+-- The same for the workers of 0.7.0, with both kinds in one order.
+-- replaced in: 0.8.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean, p_started timestamptz, p_failed_before timestamptz)
+    RETURNS TABLE (tenant_id text, version bigint, state text, failing_since timestamptz, slow boolean, probe_due boolean)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    RETURN QUERY SELECT t.tenant_id, t.version, t.state, t.failing_since, t.slow, t.probe_due
+    FROM {{p}}outbox_throttled_tenants(p_destination, p_limit, p_with_slow, p_started, p_failed_before, NULL, NULL) t
+    WHERE t.tenant_id IS NOT NULL ORDER BY t.served_at;
+END
 $$;
 
 -- source: outbox/outbox_worker_beat.sql 633866e59de397a88cb13c1ce4f92e322757d9db77747ee8121491bf33f0d155

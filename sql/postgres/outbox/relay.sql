@@ -1,12 +1,12 @@
 -- name: claim
 -- $1 destination, $2 owner, $3 quota, $4 lease in ms, $5 failed before, $6 the worker's start, $7 most in flight, $8 after, $9 lanes;
--- arrays: $10 known tenants, $11 and $12 their floors; $13 share; arrays: $14 tenants with another share, $15 theirs.
+-- arrays: $10 known tenants, $11 and $12 their floors; $13 share; arrays: $14 tenants with another share, $15 theirs; $16 only the known tenants.
 /* acknowledges nothing */
 SELECT c.kind, c.tenant_id, c.aggregate_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.lease_until, c.place, c.failed_at,
     c.failing_since, c.expired_leases, c.error_code, c.has_breaker, c.due_from, c.leased_from, c.taken, c.more_due,
     c.next_after, c.gate, c.destination_failing, c.outage_since, c.any_throttled, c.server_started_at
 FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::int8, $4::int8, $5::timestamptz, $6::timestamptz, $7::int8, $8::text, $9::int8,
-    $10::text[], $11::timestamptz[], $12::timestamptz[], $13::int8, $14::text[], $15::int8[]) c;
+    $10::text[], $11::timestamptz[], $12::timestamptz[], $13::int8, $14::text[], $15::int8[], $16::bool) c;
 
 -- name: claim_suspect
 -- $1 to $7 as in claim, $8 the aggregate.
@@ -27,17 +27,21 @@ FROM {{p}}outbox_claim_granted({{p}}outbox_destination_number($1::text), $2::tex
     $8::jsonb, $9::int8) c;
 
 -- name: throttled_tenants
--- $1 destination, $2 limit, $3 with slow ones, $4 the worker's start, $5 failed before.
+-- $1 destination, $2 limit, $3 with slow ones, $4 the worker's start, $5 failed before; $6 and $7 where recovering and failing tenants begin.
 /* only reads */
-SELECT t.tenant_id, t.version, t.state, t.failing_since, t.slow, t.probe_due
-FROM {{p}}outbox_throttled_tenants({{p}}outbox_destination_number($1::text), $2::int8, $3::bool, $4::timestamptz, $5::timestamptz) t;
+SELECT t.tenant_id, t.version, t.state, t.failing_since, t.slow, t.probe_due, t.served_at, t.skipped
+FROM {{p}}outbox_throttled_tenants({{p}}outbox_destination_number($1::text), $2::int8, $3::bool, $4::timestamptz, $5::timestamptz,
+    $6::timestamptz, $7::timestamptz) t;
 
 -- name: fetch
 -- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run; arrays: $6 tenants, $7 types, $8 keys, $9 dues; $10 the server that granted the leases.
+-- $11 bytes in all: later payloads are NULL. The server knows a payload's size without reading it.
 -- The last column is the outbox's id, negated if a message is renumbered: fetch_in_full then replaces this result, as it does if one is corrected.
 /* only reads */
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
-    f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, (SELECT {{p}}outbox_numbering($2::int8[]))
+    f.causation_id, f.traceparent, f.occurred_at,
+    CASE WHEN sum(octet_length(f.payload)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(f.payload) < $11::int8 THEN f.payload END,
+    f.revision, f.guarded, f.held_by, f.created_at, (SELECT {{p}}outbox_numbering($2::int8[]))
 FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
     $9::timestamptz[], $10::timestamptz) f;
 
@@ -45,7 +49,9 @@ FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3:
 -- As fetch, with three more columns: the numbers that are sent in place of the message's and of the previous one, and outbox_id_revision.
 /* only reads */
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
-    f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, n.id,
+    f.causation_id, f.traceparent, f.occurred_at,
+    CASE WHEN sum(octet_length(f.payload)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(f.payload) < $11::int8 THEN f.payload END,
+    f.revision, f.guarded, f.held_by, f.created_at, n.id,
     CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.aggregate_sequence) END,
     CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.previous_sequence) END,
     CASE WHEN f.revision IS NOT NULL THEN {{p}}outbox_id_revision({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.aggregate_sequence) END

@@ -3,9 +3,9 @@
 SELECT 1 FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_soonest WHERE destination = ?1 AND state <> 'X' AND due_us <= ?2 LIMIT 1;
 
 -- name: next_tenant
--- ?1 destination, ?2 tenant behind which. Index: outbox_lane_due, one entry.
-SELECT tenant_id FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_due WHERE destination = ?1 AND state <> 'X' AND tenant_id > ?2
-ORDER BY tenant_id LIMIT 1;
+-- ?1 destination, ?2 tenant behind which. With its first lane. Index: outbox_lane_due, one entry.
+SELECT tenant_id, due_us, state = 'L' FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_due WHERE destination = ?1 AND state <> 'X' AND tenant_id > ?2
+ORDER BY tenant_id, due_us LIMIT 1;
 
 -- name: in_flight
 -- ?1 destination, ?2 tenant, ?3 now_us. Index: outbox_lane_leased.
@@ -70,25 +70,27 @@ SELECT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause WHERE destination = ?1 AND
     (SELECT coalesce(throttled_until_us, 0) > ?3 FROM {{p}}outbox_tenant_breaker WHERE destination = ?1 AND tenant_id = ?2);
 
 -- name: any_throttled
--- ?1 destination, ?3 now_us. Whether a throttled tenant has a lane. Indexes: outbox_tenant_breaker_throttled, outbox_lane_due.
-SELECT 1 FROM {{p}}outbox_tenant_breaker b WHERE b.destination = ?1 AND b.throttled_until_us > ?3
-    AND EXISTS (SELECT 1 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due WHERE l.destination = ?1 AND l.tenant_id = b.tenant_id AND l.state <> 'X') LIMIT 1;
+-- ?1 destination, ?3 now_us. Whether a throttled tenant has a lane, or over 32 are throttled. Indexes: outbox_tenant_breaker_throttled, outbox_lane_due.
+WITH throttled AS NOT MATERIALIZED (SELECT tenant_id FROM {{p}}outbox_tenant_breaker INDEXED BY {{p}}outbox_tenant_breaker_throttled
+    WHERE destination = ?1 AND throttled_until_us > ?3)
+SELECT 1 FROM (SELECT tenant_id FROM throttled LIMIT 32) b
+WHERE EXISTS (SELECT 1 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due WHERE l.destination = ?1 AND l.tenant_id = b.tenant_id AND l.state <> 'X')
+UNION ALL SELECT * FROM (SELECT 1 FROM throttled LIMIT 1 OFFSET 32)
+LIMIT 1;
 
 -- name: throttled_tenants
--- ?1 destination's name, ?2 limit, ?3 with slow ones, ?4 the worker's start, ?5 failed before or 0, ?6 now_us. See outbox_throttled_tenants on PostgreSQL.
-WITH throttled AS NOT MATERIALIZED (SELECT b.*, coalesce(b.probe_us, 0) <= ?6 OR b.changed_us < ?4 AS probe_due
-    FROM {{p}}outbox_tenant_breaker b INDEXED BY {{p}}outbox_tenant_breaker_turn
-    WHERE b.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND b.throttled_until_us > ?6 AND coalesce(b.retry_us, 0) <= ?6
-        AND (?3 OR b.slow_until_us IS NULL)),
-sendable AS NOT MATERIALIZED (SELECT t.* FROM throttled t WHERE (t.state <> 'held' OR t.probe_due)
-    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause p WHERE p.destination = t.destination AND p.tenant_id = t.tenant_id)
-    AND EXISTS (SELECT 1 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X'
+-- ?1 destination, ?2 recovering or failing, ?3 with slow ones, ?4 the worker's start, ?5 failed before or 0, ?6 now_us, ?7 served from.
+-- The last column says whether the tenant can send. See outbox_throttled_tenants on PostgreSQL. Index: outbox_tenant_breaker_turn.
+SELECT t.tenant_id, t.changed_us, t.state, t.failing_since_us, t.slow_until_us IS NOT NULL, t.probe_due, t.served_us,
+    CASE WHEN t.throttled_until_us > ?6 AND coalesce(t.retry_us, 0) <= ?6 AND (?3 OR t.slow_until_us IS NULL) AND (t.state <> 'held' OR t.probe_due)
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause p WHERE p.destination = ?1 AND p.tenant_id = t.tenant_id)
+    THEN EXISTS (SELECT 1 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due WHERE l.destination = ?1 AND l.tenant_id = t.tenant_id AND l.state <> 'X'
         AND l.due_us <= iif(t.probe_due AND t.state IN ('open', 'held'), 253402214399999999, ?6)
-        AND (l.due_us <= ?6 OR (l.state = 'R' AND l.failed_us IS NOT NULL)) AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)))
-SELECT x.tenant_id, x.changed_us, x.state, x.failing_since_us, x.slow_until_us IS NOT NULL, x.probe_due
-FROM (SELECT * FROM (SELECT * FROM sendable WHERE (state = 'passing') = 1 ORDER BY served_us LIMIT ?2)
-    UNION ALL SELECT * FROM (SELECT * FROM sendable WHERE (state = 'passing') = 0 ORDER BY served_us LIMIT ?2)) x
-ORDER BY x.served_us;
+        AND (l.due_us <= ?6 OR (l.state = 'R' AND l.failed_us IS NOT NULL)) AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)) END
+FROM (SELECT b.*, coalesce(b.probe_us, 0) <= ?6 OR b.changed_us < ?4 AS probe_due
+    FROM {{p}}outbox_tenant_breaker b INDEXED BY {{p}}outbox_tenant_breaker_turn
+    WHERE b.destination = ?1 AND (b.state = 'passing') = ?2 AND b.served_us >= ?7) t
+ORDER BY t.served_us;
 
 -- name: tenant_probed
 -- ?1 destination, ?2 tenant, ?3 now_us, ?4 the version that was read, ?5 ms until the next probe. No row: another worker came first.

@@ -30,6 +30,7 @@ typedef enum pace { UNTHROTTLED, QUICK, SLOW, PACES } pace;
 struct trilha_account {
   trilha_account *next;
   int64_t in_flight, retries_in_flight;
+  int64_t bytes; /* of the payloads in flight */
   pace pace;
   int64_t credit, retry_credit; /* requests; of those, the ones that may be retries */
   int64_t failed_first;         /* attempts, since it is throttled */
@@ -79,6 +80,12 @@ static trilha_account *live_account(trilha_budget *b, trilha_account **link, int
   return *link;
 }
 
+/* The further lanes that fit the tenant's bytes, if they are as large as those in flight. */
+static int64_t lanes_that_fit(const trilha_account *a, const trilha_lanes *lanes) {
+  if (a->bytes == 0 || lanes->tenant_bytes == 0) return INT64_MAX;
+  return (lanes->tenant_bytes - a->bytes) * a->in_flight / a->bytes;
+}
+
 /* --- tenants that are not throttled ------------------------------------------------------------------------------- */
 
 int64_t trilha_budget_shares(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms,
@@ -92,7 +99,8 @@ int64_t trilha_budget_shares(trilha_budget *budget, const trilha_lanes *lanes, i
       const trilha_account *a = *link;
       /* A message that hangs again does not show how its tenant fares, so it leaves that one lane to another. */
       const int64_t on_trial = least(lanes->share, usual + (a->retries_in_flight > 0));
-      const int64_t left = most(0, (a->useful_until_ms > now_ms ? lanes->share : on_trial) - a->in_flight);
+      const int64_t share = a->useful_until_ms > now_ms ? lanes->share : on_trial;
+      const int64_t left = most(0, least(share - a->in_flight, lanes_that_fit(a, lanes)));
       if (left != usual) shares[(*ret_count)++] = (trilha_tenant_share){{a->tenant, a->size}, left};
     }
   }
@@ -148,9 +156,9 @@ static int64_t room_for(pace p, const usage *u, const trilha_lanes *lanes) {
 trilha_throttled_room trilha_budget_room(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms) {
   const usage u = usage_of(budget, lanes, now_ms);
   const int64_t affordable = least(lanes->free, tokens(budget, now_ms) + u.credit);
-  if (lanes->idle) return (trilha_throttled_room){affordable, affordable};
+  if (lanes->idle) return (trilha_throttled_room){affordable, affordable, u.credit > 0};
   return (trilha_throttled_room){least(affordable, room_for(SLOW, &u, lanes)),
-                                 least(affordable, room_for(QUICK, &u, lanes))};
+                                 least(affordable, room_for(QUICK, &u, lanes)), u.credit > 0};
 }
 
 bool trilha_budget_wants_idle_lanes(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms) {
@@ -189,7 +197,7 @@ size_t trilha_budget_grant(trilha_budget *budget, const trilha_lanes *lanes, int
       const bool affordable = unspent > 0 || t->lanes < t->retries + a->credit;
       const bool borrowed = borrows(a, lanes) && t->state == TRILHA_BREAKER_PASSING;
       if (!affordable || a->in_flight + t->lanes >= (borrowed ? lanes->share : share_of(t, &u, lanes))) continue;
-      if (!borrowed && room_for(p, &u, lanes) == 0) continue;
+      if (t->lanes >= lanes_that_fit(a, lanes) || (!borrowed && room_for(p, &u, lanes) == 0)) continue;
       t->retries += unspent > 0;
       unspent -= unspent > 0;
       t->lanes++;
@@ -240,10 +248,16 @@ bool trilha_budget_take(trilha_budget *budget, trilha_text tenant, const trilha_
   return true;
 }
 
+void trilha_ticket_note_bytes(trilha_ticket *ticket, int64_t bytes) {
+  ticket->bytes = bytes;
+  ticket->account->bytes += bytes;
+}
+
 void trilha_budget_return(trilha_budget *budget, const trilha_ticket *ticket, trilha_lane_use use, int64_t now_ms) {
   trilha_account *a = ticket->account;
   TRILHA_ASSERT(a->in_flight > 0);
   a->in_flight--;
+  a->bytes -= ticket->bytes;
   a->retries_in_flight -= ticket->retry;
   a->kept_until_ms = now_ms + LATELY_MS;
   a->failed_first += use == TRILHA_LANE_WASTED && !ticket->retry;

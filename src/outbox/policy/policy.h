@@ -110,6 +110,7 @@ typedef struct trilha_lanes {
   int64_t window;       /* most under lease */
   int64_t free;         /* of those */
   int64_t share;        /* most of one tenant */
+  int64_t tenant_bytes; /* most payload of one tenant; 0: no limit */
   int64_t concurrency;  /* most that a slow receiver is sent at once */
   bool destination_out; /* the destination's breaker is open */
   bool idle;            /* the free lanes are idle: the tenants that are not throttled have taken what they want */
@@ -123,6 +124,7 @@ int64_t trilha_budget_shares(trilha_budget *budget, const trilha_lanes *lanes, i
 /* The lanes that throttled tenants may take now. Both are 0 if the budget could pay for none. */
 typedef struct trilha_throttled_room {
   int64_t slow, quick;
+  bool has_credit; /* some tenant can pay for requests itself */
 } trilha_throttled_room;
 trilha_throttled_room trilha_budget_room(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms);
 /* Whether a tenant that has recovered is held back only by the lanes that are kept for the unthrottled. */
@@ -134,12 +136,15 @@ size_t trilha_budget_grant(trilha_budget *budget, const trilha_lanes *lanes, int
 /* One lane under lease. */
 typedef struct trilha_ticket {
   trilha_account *account;
+  int64_t bytes; /* of its payloads */
   enum { TRILHA_PAID_NOTHING, TRILHA_PAID_BY_BUDGET, TRILHA_PAID_BY_CREDIT } paid;
   bool retry;
 } trilha_ticket;
 /* `throttled` is the grant under which it was claimed, or NULL. Returns false if memory is out. */
 bool trilha_budget_take(trilha_budget *budget, trilha_text tenant, const trilha_throttled_tenant *throttled, bool retry,
                         int64_t now_ms, trilha_ticket *ret_ticket) TRILHA_MUST_USE;
+/* Call it once, when the lane's messages are read. */
+void trilha_ticket_note_bytes(trilha_ticket *ticket, int64_t bytes);
 
 typedef enum trilha_lane_use {
   TRILHA_LANE_UNUSED, /* nothing was sent */

@@ -10,7 +10,9 @@ enum {
   THROTTLED_POLL_MS = 250,
   POLLS_PER_GAP = 4, /* in the time between two claims that found lanes */
   REST_FACTOR = 4,   /* after a round of empty claims, as a multiple of its duration */
-  REST_MS_MAX = 1000
+  REST_MS_MAX = 1000,
+  FREE_SKIPS = 32,   /* of one walk */
+  SKIPS_PER_LANE = 8 /* cost less than the lane's delivery, so they are free too */
 };
 static const int64_t NS_PER_MS = 1000000;
 
@@ -58,6 +60,22 @@ trilha_claim_kind trilha_claim_schedule_next(trilha_claim_schedule *s, trilha_tu
   return idle_due ? TRILHA_CLAIM_IDLE : TRILHA_CLAIM_NONE;
 }
 
+bool trilha_claim_schedule_begin_usual(trilha_claim_schedule *s, int64_t now_ns) {
+  if (!s->walk.rests || now_ns < s->walk.rest_until_ns) return s->walk.rests;
+  s->walk.rests = s->empty.open = false;
+  memcpy(s->after, s->walk.rests_after, strlen(s->walk.rests_after) + 1);
+  return false;
+}
+
+bool trilha_claim_schedule_is_crowded(const trilha_claim_schedule *s) {
+  return s->walk.crowded;
+}
+
+void trilha_claim_schedule_begin_list(const trilha_claim_schedule *s, trilha_throttled_list *list, int64_t now_ns) {
+  const trilha_list_marks *marks = &s->marks[list->with_slow];
+  if (now_ns < marks->rest_until_ns) memcpy(list->from_us, marks->from_us, sizeof list->from_us);
+}
+
 int64_t trilha_claim_schedule_due_ns(const trilha_claim_schedule *s, bool any_throttled) {
   return any_throttled ? least(s->usual_ns, s->throttled_ns) : s->usual_ns;
 }
@@ -75,19 +93,44 @@ bool trilha_claim_schedule_has_caught_up(const trilha_claim_schedule *s) {
 static void advance(trilha_claim_schedule *s, const trilha_usual_result *result, int64_t now_ns) {
   trilha_empty_round *empty = &s->empty;
   if (!empty->open) {
-    empty->partial = empty->wrapped = false;
+    empty->partial = false;
+    empty->wraps = 0;
     empty->begun_ns = now_ns;
     memcpy(empty->begun_after, s->after, strlen(s->after) + 1);
   }
-  empty->open = !result->found;
+  empty->open = result->lanes == 0;
   empty->partial |= result->partial;
-  empty->wrapped |= trilha_text_compare(result->after, trilha_text_of(s->after)) <= 0;
+  empty->wraps += trilha_text_compare(result->after, trilha_text_of(s->after)) <= 0;
   if (result->after.data == s->after) return; /* a claim without room stays where it was */
   snprintf(s->after, sizeof s->after, "%.*s", (int)result->after.size, result->after.data);
 }
 
+/* One claim can pass both the round's beginning and the last tenant. */
 static bool has_come_round(const trilha_claim_schedule *s) {
-  return s->empty.open && (s->after[0] == '\0' || (s->empty.wrapped && strcmp(s->after, s->empty.begun_after) >= 0));
+  const bool has_passed_beginning = s->empty.wraps > (strcmp(s->after, s->empty.begun_after) < 0);
+  return s->empty.open && (s->after[0] == '\0' || has_passed_beginning);
+}
+
+/* While the destination accepts nothing, a scan is unlikely to find a healthy tenant. */
+static int64_t rest_ns_after(const trilha_claim_schedule *s, int64_t skipped) {
+  if (skipped <= FREE_SKIPS || s->options.once) return 0;
+  const int64_t rate = s->is_out ? TRILHA_SKIP_RATE_MAX / 2 : TRILHA_SKIP_RATE_MAX;
+  return least(skipped * 1000 / rate, TRILHA_SKIP_REST_MS_MAX) * NS_PER_MS;
+}
+
+/* A walk that has found lanes ends at the last tenant, and any other when it has come round. */
+static void walk_on(trilha_claim_schedule *s, const trilha_usual_result *result, bool wrapped, int64_t now_ns) {
+  trilha_tenant_walk *walk = &s->walk;
+  walk->skipped += result->skipped;
+  walk->lanes += result->lanes;
+  if (!has_come_round(s) && !(wrapped && walk->lanes > 0)) return;
+  const int64_t rest_ns = rest_ns_after(s, walk->skipped - SKIPS_PER_LANE * walk->lanes);
+  walk->crowded = rest_ns_after(s, walk->skipped) > 0;
+  walk->skipped = walk->lanes = 0;
+  walk->rests = rest_ns > 0;
+  walk->rest_until_ns = now_ns + rest_ns;
+  memcpy(walk->rests_after, s->after, strlen(s->after) + 1);
+  if (walk->rests && !has_come_round(s)) s->empty.open = false;
 }
 
 /* A steady flow is polled at its own pace, so that it is delivered within milliseconds, while a single message causes
@@ -97,13 +140,16 @@ static int64_t pause_ms_after_round(const trilha_claim_schedule *s, bool shut, i
   const int64_t pace_ms = (idle_ns > s->gap_ns ? idle_ns : s->gap_ns) / POLLS_PER_GAP / NS_PER_MS + 1;
   const int64_t pause_ms = least(pace_ms, shut ? s->options.scan_ms : s->options.poll_ms);
   const int64_t rest_ms = least(REST_FACTOR * ((now_ns - s->empty.begun_ns) / NS_PER_MS), REST_MS_MAX);
-  return rest_ms > pause_ms && !s->options.once ? rest_ms : pause_ms;
+  return rest_ms > pause_ms && !s->options.once && !s->walk.rests ? rest_ms : pause_ms;
 }
 
 trilha_usual_plan trilha_claim_schedule_note_usual(trilha_claim_schedule *s, const trilha_usual_result *result,
                                                    int64_t now_ns) {
+  const bool known_only = s->walk.rests, wrapped = trilha_text_compare(result->after, trilha_text_of(s->after)) <= 0;
+  s->is_out = result->is_out;
   advance(s, result, now_ns);
-  if (result->found) {
+  if (!known_only && !result->shut) walk_on(s, result, wrapped, now_ns);
+  if (result->lanes > 0) {
     s->gap_ns = now_ns - s->found_ns;
     s->found_ns = now_ns;
   }
@@ -117,7 +163,23 @@ trilha_usual_plan trilha_claim_schedule_note_usual(trilha_claim_schedule *s, con
   if (partial && s->options.once) return (trilha_usual_plan){.action = TRILHA_PLAN_RESCAN};
   const int64_t pause_ms = pause_ms_after_round(s, result->shut, now_ns);
   s->usual_ns = now_ns + pause_ms * NS_PER_MS;
-  return (trilha_usual_plan){.action = TRILHA_PLAN_WAIT, .pause_ms = pause_ms, .partial = partial};
+  return (trilha_usual_plan){.action = TRILHA_PLAN_WAIT,
+                             .pause_ms = pause_ms,
+                             .rest_until_ns = s->walk.rests ? s->walk.rest_until_ns : 0,
+                             .known_only = known_only,
+                             .partial = partial};
+}
+
+/* No mark hides a tenant that has just had its turn, since its lane's next message may follow. */
+void trilha_claim_schedule_note_list(trilha_claim_schedule *s, const trilha_throttled_list *list, int64_t now_ns) {
+  trilha_list_marks *marks = &s->marks[list->with_slow];
+  if (list->from_us[TRILHA_FAILING] == 0) marks->rest_until_ns = now_ns + rest_ns_after(s, list->skipped);
+  for (int kind = 0; kind < TRILHA_THROTTLED_KINDS; kind++)
+    marks->from_us[kind] = list->now_us - THROTTLED_POLL_MS * INT64_C(1000);
+  for (const trilha_throttled_tenant *t = list->tenants; t < list->tenants + list->count; t++) {
+    int64_t *from_us = &marks->from_us[t->state == TRILHA_BREAKER_PASSING ? TRILHA_RECOVERING : TRILHA_FAILING];
+    *from_us = least(*from_us, t->served_us);
+  }
 }
 
 void trilha_claim_schedule_note_throttled(trilha_claim_schedule *s, bool found, bool wants_idle_lanes, int64_t now_ns) {
@@ -138,7 +200,7 @@ void trilha_claim_schedule_note_blocked(trilha_claim_schedule *s, int64_t until_
 
 /* --- other events ------------------------------------------------------------------------------------------------- */
 
-/* There is room again, and the lane may have gone on. A usual claim walks past every throttled tenant, so their lanes
+/* There is room again, and the lane may have gone on. A usual claim takes nothing of throttled tenants, so their lanes
  * cause none, unless the two kinds of tenants compete for a limit or the run is about to end. */
 void trilha_claim_schedule_note_settled(trilha_claim_schedule *s, bool throttled, bool slow, int64_t now_ns) {
   const bool both = s->options.limits_flight || s->options.once;

@@ -9,6 +9,11 @@
  *
  * Throttled tenants go first, so that a backlog of healthy ones cannot keep a probe from being sent.
  *
+ * The usual claim finds tenants by walking through all that have lanes. A walk that skips many which cannot be served
+ * is followed by a rest, so that skipping has a fixed cost a second. Meanwhile the usual claim visits only the tenants
+ * that gave lanes lately. The list of throttled tenants rests likewise, and meanwhile begins behind those that it
+ * skipped (docs/adr/0148-a-walk-past-tenants-rests.md).
+ *
  * It does no I/O and reads no clock. Times are monotonic. One thread owns it. */
 #ifndef TRILHA_POLICY_SCHEDULE_H
 #define TRILHA_POLICY_SCHEDULE_H
@@ -17,8 +22,15 @@
 #include <stdint.h>
 
 #include "base/text.h"
+#include "store/breaker.h"
 
 enum { TRILHA_CLAIM_SCHEDULE_TENANT_SIZE = 1024 }; /* a tenant has at most 255 characters */
+
+/* Limits (docs/reference/limits.md). */
+enum {
+  TRILHA_SKIP_RATE_MAX = 1000,   /* tenants a second that one worker skips at one destination, */
+  TRILHA_SKIP_REST_MS_MAX = 2000 /* unless it would have to rest for longer */
+};
 
 typedef struct trilha_claim_schedule_options {
   int64_t poll_ms;    /* the longest wait after an empty round */
@@ -30,21 +42,39 @@ typedef struct trilha_claim_schedule_options {
 /* Consecutive usual claims that gave no lane. One claim visits only so many tenants, so a round can take several. */
 typedef struct trilha_empty_round {
   bool open;
-  bool wrapped; /* it has passed the last tenant */
+  int wraps;    /* how often it has passed the last tenant */
   bool partial; /* it has scanned a tenant only from its low-water mark */
   int64_t begun_ns;
   char begun_after[TRILHA_CLAIM_SCHEDULE_TENANT_SIZE];
 } trilha_empty_round;
+
+/* Consecutive usual claims that look for tenants, up to the last one. */
+typedef struct trilha_tenant_walk {
+  int64_t skipped, lanes;
+  bool rests;
+  bool crowded; /* the last one skipped more than a few */
+  int64_t rest_until_ns;
+  char rests_after[TRILHA_CLAIM_SCHEDULE_TENANT_SIZE]; /* where the next walk begins */
+} trilha_tenant_walk;
+
+/* Throttled tenants are listed in the order of their last turns, so those with nothing to send gather at the front. */
+typedef struct trilha_list_marks {
+  int64_t from_us[TRILHA_THROTTLED_KINDS]; /* by the database's clock */
+  int64_t rest_until_ns;
+} trilha_list_marks;
 
 /* The members are private, except that `after` may be read. */
 typedef struct trilha_claim_schedule {
   trilha_claim_schedule_options options;
   char after[TRILHA_CLAIM_SCHEDULE_TENANT_SIZE]; /* the usual claim begins after this tenant; "": at the first */
   trilha_empty_round empty;
+  trilha_tenant_walk walk;
+  trilha_list_marks marks[2];     /* of the lists without slow tenants, and with them */
   int64_t usual_ns, throttled_ns; /* when those claims are due */
   int64_t found_ns, gap_ns;       /* when the usual claim last found lanes, and how long after the time before */
   int64_t healthy_first_until_ns; /* for a worker with a single lane */
   bool usual_exhausted, throttled_exhausted; /* that claim has nothing to give */
+  bool is_out;                               /* as the last usual claim reported */
   bool wants_idle_lanes, has_caught_up;
 } trilha_claim_schedule;
 void trilha_claim_schedule_init(trilha_claim_schedule *schedule, trilha_claim_schedule_options options, int64_t now_ns);
@@ -76,6 +106,13 @@ typedef struct trilha_claim_schedule_view {
  * claim's result before asking again. */
 trilha_claim_kind trilha_claim_schedule_next(trilha_claim_schedule *schedule, trilha_turn_step *step,
                                              trilha_claim_schedule_view view, int64_t now_ns);
+/* Call it before a usual claim reads `after`. Returns whether that claim may visit only the known tenants. */
+bool trilha_claim_schedule_begin_usual(trilha_claim_schedule *schedule, int64_t now_ns);
+/* Whether walks may have to rest, so that it pays to know the tenants that give lanes. */
+bool trilha_claim_schedule_is_crowded(const trilha_claim_schedule *schedule);
+/* Sets where a list of throttled tenants begins. Its `with_slow` is set, and the rest is zero. */
+void trilha_claim_schedule_begin_list(const trilha_claim_schedule *schedule, trilha_throttled_list *list,
+                                      int64_t now_ns);
 /* When a worker with room has to take its next turn. */
 int64_t trilha_claim_schedule_due_ns(const trilha_claim_schedule *schedule, bool any_throttled);
 /* Whether the last claims have shown that nothing can be claimed now. */
@@ -87,8 +124,10 @@ bool trilha_claim_schedule_has_caught_up(const trilha_claim_schedule *schedule);
 
 typedef struct trilha_usual_result {
   trilha_text after; /* the last tenant that it visited; "" after a whole round */
-  bool found;        /* it gave a lane */
+  int64_t lanes;     /* that it gave */
+  int64_t skipped;   /* tenants that cannot be served */
   bool partial;      /* it scanned a tenant only from its low-water mark */
+  bool is_out;       /* the destination's breaker is open */
   bool shut;         /* the destination allowed no lane */
 } trilha_usual_result;
 
@@ -99,10 +138,14 @@ typedef struct trilha_usual_plan {
     TRILHA_PLAN_WAIT    /* it is due after pause_ms. A worker that watches for lanes may postpone it further */
   } action;
   int64_t pause_ms;
-  bool partial; /* a lane may lie before a low-water mark, so the wait must end when a full scan is due */
+  int64_t rest_until_ns; /* of the walk; 0: it does not rest */
+  bool known_only;       /* other tenants may have lanes, so the wait must end with the rest */
+  bool partial;          /* a lane may lie before a low-water mark, so the wait must end when a full scan is due */
 } trilha_usual_plan;
 trilha_usual_plan trilha_claim_schedule_note_usual(trilha_claim_schedule *schedule, const trilha_usual_result *result,
                                                    int64_t now_ns);
+void trilha_claim_schedule_note_list(trilha_claim_schedule *schedule, const trilha_throttled_list *list,
+                                     int64_t now_ns);
 /* `wants_idle_lanes`: see trilha_budget_wants_idle_lanes(). */
 void trilha_claim_schedule_note_throttled(trilha_claim_schedule *schedule, bool found, bool wants_idle_lanes,
                                           int64_t now_ns);

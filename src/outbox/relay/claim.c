@@ -11,6 +11,7 @@
 
 static void free_group(trilha_relay_group *group) {
   trilha_arena_done(&group->arena);
+  trilha_arena_done(&group->fetched);
   free(group->leases);
   free(group->lanes);
   free(group);
@@ -24,6 +25,7 @@ static void put_group_by(trilha_relay_round *round, trilha_relay_group *group) {
     return;
   }
   trilha_arena_reset(&group->arena);
+  trilha_arena_reset(&group->fetched);
   round->cached = group;
 }
 
@@ -39,6 +41,7 @@ void trilha_relay_close_lane(trilha_sending *lane) {
   if (lane->isolated) trilha_relay_end_isolation(lane);
   if (lane->answer != NULL || lane->cause != NULL) trilha_relay_drop_answer(lane);
   trilha_budget_return(&round->budget, &lane->ticket, trilha_relay_use_of(lane), round->settled_ms);
+  trilha_relay_memory_release(lane);
   round->open--;
   trilha_relay_window_note_close(round, group);
   if (--group->open > 0) return;
@@ -51,8 +54,11 @@ static trilha_relay_group *make_group(trilha_relay_round *round, size_t lanes) {
   trilha_relay_group *cached = round->cached;
   if (cached != NULL && lanes <= cached->room) {
     round->cached = NULL;
-    *cached = (trilha_relay_group){
-        .arena = cached->arena, .leases = cached->leases, .lanes = cached->lanes, .room = cached->room};
+    *cached = (trilha_relay_group){.arena = cached->arena,
+                                   .fetched = cached->fetched,
+                                   .leases = cached->leases,
+                                   .lanes = cached->lanes,
+                                   .room = cached->room};
     return cached;
   }
   trilha_relay_free_cached_group(round);
@@ -96,7 +102,7 @@ static trilha_status keep_message(void *user, const trilha_outbox_row *row, tril
     if (lane->count > 0) memcpy(more, lane->messages, lane->count * sizeof *more);
     lane->messages = more;
   }
-  lane->messages[lane->count] = *row; /* its texts live as long as the group */
+  lane->messages[lane->count] = *row; /* its texts live as long as the lane */
   if (lane->count == 0) note_age(r, row);
   r->group->bytes += row->payload.size;
   lane->count++;
@@ -106,16 +112,22 @@ static trilha_status keep_message(void *user, const trilha_outbox_row *row, tril
 /* --- claiming ------------------------------------------------------------------------------------------------ */
 
 /* While the worker waits, its watch finds the lanes that fall due. */
-static void plan_next(trilha_relay_round *round, bool found, trilha_text after) {
-  const trilha_usual_result result = {
-      .after = after, .found = found, .partial = round->floors.floored, .shut = round->gate.shut};
+static void plan_next(trilha_relay_round *round, size_t lanes, trilha_text after) {
+  const trilha_usual_result result = {.after = after,
+                                      .lanes = (int64_t)lanes,
+                                      .skipped = round->gate.skipped,
+                                      .is_out = round->gate.outage_since_us != 0,
+                                      .partial = round->floors.floored,
+                                      .shut = round->gate.shut};
   const trilha_usual_plan plan =
       trilha_claim_schedule_note_usual(&round->schedule, &result, trilha_clock_monotonic_ns());
   trilha_batching_note_claim(&round->batching);
   if (plan.action == TRILHA_PLAN_RESCAN) round->floors.all_first = true;
   if (plan.action != TRILHA_PLAN_WAIT) return;
   trilha_watch_arm(&round->watch, 0, plan.pause_ms);
+  if (plan.rest_until_ns != 0) trilha_watch_skip_question(&round->watch, plan.rest_until_ns);
   trilha_claim_schedule_postpone_usual(&round->schedule, trilha_watch_recheck(&round->watch).monotonic_ns);
+  if (plan.known_only) trilha_claim_schedule_wake_usual(&round->schedule, plan.rest_until_ns);
   if (plan.partial)
     trilha_claim_schedule_wake_usual(&round->schedule, trilha_relay_floors_next(&round->floors).monotonic_ns);
 }
@@ -160,7 +172,7 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   if (round->gate.shut && !was_shut) trilha_relay_log_crash_pause(round);
   if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
   if (round->gate.any_suspect && round->isolation.aggregate_id == 0) trilha_relay_look_for_suspect(round);
-  if (asked->grant_count == 0 && asked->suspect == 0) plan_next(round, group->count > 0, after);
+  if (asked->grant_count == 0 && asked->suspect == 0) plan_next(round, group->count, after);
   for (size_t i = 0; i < group->count; i++)
     group->lanes[i] = (trilha_sending){.round = round,
                                        .group = group,
@@ -214,8 +226,14 @@ static trilha_status fill(trilha_relay_round *round, trilha_relay_group *group, 
   group->run = run_for(round, group->count);
   if (TRILHA_FAULT("relay.claim.after"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.claim.after");
-  return store->op->fetch(store, round->transport->destination, group->leases, group->count, (int64_t)group->run,
-                          TRILHA_RELAY_RUN_BYTES_MAX, &group->arena, keep_message, &r, err);
+  const trilha_fetch_limits limits = {.run = (int64_t)group->run,
+                                      .run_bytes = TRILHA_RELAY_RUN_BYTES_MAX,
+                                      .bytes = trilha_relay_memory_reserve(round, group)};
+  const trilha_status status = store->op->fetch(store, round->transport->destination, group->leases, group->count,
+                                                limits, &group->fetched, keep_message, &r, err);
+  trilha_relay_memory_unreserve(limits.bytes);
+  group->is_cut = (int64_t)group->bytes >= limits.bytes;
+  return status;
 }
 
 /* A lane is begun with its first message, or ended: what kills its workers is not tried for ever, and where there is
@@ -227,6 +245,7 @@ static void enter(trilha_sending *lane, bool sends) {
                             .kind = lane->count < lane->group->run ? TRILHA_LANE_DRAINED : TRILHA_LANE_RELEASED};
   lane->round->open++;
   trilha_relay_shorten_suspect_run(lane);
+  if (lane->count == 0 && lane->group->is_cut) sends = false;
   if (!sends) lane->outcome.kind = TRILHA_LANE_RELEASED;
   if (!sends || trilha_relay_fail_if_exhausted(lane) || lane->count == 0) {
     trilha_relay_finish(lane);
@@ -240,6 +259,7 @@ static void enter_group(trilha_relay_round *round, trilha_relay_group *group, bo
   group->open = group->count;
   trilha_suspects_enter_anyway();
   if (group->lanes->isolated) round->isolation.lane = group->lanes;
+  trilha_relay_memory_hold(round, group);
   trilha_relay_window_note_claim(round, group);
   if (trilha_relay_may_postpone(round))
     for (size_t i = 0; i < group->count; i++) trilha_batching_note_tenant(&round->batching, group->leases[i].tenant_id);
@@ -272,11 +292,13 @@ trilha_lanes trilha_relay_lanes(trilha_relay_round *round) {
   int64_t concurrency = relay->lanes_grow ? TRILHA_RELAY_LANES_FIRST : relay->options.lanes;
   if (transport->begin == NULL && transport->at_once < concurrency) concurrency = transport->at_once;
   if (round->max_in_flight != 0 && round->max_in_flight < concurrency) concurrency = round->max_in_flight;
-  return (trilha_lanes){.window = (int64_t)round->window,
+  trilha_lanes lanes = {.window = (int64_t)round->window,
                         .free = (int64_t)room_in(round),
                         .share = trilha_relay_quota(round),
                         .concurrency = concurrency,
                         .destination_out = round->gate.outage_since_us != 0};
+  trilha_relay_memory_divide(round, &lanes);
+  return lanes;
 }
 
 trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *claim, size_t *ret_count,
@@ -365,7 +387,10 @@ static trilha_status claim_usual(trilha_relay_round *round, trilha_error *err) {
   trilha_watch_disarm(&round->watch);
   const trilha_lanes lanes = trilha_relay_lanes(round);
   if (lanes.free == 0) return TRILHA_OK;
+  const bool known_only = trilha_claim_schedule_begin_usual(&round->schedule, trilha_clock_monotonic_ns());
   trilha_claim asked = trilha_relay_claim_of(round, lanes_to_claim(round, &lanes));
+  asked.known_only = known_only;
+  asked.crowded = trilha_claim_schedule_is_crowded(&round->schedule);
   trilha_relay_floors_give(&round->floors, &asked);
   asked.shares = round->shares;
   asked.share =

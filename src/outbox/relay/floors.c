@@ -14,6 +14,8 @@
 enum {
   FLOORS_MAX = 4096,     /* tenants that are remembered; of others nothing is, and they are looked at from the first */
   QUIET_TENANTS_MAX = 8, /* so many known tenants may have nothing due: each costs every claim a look */
+  BUSY_TENANTS_MAX = 64, /* or so many, if they gave a lane within BUSY_MS, and an unknown one would wait for a walk */
+  BUSY_MS = 2000,
   FIRST_GROWTH = 16,
   FULL_LOOK_SHARE = 16 /* a look from the first lane is due again after so many times as long as it took */
 };
@@ -65,7 +67,7 @@ static bool is_due_from_first(const trilha_relay_floors *floors, const trilha_re
 
 static trilha_tenant_floor give(trilha_relay_floors *floors, trilha_relay_floor *floor) {
   floor->from_first = is_due_from_first(floors, floor);
-  if (!floor->from_first) floors->floored = true;
+  floors->floored |= !floor->from_first && (floor->at.since_us != INT64_MIN || floor->at.leased_since_us != INT64_MIN);
   return floor->from_first ? (trilha_tenant_floor){floor->at.tenant_id, INT64_MIN, INT64_MIN} : floor->at;
 }
 
@@ -76,6 +78,7 @@ void trilha_relay_floors_give(trilha_relay_floors *floors, trilha_claim *claim) 
   size_t first = place_of(floors, claim->after);
   if (is_at(floors, first, claim->after)) first++;
   floors->floored = false;
+  floors->crowded = claim->crowded;
   for (size_t i = 0; i < floors->count; i++) floors->all[i].from_first = true; /* of those that are not given */
   for (size_t i = 0; i < count; i++) floors->given[i] = give(floors, &floors->all[(first + i) % floors->count]);
   floors->all_first = false;
@@ -92,6 +95,11 @@ static void forget(trilha_relay_floors *floors, size_t place) {
   forget_name(&floors->all[place]);
   floors->count--;
   memmove(&floors->all[place], &floors->all[place + 1], (floors->count - place) * sizeof *floors->all);
+}
+
+void trilha_relay_floors_forget(trilha_relay_floors *floors, trilha_text tenant) {
+  const size_t place = place_of(floors, tenant);
+  if (is_at(floors, place, tenant)) forget(floors, place);
 }
 
 /* False: it is not remembered. */
@@ -118,6 +126,11 @@ static trilha_deadline next_full_look(const trilha_relay_floors *floors) {
   return (trilha_deadline){now + (pause < most ? pause : most)};
 }
 
+static bool keeps_quiet(const trilha_relay_floors *floors, const trilha_relay_floor *floor) {
+  const bool is_busy = floors->crowded && floors->begun_ns - floor->gave_ns < BUSY_MS * INT64_C(1000000);
+  return floors->count <= (is_busy ? BUSY_TENANTS_MAX : QUIET_TENANTS_MAX);
+}
+
 static void hear(void *user, const trilha_tenant_look *look) {
   trilha_relay_floors *floors = user;
   trilha_text tenant = look->floor.tenant_id;
@@ -128,7 +141,7 @@ static void hear(void *user, const trilha_tenant_look *look) {
     if (known && from_first && floors->all[place].quiet) floors->all[place].full_by = next_full_look(floors);
     return;
   }
-  if (none && from_first && (!known || floors->count > QUIET_TENANTS_MAX)) {
+  if (none && from_first && (!known || !keeps_quiet(floors, &floors->all[place]))) {
     if (known) forget(floors, place);
     return;
   }
@@ -136,6 +149,7 @@ static void hear(void *user, const trilha_tenant_look *look) {
   trilha_relay_floor *floor = &floors->all[place];
   floor->at.since_us = look->floor.since_us;
   floor->at.leased_since_us = look->floor.leased_since_us;
+  if (!none) floor->gave_ns = floors->begun_ns;
   floor->looks = from_first ? 0 : floor->looks + 1;
   floor->quiet = !look->more && look->taken <= TRILHA_RELAY_TENANT_LANES; /* else it has a backlog, and is seen again */
   if (from_first) floor->full_by = next_full_look(floors);

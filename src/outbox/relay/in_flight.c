@@ -13,7 +13,8 @@ static struct {
   pthread_mutex_t lock;
   pthread_once_t fork_handlers_once;
   trilha_sending *first;
-} in_flight = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_ONCE_INIT, NULL};
+  _Atomic int64_t bytes; /* memory.c; needs no lock */
+} in_flight = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_ONCE_INIT, NULL, 0};
 
 static void take_lock(void) {
   pthread_mutex_lock(&in_flight.lock);
@@ -25,6 +26,7 @@ static void unlock_list(void) {
 
 static void forget_in_child(void) {
   in_flight.first = NULL;
+  in_flight.bytes = 0;
   unlock_list();
 }
 
@@ -52,6 +54,14 @@ void trilha_relay_remove_in_flight(trilha_sending *lane) {
   *lane->link_in_flight = lane->older_in_flight;
   if (lane->older_in_flight != NULL) lane->older_in_flight->link_in_flight = lane->link_in_flight;
   unlock_list();
+}
+
+int64_t trilha_relay_bytes_in_flight(void) {
+  return atomic_load_explicit(&in_flight.bytes, memory_order_relaxed);
+}
+
+void trilha_relay_add_bytes_in_flight(int64_t bytes) {
+  atomic_fetch_add_explicit(&in_flight.bytes, bytes, memory_order_relaxed);
 }
 
 void trilha_sending_set_overdue(trilha_sending *sending, int64_t started_ns) {

@@ -216,6 +216,7 @@ static void note_stored(const batch *b) {
     if (b->was_out[i] != trilha_breaker_is_outage(each->state) && !repeats_destination(b, each)) log_state(round, each);
     if (each->throttled_until_us == 0) continue;
     round->gate.any_throttled = true;
+    trilha_relay_floors_forget(&round->floors, each->tenant_id);
     trilha_claim_schedule_wake_throttled(&round->schedule, round->breakers_changed_ns);
   }
   if (b->set.revived > 0) log_revived(round, b->set.revived);

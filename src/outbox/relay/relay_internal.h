@@ -31,6 +31,7 @@ enum {
   TRILHA_RELAY_QUICK_CLAIMS = 8, /* or within this multiple of the fastest claim */
   TRILHA_RELAY_OVERSIZED = 8,    /* a window shrinks if it exceeds this multiple of what live traffic uses */
   TRILHA_RELAY_BATCH_BYTES_AIM = 4 << 20, /* of payload; more lanes would be too much to hold */
+  TRILHA_RELAY_BYTES_MAX = 32 << 20,      /* of payload, for all relays of a process: memory.c */
   TRILHA_RELAY_BATCHED_LANES = 512,       /* in flight for send_heads, of a relay that is told no number */
   TRILHA_RELAY_BATCH_FIRST = 16,          /* messages of a call of send_batch, until its pace is known */
   TRILHA_RELAY_BATCH_TIME_SHARE = 4,      /* and then as many as take this part of the time-out */
@@ -75,6 +76,7 @@ struct trilha_sending {
   trilha_lane_lease *lease;
   trilha_deadline lease_end;   /* on our own clock, from before it was asked for: never later than the database's */
   trilha_outbox_row *messages; /* the run */
+  char *texts;                 /* of the messages, owned; NULL: they are in the group */
   size_t count, at;            /* of messages; the one that is next or under way */
   size_t together;             /* of messages from `at` on, those that go in a batch or in one sending */
   size_t accepted;             /* of those, before the one that failed */
@@ -158,6 +160,7 @@ struct trilha_relay_batch {
 /* What one claim gave, freed when the last of its lanes is closed. */
 struct trilha_relay_group {
   trilha_arena arena;
+  trilha_arena fetched; /* the messages' texts, unless the lanes own them */
   trilha_lane_lease *leases;
   trilha_sending *lanes;
   size_t count, open, room;
@@ -166,6 +169,8 @@ struct trilha_relay_group {
   int64_t begun_ns; /* when it was claimed */
   bool fresh;       /* a head was enqueued just now */
   bool overtakes;   /* and that head is much younger than others */
+  bool is_cut;      /* the fetch reached its limit of bytes */
+  bool is_spare;    /* its bytes are beyond the round's limit */
   size_t bytes;     /* of payload */
   int64_t claim_ns; /* how long its claim and the read of its messages took */
 
@@ -196,6 +201,7 @@ typedef struct trilha_relay_floor {
   bool quiet;             /* the last look took whatever it could see */
   unsigned looks;         /* behind the floor, since the last one from the first lane */
   trilha_deadline full_by;
+  int64_t gave_ns; /* when it last gave a lane */
 } trilha_relay_floor;
 
 /* Of the tenants that gave lanes lately; of one round, and so of one thread. See floors.c. */
@@ -205,6 +211,7 @@ typedef struct trilha_relay_floors {
   trilha_tenant_floor *given; /* of the claim under way; names are borrowed from `all` */
   size_t given_max;
   bool floored;    /* of those, one at least is not looked at from its first lane */
+  bool crowded;    /* the claim under way is */
   bool all_first;  /* the next claim looks at each from its first lane */
   int64_t scan_ms; /* the longest between two looks from the first lane, while nothing more is due */
   int64_t begun_ns;
@@ -214,6 +221,8 @@ bool trilha_relay_floors_init(trilha_relay_floors *floors, size_t lanes, int64_t
 void trilha_relay_floors_done(trilha_relay_floors *floors);
 /* Fills in what the claim is to be given, and hears what it finds. Borrowed until the claim is over. */
 void trilha_relay_floors_give(trilha_relay_floors *floors, trilha_claim *claim);
+/* Between two claims, for a tenant that they would only pass by. */
+void trilha_relay_floors_forget(trilha_relay_floors *floors, trilha_text tenant);
 /* When the next look from a first lane is due of a tenant in which nothing was. */
 trilha_deadline trilha_relay_floors_next(const trilha_relay_floors *floors);
 
@@ -231,6 +240,8 @@ struct trilha_relay_round {
   trilha_deadline small_until;   /* it does not grow before */
   uint64_t claims, closed;       /* claims that gave lanes, and closed lanes, since the start */
   size_t load;                   /* the open lanes, each weighted by the window of its claim */
+  int64_t bytes, spare_bytes;    /* of payload in the open lanes, and in those of spare groups: memory.c */
+  int64_t lane_bytes;            /* in an average lane of the last group */
   int64_t fastest_claim_ns;      /* with the read of its messages */
   int64_t oldest_ms;             /* of the last group */
   trilha_relay_group *cached;    /* whose memory the next claim takes, or NULL */
@@ -467,6 +478,18 @@ unsigned trilha_relay_quota_to_tell(trilha_relay *relay);
 /* The last lane of a claim was settled or let go. */
 void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_group *group);
 
+/* memory.c */
+/* The lanes whose messages would fit now, if they are as large as the last ones. */
+size_t trilha_relay_memory_room(const trilha_relay_round *round);
+/* Adds the limits that keep slow tenants from taking all of the round's bytes. */
+void trilha_relay_memory_divide(const trilha_relay_round *round, trilha_lanes *lanes);
+/* Returns the limit of a fetch, which other rounds cannot take until it is unreserved. */
+int64_t trilha_relay_memory_reserve(const trilha_relay_round *round, trilha_relay_group *group);
+void trilha_relay_memory_unreserve(int64_t bytes);
+/* Call it once the group's lanes have their messages and tickets, and release each when it is closed. */
+void trilha_relay_memory_hold(trilha_relay_round *round, trilha_relay_group *group);
+void trilha_relay_memory_release(trilha_sending *lane);
+
 /* claim.c. Makes the claims that the schedule asks for in one turn, and puts their lanes into `waiting`. */
 trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_claim_soon(trilha_relay_round *round);
@@ -574,6 +597,9 @@ void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status);
 /* in_flight.c */
 void trilha_relay_add_in_flight(trilha_sending *lane);
 void trilha_relay_remove_in_flight(trilha_sending *lane);
+/* The payload bytes that the relays of this process hold or have reserved. */
+int64_t trilha_relay_bytes_in_flight(void);
+void trilha_relay_add_bytes_in_flight(int64_t bytes);
 typedef struct trilha_relay_overdue {
   int64_t calls;
   int64_t since_ns;                                           /* the start of the oldest */

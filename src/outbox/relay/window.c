@@ -37,7 +37,8 @@ static size_t weight_in(const trilha_relay_round *round, size_t window) {
 size_t trilha_relay_window_room(const trilha_relay_round *round) {
   const size_t weight = weight_in(round, round->window), scaled = (round->load + weight - 1) / weight;
   const size_t occupied = scaled < round->open ? scaled : round->open;
-  return round->window > occupied ? round->window - occupied : 0;
+  const size_t room = round->window > occupied ? round->window - occupied : 0, fit = trilha_relay_memory_room(round);
+  return room < fit ? room : fit;
 }
 
 void trilha_relay_window_note_close(trilha_relay_round *round, const trilha_relay_group *group) {

@@ -207,7 +207,7 @@ def test_a_failing_backlog_is_tried_within_the_budget_and_new_messages_pass_it()
 def test_a_turn_reads_few_breakers_although_it_was_planned_before_thousands_of_tenants_failed():
     turn = """PERFORM FROM {p}outbox_claim_granted(erp, 'w', NULL, 30000, NULL, now(), NULL,
         (SELECT jsonb_agg(jsonb_build_object('tenant', tenant_id, 'lanes', 1, 'retries', 1))
-        FROM {p}outbox_throttled_tenants(erp, 8, true, now(), NULL)), 4000);"""
+        FROM {p}outbox_throttled_tenants(erp, 8, true, now(), NULL, NULL, NULL) WHERE tenant_id IS NOT NULL), 4000);"""
     fail = """INSERT INTO {p}outbox_tenant_breaker (destination, tenant_id, changed_at, state, failures, lanes, throttled_until)
         SELECT erp, tenant_id, now(), 'open', 5, 5, now() + interval '1 day' FROM {p}outbox_lane WHERE tenant_id"""
     read = "(SELECT sum(pg_stat_get_xact_tuples_returned(oid)) FROM pg_class WHERE relname LIKE 'outbox_tenant_breaker%')"

@@ -199,7 +199,7 @@ static void claim_usual(world *w, worker *k) {
       if (trilha_text_equal(shares[i].tenant_id, t->breaker.tenant_id)) share = shares[i].lanes;
     for (; share > 0 && may_send(w, k) && has_due(w, t); share--) send_message(w, k, take_first(w, t), NULL);
   }
-  result.found = k->open > open;
+  result.lanes = k->open > open;
   k->any_throttled = any_throttled(w);
   (void)trilha_claim_schedule_note_usual(&k->schedule, &result, w->now * NS_PER_MS);
 }

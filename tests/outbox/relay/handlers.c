@@ -13,11 +13,11 @@ static handlers *handlers_of(const trilha_outbox_store *store) {
 }
 
 static trilha_status fetch(trilha_outbox_store *store, trilha_text to, const trilha_lane_lease *leases, size_t count,
-                           int64_t run, int64_t run_bytes, trilha_arena *arena, trilha_outbox_row_visit visit,
-                           void *user, trilha_error *err) {
+                           trilha_fetch_limits limits, trilha_arena *arena, trilha_outbox_row_visit visit, void *user,
+                           trilha_error *err) {
   handlers *h = handlers_of(store);
   h->claimed_lanes += (int)count;
-  return h->real->fetch(store, to, leases, count, run, run_bytes, arena, visit, user, err);
+  return h->real->fetch(store, to, leases, count, limits, arena, visit, user, err);
 }
 
 static trilha_status read_saved_lane(trilha_outbox_store *store, trilha_saved_lane *lane, trilha_arena *arena,

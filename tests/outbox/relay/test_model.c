@@ -291,10 +291,10 @@ static void settle(model *m) {
     TRILHA_ARENA_SCOPED texts = {0};
     TRILHA_ARENA_SCOPED full = {.max = 1}; /* nothing is kept of what could not be read, nor of the server's answer */
     fetched none = f;
+    const trilha_fetch_limits limits = {.run = RUN, .run_bytes = 1 << 20, .bytes = INT64_MAX};
     trilha_status refused =
-        m->store->op->fetch(m->store, destination, &h.lease, 1, RUN, 1 << 20, &full, check_row, &none, &err);
-    trilha_status status =
-        m->store->op->fetch(m->store, destination, &h.lease, 1, RUN, 1 << 20, &texts, check_row, &f, &err);
+        m->store->op->fetch(m->store, destination, &h.lease, 1, limits, &full, check_row, &none, &err);
+    trilha_status status = m->store->op->fetch(m->store, destination, &h.lease, 1, limits, &texts, check_row, &f, &err);
     if (m->violated != NULL) return;
     if (status != TRILHA_OK) fail_msg("%s: %s", err.code, err.text);
     check_run(m, &f);

@@ -40,8 +40,9 @@ static trilha_status keep_row(void *user, const trilha_outbox_row *row, trilha_e
 }
 
 static size_t fetch(stale_worker *w) {
+  const trilha_fetch_limits limits = {.run = 16, .run_bytes = 1 << 20, .bytes = INT64_MAX};
   w->fetched = 0;
-  CHECKED(w->store->op->fetch(w->store, EVERYTHING, &w->lease, 1, 16, 1 << 20, &w->arena, keep_row, w, error));
+  CHECKED(w->store->op->fetch(w->store, EVERYTHING, &w->lease, 1, limits, &w->arena, keep_row, w, error));
   return w->fetched;
 }
 

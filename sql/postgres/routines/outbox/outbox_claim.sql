@@ -7,6 +7,8 @@
 -- `kind` says which columns a row has. The others are NULL.
 --   lease    One for each lane: tenant_id to has_breaker. `place` is the address of the lane's row, for outbox_settle_lanes.
 --   tenant   One for each visited tenant: tenant_id, its low-water marks due_from and leased_from, the lanes `taken`, and more_due.
+--            A tenant that cannot be served has one only if p_tenants names it.
+--   skipped  At most one. `taken` counts the tenants that cannot be served: they are paused or throttled, or their first lane waits.
 --   suspect  At most one: the claim has passed by a lane with two or more crashes, which is for outbox_claim_suspect. It has no columns.
 --   expired  At most one, just before the summary: the claim has met an expired lease. It has no columns.
 --   summary  The last row: next_after to server_started_at. next_after is the next claim's p_after, or '' after a whole round.
@@ -19,10 +21,11 @@
 --
 -- A tenant's share is p_share, or its entry of p_shares if p_share_tenants names it. p_quota limits a tenant's lanes in flight, and p_max_in_flight the
 -- destination's; both count all workers, and NULL is no limit. Paused tenants give nothing, and throttled ones are left to outbox_claim_granted.
+-- p_known_only visits only p_tenants, which costs nothing for the tenants that cannot be served.
 -- p_failed_before: skips lanes whose head failed then or later, for a relay that is to end. p_started: see outbox_claim_gate.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_quota bigint, p_lease_ms bigint, p_failed_before timestamptz,
     p_started timestamptz, p_max_in_flight bigint, p_after text, p_limit bigint, p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[],
-    p_share bigint, p_share_tenants text[], p_shares bigint[])
+    p_share bigint, p_share_tenants text[], p_shares bigint[], p_known_only boolean DEFAULT false)
     RETURNS TABLE (kind text, tenant_id text,
         aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamptz,
         place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
@@ -62,6 +65,11 @@ DECLARE
     any_state boolean;        -- some tenant has a breaker or is paused; NULL: not read yet
     watched boolean := false; -- this one has a breaker
     passed_by boolean := false;
+    first_due timestamptz;    -- of found_tenant
+    first_state "char";
+    skipped bigint := 0;
+    in_a_row bigint := 0;     -- visits of paused or throttled tenants
+    stretch bigint;
 BEGIN
     begun := clock_timestamp();
     SELECT s.paused, s.failing, s.probe_at, s.outage_since INTO held, failing, next_probe, open_since
@@ -78,18 +86,20 @@ BEGIN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
     END IF;
     kind := 'tenant';
-    WHILE left_over > 0 AND NOT any_expired AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
+    WHILE left_over > 0 AND NOT any_expired AND visits < greatest(2 * p_limit, CASE WHEN any_state OR skipped > 0 THEN 256 END) LOOP
         -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
         next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
         found_tenant := NULL;
-        IF next_known IS NOT NULL THEN
-            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+        IF p_known_only THEN
+            NULL;
+        ELSIF next_known IS NOT NULL THEN
+            SELECT l.tenant_id, l.due_at, l.state INTO found_tenant, first_due, first_state FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id < next_known ORDER BY l.tenant_id, l.due_at LIMIT 1;
         ELSIF wrapped AND p_after <> '' THEN
-            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            SELECT l.tenant_id, l.due_at, l.state INTO found_tenant, first_due, first_state FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id <= p_after ORDER BY l.tenant_id, l.due_at LIMIT 1;
         ELSE
-            SELECT l.tenant_id INTO found_tenant FROM {{p}}outbox_lane l
+            SELECT l.tenant_id, l.due_at, l.state INTO found_tenant, first_due, first_state FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t ORDER BY l.tenant_id, l.due_at LIMIT 1;
         END IF;
         lowest := '-infinity';
@@ -114,10 +124,25 @@ BEGIN
             any_state := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination)
                 OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
         END IF;
+        IF found_tenant IS NOT NULL AND first_due > begun THEN
+            skipped := skipped + (first_state <> 'L')::int;
+            CONTINUE;
+        END IF;
         IF any_state THEN
             SELECT s.has_breaker, s.tenant_paused OR s.throttled INTO watched, passed_by
             FROM {{p}}outbox_lease_state(p_destination, t, begun) s;
-            IF passed_by THEN
+            in_a_row := CASE WHEN passed_by THEN in_a_row + 1 ELSE 0 END;
+            IF passed_by AND found_tenant IS NOT NULL THEN
+                stretch := 0;
+                IF in_a_row >= 4 THEN -- it also counts tenants without lanes, so the stretches begin short
+                    SELECT s.last_tenant, s.skipped INTO t, stretch FROM {{p}}outbox_claim_skip(p_destination, t,
+                        coalesce(next_known, CASE WHEN wrapped THEN nullif(p_after, '') END), 16 * in_a_row, begun) s;
+                    t := coalesce(t, found_tenant); -- it was resumed just now
+                END IF;
+                skipped := skipped + 1 + coalesce(stretch, 0);
+                visits := visits + coalesce(stretch, 0) / 64; -- a second claim would walk on past the round's beginning
+                CONTINUE;
+            ELSIF passed_by THEN
                 tenant_id := t;
                 taken := 0;
                 more_due := false;
@@ -174,8 +199,13 @@ BEGIN
     tenant_id := NULL;
     due_from := NULL;
     leased_from := NULL;
-    taken := NULL;
     more_due := NULL;
+    IF skipped > 0 THEN
+        kind := 'skipped';
+        taken := skipped;
+        RETURN NEXT;
+    END IF;
+    taken := NULL;
     IF any_suspect THEN
         kind := 'suspect';
         RETURN NEXT;
@@ -184,10 +214,12 @@ BEGIN
         kind := 'expired';
         RETURN NEXT;
     END IF;
-    IF any_state OR (visits = 0 AND left_over = 0) THEN
+    IF any_state OR (visits = 0 AND (left_over = 0 OR p_known_only)) THEN
         begun := clock_timestamp();
-        any_throttled := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun
-            AND EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
+        any_throttled := EXISTS (SELECT FROM (SELECT o.tenant_id, row_number() OVER (ROWS CURRENT ROW) AS place FROM {{p}}outbox_tenant_breaker o
+                WHERE o.destination = p_destination AND o.throttled_until > begun) b
+            WHERE b.place > 32 -- among so many, outbox_throttled_tenants looks for those with lanes
+                OR EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
     END IF;
     kind := 'summary';
     next_after := t;

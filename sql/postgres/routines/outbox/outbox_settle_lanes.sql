@@ -204,7 +204,8 @@ BEGIN
         error_code = CASE WHEN x.has_no_cause AND x.next = o.head_sequence AND o.failed_at IS NOT NULL
             THEN o.error_code ELSE p_codes[x.place] END,
         error_text = CASE WHEN x.has_no_cause AND x.next = o.head_sequence AND o.failed_at IS NOT NULL
-            THEN o.error_text ELSE p_errors[x.place] END,
+            THEN o.error_text -- a new one is hidden here, which spares the trigger a second update
+            WHEN p_errors[x.place] IS NOT NULL THEN {{p}}outbox_public_cause(p_codes[x.place], p_errors[x.place]) END,
         failed_at = CASE
             WHEN x.is_failure THEN clock_timestamp()
             WHEN x.has_no_cause AND x.next = o.head_sequence THEN o.failed_at END

@@ -1,4 +1,5 @@
 /* store/postgres/outbox/breaker: reads and stores the circuit breakers of destinations and tenants. */
+#include "base/assert.h"
 #include "base/error.h"
 #include "json/json.h"
 #include "store/postgres/outbox/outbox.h"
@@ -69,32 +70,37 @@ trilha_status trilha_pg_outbox_breakers_read(trilha_outbox_store *store, trilha_
   return status;
 }
 
-trilha_status trilha_pg_outbox_throttled_tenants(trilha_outbox_store *store, const trilha_claim *claim, bool with_slow,
-                                                 trilha_arena *arena, trilha_throttled_tenant *tenants,
-                                                 size_t *ret_count, trilha_error *err) {
-  enum { TENANT, VERSION, STATE, SINCE, SLOW, PROBE_DUE };
+trilha_status trilha_pg_outbox_throttled_tenants(trilha_outbox_store *store, const trilha_claim *claim,
+                                                 trilha_throttled_list *list, trilha_arena *arena, trilha_error *err) {
+  enum { TENANT, VERSION, STATE, SINCE, SLOW, PROBE_DUE, SERVED, SKIPPED };
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   trilha_pg_parameters_init(&p);
   trilha_pg_add_text(&p, claim->destination);
   trilha_pg_add_i64(&p, claim->lanes);
-  trilha_pg_add_bool(&p, with_slow);
+  trilha_pg_add_bool(&p, list->with_slow);
   trilha_pg_add_time(&p, claim->started_us);
   trilha_pg_add_time_or_null(&p, claim->failed_before_us);
-  *ret_count = 0;
+  for (int kind = 0; kind < TRILHA_THROTTLED_KINDS; kind++) trilha_pg_add_time_or_null(&p, list->from_us[kind]);
   const trilha_status status =
       trilha_pg_outbox_call(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_throttled_tenants, &p, &r, err);
-  for (int row = 0; status == TRILHA_OK && row < PQntuples(r) && row < 2 * claim->lanes; row++) {
+  if (status != TRILHA_OK) return status;
+  const int summary = PQntuples(r) - 1;
+  TRILHA_ASSERT(summary >= 0 && summary <= TRILHA_THROTTLED_KINDS * claim->lanes);
+  list->count = (size_t)summary;
+  list->skipped = trilha_pg_get_i64(r, summary, SKIPPED);
+  list->now_us = trilha_pg_get_time(r, summary, SERVED);
+  for (int row = 0; row < summary; row++) {
     trilha_text name = trilha_pg_get_text(r, row, TENANT);
     name.data = trilha_arena_copy(arena, name);
     if (name.data == NULL) return trilha_error_no_memory(err);
-    tenants[(*ret_count)++] =
-        (trilha_throttled_tenant){.tenant_id = name,
-                                  .version = trilha_pg_get_i64(r, row, VERSION),
-                                  .failing_since_us = trilha_pg_time_or_zero(r, row, SINCE),
-                                  .state = trilha_breaker_state_of(trilha_pg_get_text(r, row, STATE)),
-                                  .slow = trilha_pg_get_bool(r, row, SLOW),
-                                  .probe_due = trilha_pg_get_bool(r, row, PROBE_DUE)};
+    list->tenants[row] = (trilha_throttled_tenant){.tenant_id = name,
+                                                   .version = trilha_pg_get_i64(r, row, VERSION),
+                                                   .failing_since_us = trilha_pg_time_or_zero(r, row, SINCE),
+                                                   .served_us = trilha_pg_get_time(r, row, SERVED),
+                                                   .state = trilha_breaker_state_of(trilha_pg_get_text(r, row, STATE)),
+                                                   .slow = trilha_pg_get_bool(r, row, SLOW),
+                                                   .probe_due = trilha_pg_get_bool(r, row, PROBE_DUE)};
   }
   return status;
 }

@@ -117,6 +117,7 @@ static void add_round(trilha_pg_parameters *p, const trilha_claim *claim) {
   trilha_pg_array_begin(p, TRILHA_PG_INT8, claim->share_count);
   for (size_t i = 0; i < claim->share_count; i++) trilha_pg_element_i64(p, claim->shares[i].lanes);
   trilha_pg_array_end(p);
+  trilha_pg_add_bool(p, claim->known_only);
 }
 
 static trilha_status call_claim(trilha_pg_outbox *o, const trilha_claim *claim, PGresult **ret_result,
@@ -165,6 +166,8 @@ trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_cl
       status = read_lease(r, row, arena, &leases[count], err);
       if (status != TRILHA_OK) return status;
       leases[count++].server_us = server_us;
+    } else if (column_is(r, row, KIND, "skipped")) {
+      gate.skipped = trilha_pg_get_i64(r, row, TAKEN);
     } else if (column_is(r, row, KIND, "tenant")) {
       taken += trilha_pg_get_i64(r, row, TAKEN);
       report_tenant(claim, r, row);

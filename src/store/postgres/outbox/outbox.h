@@ -45,9 +45,8 @@ trilha_status trilha_pg_outbox_breakers(trilha_outbox_store *store, trilha_store
                                         trilha_error *err);
 trilha_status trilha_pg_outbox_breakers_read(trilha_outbox_store *store, trilha_text destination,
                                              trilha_breaker_set *set, trilha_error *err);
-trilha_status trilha_pg_outbox_throttled_tenants(trilha_outbox_store *store, const trilha_claim *claim, bool with_slow,
-                                                 trilha_arena *arena, trilha_throttled_tenant *tenants,
-                                                 size_t *ret_count, trilha_error *err);
+trilha_status trilha_pg_outbox_throttled_tenants(trilha_outbox_store *store, const trilha_claim *claim,
+                                                 trilha_throttled_list *list, trilha_arena *arena, trilha_error *err);
 /* Both write the JSON that the routines read. */
 void trilha_pg_write_breakers(trilha_buffer *json, const trilha_breaker_set *set);
 void trilha_pg_write_grants(trilha_buffer *json, const trilha_claim *claim);
@@ -59,7 +58,7 @@ trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_cl
                                      trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,
                                      trilha_error *err);
 trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text destination,
-                                     const trilha_lane_lease *leases, size_t count, int64_t run, int64_t run_bytes,
+                                     const trilha_lane_lease *leases, size_t count, trilha_fetch_limits limits,
                                      trilha_arena *arena, trilha_outbox_row_visit visit, void *user, trilha_error *err);
 trilha_status trilha_pg_outbox_read_saved_lane(trilha_outbox_store *store, trilha_saved_lane *lane, trilha_arena *arena,
                                                trilha_error *err);

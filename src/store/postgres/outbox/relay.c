@@ -96,7 +96,7 @@ static void add_identities(trilha_pg_parameters *p, const trilha_lane_lease *lea
 }
 
 trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text destination,
-                                     const trilha_lane_lease *leases, size_t count, int64_t run, int64_t run_bytes,
+                                     const trilha_lane_lease *leases, size_t count, trilha_fetch_limits limits,
                                      trilha_arena *arena, trilha_outbox_row_visit visit, void *user,
                                      trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
@@ -109,9 +109,10 @@ trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text des
   trilha_pg_array_begin(&p, TRILHA_PG_INT8, count);
   for (size_t i = 0; i < count; i++) trilha_pg_element_i64(&p, leases[i].head_sequence);
   trilha_pg_array_end(&p);
-  trilha_pg_add_i64(&p, run);
-  trilha_pg_add_i64(&p, run_bytes);
+  trilha_pg_add_i64(&p, limits.run);
+  trilha_pg_add_i64(&p, limits.run_bytes);
   add_identities(&p, leases, count);
+  trilha_pg_add_i64(&p, limits.bytes);
   trilha_status status =
       trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_fetch, &p, &r, err);
   if (status == TRILHA_OK && needs_full_fetch(r)) {

@@ -145,47 +145,61 @@ trilha_status trilha_sqlite_breakers_write(trilha_sqlite_connection *c, const ch
 /* --- throttled tenants -------------------------------------------------------------------------------------------- */
 
 typedef struct listing {
+  trilha_sqlite_connection *c;
+  const char *prefix;
   const trilha_claim *claim;
-  bool with_slow;
+  int64_t destination;
+  trilha_throttled_list *list;
   trilha_arena *arena;
-  trilha_throttled_tenant *tenants;
-  size_t count;
-  trilha_error *err;
 } listing;
 
-static void bind_listing(sqlite3_stmt *s, const void *values) {
-  const listing *l = values;
-  trilha_sqlite_bind(s, 1, l->claim->destination);
-  sqlite3_bind_int64(s, 2, l->claim->lanes);
-  sqlite3_bind_int(s, 3, l->with_slow);
-  sqlite3_bind_int64(s, 4, l->claim->started_us);
-  sqlite3_bind_int64(s, 5, l->claim->failed_before_us);
-  sqlite3_bind_int64(s, 6, trilha_clock_wall_us());
-}
-
-static trilha_status list_tenant(sqlite3_stmt *row, void *user) {
-  enum { TENANT, VERSION, STATE, SINCE, SLOW, PROBE_DUE };
-  listing *l = user;
-  trilha_throttled_tenant *t = &l->tenants[l->count++];
+static trilha_status list_tenant(const listing *l, sqlite3_stmt *row, trilha_error *err) {
+  enum { TENANT, VERSION, STATE, SINCE, SLOW, PROBE_DUE, SERVED, CAN_SEND };
+  if (sqlite3_column_int(row, CAN_SEND) == 0) {
+    l->list->skipped++;
+    return TRILHA_OK;
+  }
+  trilha_throttled_tenant *t = &l->list->tenants[l->list->count++];
   *t = (trilha_throttled_tenant){.version = sqlite3_column_int64(row, VERSION),
                                  .failing_since_us = time_at(row, SINCE),
+                                 .served_us = sqlite3_column_int64(row, SERVED),
                                  .state = trilha_breaker_state_of(trilha_sqlite_borrow(row, STATE)),
                                  .slow = sqlite3_column_int(row, SLOW) != 0,
                                  .probe_due = sqlite3_column_int(row, PROBE_DUE) != 0};
-  return trilha_sqlite_column(row, TENANT, l->arena, &t->tenant_id, l->err);
+  return trilha_sqlite_column(row, TENANT, l->arena, &t->tenant_id, err);
+}
+
+static trilha_status list_kind(const listing *l, trilha_throttled_kind kind, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *s = NULL;
+  const size_t end = l->list->count + (size_t)l->claim->lanes;
+  trilha_status status =
+      trilha_sqlite_outbox_kept(l->c, l->prefix, trilha_sql_sqlite_outbox_throttled_tenants, &s, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(s, 1, l->destination);
+  sqlite3_bind_int(s, 2, kind == TRILHA_RECOVERING);
+  sqlite3_bind_int(s, 3, l->list->with_slow);
+  sqlite3_bind_int64(s, 4, l->claim->started_us);
+  sqlite3_bind_int64(s, 5, l->claim->failed_before_us);
+  sqlite3_bind_int64(s, 6, l->list->now_us);
+  sqlite3_bind_int64(s, 7, l->list->from_us[kind]);
+  for (bool row = true; status == TRILHA_OK && row && l->list->count < end;) {
+    status = trilha_sqlite_step(l->c, s, &row, err);
+    if (status == TRILHA_OK && row) status = list_tenant(l, s, err);
+  }
+  return status;
 }
 
 trilha_status trilha_sqlite_outbox_throttled_tenants(trilha_outbox_store *store, const trilha_claim *claim,
-                                                     bool with_slow, trilha_arena *arena,
-                                                     trilha_throttled_tenant *tenants, size_t *ret_count,
+                                                     trilha_throttled_list *list, trilha_arena *arena,
                                                      trilha_error *err) {
-  listing l = {.claim = claim, .with_slow = with_slow, .arena = arena, .tenants = tenants, .err = err};
-  trilha_sqlite_reading r = {.query = trilha_sql_sqlite_outbox_throttled_tenants,
-                             .bind = bind_listing,
-                             .values = &l,
-                             .tell = list_tenant,
-                             .user = &l};
-  const trilha_status status = trilha_sqlite_outbox_read(store, &r, err);
-  *ret_count = l.count;
+  trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
+  listing l = {.prefix = o->prefix, .claim = claim, .list = list, .arena = arena};
+  trilha_status status = trilha_sqlite_read_begin(o->s, trilha_deadline_in_ms(o->s->lock_timeout_ms), &l.c, err);
+  if (status != TRILHA_OK) return status;
+  list->now_us = trilha_clock_wall_us();
+  status = trilha_sqlite_outbox_destination(l.c, l.prefix, claim->destination, &l.destination, err);
+  if (status == TRILHA_OK) status = list_kind(&l, TRILHA_RECOVERING, err);
+  if (status == TRILHA_OK) status = list_kind(&l, TRILHA_FAILING, err);
+  trilha_sqlite_read_end(o->s, l.c);
   return status;
 }

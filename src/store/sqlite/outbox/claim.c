@@ -1,4 +1,5 @@
 /* store/sqlite/outbox/claim: leases due lanes to a worker, in one write transaction. */
+#include "base/error.h"
 #include "base/suspects.h"
 #include "store/sqlite/outbox/outbox.h"
 
@@ -8,9 +9,10 @@ typedef struct claiming {
   const trilha_claim *claim;
   int64_t destination, now_us, lanes;
   trilha_claim_gate gate;
-  bool paused;      /* by an operator, a restore or crashes */
-  bool any_state;   /* some tenant has a breaker or is paused */
-  bool has_breaker; /* the tenant whose turn it is */
+  bool paused;                /* by an operator, a restore or crashes */
+  bool any_state;             /* some tenant has a breaker or is paused */
+  bool has_breaker;           /* the tenant whose turn it is */
+  bool is_waiting, is_barred; /* that tenant's first lane is in a backoff or a hold; it is paused or throttled */
   trilha_arena *arena;
   trilha_lane_lease *leases;
   size_t count;
@@ -18,6 +20,7 @@ typedef struct claiming {
 
 /* Absent: there is none behind `after`. */
 static trilha_status next_tenant(claiming *k, trilha_text after, trilha_text *ret_tenant, trilha_error *err) {
+  enum { TENANT, DUE, IS_LEASED };
   TRILHA_SQLITE_SCOPED *find = NULL;
   bool row = false;
   trilha_status status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_next_tenant, &find, err);
@@ -26,7 +29,9 @@ static trilha_status next_tenant(claiming *k, trilha_text after, trilha_text *re
   trilha_sqlite_bind(find, 2, after);
   status = trilha_sqlite_step(k->c, find, &row, err);
   *ret_tenant = (trilha_text){0};
-  return status == TRILHA_OK && row ? trilha_sqlite_column(find, 0, k->arena, ret_tenant, err) : status;
+  if (status != TRILHA_OK || !row) return status;
+  k->is_waiting = sqlite3_column_int64(find, DUE) > k->now_us && sqlite3_column_int(find, IS_LEASED) == 0;
+  return trilha_sqlite_column(find, TENANT, k->arena, ret_tenant, err);
 }
 
 /* Binds the destination, the tenant and the time as ?1 to ?3. */
@@ -57,7 +62,8 @@ static trilha_status limit_share(claiming *k, trilha_text tenant, int64_t *share
     if (status != TRILHA_OK) return status;
     k->has_breaker = sqlite3_column_type(state, 1) != SQLITE_NULL;
     const bool paused = sqlite3_column_int(state, 0) != 0, throttled = sqlite3_column_int(state, 1) != 0;
-    if (paused || (throttled && k->claim->grant_count == 0 && k->claim->suspect == 0)) *share = 0;
+    k->is_barred = paused || (throttled && k->claim->grant_count == 0 && k->claim->suspect == 0);
+    if (k->is_barred) *share = 0;
   }
   if (k->claim->quota == 0 || *share == 0) return TRILHA_OK;
   status = prepare(k, trilha_sql_sqlite_outbox_in_flight, tenant, &count, err);
@@ -143,8 +149,15 @@ static trilha_status claim_of(claiming *k, trilha_text tenant, trilha_error *err
   int64_t share = claim->share != 0 ? claim->share : claim->lanes;
   for (size_t i = 0; i < claim->share_count; i++)
     if (trilha_text_equal(claim->shares[i].tenant_id, tenant)) share = claim->shares[i].lanes;
-  const trilha_status status = limit_share(k, tenant, &share, err);
-  return status == TRILHA_OK ? take(k, trilha_sql_sqlite_outbox_due, tenant, share, err) : status;
+  const size_t before = k->count;
+  trilha_status status = k->is_waiting ? TRILHA_OK : limit_share(k, tenant, &share, err);
+  const bool skips = k->is_waiting || k->is_barred;
+  if (status == TRILHA_OK && !skips) status = take(k, trilha_sql_sqlite_outbox_due, tenant, share, err);
+  k->gate.skipped += skips;
+  const int64_t taken = (int64_t)(k->count - before);
+  const trilha_tenant_look look = {{tenant, INT64_MIN, INT64_MIN}, taken, .more = !skips && taken >= share};
+  if (status == TRILHA_OK && claim->crowded) claim->looked(claim->user, &look);
+  return status;
 }
 
 /* As outbox_claim_suspect on PostgreSQL. */
@@ -201,14 +214,31 @@ static trilha_status claim_granted(claiming *k, const trilha_throttled_tenant *g
   return status;
 }
 
+static bool may_visit(const claiming *k, int64_t visits) {
+  const bool goes_far = (k->any_state || k->gate.skipped > 0) && k->claim->lanes < 128;
+  return (int64_t)k->count < k->lanes && visits < (goes_far ? 256 : 2 * k->claim->lanes) && !k->gate.any_expired;
+}
+
+/* The names are copied, because a tenant that gives nothing may be forgotten at once. */
+static trilha_status claim_known(claiming *k, trilha_text *ret_after, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  size_t at = 0;
+  for (; status == TRILHA_OK && at < k->claim->known_count && may_visit(k, (int64_t)at); at++) {
+    const trilha_text name = k->claim->known[at].tenant_id;
+    *ret_after = (trilha_text){trilha_arena_copy(k->arena, name), name.size};
+    status = ret_after->data == NULL ? trilha_error_no_memory(err) : claim_of(k, *ret_after, err);
+  }
+  if (at == k->claim->known_count && (int64_t)k->count < k->lanes) *ret_after = TRILHA_TEXT("");
+  return status;
+}
+
 /* Tenants take turns, as on PostgreSQL: see outbox_claim in sql/postgres/routines. */
 static trilha_status claim_round(claiming *k, trilha_text *ret_after, trilha_error *err) {
-  const int64_t visits_max = k->any_state && k->claim->lanes < 128 ? 256 : 2 * k->claim->lanes;
+  if (k->claim->known_only) return claim_known(k, ret_after, err);
   bool wrapped = k->claim->after.size == 0;
   trilha_text tenant = k->claim->after;
   trilha_status status = TRILHA_OK;
-  for (int64_t visits = 0;
-       status == TRILHA_OK && (int64_t)k->count < k->lanes && visits < visits_max && !k->gate.any_expired;) {
+  for (int64_t visits = 0; status == TRILHA_OK && may_visit(k, visits);) {
     status = next_tenant(k, tenant, &tenant, err);
     if (status != TRILHA_OK) break;
     bool round =
@@ -274,7 +304,7 @@ static trilha_status look_in(claiming *k, bool *ret_due, trilha_error *err) {
     status = look_for_expired(k, err);
   if (status != TRILHA_OK || k->gate.shut || k->gate.any_expired) return status;
   *ret_due = k->claim->grant_count > 0; /* a probe need not be due */
-  if (*ret_due) return TRILHA_OK;
+  if (*ret_due || (k->claim->known_only && k->claim->known_count == 0)) return TRILHA_OK;
   status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_anything_due, &look, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(look, 1, k->destination);

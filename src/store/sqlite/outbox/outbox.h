@@ -88,8 +88,7 @@ trilha_status trilha_sqlite_outbox_breakers(trilha_outbox_store *store, trilha_s
 trilha_status trilha_sqlite_outbox_breakers_read(trilha_outbox_store *store, trilha_text destination,
                                                  trilha_breaker_set *set, trilha_error *err);
 trilha_status trilha_sqlite_outbox_throttled_tenants(trilha_outbox_store *store, const trilha_claim *claim,
-                                                     bool with_slow, trilha_arena *arena,
-                                                     trilha_throttled_tenant *tenants, size_t *ret_count,
+                                                     trilha_throttled_list *list, trilha_arena *arena,
                                                      trilha_error *err);
 /* In the caller's write transaction. Sets set->stored. */
 trilha_status trilha_sqlite_breakers_write(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
@@ -100,7 +99,7 @@ trilha_status trilha_sqlite_outbox_claim(trilha_outbox_store *store, const trilh
                                          trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,
                                          trilha_error *err);
 trilha_status trilha_sqlite_outbox_fetch(trilha_outbox_store *store, trilha_text destination,
-                                         const trilha_lane_lease *leases, size_t count, int64_t run, int64_t run_bytes,
+                                         const trilha_lane_lease *leases, size_t count, trilha_fetch_limits limits,
                                          trilha_arena *arena, trilha_outbox_row_visit visit, void *user,
                                          trilha_error *err);
 trilha_status trilha_sqlite_outbox_renew(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,

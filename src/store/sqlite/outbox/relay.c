@@ -35,7 +35,9 @@ static trilha_status read_row(sqlite3_stmt *row, trilha_arena *arena, trilha_out
 typedef struct fetching {
   trilha_sqlite_connection *c;
   const char *prefix;
-  int64_t destination, run, run_bytes, outbox_id;
+  int64_t destination, outbox_id;
+  trilha_fetch_limits limits;
+  int64_t bytes; /* of the payloads so far */
   bool guarded, renumbered;
   trilha_arena *arena;
   trilha_outbox_row_visit visit;
@@ -61,7 +63,7 @@ static trilha_status read_sent(const fetching *f, const trilha_lane_lease *lease
   return status;
 }
 
-static trilha_status fetch_lane(const fetching *f, size_t lane, const trilha_lane_lease *lease, trilha_error *err) {
+static trilha_status fetch_lane(fetching *f, size_t lane, const trilha_lane_lease *lease, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *previous = NULL, *fetch = NULL;
   trilha_outbox_row message = {.lane = lane, .guarded = f->guarded, .outbox_id = f->outbox_id};
   bool row = false;
@@ -72,7 +74,7 @@ static trilha_status fetch_lane(const fetching *f, size_t lane, const trilha_lan
   if (status != TRILHA_OK) return status;
   bind_lane(f, previous, lease);
   bind_lane(f, fetch, lease);
-  sqlite3_bind_int64(fetch, 4, f->run);
+  sqlite3_bind_int64(fetch, 4, f->limits.run);
   sqlite3_bind_int64(previous, 4, lease->token);
   status = trilha_sqlite_value(f->c, previous, &message.previous_sequence, &row, err);
   if (status == TRILHA_OK && f->renumbered)
@@ -80,15 +82,16 @@ static trilha_status fetch_lane(const fetching *f, size_t lane, const trilha_lan
   if (status == TRILHA_OK && row) status = trilha_sqlite_step(f->c, fetch, &row, err);
   for (bool first = true; status == TRILHA_OK && row; first = false) {
     bytes += sqlite3_column_bytes(fetch, 10);
-    if (!first && bytes > f->run_bytes) break;
+    if (!first && bytes > f->limits.run_bytes) break;
     status = read_row(fetch, f->arena, &message, err);
     if (status == TRILHA_OK && f->renumbered)
       status = read_sent(f, lease, message.aggregate_sequence, &message.sent_sequence, err);
     if (status == TRILHA_OK) status = f->visit(f->user, &message, err);
     message.sent_previous = message.sent_sequence;
     message.previous_sequence = message.aggregate_sequence;
+    f->bytes += (int64_t)message.payload.size;
     /* SQLite reads a payload to tell its size: where another like this one would not fit, none is read in vain. */
-    if (bytes + (int64_t)message.payload.size > f->run_bytes) break;
+    if (bytes + (int64_t)message.payload.size > f->limits.run_bytes || f->bytes >= f->limits.bytes) break;
     if (status == TRILHA_OK) status = trilha_sqlite_step(f->c, fetch, &row, err);
   }
   return status;
@@ -115,17 +118,18 @@ static trilha_status read_numbering(fetching *f, trilha_error *err) {
 }
 
 trilha_status trilha_sqlite_outbox_fetch(trilha_outbox_store *store, trilha_text destination,
-                                         const trilha_lane_lease *leases, size_t count, int64_t run, int64_t run_bytes,
+                                         const trilha_lane_lease *leases, size_t count, trilha_fetch_limits limits,
                                          trilha_arena *arena, trilha_outbox_row_visit visit, void *user,
                                          trilha_error *err) {
   trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
-  fetching f = {.prefix = o->prefix, .run = run, .run_bytes = run_bytes, .arena = arena, .visit = visit, .user = user};
+  fetching f = {.prefix = o->prefix, .limits = limits, .arena = arena, .visit = visit, .user = user};
   trilha_status status = trilha_sqlite_read_begin(o->s, trilha_deadline_in_ms(o->s->lock_timeout_ms), &f.c, err);
   if (status != TRILHA_OK) return status;
   status = trilha_sqlite_outbox_destination(f.c, o->prefix, destination, &f.destination, err);
   if (status == TRILHA_OK) status = look_for_guard(&f, err);
   if (status == TRILHA_OK) status = read_numbering(&f, err);
-  for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = fetch_lane(&f, i, &leases[i], err);
+  for (size_t i = 0; status == TRILHA_OK && i < count && f.bytes < limits.bytes; i++)
+    status = fetch_lane(&f, i, &leases[i], err);
   trilha_sqlite_read_end(o->s, f.c);
   return status;
 }
