@@ -11,8 +11,9 @@ enum {
   POLLS_PER_GAP = 4, /* in the time between two claims that found lanes */
   REST_FACTOR = 4,   /* after a round of empty claims, as a multiple of its duration */
   REST_MS_MAX = 1000,
-  FREE_SKIPS = 32,   /* of one walk */
-  SKIPS_PER_LANE = 8 /* cost less than the lane's delivery, so they are free too */
+  FREE_SKIPS = 32,       /* of one list, or of a walk in an outage */
+  FREE_WALK_SKIPS = 128, /* of another walk: the watcher's polls skip so many for about what the rate allows */
+  SKIPS_PER_LANE = 8     /* cost less than the lane's delivery, so they are free too */
 };
 static const int64_t NS_PER_MS = 1000000;
 
@@ -118,14 +119,18 @@ static int64_t rest_ns_after(const trilha_claim_schedule *s, int64_t skipped) {
   return least(skipped * 1000 / rate, TRILHA_SKIP_REST_MS_MAX) * NS_PER_MS;
 }
 
+static int64_t rest_ns_after_walk(const trilha_claim_schedule *s, int64_t skipped) {
+  return skipped <= FREE_WALK_SKIPS && !s->is_out ? 0 : rest_ns_after(s, skipped);
+}
+
 /* A walk that has found lanes ends at the last tenant, and any other when it has come round. */
 static void walk_on(trilha_claim_schedule *s, const trilha_usual_result *result, bool wrapped, int64_t now_ns) {
   trilha_tenant_walk *walk = &s->walk;
   walk->skipped += result->skipped;
   walk->lanes += result->lanes;
   if (!has_come_round(s) && !(wrapped && walk->lanes > 0)) return;
-  const int64_t rest_ns = rest_ns_after(s, walk->skipped - SKIPS_PER_LANE * walk->lanes);
-  walk->crowded = rest_ns_after(s, walk->skipped) > 0;
+  const int64_t rest_ns = rest_ns_after_walk(s, walk->skipped - SKIPS_PER_LANE * walk->lanes);
+  walk->crowded = rest_ns_after_walk(s, walk->skipped) > 0;
   walk->skipped = walk->lanes = 0;
   walk->rests = rest_ns > 0;
   walk->rest_until_ns = now_ns + rest_ns;

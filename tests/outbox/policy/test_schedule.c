@@ -116,6 +116,15 @@ static void a_walk_rests_for_the_tenants_that_it_skipped_but_two_seconds_at_most
   assert_int_equal(walk(&once, 1000, 0, START).rest_until_ns, 0);
 }
 
+static void a_hundred_waiting_tenants_delay_no_other_unless_the_destination_is_out(void **state) {
+  trilha_claim_schedule s = schedule_of(false), out = schedule_of(false);
+  assert_int_equal(walk(&s, 100, 0, START).rest_until_ns, 0);
+  assert_false(trilha_claim_schedule_begin_usual(&s, START));
+  assert_false(trilha_claim_schedule_is_crowded(&s));
+  const trilha_usual_result in_outage = {.after = TRILHA_TEXT(""), .skipped = 100, .is_out = true};
+  assert_int_equal(trilha_claim_schedule_note_usual(&out, &in_outage, START).rest_until_ns, START + 200 * MS);
+}
+
 static void known_tenants_are_polled_during_a_rest_and_the_walk_goes_on_where_it_was(void **state) {
   trilha_claim_schedule s = schedule_of(false);
   const trilha_usual_result far = {.after = TRILHA_TEXT("x"), .lanes = 1, .skipped = 808};
@@ -157,6 +166,7 @@ int main(void) {
       cmocka_unit_test(a_single_run_ends_only_after_a_scan_without_low_water_marks),
       cmocka_unit_test(a_throttled_lane_causes_no_usual_claim),
       cmocka_unit_test(a_walk_rests_for_the_tenants_that_it_skipped_but_two_seconds_at_most),
+      cmocka_unit_test(a_hundred_waiting_tenants_delay_no_other_unless_the_destination_is_out),
       cmocka_unit_test(known_tenants_are_polled_during_a_rest_and_the_walk_goes_on_where_it_was),
       cmocka_unit_test(a_list_that_skipped_many_is_continued_at_its_first_tenant_until_its_rest_ends),
   };
