@@ -24,6 +24,26 @@ void trilha_relay_withdraw_suspect(trilha_relay_round *round) {
   s->aggregate_id = 0;
 }
 
+/* --- suspects without a handler ----------------------------------------------------------------------------------- */
+
+/* Such a suspect keeps its count, and is offered twice in 30 s until its handler is back. It cannot crash this process,
+ * so nothing need wait for it. */
+static int64_t *find_unhandled(const trilha_relay_isolation *s, int64_t aggregate_id) {
+  int64_t *ids = (void *)s->unhandled.data;
+  for (size_t i = 0; i < s->unhandled.size / sizeof *ids; i++)
+    if (ids[i] == aggregate_id) return &ids[i];
+  return NULL;
+}
+
+static void note_handler(trilha_relay_isolation *s, const trilha_sending *lane) {
+  const int64_t id = lane->lease->aggregate_id;
+  int64_t *known = find_unhandled(s, id);
+  if (known == NULL && lane->unhandled) trilha_buffer_append(&s->unhandled, &id, sizeof id);
+  if (known == NULL || lane->unhandled) return;
+  s->unhandled.size -= sizeof id;
+  memmove(known, s->unhandled.data + s->unhandled.size, sizeof id);
+}
+
 /* --- looking ------------------------------------------------------------------------------------------------------ */
 
 static bool gets_second_turn(const trilha_sql_next_suspect_row *row) {
@@ -57,6 +77,7 @@ static trilha_status look(trilha_relay_round *round, trilha_error *err) {
     if (status == TRILHA_OK) status = read_suspect(round, err);
     round->gate.any_expired = false;
   }
+  if (s->aggregate_id == 0) s->has_had_turn = false;
   if (status == TRILHA_OK) s->look_by = s->aggregate_id != 0 ? trilha_deadline_in_ms(LOOK_MS) : TRILHA_NO_DEADLINE;
   return status;
 }
@@ -117,14 +138,21 @@ trilha_status trilha_relay_isolate(trilha_relay_round *round, trilha_error *err)
     if (round->worker->relay->options.once) leave_for_later(round);
     return TRILHA_OK;
   }
+  if (find_unhandled(s, s->aggregate_id) != NULL) {
+    trilha_suspects_withdraw(&s->ticket);
+    return trilha_suspects_enter() ? take_turn(round, TRILHA_SUSPECT_ALONE, err) : TRILHA_OK;
+  }
   const trilha_suspect_answer answer = trilha_suspects_ask(&s->ticket, s->rank);
-  /* This suspect may be innocent, so the destination's new messages must not crash the process before its turn. */
-  s->holds_round = answer == TRILHA_SUSPECT_YIELDS && s->rank.crashes < TRILHA_CRASHES_BEFORE_BLAME;
+  /* This suspect may be innocent, so the destination's new messages must not crash the process before the first turn.
+   */
+  s->holds_round = answer == TRILHA_SUSPECT_YIELDS && s->rank.crashes < TRILHA_CRASHES_BEFORE_BLAME && !s->has_had_turn;
+  s->has_had_turn |= answer >= TRILHA_SUSPECT_ALONE;
   return answer >= TRILHA_SUSPECT_ALONE ? take_turn(round, answer, err) : TRILHA_OK;
 }
 
 void trilha_relay_end_isolation(const trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
+  note_handler(&round->isolation, lane);
   trilha_relay_look_for_suspect(round);
   trilha_relay_rescan(round);
   if (round->isolation.lane != lane) return;

@@ -137,8 +137,10 @@ typedef struct trilha_relay_isolation { /* isolation.c */
   trilha_suspect_ticket ticket;
   bool holds_round;     /* other destinations go first, and this one claims nothing */
   bool is_first_turn;   /* a crash beside other calls is not to count against it */
+  bool has_had_turn;    /* since it last had no suspect */
   trilha_sending *lane; /* while it has the process to itself */
   trilha_deadline alone_until;
+  trilha_buffer unhandled; /* of int64_t: the aggregates of the suspects for which this process had no handler */
 } trilha_relay_isolation;
 
 typedef struct trilha_relay_prefetch { /* prefetch.c */

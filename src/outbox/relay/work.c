@@ -382,6 +382,7 @@ static void free_room(trilha_relay_round *round) {
   trilha_relay_free_cached_group(round);
   trilha_relay_floors_done(&round->floors);
   trilha_budget_done(&round->budget);
+  trilha_buffer_done(&round->isolation.unhandled);
   free(round->shares);
   free(round->outcomes);
   free(round->asked);

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "relay/handlers.h"
+#include "relay/sending.h"
 
 enum { TURN_S = TRILHA_SUSPECT_TURN_MS / 1000, LIMIT_S = 600 };
 
@@ -153,14 +154,18 @@ static void after_a_crash_in_company_a_suspect_is_alone_for_its_time_limit_and_k
   assert_int_equal(handlers_lanes(p->crashed, "expired_leases = 2"), 1);
 }
 
-static void beside_a_blamed_message_a_suspect_follows_other_destinations_and_precedes_its_own(void **state) {
-  const process *p = *state;
-  add_suspects(p->crashed, 2, "");
+static void blame_beta(const process *p) {
   trilha_producer_run(
       &p->crashed->producer,
       p->crashed->producer.pg != NULL
           ? "UPDATE {p}outbox_lane SET expired_leases = 3, due_at = '2999-01-01' WHERE tenant_id = 'beta'"
           : "UPDATE {p}outbox_lane SET expired_leases = 3, due_us = 32000000000000000 WHERE tenant_id = 'beta'");
+}
+
+static void beside_a_blamed_message_a_suspect_follows_other_destinations_and_precedes_its_own(void **state) {
+  const process *p = *state;
+  add_suspects(p->crashed, 2, "");
+  blame_beta(p);
   trilha_producer_say(&p->crashed->producer, "acme", "fresh");
   handlers_start(p->other);
   send_one(p->other, "running");
@@ -174,6 +179,32 @@ static void beside_a_blamed_message_a_suspect_follows_other_destinations_and_pre
   handlers_end(p->other, TRILHA_OK);
   assert_int_equal(handlers_next(p->crashed)->attempt, 3);
   assert_int_equal(leases(p), 1);
+}
+
+static void beside_a_blamed_message_slow_suspects_let_their_own_destination_in_between_turns(void **state) {
+  const process *p = *state;
+  add_suspects(p->crashed, 3, "");
+  blame_beta(p);
+  trilha_producer_say(&p->crashed->producer, "acme", "fresh");
+  handlers_start(p->other);
+  handlers_start(p->crashed);
+  assert_int_equal(handlers_next(p->crashed)->attempt, 3);
+  pass_time(p, TURN_S);
+  WAIT_UNTIL(p->crashed->begun >= 2);
+  assert_true(trilha_text_is(p->crashed->calls[1]->envelope.aggregate_key, "fresh"));
+}
+
+static void a_suspect_without_a_handler_holds_up_the_process_only_once(void **state) {
+  const process *p = *state;
+  add_suspects(p->crashed, 1, "");
+  start_alone(p);
+  trilha_sending *call = p->crashed->calls[p->crashed->ended++];
+  trilha_sending_set_unhandled(call);
+  trilha_sending_done(call, &(trilha_send_result){.status = TRILHA_IO, .error = {.code = "NO_HANDLER"}});
+  (void)handlers_next(p->other);
+  (void)handlers_next(p->crashed);
+  assert_int_equal(handlers_lanes(p->crashed, "expired_leases = 2 AND accompanied_sequence IS NULL"), 1);
+  assert_false(trilha_suspects_hold_others());
 }
 
 static void a_throttled_suspect_holds_up_nobody_until_the_time_that_its_receiver_named(void **state) {
@@ -209,6 +240,8 @@ int main(void) {
       TEST(a_call_that_hangs_does_not_keep_a_suspect_from_its_turn),
       TEST(after_a_crash_in_company_a_suspect_is_alone_for_its_time_limit_and_keeps_its_count),
       TEST(beside_a_blamed_message_a_suspect_follows_other_destinations_and_precedes_its_own),
+      TEST(beside_a_blamed_message_slow_suspects_let_their_own_destination_in_between_turns),
+      TEST(a_suspect_without_a_handler_holds_up_the_process_only_once),
       TEST(a_throttled_suspect_holds_up_nobody_until_the_time_that_its_receiver_named),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
