@@ -213,6 +213,7 @@ CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner tex
 CREATE FUNCTION billing.outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_share bigint, p_share_tenants text[], p_shares bigint[], p_ends_expired boolean) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_claim_probed(p_destination smallint, p_lease_end timestamp with time zone) RETURNS void

@@ -552,7 +552,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim_lanes.sql 7f035cc3d17ac7cbc5a333d30c7c3784097073dcac566bc2415a9c4bf84ba6c3
+-- source: outbox/outbox_claim_lanes.sql a586252f0c9d041718ef8ca0712f2afefd5438451ec2de6dd29e8bf0147efeea
 
 -- outbox_claim for the workers of 0.7.0, which always pass false for p_ends_expired. They ignore the row 'suspect', and get such a lane here while
 -- they hold no other that has crashed.
@@ -565,7 +565,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_own
         place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
         due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
         next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
     suspect bigint;
 BEGIN

@@ -9,7 +9,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_claim_lanes(p_destination smallint, p_own
         place tid, failed_at timestamptz, failing_since timestamptz, expired_leases bigint, error_code text, has_breaker boolean,
         due_from timestamptz, leased_from timestamptz, taken bigint, more_due boolean,
         next_after text, gate text, destination_failing boolean, outage_since timestamptz, any_throttled boolean, server_started_at timestamptz)
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
     suspect bigint;
 BEGIN
