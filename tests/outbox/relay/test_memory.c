@@ -3,7 +3,7 @@
 
 #include "outbox/outbox.h"
 
-enum { MIB = 1 << 20, LARGE = 1000000, DESTINATIONS_MAX = 16, CALLS_MAX = 4096, LANES = 128 };
+enum { MIB = 1 << 20, LARGE = 1000000, DESTINATIONS_MAX = 16, CALLS_MAX = 4096, LANES = 128, RUNS = 24 };
 static const char NAMES[] = "abcdefghijklmnop"; /* of the destinations, a letter each */
 
 /* Receivers that accept a message at once, unless it is of the tenant `slow` and they are among the first `hanging`. */
@@ -16,6 +16,8 @@ typedef struct scene {
   trilha_sending *open[CALLS_MAX];
   size_t open_count;
   atomic_int accepted, retries;
+  int64_t last[DESTINATIONS_MAX][RUNS]; /* the last sequence of each aggregate of the tenant `runs` */
+  int disorders;
   _Atomic int64_t open_bytes, most_bytes; /* in the open calls; the most that the relay has held */
 } scene;
 
@@ -25,6 +27,11 @@ static void receive_or_hang(void *user, const trilha_envelope *e, trilha_sending
   const int64_t held = trilha_relay_bytes_in_flight();
   if (held > s->most_bytes) s->most_bytes = held;
   s->retries += e->attempt > 1 || e->payload.data[e->payload.size - 1] != '}';
+  if (trilha_text_is(e->tenant_id, "runs")) {
+    int64_t *last = &s->last[e->destination.data[0] - 'a'][e->aggregate_key.data[0] - 'a'];
+    s->disorders += e->previous_sequence != *last || e->aggregate_sequence != *last + 1;
+    *last = e->aggregate_sequence;
+  }
   const bool hangs = e->destination.data[0] - 'a' < s->hanging && trilha_text_is(e->tenant_id, "slow");
   if (hangs) s->open[s->open_count++] = sending;
   if (hangs) s->open_bytes += (int64_t)e->payload.size;
@@ -42,19 +49,25 @@ static void open_scene(scene *s, const trilha_fixture *f, int destinations) {
   trilha_outbox_close(outbox);
 }
 
+static void enqueue_one(scene *s, const char *tenant, const char *key, size_t size) {
+  static char payload[MIB + 1];
+  trilha_enqueued enqueued;
+  memcpy(payload, "{\"a\":\"", 7);
+  memset(payload + 6, 'x', size - 6);
+  memcpy(payload + size - 2, "\"}", 3);
+  trilha_message message = trilha_producer_message(tenant, key);
+  message.payload = trilha_text_of(payload);
+  CHECKED(trilha_producer_enqueue(&s->producer, &message, &enqueued, error));
+}
+
 /* Each message has an aggregate of its own. */
 static void enqueue(scene *s, const char *tenant, int count, size_t size) {
-  static char payload[MIB + 1];
   static int keys;
-  snprintf(payload, sizeof payload, "{\"a\":\"%*s\"}", (int)size - 8, "");
   trilha_producer_run(&s->producer, "BEGIN");
   for (int i = 0; i < count; i++) {
     char key[16];
-    trilha_enqueued enqueued;
     snprintf(key, sizeof key, "%d", keys++);
-    trilha_message message = trilha_producer_message(tenant, key);
-    message.payload = trilha_text_of(payload);
-    CHECKED(trilha_producer_enqueue(&s->producer, &message, &enqueued, error));
+    enqueue_one(s, tenant, key, size);
   }
   trilha_producer_run(&s->producer, "COMMIT");
 }
@@ -146,6 +159,22 @@ static void a_slow_tenant_leaves_the_others_their_large_and_small_messages(void 
   finish(&s, 3 * DESTINATIONS * MESSAGES);
 }
 
+/* Both limits end reads inside a lane, and small messages follow the one that was left out. */
+static void runs_of_mixed_sizes_arrive_once_and_in_order(void **state) {
+  enum { DESTINATIONS = 4, SIZES = 6 };
+  static const size_t sizes[SIZES] = {100, 600000, 600000, 60000, 100, 60000};
+  scene s;
+  open_scene(&s, *state, DESTINATIONS);
+  trilha_producer_run(&s.producer, "BEGIN");
+  for (int run = 0; run < RUNS; run++)
+    for (int i = 0; i < SIZES; i++)
+      enqueue_one(&s, "runs", (char[]){(char)('a' + run), '\0'}, sizes[(run + i) % SIZES]);
+  trilha_producer_run(&s.producer, "COMMIT");
+  start(&s, DESTINATIONS);
+  finish(&s, DESTINATIONS * RUNS * SIZES);
+  assert_int_equal(s.disorders, 0);
+}
+
 static trilha_status count_bytes(void *user, const trilha_outbox_row *row, trilha_error *err) {
   *(int64_t *)user += (int64_t)row->payload.size;
   return TRILHA_OK;
@@ -187,6 +216,7 @@ int main(void) {
       TEST(a_fetch_ends_with_the_message_that_reaches_its_limit),
       TEST(large_messages_behind_small_ones_stay_within_the_bound),
       TEST(and_so_they_do_for_sixteen_destinations),
+      TEST(runs_of_mixed_sizes_arrive_once_and_in_order),
       TEST(slow_destinations_leave_the_last_one_its_largest_messages),
       TEST(a_slow_tenant_leaves_the_others_their_large_and_small_messages),
   };
