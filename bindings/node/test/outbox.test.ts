@@ -151,6 +151,23 @@ test("a reminder that inherited its handler's tenant warns, and is cancelled wit
   );
 });
 
+test('a probe whose checks are late reports what the last ones found', async (t) => {
+  const { bus, outbox, run } = await openShop(t, { a: 'mail' });
+  await run((tx) =>
+    outbox.enqueue(tx, { aggregate_type: 'order', aggregate_key: '1', message_type: 'a', payload: {} }),
+  );
+  const kinds = async (timeoutMs: number) => (await bus.health(timeoutMs)).findings?.map(({ kind }) => kind);
+  assert.deepEqual(await kinds(PATIENCE_MS), ['no_worker']);
+  const { session } = bus as unknown as {
+    session: { job(name: string, options?: { part?: string }): Promise<unknown> };
+  };
+  const job = session.job.bind(session);
+  t.mock.method(session, 'job', (name: string, options?: { part?: string }) =>
+    options?.part === 'database' ? new Promise(() => undefined) : job(name, options),
+  );
+  await until(async () => (await kinds(2000))?.join() === 'no_worker,no_result');
+});
+
 test('a payload that is too large or too deep is refused in English', async (t) => {
   const { outbox, run } = await openShop(t, { a: 'mail' });
   const deep = Array.from({ length: 1100 }).reduce<object>((inner) => ({ inner }), {});

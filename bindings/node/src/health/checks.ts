@@ -90,7 +90,7 @@ export class Checks {
     runs.push(sampled.then((all) => this.#warnOfUnchecked(outboxes.filter((_, index) => all[index] !== 'late'))));
     for (const [index, outbox] of outboxes.entries()) {
       const subject = subjectOf(outbox);
-      runs.push(sampled.then((all) => (all[index] === 'late' ? [{ ...UNFINISHED, subject }] : (all[index] ?? []))));
+      runs.push(sampled.then((all) => (all[index] === 'late' ? this.#whileLate(outbox) : (all[index] ?? []))));
       runs.push(within(timeoutMs, this.#shared({ ...outbox, part: 'relay' }, 0).findings).then((found) => found ?? []));
       if (!databases.has(outbox.url)) runs.push(run(subject, { ...outbox, server: true }, DATABASE_VALID_MS));
       databases.add(outbox.url);
@@ -115,6 +115,12 @@ export class Checks {
       if (all.length <= FEW) return all;
       return all.filter((outbox, index) => index === 0 || this.#isUnreadable(outbox)).slice(0, FEW);
     });
+  }
+
+  /** With a large backlog, every check can outlast the probe that began it. The next probe then reports its findings. */
+  #whileLate(outbox: KnownOutbox): Finding[] {
+    const recent = this.#outboxes.isUnchecked(outbox) ? [] : (this.#outboxes.last(outbox) ?? []);
+    return [...recent.filter(({ kind }) => kind !== UNFINISHED.kind), { ...UNFINISHED, subject: subjectOf(outbox) }];
   }
 
   /** A first or rare probe can end before all outboxes have had their turn. Its lack of findings then proves nothing. */
