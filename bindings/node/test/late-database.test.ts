@@ -1,7 +1,9 @@
 // A NestJS application whose database starts after it, or is dropped and installed again.
 import 'reflect-metadata';
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { test } from 'node:test';
+import { promisify } from 'node:util';
 import { Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { type StoredEvent, openBus } from 'trilha';
@@ -9,6 +11,7 @@ import { Consume, EventBusModule, EventBusService } from 'trilha/nestjs';
 import { OutboxModule } from 'trilha/outbox/nestjs';
 import { startApplication } from './application.js';
 import { PATIENCE_MS, TYPES, freshBus, freshOptions, freshStore, publish, sql, until } from './fixture.js';
+import { PROGRAM } from './program.js';
 
 const admin = (statement: string) => sql(process.env.TRILHA_TEST_POSTGRES_URL as string, statement);
 const nameOf = (url: string): string => new URL(url).pathname.slice(1);
@@ -90,9 +93,9 @@ test('in a restored backup that lacks its cursor, a restarted consumer skips the
   await backup.bus.close();
   await sql(
     backup.store,
-    `ALTER TABLE core.event_log DISABLE TRIGGER USER;
+    `ALTER TABLE core.event_log DISABLE TRIGGER event_log_append_only;
      UPDATE core.event_log SET criado_em = criado_em - interval '1 day' WHERE sequence_number <= 3;
-     ALTER TABLE core.event_log ENABLE TRIGGER USER`,
+     ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_append_only`,
   );
   const { store, named } = await startApplication(t, [Mailer]);
   await admin(`DROP DATABASE ${nameOf(store)} WITH (FORCE)`);
@@ -100,6 +103,9 @@ test('in a restored backup that lacks its cursor, a restarted consumer skips the
   await until(() => named('worker.failed').length > 0);
   await admin(`DROP DATABASE ${nameOf(store)} WITH (FORCE)`);
   await admin(`CREATE DATABASE ${nameOf(store)} TEMPLATE ${nameOf(backup.store)}`);
+  await until(() => named('consumer.copy_held').length > 0);
+  assert.equal(seen.length, 0);
+  await promisify(execFile)(PROGRAM, ['restore', 'acknowledge', '--store', store, '--reason', 'nothing was lost']);
   await until(() => seen.includes(5));
   assert.deepEqual(seen, [4, 5]);
 });

@@ -156,7 +156,8 @@ test('a probe whose checks are late reports what the last ones found', async (t)
   await run((tx) =>
     outbox.enqueue(tx, { aggregate_type: 'order', aggregate_key: '1', message_type: 'a', payload: {} }),
   );
-  const kinds = async (timeoutMs: number) => (await bus.health(timeoutMs)).findings?.map(({ kind }) => kind);
+  const kinds = async (timeoutMs: number) =>
+    (await bus.health(timeoutMs)).findings?.filter(({ check }) => check !== 'restore').map(({ kind }) => kind);
   assert.deepEqual(await kinds(PATIENCE_MS), ['no_worker']);
   const { session } = bus as unknown as {
     session: { job(name: string, options?: { part?: string }): Promise<unknown> };
