@@ -127,6 +127,77 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_answers_store.sql 48515dca3152c72d10821774e21cd90e549e0784280d06ad681df1bed8bf414b
+
+-- p_answers is a JSON array of objects. A row is stored only under its lane's lease, so never after an erasure. One without a duration is the error text of a
+-- failure that costs no attempt, and is stored if it is hidden. Locks: the lanes, in the order in which a settle takes them. Index: outbox_lane_leased.
+-- `place` is optional: the address that the lane's row had at its claim, as block * 65536 + offset.
+CREATE OR REPLACE FUNCTION {{p}}outbox_answers_store(p_destination text, p_answers jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    d CONSTANT smallint := {{p}}outbox_destination_number(p_destination);
+    a record;
+    row_at tid;
+BEGIN
+    FOR a IN SELECT * FROM jsonb_to_recordset(p_answers)
+            x (tenant text, aggregate bigint, sequence bigint, token bigint, code text, status bigint, duration_ms bigint, body text,
+                place bigint)
+        WHERE x.duration_ms IS NOT NULL OR x.body <> {{p}}outbox_public_cause(x.code, x.body) ORDER BY x.aggregate
+    LOOP
+        row_at := ('(' || (a.place >> 16) || ',' || (a.place & 65535) || ')')::tid;
+        PERFORM FROM {{p}}outbox_lane l -- the casts rule out the indexes
+        WHERE l.ctid = row_at AND l.destination::text = d::text AND l.state::text = 'L'
+            AND l.aggregate_id = a.aggregate AND l.lease_token = a.token
+        FOR SHARE;
+        IF NOT FOUND THEN
+            PERFORM FROM {{p}}outbox_lane l
+            WHERE l.destination = d AND l.tenant_id = a.tenant COLLATE "C" AND l.state = 'L'
+                AND l.aggregate_id = a.aggregate AND l.lease_token = a.token
+            FOR SHARE;
+        END IF;
+        CONTINUE WHEN NOT FOUND;
+        INSERT INTO {{p}}outbox_answer VALUES (a.aggregate, a.sequence, d, clock_timestamp(), a.code, a.status, a.duration_ms, a.body)
+        ON CONFLICT ON CONSTRAINT outbox_answer_pkey DO UPDATE SET at = excluded.at, error_code = excluded.error_code, status = excluded.status,
+            duration_ms = excluded.duration_ms, body = excluded.body;
+    END LOOP;
+END
+$$;
+
+-- source: outbox/outbox_attempt_add.sql 561023f96e591f410bab099cbeca58b72734c45ead59db31beab13a0d2ed7f19
+
+-- Records a failure of the message p_head, and keeps its first attempt and the last 49. The caller has locked the lane and set the search path.
+-- p_cause has the cause's id, class and location.
+CREATE OR REPLACE FUNCTION {{p}}outbox_attempt_add(p_destination smallint, p_aggregate bigint, p_head bigint, p_at timestamptz, p_worker text, p_code text, p_text text,
+    p_cause text[]) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    last bigint;
+BEGIN
+    IF p_head IS NULL THEN RETURN; END IF;
+    SELECT coalesce(max(a.attempt), 0) + 1 INTO last FROM {{p}}outbox_attempt a
+    WHERE a.aggregate_id = p_aggregate AND a.aggregate_sequence = p_head AND a.destination = p_destination;
+    INSERT INTO {{p}}outbox_attempt (aggregate_id, aggregate_sequence, destination, attempt, at, worker, error_code, error_text, cause, error_class, error_location)
+    VALUES (p_aggregate, p_head, p_destination, last, p_at, p_worker, p_code, p_text, p_cause[1], p_cause[2], p_cause[3]);
+    IF last > 50 THEN
+        DELETE FROM {{p}}outbox_attempt a
+        WHERE a.aggregate_id = p_aggregate AND a.aggregate_sequence = p_head AND a.destination = p_destination AND a.attempt BETWEEN 2 AND last - 49;
+    END IF;
+END
+$$;
+
+-- The same for the first message from p_head on, and a failure without a cause.
+CREATE OR REPLACE FUNCTION {{p}}outbox_attempt_add(p_destination smallint, p_aggregate bigint, p_head bigint, p_at timestamptz, p_worker text, p_code text, p_text text)
+    RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM {{p}}outbox_attempt_add(p_destination, p_aggregate, m.aggregate_sequence, p_at, p_worker, p_code,
+        p_text, NULL)
+    FROM (SELECT o.aggregate_sequence
+        FROM {{p}}outbox_message o
+        WHERE o.aggregate_id = p_aggregate AND o.aggregate_sequence >= p_head
+            AND (o.destinations >> p_destination) & 1 = 1
+        ORDER BY o.aggregate_sequence LIMIT 1) m;
+END
+$$;
+
 -- source: outbox/outbox_public_cause.sql 2e41c84cb2ac2bec5ce327761d58a7bb41069fda3ae6ee6074f72cd93d7df73a
 
 -- What every reader may see of an error text: all of it if Trilha wrote it, which the code shows, and a program's exit status. Applying it twice changes nothing.
@@ -170,6 +241,84 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lane_groups(p_tenant text, p_with_plain b
         AND (p_with_plain OR l.state <> 'R' OR l.attempts > 0 OR l.failed_at IS NOT NULL OR l.error_code IS NOT NULL)
     GROUP BY l.destination, l.tenant_id, l.state, l.error_code, l.attempts > 0, l.failed_at IS NULL,
         l.due_at >= '9999-12-31 00:00:00+00', l.state = 'L' AND l.due_at <= statement_timestamp()
+$$;
+
+-- source: outbox/outbox_breakers_write.sql 2fec7aebb6bc7aab0cb17e54e141c844073f930b075544d28bbecb707783bddb
+
+-- Stores changed breakers, in the transaction that settles the lanes which changed them. p_rows is an array of objects with the members read below; the one
+-- without a tenant is the destination's. If any stored breaker has another version, it changes nothing and returns NULL. Otherwise it returns how many dead
+-- letters it revived.
+-- `revive_since` gives the heads that died of `code` since then that attempt back. Concurrent answers arrive out of order, so it includes the first attempts
+-- of the second before. `wake` ends the backoff of spared lanes.
+-- Locks: the destination's breaker, the tenants' breakers in order, then lanes, skipping locked ones. Indexes: outbox_lane_dead, outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_breakers_write(p_destination smallint, p_rows jsonb) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off AS $$
+DECLARE
+    r record;
+    current_version bigint;
+    stored_version bigint;
+    row_at tid;
+    tenants text[] := '{}';
+    rows_at tid[] := '{}'; -- of their locked breakers; NULL: it has none, and only the destination's lock can add one
+    lanes_changed bigint;
+    revived bigint := 0;
+BEGIN
+    INSERT INTO {{p}}outbox_breaker (destination, version) VALUES (p_destination, 0) ON CONFLICT DO NOTHING;
+    SELECT b.version INTO current_version FROM {{p}}outbox_breaker b WHERE b.destination = p_destination FOR UPDATE;
+    FOR r IN SELECT * FROM jsonb_to_recordset(p_rows) x (tenant text, version bigint) ORDER BY x.tenant COLLATE "C" LOOP
+        SELECT {{p}}outbox_to_us(b.changed_at), b.ctid INTO stored_version, row_at
+        FROM {{p}}outbox_tenant_breaker b
+        WHERE b.destination = p_destination AND b.tenant_id = r.tenant
+        FOR UPDATE;
+        tenants := tenants || r.tenant;
+        rows_at := rows_at || row_at;
+        IF r.version <> (CASE WHEN r.tenant IS NULL THEN current_version ELSE coalesce(stored_version, 0) END) THEN RETURN NULL; END IF;
+    END LOOP;
+    FOR r IN SELECT * FROM jsonb_to_recordset(p_rows) x (tenant text, state text, failing_since timestamptz, failures bigint, lanes bigint, opened_at timestamptz,
+        probes bigint, probe_at timestamptz, retry_at timestamptz, throttled_until timestamptz, slow_until timestamptz, code text, cause text,
+        revive_since timestamptz, wake boolean) LOOP
+        row_at := rows_at[array_position(tenants, r.tenant)];
+        IF r.tenant IS NULL THEN
+            UPDATE {{p}}outbox_breaker b SET version = b.version + 1, failing_since = r.failing_since, failures = r.failures, lanes = r.lanes, opened_at = r.opened_at,
+                probes = r.probes, probe_at = r.probe_at, retry_at = r.retry_at, requested = false,
+                error_code = CASE WHEN r.state <> 'passing' THEN coalesce(r.code, b.error_code) END,
+                error_text = CASE WHEN r.state <> 'passing' THEN coalesce(r.cause, b.error_text) END
+            WHERE b.destination = p_destination;
+            DELETE FROM {{p}}outbox_breaker_hold h WHERE h.destination = p_destination;
+            IF r.state = 'held' THEN INSERT INTO {{p}}outbox_breaker_hold (destination, failing_since) VALUES (p_destination, r.failing_since); END IF;
+        ELSIF r.state = 'passing' AND r.throttled_until IS NULL THEN
+            DELETE FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = r.tenant;
+        ELSIF row_at IS NULL THEN
+            INSERT INTO {{p}}outbox_tenant_breaker (destination, tenant_id, changed_at, state, failing_since, failures, lanes, opened_at, probe_at, retry_at,
+                throttled_until, slow_until, error_code)
+            VALUES (p_destination, r.tenant, clock_timestamp(), r.state, r.failing_since, r.failures, r.lanes, r.opened_at, r.probe_at, r.retry_at,
+                r.throttled_until, r.slow_until, r.code);
+        ELSE
+            UPDATE {{p}}outbox_tenant_breaker b
+            SET changed_at = greatest(clock_timestamp(), b.changed_at + interval '1 us'), state = r.state,
+                failing_since = r.failing_since, failures = r.failures, lanes = r.lanes, opened_at = r.opened_at, probe_at = r.probe_at, retry_at = r.retry_at,
+                throttled_until = r.throttled_until, slow_until = r.slow_until, error_code = coalesce(r.code, b.error_code)
+            WHERE b.ctid = row_at;
+        END IF;
+        -- Both are planned for their values, so that one tenant's change reads only that tenant's lanes.
+        IF r.revive_since IS NOT NULL THEN
+            EXECUTE $q$UPDATE {{p}}outbox_lane l SET state = 'R', attempts = greatest(l.attempts - 1, 0), due_at = clock_timestamp(), failed_at = greatest(l.failed_at, $4)
+                WHERE l.ctid = ANY (ARRAY(SELECT o.ctid FROM {{p}}outbox_lane o
+                    WHERE o.destination = $1 AND ($2 IS NULL OR o.tenant_id = $2) AND o.state = 'X' AND o.error_code = $3 AND o.failed_at >= $4 - interval '1 s'
+                        AND (o.failed_at >= $4 OR (SELECT count(*) FROM {{p}}outbox_attempt a
+                            WHERE a.aggregate_id = o.aggregate_id AND a.aggregate_sequence = o.head_sequence AND a.destination = $1) = 1)
+                    FOR UPDATE SKIP LOCKED))$q$ USING p_destination, r.tenant, r.code, r.revive_since;
+            GET DIAGNOSTICS lanes_changed = ROW_COUNT;
+            revived := revived + lanes_changed;
+        END IF;
+        IF r.wake THEN
+            EXECUTE $q$UPDATE {{p}}outbox_lane l SET due_at = least(l.failed_at, $3) WHERE l.ctid = ANY (ARRAY(SELECT o.ctid FROM {{p}}outbox_lane o
+                WHERE o.destination = $1 AND ($2 IS NULL OR o.tenant_id = $2) AND o.state = 'R' AND o.due_at > $3 AND o.due_at < '9999-12-31 00:00:00+00'
+                    AND o.failed_at IS NOT NULL AND (o.spared OR o.attempts = 0) FOR UPDATE SKIP LOCKED))$q$ USING p_destination, r.tenant, clock_timestamp();
+        END IF;
+    END LOOP;
+    RETURN revived;
+END
 $$;
 
 -- source: outbox/outbox_claim.sql fd347f39fa2f2a2efc203e517b7bea44f42b2ae12d69f00a4397e6ac4448bc87
@@ -427,7 +576,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim_granted.sql 29f5a3e1f09ece08a6e54c32c56ef42a28266012de63b1edf1e57e4d2c54a21e
+-- source: outbox/outbox_claim_granted.sql 397b7dedb5721bfc2aa569367ef45906c0df5f16e4a05012e80c6fa58aae5f3a
 
 -- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects with the members read below.
 -- A tenant first gives lanes that were never tried, then up to `retries` others in the order of their due times. A probe reserves one lane for those, and
@@ -454,13 +603,20 @@ DECLARE
     share bigint;
     untried bigint;
     rows_at tid[];
+    any_paused boolean;
+    tenants text[];
+    breakers_at tid[]; -- of their locked breakers
+    breaker_at tid;
 BEGIN
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
     END IF;
     -- One lookup each: a plan for the whole list, made while the table was empty, would read every breaker.
-    PERFORM FROM (SELECT (e ->> 'tenant') COLLATE "C" AS tenant FROM jsonb_array_elements(p_grants) e WHERE left_over IS DISTINCT FROM 0 ORDER BY 1) x
-    CROSS JOIN LATERAL (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = x.tenant FOR UPDATE) locked;
+    SELECT array_agg(x.tenant), array_agg(locked.ctid) INTO tenants, breakers_at
+    FROM (SELECT (e ->> 'tenant') COLLATE "C" AS tenant FROM jsonb_array_elements(p_grants) e WHERE left_over IS DISTINCT FROM 0 ORDER BY 1) x
+    CROSS JOIN LATERAL (SELECT b.ctid FROM {{p}}outbox_tenant_breaker b
+        WHERE b.destination = p_destination AND b.tenant_id = x.tenant FOR UPDATE) locked;
+    any_paused := EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
     FOR g IN SELECT * FROM jsonb_to_recordset(p_grants) x (tenant text, version bigint, lanes bigint, retries bigint, newest_first boolean, probe boolean) LOOP
         EXIT WHEN left_over = 0;
         begun := clock_timestamp();
@@ -472,13 +628,15 @@ BEGIN
             RETURN NEXT;
             EXIT;
         END IF;
+        breaker_at := breakers_at[array_position(tenants, g.tenant)];
         UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun, probe_at = begun + p_probe_ms * interval '1 ms', changed_at = greatest(begun, b.changed_at + interval '1 us')
-        WHERE g.probe AND b.destination = p_destination AND b.tenant_id = g.tenant AND {{p}}outbox_to_us(b.changed_at) = g.version RETURNING b.state INTO breaker;
+        WHERE g.probe AND b.ctid = breaker_at AND {{p}}outbox_to_us(b.changed_at) = g.version RETURNING b.state INTO breaker;
         g.probe := FOUND; -- unless another worker came first
         IF NOT g.probe THEN
-            UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun WHERE b.destination = p_destination AND b.tenant_id = g.tenant AND b.state <> 'held';
+            UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun WHERE b.ctid = breaker_at AND b.state <> 'held';
         END IF;
-        CONTINUE WHEN NOT FOUND OR (SELECT s.tenant_paused FROM {{p}}outbox_lease_state(p_destination, g.tenant, begun) s);
+        CONTINUE WHEN NOT FOUND
+            OR (any_paused AND (SELECT s.tenant_paused FROM {{p}}outbox_lease_state(p_destination, g.tenant, begun) s));
         share := least(g.lanes, left_over, p_quota - (SELECT count(*) FROM {{p}}outbox_lane l
             WHERE p_quota IS NOT NULL AND l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at > begun));
         CONTINUE WHEN share <= 0;
@@ -1421,7 +1579,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_settle_lanes.sql be295750821a0de6a2d50406655aa28f7cdf26f7ee213ce3751bea016ee32d2e
+-- source: outbox/outbox_settle_lanes.sql 1347a93ceff699bcf1aafa3e8e566b15f92de2694f899051350e620c027d2f0f
 
 -- Ends leases. The arrays have one entry for each lane, and so has the result. False means that the lease is no longer
 -- this worker's: nothing of that lane was changed, and its next owner sends the messages again.
@@ -1578,7 +1736,14 @@ BEGIN
     END IF;
 
     IF p_outcomes && '{failed, spared, dead, held}' THEN
-        PERFORM {{p}}outbox_attempt_add(p_destination, p_aggregates[x.place], p_nexts[x.place], clock_timestamp(),
+        PERFORM {{p}}outbox_attempt_add(p_destination, p_aggregates[x.place],
+            CASE WHEN p_messages[x.place] IS NOT NULL THEN p_nexts[x.place] ELSE (
+                SELECT m.aggregate_sequence
+                FROM {{p}}outbox_message m
+                WHERE m.aggregate_id = p_aggregates[x.place] AND m.aggregate_sequence >= p_nexts[x.place]
+                    AND (m.destinations >> p_destination) & 1 = 1
+                ORDER BY m.aggregate_sequence LIMIT 1) END,
+            clock_timestamp(),
             (SELECT o.lease_owner FROM {{p}}outbox_lane o WHERE o.ctid = x.row_at), p_codes[x.place], p_errors[x.place],
             p_causes[3 * x.place - 2 : 3 * x.place])
         FROM unnest(places, rows_at) x (place, row_at)
@@ -1756,7 +1921,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenants(p_tenant text, p_limit bigint, p_
     LIMIT p_limit
 $$;
 
--- source: outbox/outbox_throttled_tenants.sql 05548d80c252528ff02e7e8e34ec47de179e16d8b2699a6b6c0ac0a8deff3f00
+-- source: outbox/outbox_throttled_tenants.sql 3073431f9a5fa761fc6d3e19ad950f52e501cda28640608d11cfffc997126152
 
 -- The throttled tenants that have a lane to send. It returns up to p_limit that are recovering and as many that are failing, so that neither kind hides
 -- the other. Each kind is in the order of its last turns, from p_recovering_from or p_failing_from on; NULL begins at the one that has waited longest.
@@ -1771,10 +1936,12 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_throttled_tenants(p_destination smallint,
 #variable_conflict use_column
 DECLARE
     begun constant timestamptz := clock_timestamp();
+    any_paused constant boolean := EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
     turns NO SCROLL CURSOR (recovering boolean, since timestamptz) FOR
         SELECT t.tenant_id, {{p}}outbox_to_us(t.changed_at), t.state, t.failing_since, t.slow_until IS NOT NULL, t.probe_due, t.served_at,
             t.throttled_until > begun AND (t.retry_at > begun) IS NOT TRUE AND (p_with_slow OR t.slow_until IS NULL) AND (t.state <> 'held' OR t.probe_due)
-            AND NOT EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination AND p.tenant_id = t.tenant_id OFFSET 0)
+            AND NOT (any_paused AND EXISTS (SELECT FROM {{p}}outbox_tenant_pause p
+                WHERE p.destination = p_destination AND p.tenant_id = t.tenant_id OFFSET 0))
             AND EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = t.tenant_id AND l.state <> 'X'
                 AND l.due_at <= CASE WHEN t.probe_due AND t.state IN ('open', 'held') THEN '9999-12-30 00:00:00+00' ELSE begun END
                 AND (l.due_at <= begun OR (l.state = 'R' AND l.failed_at IS NOT NULL)) AND (l.failed_at >= p_failed_before) IS NOT TRUE OFFSET 0)

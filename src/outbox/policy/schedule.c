@@ -21,6 +21,10 @@ static int64_t least(int64_t a, int64_t b) {
   return a < b ? a : b;
 }
 
+static int64_t most(int64_t a, int64_t b) {
+  return a > b ? a : b;
+}
+
 void trilha_claim_schedule_init(trilha_claim_schedule *schedule, trilha_claim_schedule_options options,
                                 int64_t now_ns) {
   *schedule = (trilha_claim_schedule){.options = options, .found_ns = now_ns};
@@ -175,12 +179,15 @@ trilha_usual_plan trilha_claim_schedule_note_usual(trilha_claim_schedule *s, con
                              .partial = partial};
 }
 
-/* No mark hides a tenant that has just had its turn, since its lane's next message may follow. */
+/* No mark hides a tenant that has just had its turn, since its lane's next message may follow. But when many fail at
+ * once, every list would read them all again. One whose message is accepted recovers, and that mark finds it. */
 void trilha_claim_schedule_note_list(trilha_claim_schedule *s, const trilha_throttled_list *list, int64_t now_ns) {
   trilha_list_marks *marks = &s->marks[list->with_slow];
   if (list->from_us[TRILHA_FAILING] == 0) marks->rest_until_ns = now_ns + rest_ns_after(s, list->skipped);
-  for (int kind = 0; kind < TRILHA_THROTTLED_KINDS; kind++)
-    marks->from_us[kind] = list->now_us - THROTTLED_POLL_MS * INT64_C(1000);
+  const int64_t lately_us = list->now_us - THROTTLED_POLL_MS * INT64_C(1000);
+  marks->from_us[TRILHA_RECOVERING] = lately_us;
+  marks->from_us[TRILHA_FAILING] =
+      list->skipped > FREE_SKIPS ? list->now_us : most(lately_us, list->from_us[TRILHA_FAILING]);
   for (const trilha_throttled_tenant *t = list->tenants; t < list->tenants + list->count; t++) {
     int64_t *from_us = &marks->from_us[t->state == TRILHA_BREAKER_PASSING ? TRILHA_RECOVERING : TRILHA_FAILING];
     *from_us = least(*from_us, t->served_us);

@@ -56,7 +56,7 @@ static void add_answer(trilha_buffer *json, const trilha_sending *lane) {
                            json->size == 0 ? '[' : ',', (long long)lane->lease->aggregate_id,
                            (long long)lane->messages[lane->at].aggregate_sequence, (long long)lane->lease->token);
   trilha_json_write_string(json, lane->lease->tenant_id);
-  trilha_buffer_add_string(json, ",\"code\":");
+  trilha_buffer_add_format(json, ",\"place\":%lld,\"code\":", (long long)lane->lease->place);
   trilha_json_write_string(json, trilha_text_of(why->code));
   if (answer != NULL && answer->status != 0)
     trilha_buffer_add_format(json, ",\"status\":%lld", (long long)answer->status);

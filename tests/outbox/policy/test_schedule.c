@@ -157,6 +157,24 @@ static void a_list_that_skipped_many_is_continued_at_its_first_tenant_until_its_
   assert_int_equal(list_from(&s, TRILHA_FAILING, false, START + 1000 * MS), 0);
 }
 
+static int64_t mark_after_list(trilha_claim_schedule *s, int kind, int64_t at_ms, int64_t skipped) {
+  trilha_throttled_list list = {0};
+  trilha_claim_schedule_begin_list(s, &list, START + at_ms * MS);
+  list.skipped = skipped;
+  list.now_us = 1000000 + at_ms * 1000;
+  trilha_claim_schedule_note_list(s, &list, START + at_ms * MS);
+  return list_from(s, kind, false, START + at_ms * MS);
+}
+
+static void many_tenants_that_have_just_failed_are_skipped_by_only_one_list(void **state) {
+  trilha_claim_schedule s = schedule_of(false);
+  assert_int_equal(mark_after_list(&s, TRILHA_FAILING, 0, 1000), 1000000);
+  assert_int_equal(mark_after_list(&s, TRILHA_FAILING, 10, 5), 1000000);
+  assert_int_equal(mark_after_list(&s, TRILHA_FAILING, 20, 100), 1020000);
+  assert_int_equal(mark_after_list(&s, TRILHA_RECOVERING, 30, 100), 780000);
+  assert_int_equal(mark_after_list(&s, TRILHA_FAILING, 500, 5), 1250000);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(idle_lanes_are_lent_only_after_the_usual_claim_has_found_nothing),
@@ -169,6 +187,7 @@ int main(void) {
       cmocka_unit_test(a_hundred_waiting_tenants_delay_no_other_unless_the_destination_is_out),
       cmocka_unit_test(known_tenants_are_polled_during_a_rest_and_the_walk_goes_on_where_it_was),
       cmocka_unit_test(a_list_that_skipped_many_is_continued_at_its_first_tenant_until_its_rest_ends),
+      cmocka_unit_test(many_tenants_that_have_just_failed_are_skipped_by_only_one_list),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

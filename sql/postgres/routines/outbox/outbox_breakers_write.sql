@@ -10,18 +10,27 @@ DECLARE
     r record;
     current_version bigint;
     stored_version bigint;
+    row_at tid;
+    tenants text[] := '{}';
+    rows_at tid[] := '{}'; -- of their locked breakers; NULL: it has none, and only the destination's lock can add one
     lanes_changed bigint;
     revived bigint := 0;
 BEGIN
     INSERT INTO {{p}}outbox_breaker (destination, version) VALUES (p_destination, 0) ON CONFLICT DO NOTHING;
     SELECT b.version INTO current_version FROM {{p}}outbox_breaker b WHERE b.destination = p_destination FOR UPDATE;
     FOR r IN SELECT * FROM jsonb_to_recordset(p_rows) x (tenant text, version bigint) ORDER BY x.tenant COLLATE "C" LOOP
-        SELECT {{p}}outbox_to_us(b.changed_at) INTO stored_version FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = r.tenant FOR UPDATE;
+        SELECT {{p}}outbox_to_us(b.changed_at), b.ctid INTO stored_version, row_at
+        FROM {{p}}outbox_tenant_breaker b
+        WHERE b.destination = p_destination AND b.tenant_id = r.tenant
+        FOR UPDATE;
+        tenants := tenants || r.tenant;
+        rows_at := rows_at || row_at;
         IF r.version <> (CASE WHEN r.tenant IS NULL THEN current_version ELSE coalesce(stored_version, 0) END) THEN RETURN NULL; END IF;
     END LOOP;
     FOR r IN SELECT * FROM jsonb_to_recordset(p_rows) x (tenant text, state text, failing_since timestamptz, failures bigint, lanes bigint, opened_at timestamptz,
         probes bigint, probe_at timestamptz, retry_at timestamptz, throttled_until timestamptz, slow_until timestamptz, code text, cause text,
         revive_since timestamptz, wake boolean) LOOP
+        row_at := rows_at[array_position(tenants, r.tenant)];
         IF r.tenant IS NULL THEN
             UPDATE {{p}}outbox_breaker b SET version = b.version + 1, failing_since = r.failing_since, failures = r.failures, lanes = r.lanes, opened_at = r.opened_at,
                 probes = r.probes, probe_at = r.probe_at, retry_at = r.retry_at, requested = false,
@@ -32,14 +41,17 @@ BEGIN
             IF r.state = 'held' THEN INSERT INTO {{p}}outbox_breaker_hold (destination, failing_since) VALUES (p_destination, r.failing_since); END IF;
         ELSIF r.state = 'passing' AND r.throttled_until IS NULL THEN
             DELETE FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = r.tenant;
-        ELSE
-            INSERT INTO {{p}}outbox_tenant_breaker AS b (destination, tenant_id, changed_at, state, failing_since, failures, lanes, opened_at, probe_at, retry_at,
+        ELSIF row_at IS NULL THEN
+            INSERT INTO {{p}}outbox_tenant_breaker (destination, tenant_id, changed_at, state, failing_since, failures, lanes, opened_at, probe_at, retry_at,
                 throttled_until, slow_until, error_code)
             VALUES (p_destination, r.tenant, clock_timestamp(), r.state, r.failing_since, r.failures, r.lanes, r.opened_at, r.probe_at, r.retry_at,
-                r.throttled_until, r.slow_until, r.code)
-            ON CONFLICT (destination, tenant_id) DO UPDATE SET changed_at = greatest(EXCLUDED.changed_at, b.changed_at + interval '1 us'), state = r.state,
+                r.throttled_until, r.slow_until, r.code);
+        ELSE
+            UPDATE {{p}}outbox_tenant_breaker b
+            SET changed_at = greatest(clock_timestamp(), b.changed_at + interval '1 us'), state = r.state,
                 failing_since = r.failing_since, failures = r.failures, lanes = r.lanes, opened_at = r.opened_at, probe_at = r.probe_at, retry_at = r.retry_at,
-                throttled_until = r.throttled_until, slow_until = r.slow_until, error_code = coalesce(r.code, b.error_code);
+                throttled_until = r.throttled_until, slow_until = r.slow_until, error_code = coalesce(r.code, b.error_code)
+            WHERE b.ctid = row_at;
         END IF;
         -- Both are planned for their values, so that one tenant's change reads only that tenant's lanes.
         IF r.revive_since IS NOT NULL THEN

@@ -23,13 +23,20 @@ DECLARE
     share bigint;
     untried bigint;
     rows_at tid[];
+    any_paused boolean;
+    tenants text[];
+    breakers_at tid[]; -- of their locked breakers
+    breaker_at tid;
 BEGIN
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
     END IF;
     -- One lookup each: a plan for the whole list, made while the table was empty, would read every breaker.
-    PERFORM FROM (SELECT (e ->> 'tenant') COLLATE "C" AS tenant FROM jsonb_array_elements(p_grants) e WHERE left_over IS DISTINCT FROM 0 ORDER BY 1) x
-    CROSS JOIN LATERAL (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = x.tenant FOR UPDATE) locked;
+    SELECT array_agg(x.tenant), array_agg(locked.ctid) INTO tenants, breakers_at
+    FROM (SELECT (e ->> 'tenant') COLLATE "C" AS tenant FROM jsonb_array_elements(p_grants) e WHERE left_over IS DISTINCT FROM 0 ORDER BY 1) x
+    CROSS JOIN LATERAL (SELECT b.ctid FROM {{p}}outbox_tenant_breaker b
+        WHERE b.destination = p_destination AND b.tenant_id = x.tenant FOR UPDATE) locked;
+    any_paused := EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
     FOR g IN SELECT * FROM jsonb_to_recordset(p_grants) x (tenant text, version bigint, lanes bigint, retries bigint, newest_first boolean, probe boolean) LOOP
         EXIT WHEN left_over = 0;
         begun := clock_timestamp();
@@ -41,13 +48,15 @@ BEGIN
             RETURN NEXT;
             EXIT;
         END IF;
+        breaker_at := breakers_at[array_position(tenants, g.tenant)];
         UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun, probe_at = begun + p_probe_ms * interval '1 ms', changed_at = greatest(begun, b.changed_at + interval '1 us')
-        WHERE g.probe AND b.destination = p_destination AND b.tenant_id = g.tenant AND {{p}}outbox_to_us(b.changed_at) = g.version RETURNING b.state INTO breaker;
+        WHERE g.probe AND b.ctid = breaker_at AND {{p}}outbox_to_us(b.changed_at) = g.version RETURNING b.state INTO breaker;
         g.probe := FOUND; -- unless another worker came first
         IF NOT g.probe THEN
-            UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun WHERE b.destination = p_destination AND b.tenant_id = g.tenant AND b.state <> 'held';
+            UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun WHERE b.ctid = breaker_at AND b.state <> 'held';
         END IF;
-        CONTINUE WHEN NOT FOUND OR (SELECT s.tenant_paused FROM {{p}}outbox_lease_state(p_destination, g.tenant, begun) s);
+        CONTINUE WHEN NOT FOUND
+            OR (any_paused AND (SELECT s.tenant_paused FROM {{p}}outbox_lease_state(p_destination, g.tenant, begun) s));
         share := least(g.lanes, left_over, p_quota - (SELECT count(*) FROM {{p}}outbox_lane l
             WHERE p_quota IS NOT NULL AND l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at > begun));
         CONTINUE WHEN share <= 0;

@@ -153,7 +153,14 @@ BEGIN
     END IF;
 
     IF p_outcomes && '{failed, spared, dead, held}' THEN
-        PERFORM {{p}}outbox_attempt_add(p_destination, p_aggregates[x.place], p_nexts[x.place], clock_timestamp(),
+        PERFORM {{p}}outbox_attempt_add(p_destination, p_aggregates[x.place],
+            CASE WHEN p_messages[x.place] IS NOT NULL THEN p_nexts[x.place] ELSE (
+                SELECT m.aggregate_sequence
+                FROM {{p}}outbox_message m
+                WHERE m.aggregate_id = p_aggregates[x.place] AND m.aggregate_sequence >= p_nexts[x.place]
+                    AND (m.destinations >> p_destination) & 1 = 1
+                ORDER BY m.aggregate_sequence LIMIT 1) END,
+            clock_timestamp(),
             (SELECT o.lease_owner FROM {{p}}outbox_lane o WHERE o.ctid = x.row_at), p_codes[x.place], p_errors[x.place],
             p_causes[3 * x.place - 2 : 3 * x.place])
         FROM unnest(places, rows_at) x (place, row_at)

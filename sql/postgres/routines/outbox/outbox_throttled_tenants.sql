@@ -11,10 +11,12 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_throttled_tenants(p_destination smallint,
 #variable_conflict use_column
 DECLARE
     begun constant timestamptz := clock_timestamp();
+    any_paused constant boolean := EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
     turns NO SCROLL CURSOR (recovering boolean, since timestamptz) FOR
         SELECT t.tenant_id, {{p}}outbox_to_us(t.changed_at), t.state, t.failing_since, t.slow_until IS NOT NULL, t.probe_due, t.served_at,
             t.throttled_until > begun AND (t.retry_at > begun) IS NOT TRUE AND (p_with_slow OR t.slow_until IS NULL) AND (t.state <> 'held' OR t.probe_due)
-            AND NOT EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination AND p.tenant_id = t.tenant_id OFFSET 0)
+            AND NOT (any_paused AND EXISTS (SELECT FROM {{p}}outbox_tenant_pause p
+                WHERE p.destination = p_destination AND p.tenant_id = t.tenant_id OFFSET 0))
             AND EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = t.tenant_id AND l.state <> 'X'
                 AND l.due_at <= CASE WHEN t.probe_due AND t.state IN ('open', 'held') THEN '9999-12-30 00:00:00+00' ELSE begun END
                 AND (l.due_at <= begun OR (l.state = 'R' AND l.failed_at IS NOT NULL)) AND (l.failed_at >= p_failed_before) IS NOT TRUE OFFSET 0)
