@@ -117,7 +117,7 @@ static int64_t tokens(trilha_budget *b, int64_t now_ms) {
 }
 
 typedef struct usage {
-  int64_t lanes[PACES], slow_tenants, credit;
+  int64_t lanes[PACES], slow_tenants, slow_bytes, credit;
   bool has_recovered[PACES]; /* some tenant has */
 } usage;
 
@@ -138,6 +138,7 @@ static usage usage_of(trilha_budget *b, const trilha_lanes *lanes, int64_t now_m
       u.credit += a->credit;
       u.has_recovered[a->pace] |= has_recovered(a);
       if (!borrows(a, lanes)) u.lanes[a->pace] += a->in_flight;
+      if (!borrows(a, lanes) && a->pace == SLOW) u.slow_bytes += a->bytes;
       u.slow_tenants += a->pace == SLOW && a->in_flight > 0;
     }
   }
@@ -148,7 +149,9 @@ static int64_t part(int64_t whole, int64_t parts) {
   return most(1, whole / most(1, parts));
 }
 
+/* Slow tenants together get the bytes of one, however few lanes that takes. */
 static int64_t room_for(pace p, const usage *u, const trilha_lanes *lanes) {
+  if (p == SLOW && lanes->tenant_bytes != 0 && u->slow_bytes >= lanes->tenant_bytes) return 0;
   const int64_t quick = most(part(lanes->window, 2) - u->lanes[SLOW], part(lanes->window, 4));
   return most(0, (p == SLOW ? part(lanes->concurrency, 2) : quick) - u->lanes[p]);
 }

@@ -6,12 +6,14 @@
 enum { MIB = 1 << 20, LARGE = 1000000, DESTINATIONS_MAX = 16, CALLS_MAX = 4096, LANES = 128, RUNS = 24 };
 static const char NAMES[] = "abcdefghijklmnop"; /* of the destinations, a letter each */
 
-/* Receivers that accept a message at once, unless it is of the tenant `slow` and they are among the first `hanging`. */
+/* Receivers that accept a message at once, unless its tenant begins with `slow` and they are among the first `hanging`.
+ */
 typedef struct scene {
   trilha_producer producer;
   trilha_relay *relay;
   pthread_t thread;
   int hanging;
+  unsigned scan_ms;     /* 0: the default */
   pthread_mutex_t lock; /* guards what follows */
   trilha_sending *open[CALLS_MAX];
   size_t open_count;
@@ -32,7 +34,7 @@ static void receive_or_hang(void *user, const trilha_envelope *e, trilha_sending
     s->disorders += e->previous_sequence != *last || e->aggregate_sequence != *last + 1;
     *last = e->aggregate_sequence;
   }
-  const bool hangs = e->destination.data[0] - 'a' < s->hanging && trilha_text_is(e->tenant_id, "slow");
+  const bool hangs = e->destination.data[0] - 'a' < s->hanging && strncmp(e->tenant_id.data, "slow", 4) == 0;
   if (hangs) s->open[s->open_count++] = sending;
   if (hangs) s->open_bytes += (int64_t)e->payload.size;
   pthread_mutex_unlock(&s->lock);
@@ -82,6 +84,7 @@ static void start(scene *s, int destinations) {
                                         .transports = transports,
                                         .transport_count = (size_t)destinations,
                                         .lanes = LANES,
+                                        .scan_ms = s->scan_ms,
                                         .lease_ms = 3600000};
   CHECKED(trilha_relay_new(&options, &s->relay, error));
   assert_int_equal(pthread_create(&s->thread, NULL, run_relay, s->relay), 0);
@@ -159,6 +162,39 @@ static void a_slow_tenant_leaves_the_others_their_large_and_small_messages(void 
   finish(&s, 3 * DESTINATIONS * MESSAGES);
 }
 
+/* After each small message, the next claim takes the lanes to be small. */
+static void many_tenants_that_are_known_to_hang_leave_the_others_their_messages(void **state) {
+  enum { TENANTS = 40, MESSAGES = 100 };
+  scene s;
+  open_scene(&s, *state, 1);
+  s.hanging = 1;
+  s.scan_ms = 1; /* throttled tenants are polled between any two messages */
+  for (int i = 0; i < TENANTS; i++) {
+    char tenant[16];
+    snprintf(tenant, sizeof tenant, "slow-%d", i);
+    enqueue(&s, tenant, 1, LARGE);
+  }
+  trilha_producer_run(
+      &s.producer,
+      s.producer.pg != NULL
+          ? "INSERT INTO {p}outbox_tenant_breaker (destination, tenant_id, changed_at, state, failures, lanes, "
+            "failing_since, throttled_until, slow_until) SELECT destination, tenant_id, now(), 'failing', 1, 1, "
+            "now(), '2999-01-01', '2999-01-01' FROM {p}outbox_lane"
+          : "INSERT INTO {p}outbox_tenant_breaker (destination, tenant_id, changed_us, served_us, state, failures, "
+            "lanes, failing_since_us, throttled_until_us, slow_until_us) SELECT destination, tenant_id, 1, 1, "
+            "'failing', 1, 1, 1, 32000000000000000, 32000000000000000 FROM {p}outbox_lane");
+  start(&s, 1);
+  WAIT_UNTIL(s.open_bytes > 0);
+  for (int i = 1; i <= MESSAGES; i++) {
+    enqueue(&s, "acme", 1, 100);
+    trilha_relay_ring(s.relay);
+    WAIT_UNTIL(s.accepted == i);
+  }
+  assert_in_range(s.open_bytes, 1, TRILHA_RELAY_BYTES_MAX / 2 + LARGE);
+  end_hanging(&s);
+  finish(&s, TENANTS + MESSAGES);
+}
+
 /* Both limits end reads inside a lane, and small messages follow the one that was left out. */
 static void runs_of_mixed_sizes_arrive_once_and_in_order(void **state) {
   enum { DESTINATIONS = 4, SIZES = 6 };
@@ -219,6 +255,7 @@ int main(void) {
       TEST(runs_of_mixed_sizes_arrive_once_and_in_order),
       TEST(slow_destinations_leave_the_last_one_its_largest_messages),
       TEST(a_slow_tenant_leaves_the_others_their_large_and_small_messages),
+      TEST(many_tenants_that_are_known_to_hang_leave_the_others_their_messages),
   };
   return cmocka_run_group_tests_name("relay memory", tests, NULL, NULL);
 }
