@@ -84,14 +84,14 @@ typedef struct trilha_reprocess_how {
   trilha_batch_handler batch_handler; /* called instead, with one event, where handler is NULL */
   trilha_text handler_nome;
   void *user;
-  int64_t max_attempts;     /* before failed_permanent; 0: the handle's */
-  int64_t lease_ms;         /* of the row that is being run, renewed every third of it; 0: the default */
-  bool atomic;              /* a success without its own settlement is a failure: see trilha_delivery_advance_in() */
-  bool until_drain;         /* no further row is taken once the application drains */
-  const _Atomic bool *stop; /* may be NULL */
-  const trilha_consumer *consumer; /* no further row is taken when it must end; may be NULL */
-  trilha_current_call *current;    /* may be NULL */
-  const trilha_audit_row *audit;   /* written with the first rows that are taken; NULL: their request was */
+  int64_t max_attempts;      /* before failed_permanent; 0: the handle's */
+  int64_t lease_ms;          /* of the row that is being run, renewed every third of it; 0: the default */
+  bool atomic;               /* a success without its own settlement is a failure: see trilha_delivery_advance_in() */
+  bool until_drain;          /* no further row is taken once the application drains */
+  const _Atomic bool *stop;  /* may be NULL */
+  trilha_consumer *consumer; /* no further row is taken when it must end; may be NULL */
+  trilha_current_call *current;  /* may be NULL */
+  const trilha_audit_row *audit; /* written with the first rows that are taken; NULL: their request was */
 } trilha_reprocess_how;
 trilha_status trilha_reprocess_rows(const trilha_reprocessor *r, const trilha_reprocess_how *how,
                                     trilha_reprocessed *ret_reprocessed, trilha_error *err) TRILHA_MUST_USE;

@@ -165,6 +165,8 @@ int64_t trilha_consumer_crashes_of(const trilha_consumer *c, const trilha_event 
 /* Waits until the process's suspects let the event run: alone, if it has crashed twice. Call it before the attempt is
  * recorded, and not beside running calls while trilha_suspects_hold_others(). False: the consumer must end. */
 bool trilha_consumer_admit(trilha_consumer *c, const trilha_event *event, int64_t crashes);
+/* Whether its admitted calls must end and be released before it begins another. */
+bool trilha_consumer_holds_up_suspect(const trilha_consumer *c);
 /* Call it when no admitted call is running, and the results of suspects are stored. */
 void trilha_consumer_release(trilha_consumer *c);
 

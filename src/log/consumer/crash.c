@@ -118,6 +118,10 @@ bool trilha_consumer_admit(trilha_consumer *c, const trilha_event *event, int64_
   return true;
 }
 
+bool trilha_consumer_holds_up_suspect(const trilha_consumer *c) {
+  return c->has_entered && trilha_suspects_hold_others();
+}
+
 void trilha_consumer_release(trilha_consumer *c) {
   if (c->has_entered) trilha_suspects_leave();
   c->has_entered = false;

@@ -227,21 +227,39 @@ static trilha_status read_event(retry *t, int64_t id, const atomic_bool *stop, t
   return store->op->event_by_id(store, t->event_id, trilha_deadline_or_stop(soon(), stop), load, t, err);
 }
 
-/* *audit: written with the first row that is taken, NULL from there on. */
-static trilha_status run_id(retry *t, holding *held, int64_t id, const trilha_audit_row **audit, trilha_error *err) {
+static bool must_end(const trilha_reprocessor *r, const trilha_reprocess_how *how) {
+  return (how->stop != NULL && atomic_load(how->stop)) ||
+         (how->consumer != NULL && trilha_consumer_must_end(how->consumer)) ||
+         (how->until_drain && trilha_bus_phase_of(r->bus) == TRILHA_BUS_DRAINING);
+}
+
+/* A dead letter may well crash the process, so it never runs beside a suspect. False: the run must end. */
+static bool enter(const retry *t) {
+  if (t->how->consumer != NULL) return trilha_consumer_admit(t->how->consumer, &t->event, 0);
+  while (!trilha_suspects_enter()) {
+    if (must_end(t->r, t->how)) return false;
+    trilha_clock_sleep_ms(TRILHA_SUSPECT_POLL_MS);
+  }
+  return true;
+}
+
+/* A concurrent consumer releases its admission when all of its calls have ended. */
+static void leave(trilha_consumer *consumer) {
+  if (consumer == NULL)
+    trilha_suspects_leave();
+  else if (consumer->run_reprocessed == NULL)
+    trilha_consumer_release(consumer);
+}
+
+static trilha_status take_and_run(retry *t, holding *held, int64_t id, const trilha_audit_row **audit,
+                                  trilha_error *err) {
   const trilha_reprocessor *r = t->r;
   const trilha_reprocess_how *how = t->how;
   trilha_error own = {0};
   const trilha_kafka_feed *kafka = how->consumer == NULL ? NULL : how->consumer->feed;
-  trilha_status status = trilha_kafka_may_reprocess(kafka, t->event.event_id, &t->wanted, err);
-  if (status == TRILHA_OK && t->wanted && how->consumer != NULL && how->consumer->before_reprocess != NULL) {
-    status = how->consumer->before_reprocess(how->consumer->before_reprocess_user, &t->event, err);
-    t->wanted = !trilha_consumer_must_end(how->consumer);
-  }
-  if (status != TRILHA_OK || !t->wanted) return status;
-  status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, &id, 1, 1,
-                                                 TRILHA_TEXT("reprocess"), t->lease_ms, *audit, soon(), take_row, t,
-                                                 &t->token, err);
+  trilha_status status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, &id,
+                                                               1, 1, TRILHA_TEXT("reprocess"), t->lease_ms, *audit,
+                                                               soon(), take_row, t, &t->token, err);
   if (status != TRILHA_OK || t->id == 0) return status;
   *audit = NULL;
   hold(held, t->id, t->token);
@@ -252,6 +270,25 @@ static trilha_status run_id(retry *t, holding *held, int64_t id, const trilha_au
   if (status != TRILHA_CONFLICT) return trilha_error_copy(err, &own);
   say_overtaken(r, t, &own); /* the lease expired, and another process has the row */
   return TRILHA_OK;
+}
+
+/* *audit: written with the first row that is taken, NULL from there on. */
+static trilha_status run_id(retry *t, holding *held, int64_t id, const trilha_audit_row **audit, trilha_error *err) {
+  trilha_consumer *consumer = t->how->consumer;
+  const trilha_kafka_feed *kafka = consumer == NULL ? NULL : consumer->feed;
+  trilha_status status = trilha_kafka_may_reprocess(kafka, t->event.event_id, &t->wanted, err);
+  if (status == TRILHA_OK && t->wanted && consumer != NULL && consumer->before_reprocess != NULL) {
+    status = consumer->before_reprocess(consumer->before_reprocess_user, &t->event, err);
+    t->wanted = !trilha_consumer_must_end(consumer);
+  }
+  if (status != TRILHA_OK || !t->wanted) return status;
+  if (!enter(t)) {
+    t->done->reason = "not finished in time";
+    return TRILHA_OK;
+  }
+  status = take_and_run(t, held, id, audit, err);
+  leave(consumer);
+  return status;
 }
 
 bool trilha_reprocess_left_unreadable(const trilha_error *error) {
@@ -269,9 +306,7 @@ static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess
   trilha_status status = holding_begin(&held, r, how->lease_ms, err);
   if (status != TRILHA_OK) return status;
   for (size_t at = 0; status == TRILHA_OK && at < count; at++) {
-    if ((how->stop != NULL && atomic_load(how->stop)) ||
-        (how->consumer != NULL && trilha_consumer_must_end(how->consumer)) ||
-        (how->until_drain && trilha_bus_phase_of(r->bus) == TRILHA_BUS_DRAINING)) {
+    if (must_end(r, how)) {
       done->reason = "not finished in time";
       break;
     }

@@ -336,7 +336,8 @@ static trilha_status before_reprocess(void *user, const trilha_event *event, tri
   uint64_t *key = &t->reprocessed.job.task.key;
   if (t->failure.status != TRILHA_OK) return trilha_error_copy(err, &t->failure);
   trilha_status status = trilha_consumer_key(t->w.consumer, event, key, err);
-  while (status == TRILHA_OK && !trilha_consumer_must_end(t->w.consumer) && !trilha_pool_has_space_for(t->w.pool, *key))
+  while (status == TRILHA_OK && !trilha_consumer_must_end(t->w.consumer) &&
+         (!trilha_pool_has_space_for(t->w.pool, *key) || trilha_consumer_holds_up_suspect(t->w.consumer)))
     status = step(t, TRILHA_CONSUMER_WAIT_MS, err);
   return status;
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/suspects.h"
 #include "base/text.h"
 #include "bus/retry.h"
 #include "conformance/publishing.h"
@@ -201,6 +202,95 @@ static void ten_new_consumers_start_at_once_without_a_deadlock(void **state) {
   assert_int_equal(trilha_fixture_diagnostics(*state, "consumer.retrying", &message), 0);
 }
 
+/* --- reprocessing in a process with a suspect --------------------------------------------------------------------- */
+
+typedef struct reprocessing {
+  atomic_int calls;
+  bool ran_in_a_turn;
+  trilha_suspect_answer answer; /* to a suspect that asked during the call */
+} reprocessing;
+
+static trilha_suspect_answer take_turn(trilha_suspect_ticket *ticket, int64_t patience_ms) {
+  trilha_suspect_answer answer;
+  while ((answer = trilha_suspects_ask(ticket, (trilha_suspect_rank){.patience_ms = patience_ms})) <
+         TRILHA_SUSPECT_ALONE)
+    trilha_clock_sleep_ms(TRILHA_SUSPECT_POLL_MS);
+  trilha_suspects_leave();
+  return answer;
+}
+
+static trilha_status fail_once(void *user, const trilha_event *event, trilha_delivery *delivery) {
+  reprocessing *r = user;
+  trilha_suspect_ticket ticket = {0};
+  if (r->calls++ == 0) {
+    trilha_delivery_mark_permanent(delivery);
+    return trilha_delivery_fail(delivery, "down");
+  }
+  r->ran_in_a_turn = trilha_suspects_hold_others();
+  r->answer = take_turn(&ticket, 0);
+  trilha_suspects_withdraw(&ticket);
+  return TRILHA_OK;
+}
+
+/* The first suspect's turn ends by itself. */
+static void expect_reprocessing_apart(trilha *bus, const reprocessing *r) {
+  enum { TURN_MS = 1000 };
+  trilha_suspect_ticket ticket = {0};
+  trilha_reprocessed done;
+  publish_number(bus, "teste.a", 1);
+  WAIT_UNTIL(count_letters_with(bus, "pendente") == 1);
+  (void)take_turn(&ticket, TURN_MS);
+  CHECKED(trilha_reprocess(bus, colony, (trilha_text){0}, 0, &done, error));
+  trilha_suspects_withdraw(&ticket);
+  assert_int_equal(done.reprocessados, 1);
+  assert_false(r->ran_in_a_turn);
+  assert_int_equal(r->answer, TRILHA_SUSPECT_ACCOMPANIED);
+  assert_int_equal(take_turn(&ticket, TURN_MS), TRILHA_SUSPECT_ALONE);
+  trilha_suspects_withdraw(&ticket);
+}
+
+static void a_subscriptions_dead_letter_and_a_suspect_wait_for_each_other(void **state) {
+  trilha *bus = begin(state);
+  reprocessing r = {0};
+  const trilha_subscription subscription = {.tipo = type_a, .colonia = colony, .handler = fail_once, .user = &r};
+  int64_t id = 0;
+  CHECKED(trilha_subscribe(bus, &subscription, &id, error));
+  expect_reprocessing_apart(bus, &r);
+}
+
+static void *run_consumer(void *consumer) {
+  return trilha_consumer_run(consumer, NULL) == TRILHA_OK ? NULL : consumer;
+}
+
+static void expect_consumer_apart(trilha *bus, unsigned concurrency) {
+  reprocessing r = {0};
+  const trilha_consumer_options options = {.colonia = colony,
+                                           .types = &type_a,
+                                           .type_count = 1,
+                                           .handler = fail_once,
+                                           .user = &r,
+                                           .concurrency = concurrency};
+  trilha_consumer *consumer = NULL;
+  pthread_t thread;
+  void *failed = NULL;
+  CHECKED(trilha_consumer_new(bus, &options, &consumer, error));
+  CHECKED(trilha_consumer_prepare(consumer, error));
+  assert_int_equal(pthread_create(&thread, NULL, run_consumer, consumer), 0);
+  expect_reprocessing_apart(bus, &r);
+  trilha_consumer_stop(consumer);
+  pthread_join(thread, &failed);
+  assert_null(failed);
+  trilha_consumer_free(consumer);
+}
+
+static void so_do_a_consumers_dead_letter_and_a_suspect(void **state) {
+  expect_consumer_apart(begin(state), 1);
+}
+
+static void so_do_a_concurrent_consumers_dead_letter_and_a_suspect(void **state) {
+  expect_consumer_apart(begin(state), 4);
+}
+
 #define ON_A_FRESH_STORE(f) cmocka_unit_test_setup_teardown(f, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -214,6 +304,9 @@ int main(void) {
       ON_A_FRESH_STORE(a_cancelled_event_goes_to_the_next_run_with_or_without_a_time_limit),
       ON_A_FRESH_STORE(a_subscription_that_cancels_gets_a_dead_letter_with_its_reason),
       ON_A_FRESH_STORE(ten_new_consumers_start_at_once_without_a_deadlock),
+      ON_A_FRESH_STORE(a_subscriptions_dead_letter_and_a_suspect_wait_for_each_other),
+      ON_A_FRESH_STORE(so_do_a_consumers_dead_letter_and_a_suspect),
+      ON_A_FRESH_STORE(so_do_a_concurrent_consumers_dead_letter_and_a_suspect),
   };
   return cmocka_run_group_tests_name("consumer-retry", tests, NULL, NULL);
 }

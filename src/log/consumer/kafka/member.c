@@ -307,7 +307,8 @@ static trilha_status before_reprocess(void *user, const trilha_event *event, tri
   uint64_t *key = &w->reprocessed.task.key;
   trilha_status status = trilha_error_copy(err, &w->failure);
   if (status == TRILHA_OK) status = trilha_consumer_key(f->consumer, event, key, err);
-  while (status == TRILHA_OK && !trilha_consumer_must_end(f->consumer) && !trilha_pool_has_space_for(w->pool, *key))
+  while (status == TRILHA_OK && !trilha_consumer_must_end(f->consumer) &&
+         (!trilha_pool_has_space_for(w->pool, *key) || trilha_consumer_holds_up_suspect(f->consumer)))
     status = work_concurrently(f, err);
   return status;
 }
