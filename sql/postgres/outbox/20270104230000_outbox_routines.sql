@@ -710,7 +710,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim_lanes.sql a586252f0c9d041718ef8ca0712f2afefd5438451ec2de6dd29e8bf0147efeea
+-- source: outbox/outbox_claim_lanes.sql 0b6fc2e88acdf390993bc5f8f948a6038a1fc01b2f1b617c0ba26d5797101aea
 
 -- outbox_claim for the workers of 0.7.0, which always pass false for p_ends_expired. They ignore the row 'suspect', and get such a lane here while
 -- they hold no other that has crashed.
@@ -730,7 +730,7 @@ BEGIN
     IF EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.expired_leases >= 2 AND l.state::text = 'R')
         AND NOT EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.expired_leases > 0 AND l.lease_owner = p_owner AND l.due_at > clock_timestamp()) THEN
         SELECT n.aggregate_id INTO suspect FROM {{p}}outbox_next_suspect({{p}}outbox_destination_name(p_destination, 'infinity'),
-            {{p}}outbox_to_us(p_failed_before)) n;
+            {{p}}outbox_to_us(p_failed_before), p_owner, p_quota) n;
     END IF;
     IF suspect IS NOT NULL THEN
         RETURN QUERY WITH claimed AS MATERIALIZED (
@@ -1328,14 +1328,16 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_next_suspect.sql b4936c55c2249c3e9fe5187b5a4d8c71cc467e5ccca307eb5ea9a7e03b76c95b
+-- source: outbox/outbox_next_suspect.sql 514ea0625485abfa30db39eb662b3b1b4a1a3a849c416dc95a9eb11e46cc6df2
 
 -- Of a destination's lanes that have crashed twice or more, the one that outbox_claim_suspect should lease next: the fewest crashes, then the longest wait.
 -- Always one row. The lane's columns are NULL if none may be leased now. any_blamed: a waiting head of the destination has crashed three times.
 -- any_expired: outbox_end_expired_leases may yield a lane.
 -- A tenant's throttle does not apply, because one result ends a suspicion. A wait that its receiver asked for does.
+-- So does p_quota, if other workers have used it up. The leases of p_owner end before the suspect's turn.
 -- No locks. Indexes: outbox_lane_crashed, outbox_lane_leased. The cast of the state rules out outbox_lane_due, which holds the whole backlog.
-CREATE OR REPLACE FUNCTION {{p}}outbox_next_suspect(p_destination text, p_failed_before_us bigint)
+CREATE OR REPLACE FUNCTION {{p}}outbox_next_suspect(p_destination text, p_failed_before_us bigint, p_owner text,
+    p_quota bigint)
     RETURNS TABLE (aggregate_id bigint, crashes bigint, due_us bigint, was_accompanied boolean, any_blamed boolean, any_expired boolean)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_sort = off SET jit = off AS $$
 DECLARE
@@ -1353,6 +1355,10 @@ BEGIN
             AND ({{p}}outbox_to_us(l.failed_at) >= nullif(p_failed_before_us, 0)) IS NOT TRUE
             AND NOT EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = d AND p.tenant_id = l.tenant_id)
             AND NOT EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = d AND b.tenant_id = l.tenant_id AND b.retry_at > begun)
+            AND (p_quota IS NULL OR p_quota > (SELECT count(*)
+                FROM {{p}}outbox_lane q
+                WHERE q.destination = d AND q.tenant_id = l.tenant_id AND q.state = 'L' AND q.due_at > begun
+                    AND q.lease_owner <> p_owner))
         ORDER BY l.expired_leases, l.due_at LIMIT 1;
     END IF;
     any_blamed := aggregate_id IS NOT NULL AND EXISTS (SELECT FROM {{p}}outbox_lane l

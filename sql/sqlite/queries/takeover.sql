@@ -55,6 +55,10 @@ LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination AND l.aggregate_id
             WHERE b.destination = d.destination AND b.probe_us > ?20 AND h.destination = b.destination AND h.failing_since_us = b.failing_since_us)
         AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause p WHERE p.destination = d.destination AND p.tenant_id = o.tenant_id)
         AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_breaker b WHERE b.destination = d.destination AND b.tenant_id = o.tenant_id AND b.retry_us > ?20)
+        AND (?4 = 0 OR ?4 > (SELECT count(*)
+            FROM {{p}}outbox_lane q INDEXED BY {{p}}outbox_lane_leased
+            WHERE q.destination = d.destination AND q.tenant_id = o.tenant_id AND q.state = 'L' AND q.due_us > ?20
+                AND q.lease_owner <> ?3))
     ORDER BY o.expired_leases, o.due_us LIMIT 1)
 WHERE d.name = ?1;
 

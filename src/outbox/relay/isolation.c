@@ -63,8 +63,11 @@ static trilha_status keep_suspect(void *user, const trilha_sql_next_suspect_row 
 }
 
 static trilha_status read_suspect(trilha_relay_round *round, trilha_error *err) {
-  const trilha_sql_next_suspect_params params = {.destination = round->transport->destination,
-                                                 .failed_before_us = trilha_relay_failed_before_us(round)};
+  const trilha_claim claim = trilha_relay_claim_of(round, 1);
+  const trilha_sql_next_suspect_params params = {.destination = claim.destination,
+                                                 .failed_before_us = claim.failed_before_us,
+                                                 .owner = claim.owner,
+                                                 .quota = claim.quota};
   round->isolation.aggregate_id = 0;
   return trilha_statement_on_outbox(round->worker->store, trilha_sql_next_suspect(&params, keep_suspect, round), err);
 }
@@ -119,6 +122,11 @@ static trilha_status take_turn(trilha_relay_round *round, trilha_suspect_answer 
   return status;
 }
 
+/* Each of its retries would hold up the process. Its count is lowered only once, so it can still be blamed. */
+static bool is_given_back(const trilha_relay_isolation *s) {
+  return s->is_first_turn && s->lane->outcome.kind == TRILHA_LANE_SPARED && !s->lane->unhandled;
+}
+
 static bool may_claim(const trilha_relay_round *round) {
   return trilha_relay_takes_more(round->worker->relay) && !round->worker->erasures.due;
 }
@@ -126,7 +134,7 @@ static bool may_claim(const trilha_relay_round *round) {
 trilha_status trilha_relay_isolate(trilha_relay_round *round, trilha_error *err) {
   trilha_relay_isolation *s = &round->isolation;
   s->holds_round = false;
-  if (s->lane != NULL && trilha_deadline_passed(s->alone_until)) let_others_in(round);
+  if (s->lane != NULL && (trilha_deadline_passed(s->alone_until) || is_given_back(s))) let_others_in(round);
   if (s->lane != NULL || s->look_by.monotonic_ns == TRILHA_NO_DEADLINE.monotonic_ns) return TRILHA_OK;
   const trilha_status status = may_claim(round) && trilha_deadline_passed(s->look_by) ? look(round, err) : TRILHA_OK;
   if (status != TRILHA_OK || s->aggregate_id == 0 || !may_claim(round)) {

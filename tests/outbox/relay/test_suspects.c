@@ -230,6 +230,69 @@ static void a_throttled_suspect_holds_up_nobody_until_the_time_that_its_receiver
   assert_int_equal(handlers_next(p->crashed)->attempt, 3);
 }
 
+/* The first suspect is acme's, whose other lane is "fresh". The second is beta's. */
+static void expect_passed_over(const process *p, const char *on_postgres, const char *on_sqlite) {
+  add_suspects(p->crashed, 2, "");
+  trilha_producer_say(&p->crashed->producer, "acme", "fresh");
+  trilha_producer_run(&p->crashed->producer, p->crashed->producer.pg != NULL ? on_postgres : on_sqlite);
+  handlers_start(p->crashed);
+  assert_true(trilha_text_is(handlers_next(p->crashed)->aggregate_key, "suspect 1"));
+  handlers_end(p->crashed, TRILHA_OK);
+  WAIT_UNTIL(!trilha_suspects_hold_others());
+}
+
+static void a_suspect_whose_tenant_has_its_quota_in_another_process_holds_up_nobody(void **state) {
+  const process *p = *state;
+  p->crashed->options.tenant_quota = 1;
+  expect_passed_over(p,
+                     "UPDATE {p}outbox_lane SET state = 'L', lease_owner = 'other', lease_token = 1, "
+                     "due_at = '2999-01-01' WHERE attempts = 0",
+                     "UPDATE {p}outbox_lane SET state = 'L', lease_owner = 'other', lease_token = 1, "
+                     "due_us = 32000000000000000 WHERE attempts = 0");
+  trilha_producer_run(&p->crashed->producer, "DELETE FROM {p}outbox_lane WHERE lease_owner = 'other'");
+  assert_true(trilha_text_is(handlers_next(p->crashed)->aggregate_key, "suspect 0"));
+}
+
+static void nor_does_one_whose_tenant_is_paused(void **state) {
+  expect_passed_over(*state,
+                     "INSERT INTO {p}outbox_tenant_pause (destination, tenant_id, user_name, reason) "
+                     "SELECT destination, tenant_id, 'ana', 'unpaid' FROM {p}outbox_lane WHERE attempts = 0",
+                     "INSERT INTO {p}outbox_tenant_pause (destination, tenant_id, paused_us, user_name, reason) "
+                     "SELECT destination, tenant_id, 1, 'ana', 'unpaid' FROM {p}outbox_lane WHERE attempts = 0");
+}
+
+static void nor_does_one_whose_lane_is_held(void **state) {
+  expect_passed_over(*state, "UPDATE {p}outbox_lane SET due_at = '9999-12-31 00:00:00+00' WHERE tenant_id = 'acme'",
+                     "UPDATE {p}outbox_lane SET due_us = 253402214400000000 WHERE tenant_id = 'acme'");
+}
+
+static void give_back(handlers *h) {
+  trilha_sending *call = h->calls[h->ended++];
+  trilha_sending_defer(call, 0);
+  trilha_sending_done(call,
+                      &(trilha_send_result){.status = TRILHA_IO, .retry_after_ms = 1, .error = {.code = "GIVEN_BACK"}});
+}
+
+static void a_suspect_that_is_given_back_is_retried_beside_others_and_a_crash_then_would_not_blame_it(void **state) {
+  const process *p = *state;
+  add_suspects(p->crashed, 1, "");
+  start_alone(p);
+  give_back(p->crashed);
+  (void)handlers_next(p->crashed);
+  assert_int_equal(handlers_lanes(p->crashed, "expired_leases = 1 AND accompanied_sequence = 1"), 1);
+  assert_false(trilha_suspects_hold_others());
+}
+
+static void after_a_further_crash_it_keeps_its_count(void **state) {
+  const process *p = *state;
+  add_suspects(p->crashed, 1, ", accompanied_sequence = head_sequence");
+  handlers_start(p->crashed);
+  (void)handlers_next(p->crashed);
+  give_back(p->crashed);
+  (void)handlers_next(p->crashed);
+  assert_int_equal(handlers_lanes(p->crashed, "expired_leases = 2"), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -243,6 +306,11 @@ int main(void) {
       TEST(beside_a_blamed_message_slow_suspects_let_their_own_destination_in_between_turns),
       TEST(a_suspect_without_a_handler_holds_up_the_process_only_once),
       TEST(a_throttled_suspect_holds_up_nobody_until_the_time_that_its_receiver_named),
+      TEST(a_suspect_whose_tenant_has_its_quota_in_another_process_holds_up_nobody),
+      TEST(nor_does_one_whose_tenant_is_paused),
+      TEST(nor_does_one_whose_lane_is_held),
+      TEST(a_suspect_that_is_given_back_is_retried_beside_others_and_a_crash_then_would_not_blame_it),
+      TEST(after_a_further_crash_it_keeps_its_count),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,7 +16,7 @@ BEGIN
     IF EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.expired_leases >= 2 AND l.state::text = 'R')
         AND NOT EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.expired_leases > 0 AND l.lease_owner = p_owner AND l.due_at > clock_timestamp()) THEN
         SELECT n.aggregate_id INTO suspect FROM {{p}}outbox_next_suspect({{p}}outbox_destination_name(p_destination, 'infinity'),
-            {{p}}outbox_to_us(p_failed_before)) n;
+            {{p}}outbox_to_us(p_failed_before), p_owner, p_quota) n;
     END IF;
     IF suspect IS NOT NULL THEN
         RETURN QUERY WITH claimed AS MATERIALIZED (
