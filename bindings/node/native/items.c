@@ -6,7 +6,21 @@
 enum { TURN_ITEMS = 128 };
 
 /* The arguments of ItemSink in src/session/native.ts. */
-enum { KIND, TOKEN, JSON, ERROR, DELIVERY, QUEUE, ATTEMPT, DEPTH, TRACEPARENT, PUBLISH, FAILED_BEFORE, ARGUMENTS };
+enum {
+  KIND,
+  TOKEN,
+  JSON,
+  ERROR,
+  DELIVERY,
+  QUEUE,
+  ATTEMPT,
+  DEPTH,
+  TRACEPARENT,
+  PUBLISH,
+  FAILED_BEFORE,
+  ELSEWHERE,
+  ARGUMENTS
+};
 
 typedef struct conversion {
   napi_env env;
@@ -77,6 +91,7 @@ static void convert(conversion *c, const trilha_async_item *item, napi_value *va
     values[ATTEMPT] = node_number_value(env, (double)item->attempt);
     values[DEPTH] = node_number_value(env, item->depth);
     if (item->failed_before) napi_get_boolean(env, true, &values[FAILED_BEFORE]);
+    if (item->elsewhere != NULL) values[ELSEWHERE] = node_text_value(env, trilha_text_of(item->elsewhere));
     if (item->traceparent != NULL) values[TRACEPARENT] = node_text_value(env, trilha_text_of(item->traceparent));
   } else if (item->kind == TRILHA_ASYNC_DIAGNOSTIC) {
     status = diagnostic_value(env, item->diagnostic, &values[JSON], &error);

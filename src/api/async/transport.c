@@ -19,11 +19,13 @@ typedef struct trilha_async_destination {
   bool yields;      /* it leaves the messages to other processes while the caller is blocked */
 } destination;
 
-static trilha_async_content *copy_envelope(const trilha_envelope *envelope) {
+/* `elsewhere` then borrows from the content too. */
+static trilha_async_content *copy_envelope(const trilha_envelope *envelope, trilha_text *elsewhere) {
   trilha_envelope e = *envelope;
-  trilha_text *const texts[] = {&e.destination,   &e.message_id,   &e.tenant_id,   &e.company_id, &e.aggregate_type,
-                                &e.aggregate_key, &e.message_type, &e.version,     &e.origin,     &e.correlation_id,
-                                &e.causation_id,  &e.traceparent,  &e.occurred_at, &e.payload,    &e.credential};
+  trilha_text *const texts[] = {&e.destination,    &e.message_id,     &e.tenant_id,    &e.company_id,
+                                &e.aggregate_type, &e.aggregate_key,  &e.message_type, &e.version,
+                                &e.origin,         &e.correlation_id, &e.causation_id, &e.traceparent,
+                                &e.occurred_at,    &e.payload,        &e.credential,   elsewhere};
   const size_t count = sizeof texts / sizeof texts[0];
   size_t size = sizeof e + count;
   for (size_t i = 0; i < count; i++) size += texts[i]->size;
@@ -116,7 +118,8 @@ static void set_limits(const destination *to, trilha_async_delivery *d, unsigned
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
   const destination *to = user;
   trilha_async *async = to->async;
-  trilha_async_content *content = copy_envelope(envelope);
+  trilha_text elsewhere = trilha_sending_elsewhere(sending);
+  trilha_async_content *content = copy_envelope(envelope, &elsewhere);
   trilha_async_delivery *d =
       trilha_async_delivery_new(content, (trilha_text){0}, (trilha_text){0}, to->token, envelope->attempt);
   trilha_async_content_release(content);
@@ -125,6 +128,7 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
   if (offered) {
     d->node.item.traceparent = d->content->envelope->traceparent.data;
     d->node.item.failed_before = trilha_sending_failed_before(sending);
+    d->node.item.elsewhere = elsewhere.data;
     d->finish = finish;
     d->sending = sending;
     trilha_sending_set_queued(sending, async->options.explicit_begin);

@@ -18,6 +18,9 @@ size_t trilha_sending_extend(trilha_sending *sending, trilha_begin self, trilha_
 bool trilha_sending_has_successor(const trilha_sending *sending);
 /* Whether the last delivery of its first message failed. Call it inside begin. */
 bool trilha_sending_failed_before(const trilha_sending *sending);
+/* The moves whose handlers get its first message at another destination, separated by line feeds. Absent: there are
+ * none. Call it inside begin. */
+trilha_text trilha_sending_elsewhere(const trilha_sending *sending);
 /* The last correction of its first message before which this destination had refused every attempt; 0: there is none.
  * An idempotency key may change with it, because no earlier revision can have had an effect. Call it inside begin. */
 int64_t trilha_sending_id_revision(const trilha_sending *sending);

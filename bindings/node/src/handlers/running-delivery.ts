@@ -35,6 +35,8 @@ export interface Subject extends LimitedHandler {
   outboxKey?: string;
   /** Tells an outbox's retry from a resend. Both can have attempt 1. */
   failedBefore?: boolean;
+  /** The moves whose handlers get this outbox message at another destination. */
+  elsewhere?: readonly string[];
 }
 
 type Tenanted = { tenant_id?: string } | undefined;

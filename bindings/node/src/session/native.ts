@@ -38,6 +38,7 @@ export type ItemSink = (
   traceparent: string | undefined,
   publishToken: number | undefined,
   failedBefore: true | undefined,
+  elsewhere: string | undefined,
 ) => void;
 
 export interface Counts {

@@ -561,6 +561,7 @@ export class Session implements Acknowledger {
     traceparent,
     publishToken,
     failedBefore,
+    elsewhere,
   ) => {
     switch (kind) {
       case ItemKind.Published:
@@ -570,6 +571,7 @@ export class Session implements Acknowledger {
         const publishing = publishToken === undefined ? undefined : this.#publishing.get(publishToken);
         const subject = this.#subjectOf(token, json, error, queue !== 0, publishing);
         if (failedBefore) subject.failedBefore = true;
+        if (elsewhere !== undefined) subject.elsewhere = elsewhere.split('\n');
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
         const receiver = this.#receivers.get(token);
         const inherits = receiver?.inheritsContext ?? !publishing?.hasTransaction;

@@ -84,6 +84,7 @@ internal static unsafe partial class Native
         public nint traceparent;
         public ulong publish_token;
         public byte failed_before;
+        public nint elsewhere;
     }
 
     [StructLayout(LayoutKind.Sequential)]
