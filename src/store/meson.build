@@ -1,5 +1,5 @@
 statement_files = []
-foreach name : ['archive', 'archive_boundary', 'causes', 'copy', 'delayed', 'expiry', 'growth', 'history', 'instances', 'kafka_handover', 'kafka_operator', 'operator',
+foreach name : ['archive', 'archive_boundary', 'causes', 'copy', 'declarations', 'delayed', 'expiry', 'growth', 'history', 'instances', 'kafka_handover', 'kafka_operator', 'operator',
     'partition', 'person', 'progress', 'purge', 'registry_applied', 'repair', 'resend', 'story', 'subjects', 'takeover', 'window']
   statement_files += files('../../sql/postgres/queries/' + name + '.sql')
 endforeach

@@ -213,7 +213,21 @@ typedef struct trilha_worker_beat {
   int64_t tenant_quota;      /* most lanes of one tenant in flight for one destination */
   bool quota_per_thread;     /* otherwise it counts all workers */
   trilha_relay_counts since; /* the last one */
+  trilha_text build;         /* its digest; empty if it declares no handlers */
+  bool steady;               /* its heartbeats have been unbroken for so long that silent workers are gone */
 } trilha_worker_beat;
+
+/* What the builds of an outbox need from a worker. SQL returns these numbers. */
+typedef enum trilha_builds_work {
+  TRILHA_BUILDS_IDLE,
+  TRILHA_BUILDS_FOLLOW,       /* the statement follow_builds has work */
+  TRILHA_BUILDS_DECLARE_AGAIN /* the worker's build was taken for ended */
+} trilha_builds_work;
+
+typedef struct trilha_beat_answer {
+  bool drain; /* an operator asks the worker to drain */
+  trilha_builds_work builds;
+} trilha_beat_answer;
 
 typedef struct trilha_purge_batch {
   int64_t older_ms, rows_max;
@@ -362,9 +376,9 @@ typedef struct trilha_outbox_operations {
 
   trilha_status (*duties)(trilha_outbox_store *store, trilha_outbox_duties *ret_duties, trilha_error *err);
 
-  /* Registers the worker when it is not. *ret_drain: it is asked to drain. */
-  trilha_status (*worker_beat)(trilha_outbox_store *store, const trilha_worker_beat *beat, bool *ret_drain,
-                               trilha_error *err);
+  /* Registers the worker when it is not. */
+  trilha_status (*worker_beat)(trilha_outbox_store *store, const trilha_worker_beat *beat,
+                               trilha_beat_answer *ret_answer, trilha_error *err);
   trilha_status (*worker_end)(trilha_outbox_store *store, const trilha_worker_beat *beat, trilha_error *err);
   trilha_status (*workers)(trilha_outbox_store *store, trilha_outbox_worker_visit visit, void *user, trilha_error *err);
   trilha_status (*worker_drain)(trilha_outbox_store *store, trilha_text worker, trilha_text user, trilha_text reason,

@@ -321,6 +321,18 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_builds_gone.sql 03aacf6b3bffa59fe9e30b70444897633954b434924bd65e6dc2b3096daacd0e
+
+-- The builds without a process. A silent worker counts unless p_steady: after an outage every worker looks silent.
+CREATE OR REPLACE FUNCTION {{p}}outbox_builds_gone(p_steady boolean) RETURNS SETOF text LANGUAGE sql STABLE AS $$
+    SELECT b.build
+    FROM {{p}}outbox_build b
+    WHERE (b.starts_until > statement_timestamp()) IS NOT TRUE AND NOT EXISTS (
+        SELECT
+        FROM {{p}}outbox_worker w
+        WHERE w.build = b.build AND (NOT p_steady OR w.expected_by > statement_timestamp()))
+$$;
+
 -- source: outbox/outbox_claim.sql fd347f39fa2f2a2efc203e517b7bea44f42b2ae12d69f00a4397e6ac4448bc87
 
 -- Leases a destination's due lanes to a worker, in a short transaction of its own. Tenants take turns, beginning after p_after: each gives up to its
@@ -925,6 +937,138 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_declarations.sql ee2da49ee62cb920cdfbba15d34a148bcbbab1bb77ec20452219b2b03c64524d
+
+-- What a starting process compares its handlers with; declarations.sql in sql/postgres/queries describes the rows.
+-- No locks. Reads the lanes of a move's destinations, until one is older than the move.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
+    RETURNS TABLE (kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean,
+        is_shared boolean, has_work boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT 'route', coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
+        '', 0, r.type_pattern IS NOT NULL, false,
+        r.type_pattern IS NULL AND EXISTS (
+            SELECT
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = (
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name))
+    FROM {{p}}outbox_route_named r
+    FULL JOIN {{p}}outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination_name
+    UNION ALL
+    SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, false, false
+    FROM {{p}}outbox_known_handler k
+    UNION ALL
+    SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
+        last.settled_at > now() OR EXISTS (
+            SELECT
+            FROM {{p}}outbox_destination t
+            JOIN {{p}}outbox_lane l ON l.destination = t.destination
+            JOIN {{p}}outbox_message g ON g.aggregate_id = l.aggregate_id AND g.aggregate_sequence = l.head_sequence
+            WHERE t.name = m.destination_name AND g.created_at < last.settled_at)
+    FROM {{p}}outbox_move m
+    CROSS JOIN LATERAL (
+        SELECT max(n.since) + p_settled_ms * interval '1 ms' AS settled_at
+        FROM {{p}}outbox_move n
+        WHERE n.type_pattern = m.type_pattern AND n.move = m.move) last
+$$;
+
+-- source: outbox/outbox_declare.sql 0959490ae0cde1d76ac31fa9b3d903a515e09fe3cca9dd76f0e9fb5f3a2c84ac
+
+-- Stores a build's declarations, and adds its routes if the caller may. False: a move has begun since the caller read
+-- p_steps begun steps, and nothing was stored. It runs as the caller, to see the caller's privileges.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declare(p_build text, p_declaration jsonb, p_steps bigint, p_start_ms bigint)
+    RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF NOT {{p}}outbox_declare_build(p_build, p_declaration, p_steps, p_start_ms) THEN RETURN false; END IF;
+    IF p_declaration ->> 'routes' <> 'keep'
+            AND has_function_privilege('{{p}}outbox_declare_routes(text, boolean)', 'EXECUTE') THEN
+        PERFORM {{p}}outbox_declare_routes(p_build, p_declaration ->> 'routes' = 'change');
+    END IF;
+    RETURN true;
+END
+$$;
+
+-- source: outbox/outbox_declare_build.sql ef2b13851aef09da98d671bfcfe35ba607efe6c0fb16b1812e458e6be2a2430c
+
+-- The part of outbox_declare that changes no route. Locks outbox_destination, like every change of routes.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declare_build(p_build text, p_declaration jsonb, p_steps bigint,
+    p_start_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
+    IF p_steps <> (SELECT count(m.since) FROM {{p}}outbox_move m WHERE m.step > 0) THEN RETURN false; END IF;
+    INSERT INTO {{p}}outbox_build AS b (build, changes_routes, starts_until)
+    VALUES (p_build, false, clock_timestamp() + p_start_ms * interval '1 ms')
+    ON CONFLICT (build) DO UPDATE SET starts_until = excluded.starts_until;
+    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move)
+    SELECT p_build, d.type, d.name, d.place, d.role, d.move
+    FROM jsonb_to_recordset(p_declaration -> 'declared') d (type text, name text, place text, role text, move text)
+    ON CONFLICT DO NOTHING;
+    -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
+    UPDATE {{p}}outbox_declared d
+    SET move = m.move
+    FROM {{p}}outbox_move m
+    JOIN {{p}}outbox_move_current c ON c.type_pattern = m.type_pattern AND c.move = m.move
+    WHERE p_steps IS NULL AND d.build = p_build AND d.move IS NULL AND d.role = 'handler'
+        AND m.type_pattern = d.type_pattern AND m.destination_name = d.name AND c.destination_name <> d.name;
+    INSERT INTO {{p}}outbox_move AS m (type_pattern, move, step, destination_name, places, shared, since)
+    SELECT s.type, s.move, s.step, s.name, s.places, s.shared,
+        CASE WHEN s.step = 0 THEN timestamptz 'epoch' WHEN s.begun THEN clock_timestamp() END
+    FROM jsonb_to_recordset(p_declaration -> 'steps')
+        s (type text, move text, step bigint, name text, places text, shared boolean, begun boolean)
+    ON CONFLICT (type_pattern, move, step, destination_name) DO UPDATE
+    SET shared = m.shared OR excluded.shared, places = excluded.places;
+    WITH latest AS (
+        SELECT DISTINCT k.type, k.name, k.place
+        FROM jsonb_to_recordset(p_declaration -> 'known') k (type text, name text, place text)),
+    replaced AS (
+        UPDATE {{p}}outbox_known_handler k
+        SET is_latest = false
+        WHERE k.is_latest AND (k.type_pattern, k.name) IN (SELECT l.type, l.name FROM latest l)
+            AND (k.type_pattern, k.name, k.place) NOT IN (SELECT l.type, l.name, l.place FROM latest l))
+    INSERT INTO {{p}}outbox_known_handler AS k (type_pattern, name, place, is_latest)
+    SELECT l.type, l.name, l.place, true
+    FROM latest l
+    ON CONFLICT (type_pattern, name, place) DO UPDATE SET is_latest = true WHERE NOT k.is_latest;
+    RETURN true;
+END
+$$;
+
+-- source: outbox/outbox_declare_routes.sql f8d200e0eb431115e592b65724cc1de6b37d96f6d04a6ecd47147a62807f75f8
+
+-- The part of outbox_declare that only the owner may do. Without p_changes, it only restores routes that were removed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declare_routes(p_build text, p_changes boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    route record;
+BEGIN
+    UPDATE {{p}}outbox_build b SET changes_routes = true WHERE b.build = p_build AND p_changes;
+    FOR route IN
+        SELECT DISTINCT w.type_pattern, w.destination_name, h.unwanted
+        FROM {{p}}outbox_route_wanted w
+        LEFT JOIN {{p}}outbox_route_history h USING (type_pattern, destination_name)
+        LEFT JOIN {{p}}outbox_route_named r USING (type_pattern, destination_name)
+        WHERE w.build = p_build AND r.destination IS NULL AND (p_changes OR h.unwanted IS NOT NULL)
+        ORDER BY w.destination_name, w.type_pattern
+    LOOP
+        PERFORM {{p}}outbox_route_add(route.type_pattern, route.destination_name);
+        UPDATE {{p}}outbox_route_history h
+        SET unwanted = true
+        WHERE route.unwanted AND h.type_pattern = route.type_pattern AND h.destination_name = route.destination_name;
+    END LOOP;
+    -- A handler's next destination gets no messages yet, but its relay already serves it.
+    FOR route IN
+        SELECT DISTINCT ON (d.name) d.type_pattern, d.name
+        FROM {{p}}outbox_declared d
+        WHERE p_changes AND d.build = p_build AND d.role = 'handler'
+            AND d.name NOT IN (SELECT t.name FROM {{p}}outbox_destination t)
+    LOOP
+        PERFORM {{p}}outbox_route_add(route.type_pattern, route.name);
+        PERFORM {{p}}outbox_route_delete(route.type_pattern, route.name);
+    END LOOP;
+END
+$$;
+
 -- source: outbox/outbox_enqueue_delayed.sql 430ce74a464b25cf5adb7f2a0b5fd0b86bb9d4c91a2873aab58978d1bc9aa24f
 
 -- Writes a message that is not sent before due_at. It replaces the tenant's waiting message with the same delay_key, and `replaced` says whether there was one.
@@ -1031,6 +1175,62 @@ BEGIN
         FROM {{p}}outbox_message j WHERE j.aggregate_id = x.aggregate_id AND j.aggregate_sequence >= x.head
             AND j.tenant_id = x.tenant_id AND j.aggregate_type = x.aggregate_type AND j.aggregate_key = x.aggregate_key
             AND (j.destinations >> p_destination) & 1 = 1 ORDER BY j.aggregate_sequence LIMIT p_run) m;
+END
+$$;
+
+-- source: outbox/outbox_follow_builds.sql 46adcbc0a502a5d851c4c12b8d82b62b8246f7c983dc38317deed589754b449f
+
+-- Forgets the builds that have ended, begins the moves that waited for them, and removes the routes that they kept.
+-- Locks outbox_destination. Without p_waits it does nothing while a migration holds that lock.
+CREATE OR REPLACE FUNCTION {{p}}outbox_follow_builds(p_steady boolean, p_waits boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    due record;
+    begun timestamptz;
+BEGIN
+    IF p_waits THEN
+        LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
+    ELSE
+        BEGIN
+            LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE NOWAIT;
+        EXCEPTION WHEN lock_not_available THEN RETURN;
+        END;
+    END IF;
+    UPDATE {{p}}outbox_worker w
+    SET build = ''
+    WHERE p_steady AND w.build IS NULL AND w.expected_by <= statement_timestamp();
+    WITH gone AS (
+        DELETE FROM {{p}}outbox_build b
+        WHERE b.build IN (SELECT {{p}}outbox_builds_gone(p_steady))
+        RETURNING b.build)
+    DELETE FROM {{p}}outbox_declared d WHERE d.build IN (SELECT g.build FROM gone g);
+    IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
+        DELETE FROM {{p}}outbox_move m
+        WHERE m.since IS NULL AND NOT EXISTS (
+            SELECT
+            FROM {{p}}outbox_declared d
+            WHERE d.type_pattern = m.type_pattern AND d.move = m.move AND d.name = m.destination_name);
+        DELETE FROM {{p}}outbox_move m
+        WHERE NOT EXISTS (
+            SELECT FROM {{p}}outbox_move n WHERE n.type_pattern = m.type_pattern AND n.move = m.move AND n.step > 0);
+        FOR due IN SELECT * FROM {{p}}outbox_move_due LOOP
+            IF begun IS NULL THEN
+                -- Whoever decided that a message runs at the previous step has ended, so that message is older than this.
+                LOCK TABLE {{p}}outbox_move IN EXCLUSIVE MODE;
+                begun := clock_timestamp();
+            END IF;
+            UPDATE {{p}}outbox_move m
+            SET since = begun
+            WHERE (m.type_pattern, m.move, m.step, m.destination_name)
+                = (due.type_pattern, due.move, due.step, due.destination_name);
+            PERFORM {{p}}outbox_route_add(due.type_pattern, due.destination_name);
+        END LOOP;
+    END IF;
+    PERFORM {{p}}outbox_route_delete(r.type_pattern, r.destination_name)
+    FROM (SELECT DISTINCT d.type_pattern, d.destination_name FROM {{p}}outbox_route_due d) r;
+    WITH wanted AS (SELECT t.destination_name FROM {{p}}outbox_transition_due t),
+    ended AS (DELETE FROM {{p}}outbox_transition t WHERE t.destination_name NOT IN (TABLE wanted))
+    INSERT INTO {{p}}outbox_transition (destination_name) TABLE wanted ON CONFLICT DO NOTHING;
 END
 $$;
 
@@ -1528,7 +1728,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_route_add.sql dabd4bf631adda7ea1a555cd3272f1ebf54a31086ba34f93b0b499084c158064
+-- source: outbox/outbox_route_add.sql 4ee62a182ea274908f1d1a700deda5bad54b8429ece6c4f0f6ea22d94e7a8f56
 
 -- Messages that are in the outbox keep the destinations they were enqueued with.
 CREATE OR REPLACE FUNCTION {{p}}outbox_route_add(type_pattern text, destination_name text) RETURNS void
@@ -1552,8 +1752,49 @@ BEGIN
         ORDER BY p.tenant_id, p.paused_at;
     END IF;
     INSERT INTO {{p}}outbox_route (type_pattern, destination) VALUES (outbox_route_add.type_pattern, d) ON CONFLICT DO NOTHING;
-    INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
-    VALUES (outbox_route_add.type_pattern, outbox_route_add.destination_name) ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_route_history AS h (type_pattern, destination_name)
+    VALUES (outbox_route_add.type_pattern, outbox_route_add.destination_name)
+    ON CONFLICT ON CONSTRAINT outbox_route_history_pkey DO UPDATE SET unwanted = false WHERE h.unwanted;
+END
+$$;
+
+-- source: outbox/outbox_route_delete.sql 76a1ab280b762a6c40d3a6c3cf3c755d49476ab430ce5ec00b14b4a16e475211
+
+-- Removes a route at once, as an operator does. False: there was no such route.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_delete(p_pattern text, p_destination text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    DELETE FROM {{p}}outbox_route r
+    USING {{p}}outbox_destination d
+    WHERE d.destination = r.destination AND r.type_pattern = p_pattern AND d.name = p_destination;
+    RETURN FOUND;
+END
+$$;
+
+-- source: outbox/outbox_route_remove.sql 506cf39e8c414697d91897bf0fff84e0b76f1f28abb90266e21bdc80f78227ae
+
+-- Removes a route, as a migration does. While a running build declares the route it stays, and a relay removes it
+-- afterwards. The destination stays: messages may still be on their way to it. False: there was no such route.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_remove(type_pattern text, destination_name text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    pattern constant text := type_pattern;
+    target constant text := destination_name;
+BEGIN
+    LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
+    UPDATE {{p}}outbox_route_history h
+    SET unwanted = true
+    WHERE h.type_pattern = pattern AND h.destination_name = target;
+    IF EXISTS (
+            SELECT
+            FROM {{p}}outbox_route_wanted w
+            JOIN {{p}}outbox_build b ON b.build = w.build
+            WHERE w.type_pattern = pattern AND w.destination_name = target
+                AND (b.starts_until IS NOT NULL OR b.build IN (SELECT k.build FROM {{p}}outbox_worker k))) THEN
+        RETURN EXISTS (
+            SELECT FROM {{p}}outbox_route_named r WHERE r.type_pattern = pattern AND r.destination_name = target);
+    END IF;
+    RETURN {{p}}outbox_route_delete(pattern, target);
 END
 $$;
 
@@ -2014,6 +2255,37 @@ BEGIN
         p_quota)
     ON CONFLICT (worker) DO NOTHING;
     RETURN false;
+END
+$$;
+
+-- source: outbox/outbox_worker_build.sql acf6f4e55545c30bd43105c2323d744fa74a30f2102c7b1ab38b9195e55f1919
+
+-- Part of a heartbeat: records the worker's build. Returns 2 if that build must be declared again, 1 if
+-- outbox_follow_builds has work, and otherwise 0. Writes only at a worker's first heartbeat.
+CREATE OR REPLACE FUNCTION {{p}}outbox_worker_build(p_worker text, p_build text, p_steady boolean) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    UPDATE {{p}}outbox_worker w SET build = p_build WHERE w.worker = p_worker AND w.build IS NULL;
+    IF FOUND AND p_build <> '' THEN
+        UPDATE {{p}}outbox_build b SET starts_until = NULL WHERE b.build = p_build;
+    END IF;
+    IF p_build <> '' AND NOT EXISTS (SELECT FROM {{p}}outbox_build b WHERE b.build = p_build) THEN RETURN 2; END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_builds_gone(p_steady)) OR EXISTS (
+            SELECT
+            FROM {{p}}outbox_worker w
+            WHERE p_steady AND w.build IS NULL AND w.expected_by <= statement_timestamp()) THEN
+        RETURN 1;
+    END IF;
+    -- The small tests first: a session plans the large views only during a deployment.
+    IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
+        IF EXISTS (SELECT FROM {{p}}outbox_move_due) THEN RETURN 1; END IF;
+    END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_route_history h WHERE h.unwanted) OR EXISTS (
+            SELECT FROM {{p}}outbox_declared d WHERE d.role IN ('retired', 'owner') OR d.move IS NOT NULL) THEN
+        IF EXISTS (SELECT FROM {{p}}outbox_route_due) THEN RETURN 1; END IF;
+    END IF;
+    RETURN 0;
 END
 $$;
 

@@ -54,3 +54,25 @@ ORDER BY w.started_us, w.worker;
 -- ?1 worker, ?2 now_us, ?3 user, ?4 reason. No row: no such worker. One that was asked before keeps who asked first.
 UPDATE {{p}}outbox_worker SET drain_user = CASE WHEN drain_us IS NULL THEN ?3 ELSE drain_user END,
     drain_reason = CASE WHEN drain_us IS NULL THEN ?4 ELSE drain_reason END, drain_us = coalesce(drain_us, ?2) WHERE worker = ?1;
+
+-- name: worker_build
+-- ?1 worker, ?2 its build.
+UPDATE {{p}}outbox_worker SET build = ?2 WHERE worker = ?1;
+
+-- name: build_started
+-- ?2 build.
+UPDATE {{p}}outbox_build SET starts_us = NULL WHERE build = ?2;
+
+-- name: builds_work
+-- ?1 the worker's build, ?2 whether its heartbeats are steady, ?3 now_us. Returns a trilha_builds_work.
+SELECT CASE
+    WHEN ?1 <> '' AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_build b WHERE b.build = ?1) THEN 2
+    WHEN EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_build b
+        WHERE coalesce(b.starts_us, 0) <= ?3 AND NOT EXISTS (
+            SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND (NOT ?2 OR w.expected_us > ?3))) THEN 1
+    WHEN EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE ?2 AND w.build IS NULL AND w.expected_us <= ?3) THEN 1
+    WHEN EXISTS (SELECT 1 FROM {{p}}outbox_move_due) THEN 1
+    WHEN EXISTS (SELECT 1 FROM {{p}}outbox_route_due) THEN 1
+    ELSE 0 END;

@@ -3,6 +3,7 @@ lib_relay = static_library('trilha_relay',
   files(
     'answers.c',
     'batch.c',
+    'build.c',
     'claim.c',
     'crashes.c', 'erasures.c',
     'failed_heads.c',

@@ -104,10 +104,12 @@ static void beat(trilha_relay *relay, trilha_outbox_store *store) {
       .tenant_quota = trilha_relay_quota_to_tell(relay),
       .quota_per_thread = relay->quota_grows,
       .expected_ms = INT64_C(1) * BEATS_MISSED_MAX * TRILHA_RELAY_BEAT_MS + relay->options.timeout_ms,
-      .since = untold(relay)};
+      .since = untold(relay),
+      .build = trilha_text_of(relay->build_id),
+      .steady = trilha_relay_beats_steadily(relay)};
   trilha_error why = {0};
-  bool drain = false;
-  if (store->op->worker_beat(store, &said, &drain, &why) != TRILHA_OK) {
+  trilha_beat_answer answer = {0};
+  if (store->op->worker_beat(store, &said, &answer, &why) != TRILHA_OK) {
     tell_failure(relay, &why);
     return;
   }
@@ -117,7 +119,8 @@ static void beat(trilha_relay *relay, trilha_outbox_store *store) {
   atomic_store(&relay->busy_beats, 0);
   declare(relay, store);
   trilha_relay_store_hung_calls(relay, store);
-  if (drain) begin_drain(relay);
+  trilha_relay_follow_builds(relay, store, answer.builds, said.steady);
+  if (answer.drain) begin_drain(relay);
 }
 
 /* Relays that started together drift apart, so that their heartbeats do not queue for connections. */

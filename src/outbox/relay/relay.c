@@ -219,6 +219,7 @@ void trilha_relay_release(trilha_relay *take_relay) {
   free(r->url);
   free(r->schema);
   free(r->credential);
+  trilha_buffer_done(&r->build);
   pthread_mutex_destroy(&r->lock);
   free(r);
 }

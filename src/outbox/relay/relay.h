@@ -23,6 +23,9 @@ void trilha_relay_release(trilha_relay *take_relay);
  * waits for a destination's first route while it serves the others. With `restarts`, no error ends it. */
 void trilha_relay_host(trilha_relay *relay, bool restarts);
 
+/* Before it runs: its heartbeats keep that result of trilha_outbox_declare() live. */
+trilha_status trilha_relay_set_build(trilha_relay *relay, trilha_text build, trilha_error *err) TRILHA_MUST_USE;
+
 /* Sends the next message of several lanes of one outbox, whatever their tenants. Unlike trilha_send_batch it need not
  * be atomic, since no message follows another. On TRILHA_OK, ret_accepted says which of them the destination has. Each
  * of the others then goes to the transport's `send`, which decides on its failure. */

@@ -386,6 +386,11 @@ struct trilha_relay {
   bool has_stored_hung;  /* its row names hung calls; guarded like `told` */
   bool has_woken_failed; /* failed_heads.c; of the first worker */
   atomic_bool declared;  /* what its transports guarantee is stored */
+
+  char build_id[65];                     /* empty if it declares no handlers */
+  trilha_buffer build;                   /* trilha_relay_set_build() */
+  int64_t last_beat_ms, steady_since_ms; /* by the monotonic clock; guarded like `told` */
+  bool builds_failing;                   /* likewise */
 };
 
 static inline bool trilha_relay_stops(const trilha_relay *relay) {
@@ -401,6 +406,11 @@ static inline bool trilha_relay_takes_more(const trilha_relay *relay) {
 static inline size_t trilha_relay_open_max(const trilha_relay *relay) {
   return (size_t)relay->options.lanes + TRILHA_RELAY_RESERVATIONS;
 }
+
+/* build.c */
+/* Call it before each heartbeat. Whether this relay has reached the database for long enough to call others silent. */
+bool trilha_relay_beats_steadily(trilha_relay *relay);
+void trilha_relay_follow_builds(trilha_relay *relay, trilha_outbox_store *store, trilha_builds_work work, bool steady);
 
 /* reservations.c */
 /* Call it at the end of each turn. */

@@ -538,11 +538,12 @@ static bool hears_of_a_drain(model *m) {
                                    .destinations = TRILHA_TEXT("everything"),
                                    .threads = 1,
                                    .expected_ms = 60000,
+                                   .build = TRILHA_TEXT(""),
                                    .holds = TRILHA_TEXT("{\"everything\":\"\"}")};
   trilha_error err = {0};
-  bool drain = true;
-  if (m->store->op->worker_beat(m->store, &beat, &drain, &err) != TRILHA_OK) fail_msg("%s: %s", err.code, err.text);
-  return drain;
+  trilha_beat_answer answer = {.drain = true};
+  if (m->store->op->worker_beat(m->store, &beat, &answer, &err) != TRILHA_OK) fail_msg("%s: %s", err.code, err.text);
+  return answer.drain;
 }
 
 static void a_worker_hears_of_a_drain_only_when_somebody_asked_for_it(void **state) {

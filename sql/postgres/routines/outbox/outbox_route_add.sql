@@ -20,7 +20,8 @@ BEGIN
         ORDER BY p.tenant_id, p.paused_at;
     END IF;
     INSERT INTO {{p}}outbox_route (type_pattern, destination) VALUES (outbox_route_add.type_pattern, d) ON CONFLICT DO NOTHING;
-    INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
-    VALUES (outbox_route_add.type_pattern, outbox_route_add.destination_name) ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_route_history AS h (type_pattern, destination_name)
+    VALUES (outbox_route_add.type_pattern, outbox_route_add.destination_name)
+    ON CONFLICT ON CONSTRAINT outbox_route_history_pkey DO UPDATE SET unwanted = false WHERE h.unwanted;
 END
 $$;

@@ -135,8 +135,8 @@ trilha_status trilha_pg_outbox_inbox_list(trilha_outbox_store *store, const tril
 trilha_status trilha_pg_outbox_inbox_conflicts(trilha_outbox_store *store, const trilha_inbox_filter *filter,
                                                const unsigned char *message_id, int64_t below,
                                                trilha_inbox_conflict_visit visit, void *user, trilha_error *err);
-trilha_status trilha_pg_outbox_worker_beat(trilha_outbox_store *store, const trilha_worker_beat *beat, bool *ret_drain,
-                                           trilha_error *err);
+trilha_status trilha_pg_outbox_worker_beat(trilha_outbox_store *store, const trilha_worker_beat *beat,
+                                           trilha_beat_answer *ret_answer, trilha_error *err);
 trilha_status trilha_pg_outbox_worker_end(trilha_outbox_store *store, const trilha_worker_beat *beat,
                                           trilha_error *err);
 trilha_status trilha_pg_outbox_workers(trilha_outbox_store *store, trilha_outbox_worker_visit visit, void *user,

@@ -130,8 +130,8 @@ static void add_counts(trilha_pg_parameters *p, const trilha_relay_counts *count
   trilha_pg_add_i64(p, counts->leases_lost);
 }
 
-trilha_status trilha_pg_outbox_worker_beat(trilha_outbox_store *store, const trilha_worker_beat *beat, bool *ret_drain,
-                                           trilha_error *err) {
+trilha_status trilha_pg_outbox_worker_beat(trilha_outbox_store *store, const trilha_worker_beat *beat,
+                                           trilha_beat_answer *ret_answer, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   trilha_pg_parameters_init(&p);
@@ -143,8 +143,11 @@ trilha_status trilha_pg_outbox_worker_beat(trilha_outbox_store *store, const tri
   trilha_pg_add_text(&p, beat->holds);
   trilha_pg_add_i64(&p, beat->tenant_quota);
   trilha_pg_add_i64(&p, beat->quota_per_thread);
+  trilha_pg_add_text(&p, beat->build);
+  trilha_pg_add_i64(&p, beat->steady);
   trilha_status status = call(store, trilha_sql_postgres_outbox_worker_beat, &p, &r, err);
-  if (status == TRILHA_OK) *ret_drain = trilha_pg_get_bool(r, 0, 0);
+  if (status == TRILHA_OK)
+    *ret_answer = (trilha_beat_answer){trilha_pg_get_bool(r, 0, 0), (trilha_builds_work)trilha_pg_get_i64(r, 0, 1)};
   return status;
 }
 

@@ -52,8 +52,32 @@ static trilha_status say_quota(trilha_sqlite_connection *c, const char *prefix, 
   return trilha_sqlite_outbox_run(c, quota, NULL, err);
 }
 
+static trilha_status record_build(trilha_sqlite_connection *c, const char *prefix, const char *sql,
+                                  const trilha_worker_beat *beat, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *update = NULL;
+  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, sql, &update, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(update, 1, beat->worker);
+  trilha_sqlite_bind(update, 2, beat->build);
+  return trilha_sqlite_outbox_run(c, update, NULL, err);
+}
+
+static trilha_status find_builds_work(trilha_sqlite_connection *c, const char *prefix, const trilha_worker_beat *beat,
+                                      int64_t now_us, trilha_builds_work *ret_work, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *query = NULL;
+  bool has_row = false;
+  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_builds_work, &query, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(query, 1, beat->build);
+  sqlite3_bind_int(query, 2, beat->steady);
+  sqlite3_bind_int64(query, 3, now_us);
+  status = trilha_sqlite_step(c, query, &has_row, err);
+  if (status == TRILHA_OK) *ret_work = (trilha_builds_work)sqlite3_column_int(query, 0);
+  return status;
+}
+
 static trilha_status beat_in(trilha_sqlite_connection *c, const char *prefix, const trilha_worker_beat *beat,
-                             bool *ret_drain, trilha_error *err) {
+                             trilha_beat_answer *ret_answer, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *seen = NULL;
   bool known = false;
   int64_t now_us = trilha_clock_wall_us();
@@ -65,10 +89,14 @@ static trilha_status beat_in(trilha_sqlite_connection *c, const char *prefix, co
   trilha_sqlite_bind(seen, 4, beat->holds);
   status = trilha_sqlite_step(c, seen, &known, err);
   if (status != TRILHA_OK) return status;
-  *ret_drain = known && sqlite3_column_type(seen, 0) != SQLITE_NULL;
+  ret_answer->drain = known && sqlite3_column_type(seen, 0) != SQLITE_NULL;
   status = known ? trilha_sqlite_execute(c, seen, err) /* to its end: an UPDATE with RETURNING is done then */
                  : begin_worker(c, prefix, beat, now_us, err);
   if (status == TRILHA_OK) status = say_quota(c, prefix, beat, err);
+  if (status == TRILHA_OK && !known) status = record_build(c, prefix, trilha_sql_sqlite_outbox_worker_build, beat, err);
+  if (status == TRILHA_OK && !known)
+    status = record_build(c, prefix, trilha_sql_sqlite_outbox_build_started, beat, err);
+  if (status == TRILHA_OK) status = find_builds_work(c, prefix, beat, now_us, &ret_answer->builds, err);
   return status == TRILHA_OK ? add_counts(c, prefix, &beat->since, err) : status;
 }
 
@@ -79,12 +107,12 @@ static trilha_status begin_telling(trilha_sqlite_outbox *o, trilha_sqlite_connec
 }
 
 trilha_status trilha_sqlite_outbox_worker_beat(trilha_outbox_store *store, const trilha_worker_beat *beat,
-                                               bool *ret_drain, trilha_error *err) {
+                                               trilha_beat_answer *ret_answer, trilha_error *err) {
   trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
   trilha_sqlite_connection *c = NULL;
   trilha_status status = begin_telling(o, &c, err);
   if (status != TRILHA_OK) return status;
-  return trilha_sqlite_outbox_end(o, beat_in(c, o->prefix, beat, ret_drain, err), err);
+  return trilha_sqlite_outbox_end(o, beat_in(c, o->prefix, beat, ret_answer, err), err);
 }
 
 static trilha_status end_in(trilha_sqlite_connection *c, const char *prefix, const trilha_worker_beat *beat,

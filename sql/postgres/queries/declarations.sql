@@ -1,0 +1,27 @@
+-- What the running processes declare. The functions name their locks.
+
+-- name: declarations
+-- statement: reads
+-- params: settled_ms int
+-- row: kind text, type_pattern text, name text, place text, move text, step int,
+-- row: is_active bool, is_shared bool, has_work bool
+-- A route that the outbox has had: is_active if it is installed, and else has_work if its destination has lanes.
+-- A known handler: is_active if it is the latest of its type and name.
+-- A step of a move: is_active if it has begun, and has_work until its destination has passed the time settled_ms after
+-- the move. Its place lists the handler's places.
+SELECT f.kind, f.type_pattern, f.name, f.place, f.move, f.step, f.is_active::int::int8, f.is_shared::int::int8,
+    f.has_work::int::int8
+FROM {{p}}outbox_declarations($1::int8) f
+ORDER BY f.type_pattern, f.move, f.step, f.name, f.place;
+
+-- name: declare
+-- statement: writes
+-- params: build text, declaration json, steps int?, start_ms int
+-- row: is_stored bool
+-- Without is_stored the visitor must fail, which rolls SQLite back.
+SELECT {{p}}outbox_declare($1::text, $2::text::jsonb, $3::int8, $4::int8)::int::int8;
+
+-- name: follow_builds
+-- statement: writes
+-- params: steady bool, waits bool
+SELECT FROM {{p}}outbox_follow_builds($1::int8 <> 0, $2::int8 <> 0) f;

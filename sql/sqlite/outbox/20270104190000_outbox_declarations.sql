@@ -1,0 +1,197 @@
+-- What the running processes declare, so that routes can follow them. src/outbox/outbox/declare.h has the rules.
+
+-- Processes with equal declarations are one build. A build is live for as long as it has a row here.
+CREATE TABLE {{p}}outbox_build (
+    build          TEXT NOT NULL,    -- a digest of its declarations
+    changes_routes INTEGER NOT NULL, -- it asked for that, and its login may
+    starts_us      INTEGER,          -- it needs no heartbeat before then
+    CONSTRAINT outbox_build_pkey PRIMARY KEY (build)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE {{p}}outbox_declared (
+    build        TEXT NOT NULL,
+    type_pattern TEXT NOT NULL,
+    name         TEXT NOT NULL, -- the destination, as the code names it
+    place        TEXT NOT NULL,
+    role         TEXT NOT NULL,
+    move         TEXT,          -- the handler's rows of outbox_move, while it runs at several destinations
+    CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role),
+    CONSTRAINT outbox_declared_role_known CHECK (role IN ('handler', 'listener', 'retired', 'route', 'owner'))
+) STRICT, WITHOUT ROWID;
+
+-- The destinations that a handler of one type has had, in order.
+CREATE TABLE {{p}}outbox_move (
+    type_pattern     TEXT NOT NULL,
+    move             TEXT NOT NULL,
+    step             INTEGER NOT NULL,
+    destination_name TEXT NOT NULL,
+    places           TEXT NOT NULL,    -- the handler's places in the code, each followed by a line feed
+    shared           INTEGER NOT NULL, -- the destination has other handlers of the type
+    since_us         INTEGER,          -- NULL: an older build still runs the handler at the previous step
+    CONSTRAINT outbox_move_pkey PRIMARY KEY (type_pattern, move, step, destination_name)
+) STRICT, WITHOUT ROWID;
+
+-- Every handler that was ever declared. It tells a renamed handler from a new one, and both from a rollback.
+CREATE TABLE {{p}}outbox_known_handler (
+    type_pattern TEXT NOT NULL,
+    name         TEXT NOT NULL,
+    place        TEXT NOT NULL,
+    is_latest    INTEGER NOT NULL, -- the last build with that type and name had it
+    CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place)
+) STRICT, WITHOUT ROWID;
+
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
+SELECT DISTINCT p.message_type, coalesce(nullif(p.moving_from, ''), p.destination), p.handler, true
+FROM {{p}}outbox_handler_place p;
+
+-- A handler that was moving, and had its new route, may drop its former name next.
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
+SELECT DISTINCT p.message_type, p.destination, p.handler, false
+FROM {{p}}outbox_handler_place p
+JOIN {{p}}outbox_destination t ON t.name = p.destination
+JOIN {{p}}outbox_route r ON r.type_pattern = p.message_type AND r.destination = t.destination
+WHERE p.moving_from <> ''
+ON CONFLICT DO NOTHING;
+
+-- The destinations at which a relay must ask who handles a message. Empty between deployments.
+CREATE TABLE {{p}}outbox_transition (
+    destination_name TEXT NOT NULL,
+    CONSTRAINT outbox_transition_pkey PRIMARY KEY (destination_name)
+) STRICT, WITHOUT ROWID;
+
+-- Empty for a worker that declares nothing, and NULL for one of release 0.7.0, whose handlers are unknown.
+ALTER TABLE {{p}}outbox_worker ADD COLUMN build TEXT;
+
+-- outbox_route_remove was called, so the route goes whenever no build declares it.
+ALTER TABLE {{p}}outbox_route_history ADD COLUMN unwanted INTEGER NOT NULL DEFAULT 0;
+
+-- Where each handler that has moved gets its new messages.
+CREATE VIEW {{p}}outbox_move_current AS
+SELECT m.type_pattern, m.move, m.step, m.destination_name
+FROM {{p}}outbox_move m
+WHERE m.since_us IS NOT NULL AND NOT EXISTS (
+    SELECT 1
+    FROM {{p}}outbox_move n
+    WHERE n.type_pattern = m.type_pattern AND n.move = m.move AND n.step > m.step AND n.since_us IS NOT NULL);
+
+CREATE VIEW {{p}}outbox_declared_at AS
+SELECT d.build, d.type_pattern, d.name, d.place, d.role, d.move,
+    coalesce(c.destination_name, d.name) AS destination_name
+FROM {{p}}outbox_declared d
+LEFT JOIN {{p}}outbox_move_current c ON c.type_pattern = d.type_pattern AND c.move = d.move;
+
+CREATE VIEW {{p}}outbox_route_wanted AS
+SELECT d.build, d.type_pattern, d.destination_name
+FROM {{p}}outbox_declared_at d
+WHERE d.role IN ('handler', 'route');
+
+CREATE VIEW {{p}}outbox_handler_count AS
+SELECT d.build, d.type_pattern, d.destination_name, count(*) AS handlers
+FROM {{p}}outbox_declared_at d
+WHERE d.role IN ('handler', 'listener')
+GROUP BY d.build, d.type_pattern, d.destination_name;
+
+CREATE VIEW {{p}}outbox_route_named AS
+SELECT r.type_pattern, r.destination, t.name AS destination_name
+FROM {{p}}outbox_route r
+JOIN {{p}}outbox_destination t ON t.destination = r.destination;
+
+-- The destinations of workers whose handlers are unknown.
+CREATE VIEW {{p}}outbox_destination_undeclared AS
+SELECT t.name AS destination_name
+FROM {{p}}outbox_worker w
+JOIN {{p}}outbox_destination t ON instr(', ' || w.destinations || ', ', ', ' || t.name || ', ') > 0
+WHERE w.build IS NULL;
+
+-- The routes that somebody asked to remove, and that no build needs.
+CREATE VIEW {{p}}outbox_route_due AS
+SELECT r.type_pattern, r.destination, r.destination_name
+FROM (
+    SELECT h.type_pattern, h.destination_name, false AS every_type
+    FROM {{p}}outbox_route_history h
+    WHERE h.unwanted
+    UNION ALL
+    SELECT d.type_pattern, coalesce(m.destination_name, d.name), d.role = 'owner'
+    FROM {{p}}outbox_declared d
+    JOIN {{p}}outbox_build b ON b.build = d.build AND b.changes_routes
+    LEFT JOIN {{p}}outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move AND m.since_us IS NOT NULL
+    WHERE d.role IN ('retired', 'owner') OR (d.role = 'handler' AND d.move IS NOT NULL)) asked
+JOIN {{p}}outbox_route_named r
+    ON r.destination_name = asked.destination_name AND (asked.every_type OR r.type_pattern = asked.type_pattern)
+WHERE NOT EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_route_wanted w
+        WHERE w.type_pattern = r.type_pattern AND w.destination_name = r.destination_name)
+    AND r.destination_name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u);
+
+-- The steps that can begin: every build with that handler knows the step, and the new destination can get its route.
+-- A handler does not leave a pause behind, or the service grants that its new destination lacks.
+CREATE VIEW {{p}}outbox_move_due AS
+SELECT m.type_pattern, m.move, m.step, m.destination_name
+FROM {{p}}outbox_move m
+JOIN {{p}}outbox_move_current c ON c.type_pattern = m.type_pattern AND c.move = m.move AND c.step = m.step - 1
+LEFT JOIN {{p}}outbox_destination former ON former.name = c.destination_name
+WHERE m.since_us IS NULL
+    AND EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_declared d
+        JOIN {{p}}outbox_build b ON b.build = d.build
+        WHERE d.type_pattern = m.type_pattern AND d.move = m.move AND d.name = m.destination_name
+            AND ((d.role = 'handler' AND b.changes_routes) OR EXISTS (
+                SELECT 1
+                FROM {{p}}outbox_route_named r
+                WHERE r.type_pattern = m.type_pattern AND r.destination_name = m.destination_name)))
+    AND NOT EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_declared older
+        WHERE older.type_pattern = m.type_pattern AND older.role IN ('handler', 'listener', 'retired')
+            AND (older.name = c.destination_name OR older.move = m.move)
+            AND NOT EXISTS (
+                SELECT 1
+                FROM {{p}}outbox_declared d
+                WHERE d.build = older.build AND d.type_pattern = m.type_pattern AND d.move = m.move
+                    AND d.name = m.destination_name))
+    AND c.destination_name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u)
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_pause p WHERE p.destination = former.destination)
+    AND NOT EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_tenant_pause p
+        WHERE p.destination = former.destination AND NOT p.everywhere)
+    AND (NOT EXISTS (SELECT 1 FROM {{p}}outbox_service_change s WHERE s.destination = former.destination) OR EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_service_change s
+        JOIN {{p}}outbox_destination t ON t.destination = s.destination
+        WHERE t.name = m.destination_name));
+
+CREATE VIEW {{p}}outbox_transition_due AS
+SELECT m.destination_name
+FROM {{p}}outbox_move m
+WHERE EXISTS (SELECT 1 FROM {{p}}outbox_declared d WHERE d.type_pattern = m.type_pattern AND d.move = m.move)
+UNION
+SELECT c.destination_name
+FROM {{p}}outbox_handler_count c
+GROUP BY c.type_pattern, c.destination_name
+HAVING min(c.handlers) <> max(c.handlers);
+
+CREATE TRIGGER {{p}}outbox_route_add_wanted INSTEAD OF INSERT ON {{p}}outbox_route_add BEGIN
+    UPDATE {{p}}outbox_route_history
+    SET unwanted = 0
+    WHERE type_pattern = NEW.type_pattern AND destination_name = NEW.destination_name AND unwanted;
+END;
+
+-- The route stays for as long as a running build declares it, and a relay then removes it.
+DROP TRIGGER {{p}}outbox_route_remove_insert;
+CREATE TRIGGER {{p}}outbox_route_remove_insert INSTEAD OF INSERT ON {{p}}outbox_route_remove BEGIN
+    UPDATE {{p}}outbox_route_history
+    SET unwanted = 1
+    WHERE type_pattern = NEW.type_pattern AND destination_name = NEW.destination_name;
+    DELETE FROM {{p}}outbox_route
+    WHERE type_pattern = NEW.type_pattern
+        AND destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = NEW.destination_name)
+        AND NOT EXISTS (
+            SELECT 1
+            FROM {{p}}outbox_route_wanted w
+            JOIN {{p}}outbox_build b ON b.build = w.build
+            WHERE w.type_pattern = NEW.type_pattern AND w.destination_name = NEW.destination_name
+                AND (b.starts_us IS NOT NULL OR EXISTS (SELECT 1 FROM {{p}}outbox_worker k WHERE k.build = b.build)));
+END;

@@ -1,0 +1,226 @@
+/* outbox/declare: places a process's handlers, stores its build, and reports its routes. */
+#include "base/error.h"
+#include "base/hash.h"
+#include "json/object.h"
+#include "outbox/declare_internal.h"
+#include "store/operator.h"
+
+enum { START_MS = 30000, TRIES_MAX = 8 };
+
+const char *const trilha_role_names[TRILHA_ROLE_COUNT] = {"handler", "listener", "retired", "route", "owner", "other"};
+const char *const trilha_route_policy_names[TRILHA_ROUTES_COUNT] = {"change", "restore", "keep"};
+
+typedef struct plan {
+  const trilha_declaration *declaration;
+  trilha_handler_history history;
+  trilha_move **moves; /* of each item; NULL once it runs only under its name */
+  trilha_declared_result *result;
+} plan;
+
+static trilha_status check_item(const trilha_declared *item, trilha_error *err) {
+  trilha_status status = trilha_outbox_check_destination(item->name, err);
+  if (status == TRILHA_OK && item->formerly.data != NULL) status = trilha_outbox_check_destination(item->formerly, err);
+  if (status == TRILHA_OK && item->role != TRILHA_ROLE_OWNER)
+    status = trilha_outbox_check_pattern(item->type_pattern, err);
+  if (status == TRILHA_OK && trilha_text_equal(item->formerly, item->name))
+    return trilha_error_set(err, TRILHA_INVALID, "DESTINATION_INVALID",
+                            "'%.*s' names itself as its former name: give the name that it had before",
+                            (int)item->name.size, item->name.data);
+  return status;
+}
+
+/* --- placing ------------------------------------------------------------------------------------------------------ */
+
+static bool is_shared_now(const plan *p, const trilha_move *move, trilha_text name) {
+  for (size_t i = 0; i < p->declaration->count; i++) {
+    const trilha_declared *other = &p->declaration->items[i];
+    if (p->moves[i] != move && trilha_role_handles(other->role) && trilha_text_equal(other->name, name) &&
+        trilha_text_equal(other->type_pattern, move->type_pattern))
+      return true;
+  }
+  return false;
+}
+
+/* Whether no message can reach the handler at a former destination any more. */
+static bool is_over(const plan *p, const trilha_declared *item, const trilha_move *move) {
+  for (const trilha_move_step *step = move->steps; step != NULL; step = step->next) {
+    const bool is_own = trilha_text_equal(step->name, item->name);
+    if (step->has_begun ? step->has_work : is_own) return false;
+    if (step->has_begun && !is_own && !is_shared_now(p, move, step->name) &&
+        trilha_route_is_installed(&p->history, item->type_pattern, step->name))
+      return false;
+  }
+  return trilha_text_equal(trilha_move_current(move)->name, item->name);
+}
+
+/* Whether another item of the move has that name: a retired handler, or its successor. */
+static bool is_anothers(const plan *p, const trilha_move *move, trilha_text name) {
+  for (size_t i = 0; i < p->declaration->count; i++)
+    if (p->moves[i] == move && trilha_text_equal(p->declaration->items[i].name, name)) return true;
+  return false;
+}
+
+static bool has_successor(const plan *p, size_t index) {
+  for (size_t i = 0; p->declaration->items[index].role == TRILHA_ROLE_RETIRED && i < p->declaration->count; i++)
+    if (p->moves[i] == p->moves[index] && p->declaration->items[i].role != TRILHA_ROLE_RETIRED) return true;
+  return false;
+}
+
+static trilha_status place(plan *p, size_t index, trilha_error *err) {
+  const trilha_declared *item = &p->declaration->items[index];
+  const trilha_move *move = p->moves[index];
+  const trilha_move_step *steps = move == NULL || has_successor(p, index) ? NULL : move->steps;
+  size_t most = 1, count = 0;
+  for (const trilha_move_step *step = steps; step != NULL; step = step->next) most++;
+  trilha_text *names = trilha_arena_array(p->history.arena, most, sizeof *names);
+  if (names == NULL) return trilha_error_no_memory(err);
+  names[count++] = item->name;
+  const bool over = move != NULL && is_over(p, item, move);
+  for (const trilha_move_step *step = steps; !over && step != NULL; step = step->next) {
+    bool is_new = step->has_begun && !is_anothers(p, move, step->name);
+    for (size_t i = 0; i < count; i++) is_new &= !trilha_text_equal(names[i], step->name);
+    if (is_new) names[count++] = step->name;
+  }
+  p->result->placements[index] = (trilha_placement){names, count, move != NULL ? move->steps->name : item->name,
+                                                    move != NULL && !over ? move->id : (trilha_text){0}};
+  return TRILHA_OK;
+}
+
+static trilha_status make_plan(trilha_outbox *outbox, trilha_arena *arena, plan *p, trilha_error *err) {
+  trilha_status status = trilha_handler_history_read(outbox, arena, &p->history, err);
+  if (status == TRILHA_OK) status = trilha_handler_moves_find(p->declaration, &p->history, p->moves, err);
+  for (size_t i = 0; status == TRILHA_OK && i < p->declaration->count; i++)
+    if (trilha_role_handles(p->declaration->items[i].role)) status = place(p, i, err);
+  for (size_t i = 0; i < p->declaration->count; i++)
+    if (p->result->placements[i].move.data == NULL) p->moves[i] = NULL;
+  return status;
+}
+
+/* --- the build's document ----------------------------------------------------------------------------------------- */
+
+static trilha_text or_empty(trilha_text text) {
+  return text.data != NULL ? text : TRILHA_TEXT("");
+}
+
+static void handler_members(trilha_buffer *out, const trilha_declared *item, trilha_text name) {
+  trilha_json_put_text(out, "type", item->role == TRILHA_ROLE_OWNER ? TRILHA_TEXT("") : item->type_pattern);
+  trilha_json_put_text(out, "name", name);
+  trilha_json_put_text(out, "place", or_empty(item->place));
+}
+
+static void declared_members(trilha_buffer *out, const trilha_declared *item, trilha_text name, trilha_text move) {
+  handler_members(out, item, name);
+  trilha_json_put_string(out, "role", trilha_role_names[item->role]);
+  trilha_json_put_text(out, "move", move);
+}
+
+static void step_members(trilha_buffer *out, const trilha_move *move, const trilha_move_step *step) {
+  trilha_json_put_text(out, "type", move->type_pattern);
+  trilha_json_put_text(out, "move", move->id);
+  trilha_json_put_number(out, "step", step->number);
+  trilha_json_put_text(out, "name", step->name);
+  trilha_json_put_text(out, "places", step->places);
+  trilha_json_put_bool(out, "shared", step->is_shared);
+  trilha_json_put_bool(out, "begun", step->has_begun);
+}
+
+static void write_declared(const plan *p, trilha_buffer *out) {
+  trilha_json_put_string(out, "routes", trilha_route_policy_names[p->declaration->routes]);
+  trilha_json_open_array(out, "declared");
+  for (size_t i = 0; i < p->declaration->count; i++) {
+    const trilha_declared *item = &p->declaration->items[i];
+    if (item->role == TRILHA_ROLE_OTHER) continue;
+    TRILHA_JSON_PUT_OBJECT(out, declared_members, item, item->name, p->result->placements[i].move);
+    if (item->role == TRILHA_ROLE_OWNER && item->formerly.size > 0)
+      TRILHA_JSON_PUT_OBJECT(out, declared_members, item, item->formerly, (trilha_text){0});
+  }
+  trilha_json_close_array(out);
+}
+
+static void write_steps(const plan *p, trilha_buffer *out) {
+  trilha_json_open_array(out, "steps");
+  for (const trilha_move *move = p->history.moves; move != NULL; move = move->next) {
+    bool is_own = false;
+    for (size_t i = 0; i < p->declaration->count; i++)
+      is_own |= p->moves[i] == move && p->declaration->items[i].role != TRILHA_ROLE_OTHER;
+    for (const trilha_move_step *step = move->steps; is_own && step != NULL; step = step->next)
+      if (step->has_begun || is_anothers(p, move, step->name)) TRILHA_JSON_PUT_OBJECT(out, step_members, move, step);
+  }
+  trilha_json_close_array(out);
+}
+
+/* A name becomes known once its step has begun. So a deployment that is given up leaves nothing behind. */
+static void write_known(const plan *p, trilha_buffer *out) {
+  trilha_json_open_array(out, "known");
+  for (size_t i = 0; i < p->declaration->count; i++) {
+    const trilha_declared *item = &p->declaration->items[i];
+    if (!trilha_role_is_run(item->role)) continue;
+    if (p->moves[i] == NULL || trilha_move_step_named(p->moves[i], item->name)->has_begun)
+      TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->name);
+  }
+  trilha_json_close_array(out);
+}
+
+static trilha_status require_stored(void *user, const trilha_sql_declare_row *row, trilha_error *err) {
+  *(bool *)user = !row->is_stored;
+  if (row->is_stored) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_BUSY", "other processes keep moving handlers: start again");
+}
+
+static trilha_status store_build(trilha_outbox *outbox, const plan *p, bool *ret_is_stale, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED out = {0};
+  unsigned char digest[TRILHA_SHA256_SIZE];
+  char id[2 * TRILHA_SHA256_SIZE + 1];
+  trilha_json_open(&out);
+  write_declared(p, &out);
+  trilha_sha256(trilha_buffer_text(&out), digest);
+  trilha_hex(digest, sizeof digest, id);
+  trilha_json_put_string(&out, "build", id);
+  write_steps(p, &out);
+  write_known(p, &out);
+  trilha_json_close(&out);
+  const char *kept = out.failed == TRILHA_OK ? trilha_arena_copy(p->history.arena, trilha_buffer_text(&out)) : NULL;
+  if (kept == NULL) return trilha_error_no_memory(err);
+  p->result->build = (trilha_text){kept, out.size};
+  const trilha_sql_declare_params params = {.build = trilha_text_of(id),
+                                            .declaration = p->result->build,
+                                            .steps = p->history.begun_steps,
+                                            .has_steps = true,
+                                            .start_ms = START_MS};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_declare(&params, require_stored, ret_is_stale), err);
+}
+
+/* A step that begins between the plan and its storing would find this build without the handler's new destination. */
+static trilha_status plan_and_store(trilha_outbox *outbox, trilha_arena *arena, plan *p, trilha_error *err) {
+  for (int tries = 1;; tries++) {
+    trilha_error own = {0};
+    bool is_stale = false;
+    trilha_status status = make_plan(outbox, arena, p, &own);
+    if (status == TRILHA_OK) status = store_build(outbox, p, &is_stale, &own);
+    if (is_stale && tries < TRIES_MAX) continue;
+    const trilha_sql_follow_builds_params follow = {.waits = true};
+    if (status == TRILHA_OK)
+      status = trilha_statement_on_outbox(outbox->store, trilha_sql_follow_builds(&follow), &own);
+    if (status == TRILHA_OK) status = trilha_handler_history_read(outbox, arena, &p->history, &own);
+    return status == TRILHA_OK ? status : trilha_error_copy(err, &own);
+  }
+}
+
+trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declaration *declaration, trilha_arena *arena,
+                                    trilha_declared_result *ret_result, trilha_error *error) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < declaration->count; i++)
+    status = check_item(&declaration->items[i], error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_schema(outbox, error);
+  if (status != TRILHA_OK) return status;
+  *ret_result = (trilha_declared_result){
+      .placements = trilha_arena_array(arena, declaration->count, sizeof *ret_result->placements)};
+  plan p = {.declaration = declaration,
+            .moves = trilha_arena_array(arena, declaration->count, sizeof(trilha_move *)),
+            .result = ret_result};
+  if (p.moves == NULL || ret_result->placements == NULL) return trilha_error_no_memory(error);
+  status = declaration->dry_run || declaration->only_enqueues ? make_plan(outbox, arena, &p, error)
+                                                              : plan_and_store(outbox, arena, &p, error);
+  return status == TRILHA_OK ? trilha_declared_routes_check(outbox, declaration, &p.history, ret_result, error)
+                             : status;
+}

@@ -1,0 +1,78 @@
+/* outbox/declare: a process declares its routes and handlers, and the outbox follows the processes that are alive.
+ *
+ * Adding a route is immediate. A route goes when a process or a migration has asked for that, and no live build wants
+ * it. A build is live from its declaration until its last worker ends or stays silent.
+ *
+ * A handler that names a former destination *moves*. It runs at both destinations, and gets its new messages at the
+ * former one until every live build knows of the move. The outbox keeps the move, so a rolled-back build follows it
+ * too. relay/transition.c decides where each message runs, and keeps each aggregate's order. */
+#ifndef TRILHA_OUTBOX_DECLARE_H
+#define TRILHA_OUTBOX_DECLARE_H
+
+#include "base/arena.h"
+#include "trilha/outbox.h"
+
+typedef enum trilha_role {
+  TRILHA_ROLE_HANDLER,  /* handles the type at this destination, and wants its route */
+  TRILHA_ROLE_LISTENER, /* handles it, and leaves the route to others */
+  TRILHA_ROLE_RETIRED,  /* handles what waits, and asks to remove the route */
+  TRILHA_ROLE_ROUTE,    /* only wants the route */
+  TRILHA_ROLE_OWNER,    /* asks to remove every route of this destination; it has no type */
+  TRILHA_ROLE_OTHER,    /* a handler that another process or relay runs; it is only compared */
+  TRILHA_ROLE_COUNT
+} trilha_role;
+extern const char *const trilha_role_names[TRILHA_ROLE_COUNT];
+
+typedef enum trilha_route_policy {
+  TRILHA_ROUTES_CHANGE,  /* add and remove routes; DENIED if one is missing and the login may not */
+  TRILHA_ROUTES_RESTORE, /* add only those that the outbox once had, and only if the login may */
+  TRILHA_ROUTES_KEEP,
+  TRILHA_ROUTES_COUNT
+} trilha_route_policy;
+extern const char *const trilha_route_policy_names[TRILHA_ROUTES_COUNT];
+
+typedef struct trilha_declared {
+  trilha_role role;
+  trilha_text type_pattern, name;
+  trilha_text place;    /* in the code, such as Class.method; only a hint, and may be absent */
+  trilha_text formerly; /* the handler's previous name; may be absent */
+} trilha_declared;
+
+typedef struct trilha_declaration {
+  const trilha_declared *items;
+  size_t count;
+  trilha_route_policy routes;
+  bool only_enqueues; /* it runs no relay, so it adds routes and changes nothing else */
+  bool dry_run;
+  const char *former_line; /* what a user writes to name a former name, with {} for that name */
+} trilha_declaration;
+
+/* Where a declared handler must run. */
+typedef struct trilha_placement {
+  const trilha_text *runs_at;
+  size_t count;
+  trilha_text first_name; /* the key of its inbox rows, if each handler has its own */
+  trilha_text move;       /* identifies its move among those of its type; absent if it runs only under its name */
+} trilha_placement;
+
+typedef struct trilha_route_name {
+  trilha_text type_pattern, destination;
+} trilha_route_name;
+
+typedef struct trilha_declared_result {
+  trilha_placement *placements; /* one for each item; empty for those that handle nothing */
+  trilha_route_name *missing;   /* wanted routes that are not installed */
+  size_t missing_count;
+  trilha_route_name *surplus; /* with TRILHA_ROUTES_KEEP, installed routes that it would ask to remove */
+  size_t surplus_count;
+  trilha_text build; /* for trilha_relay_set_build() */
+} trilha_declared_result;
+
+/* Call it before the relay starts, which must follow within 30 s. The result borrows from the arena and the items.
+ *
+ * Errors: CONFLICT (HANDLER_RENAMED, HANDLER_NAME_TAKEN), which changes nothing; INVALID (PATTERN_INVALID,
+ * DESTINATION_INVALID), LIMIT (DESTINATIONS_MAX), DENIED, and those of the store. */
+trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declaration *declaration, trilha_arena *arena,
+                                    trilha_declared_result *ret_result, trilha_error *error) TRILHA_MUST_USE;
+
+#endif

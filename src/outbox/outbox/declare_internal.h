@@ -1,0 +1,74 @@
+/* outbox/declare: what an outbox knows of handlers, and a declaration that is compared with it. Private header. */
+#ifndef TRILHA_OUTBOX_DECLARE_INTERNAL_H
+#define TRILHA_OUTBOX_DECLARE_INTERNAL_H
+
+#include "outbox/declare.h"
+#include "outbox/outbox.h"
+
+/* A route that the outbox has, or once had. */
+typedef struct trilha_past_route {
+  struct trilha_past_route *next;
+  trilha_text type_pattern, name;
+  bool is_installed, has_lanes;
+} trilha_past_route;
+
+typedef struct trilha_known_handler {
+  struct trilha_known_handler *next;
+  trilha_text type_pattern, name, place;
+  bool is_latest;
+} trilha_known_handler;
+
+typedef struct trilha_move_step {
+  struct trilha_move_step *next; /* by number; several builds may propose the same one */
+  int64_t number;
+  trilha_text name, places; /* each place is followed by a line feed */
+  bool has_begun, is_shared, has_work;
+} trilha_move_step;
+
+typedef struct trilha_move {
+  struct trilha_move *next;
+  trilha_text type_pattern, id;
+  trilha_move_step *steps; /* the first has always begun */
+} trilha_move;
+
+typedef struct trilha_handler_history {
+  trilha_arena *arena;
+  trilha_past_route *routes;
+  trilha_known_handler *known;
+  trilha_move *moves;
+  int64_t begun_steps; /* without each move's first */
+} trilha_handler_history;
+
+/* handler_history.c */
+trilha_status trilha_handler_history_read(trilha_outbox *outbox, trilha_arena *arena, trilha_handler_history *ret,
+                                          trilha_error *err) TRILHA_MUST_USE;
+/* NULL: the outbox never had it. */
+const trilha_past_route *trilha_past_route_of(const trilha_handler_history *history, trilha_text type_pattern,
+                                              trilha_text name);
+bool trilha_route_is_installed(const trilha_handler_history *history, trilha_text type_pattern, trilha_text name);
+/* Whether every type of `inner` is one of `outer`. */
+bool trilha_pattern_covers(trilha_text outer, trilha_text inner);
+/* The step that gets the new messages. */
+trilha_move_step *trilha_move_current(const trilha_move *move);
+/* The last step of that name, or NULL. */
+trilha_move_step *trilha_move_step_named(const trilha_move *move, trilha_text name);
+
+/* handler_moves.c: finds each item's move, or NULL. It adds new moves and steps to `history`, and stores nothing. */
+trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, trilha_handler_history *history,
+                                        trilha_move **ret_moves, trilha_error *err) TRILHA_MUST_USE;
+
+/* declared_routes.c: lists the result's missing and surplus routes, and adds the missing ones if the policy allows. */
+trilha_status trilha_declared_routes_check(trilha_outbox *outbox, const trilha_declaration *declaration,
+                                           const trilha_handler_history *history, trilha_declared_result *result,
+                                           trilha_error *err) TRILHA_MUST_USE;
+
+static inline bool trilha_role_handles(trilha_role role) {
+  return role != TRILHA_ROLE_ROUTE && role != TRILHA_ROLE_OWNER;
+}
+
+/* Whether the declaring process runs it. */
+static inline bool trilha_role_is_run(trilha_role role) {
+  return trilha_role_handles(role) && role != TRILHA_ROLE_OTHER;
+}
+
+#endif

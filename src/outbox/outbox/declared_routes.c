@@ -1,0 +1,95 @@
+/* outbox/declared_routes: compares the installed routes with those of a declaration. */
+#include "base/error.h"
+#include "outbox/declare_internal.h"
+
+typedef struct comparison {
+  const trilha_declaration *declaration;
+  const trilha_handler_history *history;
+  trilha_declared_result *result;
+} comparison;
+
+static const trilha_move *move_of(const comparison *c, size_t index) {
+  const trilha_text id = c->result->placements[index].move;
+  const trilha_move *move = id.data != NULL ? c->history->moves : NULL;
+  while (move != NULL && !(trilha_text_equal(move->id, id) &&
+                           trilha_text_equal(move->type_pattern, c->declaration->items[index].type_pattern)))
+    move = move->next;
+  return move;
+}
+
+/* The destination that needs the item's route; absent if it wants none. */
+static trilha_text wanted_at(const comparison *c, size_t index) {
+  const trilha_declared *item = &c->declaration->items[index];
+  const trilha_move *move = move_of(c, index);
+  if (item->role != TRILHA_ROLE_HANDLER && item->role != TRILHA_ROLE_ROUTE) return (trilha_text){0};
+  if (move == NULL) return item->name;
+  const trilha_move_step *own = trilha_move_step_named(move, item->name);
+  const trilha_text current = trilha_move_current(move)->name;
+  /* The next step waits for its route, unless this build may add that. */
+  const bool awaits_route = own != NULL && !own->has_begun &&
+                            (c->declaration->routes != TRILHA_ROUTES_CHANGE ||
+                             !trilha_route_is_installed(c->history, item->type_pattern, current));
+  return awaits_route ? item->name : current;
+}
+
+static bool reaches(const comparison *c, trilha_route_name wanted) {
+  for (const trilha_past_route *r = c->history->routes; r != NULL; r = r->next)
+    if (r->is_installed && trilha_text_equal(r->name, wanted.destination) &&
+        trilha_pattern_covers(r->type_pattern, wanted.type_pattern))
+      return true;
+  for (size_t i = 0; i < c->result->missing_count; i++)
+    if (trilha_text_equal(c->result->missing[i].destination, wanted.destination) &&
+        trilha_text_equal(c->result->missing[i].type_pattern, wanted.type_pattern))
+      return true;
+  return false;
+}
+
+static bool is_surplus(const comparison *c, const trilha_past_route *route) {
+  bool asked = false;
+  for (size_t i = 0; i < c->declaration->count; i++) {
+    const trilha_declared *item = &c->declaration->items[i];
+    const bool has_name = trilha_text_equal(item->name, route->name);
+    if (item->role == TRILHA_ROLE_OWNER) asked |= has_name || trilha_text_equal(item->formerly, route->name);
+    if (item->role == TRILHA_ROLE_OWNER || !trilha_text_equal(item->type_pattern, route->type_pattern)) continue;
+    const trilha_move *move = move_of(c, i);
+    const bool is_current = move != NULL && trilha_text_equal(trilha_move_current(move)->name, route->name);
+    if (trilha_text_equal(wanted_at(c, i), route->name) || (is_current && item->role == TRILHA_ROLE_HANDLER))
+      return false;
+    if (item->role == TRILHA_ROLE_RETIRED || item->role == TRILHA_ROLE_HANDLER)
+      asked |= has_name || (move != NULL && trilha_move_step_named(move, route->name) != NULL);
+  }
+  return asked;
+}
+
+/* A process that only enqueues has stored no build, so this adds its routes. For others it shows why they could not. */
+static trilha_status add_missing(trilha_outbox *outbox, trilha_declared_result *result, trilha_error *err) {
+  for (const trilha_route_name *r = result->missing; r < result->missing + result->missing_count; r++) {
+    trilha_error own = {0};
+    if (trilha_outbox_route_add(outbox, r->type_pattern, r->destination, &own) == TRILHA_OK) continue;
+    trilha_error_while(&own, "adding a route; the outbox's owner can run `trilha outbox route '%.*s' %.*s`",
+                       (int)r->type_pattern.size, r->type_pattern.data, (int)r->destination.size, r->destination.data);
+    return trilha_error_copy(err, &own);
+  }
+  result->missing_count = 0;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_declared_routes_check(trilha_outbox *outbox, const trilha_declaration *declaration,
+                                           const trilha_handler_history *history, trilha_declared_result *result,
+                                           trilha_error *err) {
+  const comparison c = {declaration, history, result};
+  size_t route_count = 0;
+  for (const trilha_past_route *r = history->routes; r != NULL; r = r->next) route_count++;
+  result->missing = trilha_arena_array(history->arena, declaration->count, sizeof *result->missing);
+  result->surplus = trilha_arena_array(history->arena, route_count, sizeof *result->surplus);
+  if (result->missing == NULL || result->surplus == NULL) return trilha_error_no_memory(err);
+  for (size_t i = 0; i < declaration->count; i++) {
+    const trilha_route_name wanted = {declaration->items[i].type_pattern, wanted_at(&c, i)};
+    if (wanted.destination.data != NULL && !reaches(&c, wanted)) result->missing[result->missing_count++] = wanted;
+  }
+  for (const trilha_past_route *r = history->routes; r != NULL; r = r->next)
+    if (declaration->routes == TRILHA_ROUTES_KEEP && r->is_installed && is_surplus(&c, r))
+      result->surplus[result->surplus_count++] = (trilha_route_name){r->type_pattern, r->name};
+  const bool adds = declaration->routes == TRILHA_ROUTES_CHANGE && !declaration->dry_run;
+  return adds ? add_missing(outbox, result, err) : TRILHA_OK;
+}

@@ -1,0 +1,352 @@
+/* outbox/handler_moves: tells which declared handlers have moved or are moving, and refuses an unnamed rename.
+ *
+ * A handler belongs to a stored move if its name is one of the move's steps. That is how a rolled-back build finds it.
+ * Places in the code only decide between the handlers of one type at one destination, and reveal a rename. */
+#include "base/error.h"
+#include "outbox/declare_internal.h"
+
+typedef struct matching {
+  const trilha_declaration *declaration;
+  const trilha_declared *items, *end;
+  trilha_handler_history *history;
+  trilha_move **moves; /* of each item */
+  trilha_error *err;
+} matching;
+
+#define SHOWN(text) (int)(text).size, (text).data
+
+static bool handles_at(const trilha_declared *item, trilha_text type_pattern, trilha_text name) {
+  return trilha_role_handles(item->role) && trilha_text_equal(item->name, name) &&
+         trilha_text_equal(item->type_pattern, type_pattern);
+}
+
+static size_t count_declared(const matching *m, trilha_text type_pattern, trilha_text name) {
+  size_t count = 0;
+  for (const trilha_declared *item = m->items; item < m->end; item++) count += handles_at(item, type_pattern, name);
+  return count;
+}
+
+static bool known_at(const trilha_known_handler *known, trilha_text type_pattern, trilha_text name) {
+  return trilha_text_equal(known->name, name) && trilha_text_equal(known->type_pattern, type_pattern);
+}
+
+static size_t count_known(const matching *m, trilha_text type_pattern, trilha_text name) {
+  size_t count = 0;
+  for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
+    count += k->is_latest && known_at(k, type_pattern, name);
+  return count;
+}
+
+static const trilha_known_handler *known_as(const matching *m, const trilha_declared *item, trilha_text name) {
+  const trilha_known_handler *k = m->history->known;
+  while (k != NULL && !(known_at(k, item->type_pattern, name) && trilha_text_equal(k->place, item->place))) k = k->next;
+  return k;
+}
+
+static bool was_declared(const matching *m, const trilha_declared *item, trilha_text name) {
+  return known_as(m, item, name) != NULL;
+}
+
+static bool gets_or_has_messages(const matching *m, trilha_text type_pattern, trilha_text name) {
+  const trilha_past_route *route = trilha_past_route_of(m->history, type_pattern, name);
+  return route != NULL && (route->is_installed || route->has_lanes);
+}
+
+/* Whether each handler of the item's type has its own destination, and so its own inbox rows. */
+static bool is_alone(const trilha_declared *item) {
+  return item->role != TRILHA_ROLE_LISTENER;
+}
+
+static trilha_text label(const trilha_declared *item) {
+  return item->place.size > 0 ? item->place : TRILHA_TEXT("a handler");
+}
+
+/* --- places ------------------------------------------------------------------------------------------------------- */
+
+static bool lists(trilha_text places, trilha_text place) {
+  for (const char *end; place.size > 0 && (end = trilha_text_find(places, '\n')) != NULL;) {
+    const size_t size = (size_t)(end - places.data);
+    if (trilha_text_equal((trilha_text){places.data, size}, place)) return true;
+    places = (trilha_text){end + 1, places.size - size - 1};
+  }
+  return false;
+}
+
+static bool has_place(const trilha_move *move, trilha_text place) {
+  for (const trilha_move_step *step = move->steps; step != NULL; step = step->next)
+    if (lists(step->places, place)) return true;
+  return false;
+}
+
+static trilha_status add_place(const matching *m, trilha_move_step *step, trilha_text place) {
+  if (place.size == 0 || lists(step->places, place)) return TRILHA_OK;
+  const size_t size = step->places.size + place.size + 1;
+  char *places = trilha_arena_alloc(m->history->arena, size);
+  if (places == NULL) return trilha_error_no_memory(m->err);
+  memcpy(places, step->places.data, step->places.size);
+  memcpy(places + step->places.size, place.data, place.size);
+  places[size - 1] = '\n';
+  step->places = (trilha_text){places, size};
+  return TRILHA_OK;
+}
+
+/* --- stored moves ------------------------------------------------------------------------------------------------- */
+
+/* Whether the item, under `name`, is the handler of the move. */
+static bool fits(const matching *m, const trilha_move *move, const trilha_declared *item, trilha_text name) {
+  const trilha_move_step *step = trilha_move_step_named(move, name);
+  if (step == NULL || !trilha_text_equal(move->type_pattern, item->type_pattern)) return false;
+  if (has_place(move, item->place)) return true;
+  for (const trilha_declared *other = m->items; other < m->end; other++)
+    if (trilha_role_handles(other->role) && trilha_text_equal(other->type_pattern, item->type_pattern) &&
+        trilha_move_step_named(move, other->name) != NULL && has_place(move, other->place) &&
+        (!is_alone(item) || trilha_text_equal(other->name, name)))
+      return false;
+  return !step->is_shared;
+}
+
+/* Prefers a move that has the item's place. */
+static trilha_move *stored_move(const matching *m, const trilha_declared *item, trilha_text name) {
+  trilha_move *found = NULL;
+  for (trilha_move *move = m->history->moves; move != NULL; move = move->next)
+    if (fits(m, move, item, name) && (found == NULL || has_place(move, item->place))) found = move;
+  return found;
+}
+
+/* A build that has the move's first name knows nothing of the move until a step has begun, and holds that step back. */
+static trilha_move *move_by_name(const matching *m, const trilha_declared *item) {
+  trilha_move *move = stored_move(m, item, item->name);
+  return move != NULL && trilha_move_current(move) == trilha_move_step_named(move, item->name) &&
+                 trilha_move_current(move)->number == 0
+             ? NULL
+             : move;
+}
+
+/* --- former names ------------------------------------------------------------------------------------------------- */
+
+/* The name under which the item's place last got its type; absent if there is none. */
+static trilha_text predecessor(const matching *m, const trilha_declared *item) {
+  if (item->place.size == 0 || was_declared(m, item, item->name)) return (trilha_text){0};
+  for (const trilha_move *move = m->history->moves; move != NULL; move = move->next) {
+    const trilha_text name = trilha_move_current(move)->name;
+    if (trilha_text_equal(move->type_pattern, item->type_pattern) && has_place(move, item->place) &&
+        !trilha_text_equal(name, item->name) && gets_or_has_messages(m, item->type_pattern, name))
+      return name;
+  }
+  for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
+    if (k->is_latest && trilha_text_equal(k->place, item->place) &&
+        trilha_text_equal(k->type_pattern, item->type_pattern) && gets_or_has_messages(m, k->type_pattern, k->name))
+      return k->name;
+  return (trilha_text){0};
+}
+
+/* Retiring a name while its place gets a new one is a move too, unless the routes have been swapped already. */
+static trilha_text retired_predecessor(const matching *m, const trilha_declared *item) {
+  if (item->role == TRILHA_ROLE_RETIRED || was_declared(m, item, item->name)) return (trilha_text){0};
+  const trilha_text before = predecessor(m, item);
+  for (const trilha_declared *other = m->items; other < m->end; other++) {
+    if (other->role != TRILHA_ROLE_RETIRED || !trilha_text_equal(other->type_pattern, item->type_pattern)) continue;
+    const trilha_move *move = m->moves[other - m->items];
+    const trilha_text at = move != NULL ? trilha_move_current(move)->name : other->name;
+    const bool has_place_of = item->place.size > 0 && trilha_text_equal(other->place, item->place);
+    if ((has_place_of || trilha_text_equal(at, before)) &&
+        trilha_route_is_installed(m->history, item->type_pattern, at) &&
+        !trilha_route_is_installed(m->history, item->type_pattern, item->name))
+      return other->name;
+  }
+  return (trilha_text){0};
+}
+
+/* One line renames a destination for all the types that come along. */
+static trilha_text former_name(const matching *m, const trilha_declared *item) {
+  if (item->formerly.size > 0) return item->formerly;
+  if (m->moves[item - m->items] != NULL) return (trilha_text){0};
+  for (const trilha_declared *other = m->items; other < m->end; other++) {
+    if (other->formerly.size == 0 || !trilha_text_equal(other->name, item->name)) continue;
+    const bool left = count_declared(m, item->type_pattern, other->formerly) == 0 &&
+                      trilha_route_is_installed(m->history, item->type_pattern, other->formerly) &&
+                      count_known(m, item->type_pattern, item->name) == 0;
+    if (left || trilha_text_equal(predecessor(m, item), other->formerly)) return other->formerly;
+  }
+  return retired_predecessor(m, item);
+}
+
+/* --- new moves ---------------------------------------------------------------------------------------------------- */
+
+static trilha_status add_step(const matching *m, trilha_move *move, trilha_text name) {
+  const trilha_move_step *current = trilha_move_current(move);
+  if (current != NULL && trilha_text_equal(current->name, name)) return TRILHA_OK;
+  const int64_t number = current == NULL ? 0 : current->number + 1;
+  /* If the routes are swapped already, nothing is left to wait for. */
+  const bool has_begun = current == NULL || (trilha_route_is_installed(m->history, move->type_pattern, name) &&
+                                             !trilha_route_is_installed(m->history, move->type_pattern, current->name));
+  trilha_move_step **end = &move->steps;
+  for (; *end != NULL; end = &(*end)->next)
+    if ((*end)->number == number && trilha_text_equal((*end)->name, name)) return TRILHA_OK;
+  if ((*end = trilha_arena_alloc(m->history->arena, sizeof **end)) == NULL) return trilha_error_no_memory(m->err);
+  **end = (trilha_move_step){.number = number,
+                             .name = name,
+                             .places = TRILHA_TEXT(""),
+                             .has_begun = has_begun,
+                             .is_shared = number == 0 && count_known(m, move->type_pattern, name) > 1,
+                             .has_work = true};
+  return TRILHA_OK;
+}
+
+/* If the handler's class was renamed too, older builds have it at the place that this build lacks. */
+static trilha_status add_former_places(const matching *m, trilha_move *move, const trilha_declared *item) {
+  trilha_status status = TRILHA_OK;
+  if (was_declared(m, item, move->steps->name)) return TRILHA_OK;
+  for (const trilha_known_handler *k = m->history->known; status == TRILHA_OK && k != NULL; k = k->next) {
+    bool is_gone = k->is_latest && known_at(k, move->type_pattern, move->steps->name);
+    for (const trilha_declared *other = m->items; is_gone && other < m->end; other++)
+      is_gone = !trilha_text_equal(other->place, k->place) || !trilha_text_equal(other->type_pattern, k->type_pattern);
+    if (is_gone) status = add_place(m, move->steps, k->place);
+  }
+  return status;
+}
+
+static bool id_is_taken(const matching *m, trilha_text type_pattern, trilha_text id) {
+  for (const trilha_move *move = m->history->moves; move != NULL; move = move->next)
+    if (trilha_text_equal(move->type_pattern, type_pattern) && trilha_text_equal(move->id, id)) return true;
+  return false;
+}
+
+/* Replicas that start together give a move the same id. */
+static trilha_status begin_move(const matching *m, const trilha_declared *item, trilha_text former) {
+  TRILHA_BUFFER_SCOPED id = {0};
+  trilha_buffer_add_format(&id, "%.*s>%.*s", SHOWN(former), SHOWN(item->name));
+  while (id.failed == TRILHA_OK && id_is_taken(m, item->type_pattern, trilha_buffer_text(&id)))
+    trilha_buffer_add_char(&id, '+');
+  trilha_move *move = trilha_arena_alloc(m->history->arena, sizeof *move);
+  const char *kept = trilha_arena_copy(m->history->arena, trilha_buffer_text(&id));
+  if (move == NULL || kept == NULL || id.failed != TRILHA_OK) return trilha_error_no_memory(m->err);
+  *move = (trilha_move){m->history->moves, item->type_pattern, trilha_text_of(kept), NULL};
+  trilha_status status = add_step(m, move, former);
+  if (status == TRILHA_OK) status = add_former_places(m, move, item);
+  if (status == TRILHA_OK) status = add_step(m, move, item->name);
+  if (status == TRILHA_OK) m->moves[item - m->items] = m->history->moves = move;
+  return status;
+}
+
+/* A move keeps its type pattern. With two patterns, their common types would reach both names. */
+static trilha_status refuse_other_pattern(const matching *m, const trilha_declared *item, trilha_text former) {
+  for (const trilha_past_route *r = m->history->routes; item->role != TRILHA_ROLE_OTHER && r != NULL; r = r->next)
+    if (r->is_installed && trilha_text_equal(r->name, former) &&
+        (trilha_pattern_covers(r->type_pattern, item->type_pattern) ||
+         trilha_pattern_covers(item->type_pattern, r->type_pattern)))
+      return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_RENAMED",
+                              "'%.*s' has the type %.*s, and its former name '%.*s' has %.*s. Give both the same type "
+                              "in one deployment, and change the name in another",
+                              SHOWN(item->name), SHOWN(item->type_pattern), SHOWN(former), SHOWN(r->type_pattern));
+  return TRILHA_OK;
+}
+
+static trilha_status follow_former_name(const matching *m, const trilha_declared *item, trilha_text former) {
+  trilha_move *move = m->moves[item - m->items];
+  const trilha_text type = item->type_pattern;
+  if (move == NULL && (move = stored_move(m, item, former)) != NULL && !is_alone(item) && !has_place(move, item->place))
+    move = NULL; /* another handler has left that destination */
+  if (move != NULL && trilha_move_step_named(move, former) != NULL) {
+    const trilha_move_step *own = trilha_move_step_named(move, item->name), *from = move->steps;
+    while (!trilha_text_equal(from->name, former)) from = from->next;
+    m->moves[item - m->items] = move;
+    return own != NULL && own->number > from->number ? TRILHA_OK : add_step(m, move, item->name);
+  }
+  if (trilha_past_route_of(m->history, type, former) == NULL) return refuse_other_pattern(m, item, former);
+  const trilha_known_handler *known = known_as(m, item, item->name);
+  const bool ran_here = is_alone(item) ? count_known(m, type, item->name) > 0 : known != NULL && known->is_latest;
+  if (move == NULL && !ran_here) return begin_move(m, item, former);
+  if (item->role != TRILHA_ROLE_HANDLER || !trilha_route_is_installed(m->history, type, former)) return TRILHA_OK;
+  return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
+                          "'%.*s' already gets %.*s beside '%.*s', so it cannot be that handler's new name. Choose an "
+                          "unused name, or retire '%.*s'",
+                          SHOWN(item->name), SHOWN(type), SHOWN(former), SHOWN(former));
+}
+
+/* --- refusals ----------------------------------------------------------------------------------------------------- */
+
+/* Whether a move of this build accounts for the handler of the item's type that `former` had at that place. */
+static bool has_moved_from(const matching *m, const trilha_declared *item, trilha_text former, trilha_text place) {
+  for (size_t i = 0; i < m->declaration->count; i++) {
+    const trilha_move *move = m->moves[i];
+    if (move != NULL && trilha_text_equal(move->type_pattern, item->type_pattern) &&
+        trilha_move_step_named(move, former) != NULL && (is_alone(item) || has_place(move, place)))
+      return true;
+  }
+  return false;
+}
+
+static trilha_status refuse_unnamed_rename(const matching *m, const trilha_declared *item) {
+  const trilha_text type = item->type_pattern, former = predecessor(m, item);
+  if (former.size == 0 || item->role == TRILHA_ROLE_RETIRED) return TRILHA_OK;
+  if (has_moved_from(m, item, former, item->place)) return TRILHA_OK;
+  size_t expected = 0;
+  for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
+    expected += k->is_latest && known_at(k, type, former) && !has_moved_from(m, item, former, k->place);
+  for (const trilha_declared *other = m->items; other < m->end; other++)
+    if (handles_at(other, type, former) &&
+        (other->role == TRILHA_ROLE_OTHER || count_declared(m, type, former) >= expected))
+      return TRILHA_OK;
+  const char *line = m->declaration->former_line != NULL ? m->declaration->former_line : "formerly: {}";
+  const char *gap = strstr(line, "{}");
+  return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_RENAMED",
+                          "%.*s got %.*s as '%.*s', and is now '%.*s'. It would miss the waiting messages, or get new "
+                          "ones twice. Name its former name: %.*s%.*s%s",
+                          SHOWN(item->place), SHOWN(type), SHOWN(former), SHOWN(item->name),
+                          (int)(gap != NULL ? (size_t)(gap - line) : strlen(line)), line, SHOWN(former),
+                          gap != NULL ? gap + 2 : "");
+}
+
+/* Two handlers would share inbox rows, and each would skip what the other has done. */
+static trilha_status refuse_taken_name(const matching *m, const trilha_declared *item) {
+  const trilha_move *move = m->moves[item - m->items];
+  for (const trilha_declared *other = m->items; is_alone(item) && other < m->end; other++) {
+    if ((other->role != TRILHA_ROLE_HANDLER && other->role != TRILHA_ROLE_OTHER) ||
+        !trilha_text_equal(other->type_pattern, item->type_pattern) || trilha_text_equal(other->name, item->name))
+      continue;
+    const trilha_move_step *own = move != NULL ? trilha_move_step_named(move, item->name) : NULL;
+    const trilha_move_step *taken = move != NULL ? trilha_move_step_named(move, other->name) : NULL;
+    if (trilha_text_equal(other->name, item->formerly) || (taken != NULL && own != NULL && taken->number < own->number))
+      return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
+                              "%.*s cannot get %.*s as '%.*s', which is a former name of '%.*s': give it another name",
+                              SHOWN(label(other)), SHOWN(item->type_pattern), SHOWN(other->name), SHOWN(item->name));
+  }
+  return TRILHA_OK;
+}
+
+/* --- all items ---------------------------------------------------------------------------------------------------- */
+
+/* Notes on the move what lets other builds recognise its handler. */
+static trilha_status describe(const matching *m, const trilha_declared *item, trilha_move *move) {
+  for (trilha_move_step *step = move->steps; step != NULL; step = step->next)
+    for (const trilha_declared *other = m->items; other < m->end; other++) {
+      if (!handles_at(other, move->type_pattern, step->name)) continue;
+      trilha_move **others = &m->moves[other - m->items];
+      if (other->role == TRILHA_ROLE_RETIRED && *others == NULL && is_alone(item)) *others = move;
+      step->is_shared |= *others != move;
+    }
+  return add_place(m, trilha_move_step_named(move, item->name), item->place);
+}
+
+trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, trilha_handler_history *history,
+                                        trilha_move **ret_moves, trilha_error *err) {
+  const matching m = {declaration, declaration->items, declaration->items + declaration->count,
+                      history,     ret_moves,          err};
+  const size_t count = declaration->count;
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; i < count; i++)
+    ret_moves[i] = trilha_role_handles(m.items[i].role) ? move_by_name(&m, &m.items[i]) : NULL;
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
+    const trilha_text former = trilha_role_handles(m.items[i].role) ? former_name(&m, &m.items[i]) : (trilha_text){0};
+    if (former.size > 0) status = follow_former_name(&m, &m.items[i], former);
+  }
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
+    if (!trilha_role_is_run(m.items[i].role)) continue;
+    status = refuse_taken_name(&m, &m.items[i]);
+    if (status == TRILHA_OK && ret_moves[i] == NULL) status = refuse_unnamed_rename(&m, &m.items[i]);
+  }
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++)
+    if (ret_moves[i] != NULL) status = describe(&m, &m.items[i], ret_moves[i]);
+  return status;
+}

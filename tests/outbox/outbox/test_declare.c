@@ -1,0 +1,401 @@
+/* outbox: routes and moves follow the builds that are alive. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "outbox/declare.h"
+#include "outbox/outbox.h"
+#include "outbox/producer.h"
+#include "store/operator.h"
+#include "support/cases.h"
+
+#define ITEM(role_, name_, place_, ...)                                                           \
+  {                                                                                               \
+    .role = TRILHA_ROLE_##role_, .type_pattern = TRILHA_TEXT("paid"), .name = TRILHA_TEXT(name_), \
+    .place = TRILHA_TEXT(place_), __VA_ARGS__                                                     \
+  }
+#define FORMERLY(name) .formerly = TRILHA_TEXT(name)
+#define ITEMS(...) \
+  .items = (trilha_declared[]){__VA_ARGS__}, .count = sizeof((trilha_declared[]){__VA_ARGS__}) / sizeof(trilha_declared)
+#define BUILD(...) (&(trilha_declaration){ITEMS(__VA_ARGS__), .former_line = "formerly: '{}'"})
+
+typedef struct world {
+  trilha_producer p;
+  trilha_outbox *outbox;
+  trilha_arena arena;
+} world;
+
+static world begin(void **state) {
+  world w = {.p = trilha_producer_open(*state, true), .outbox = trilha_producer_outbox(*state)};
+  trilha_producer_run(&w.p, "DELETE FROM {p}outbox_route");
+  return w;
+}
+
+static void end(world *w) {
+  trilha_arena_done(&w->arena);
+  trilha_outbox_close(w->outbox);
+  trilha_producer_close(&w->p);
+}
+
+#define CHECK(call)                                                  \
+  do {                                                               \
+    trilha_error err = {0};                                          \
+    if ((call) != TRILHA_OK) fail_msg("%s: %s", err.code, err.text); \
+  } while (0)
+
+static trilha_declared_result declare(world *w, const trilha_declaration *declaration) {
+  trilha_declared_result result;
+  CHECK(trilha_outbox_declare(w->outbox, declaration, &w->arena, &result, &err));
+  return result;
+}
+
+/* One heartbeat, and what a relay does after it. */
+static trilha_builds_work beat(world *w, const char *worker, const trilha_declared_result *of, bool steady) {
+  trilha_outbox_store *store = w->outbox->store;
+  const trilha_worker_beat said = {.worker = trilha_text_of(worker),
+                                   .destinations = TRILHA_TEXT("a, b"),
+                                   .threads = 1,
+                                   .expected_ms = 600000,
+                                   .holds = TRILHA_TEXT("{}"),
+                                   .build = {strstr(of->build.data, "\"build\":\"") + 9, 64},
+                                   .steady = steady};
+  const trilha_sql_follow_builds_params follow = {.steady = steady};
+  trilha_beat_answer answer = {0};
+  CHECK(store->op->worker_beat(store, &said, &answer, &err));
+  if (answer.builds == TRILHA_BUILDS_FOLLOW)
+    CHECK(trilha_statement_on_outbox(store, trilha_sql_follow_builds(&follow), &err));
+  return answer.builds;
+}
+
+static trilha_declared_result start(world *w, const char *worker, const trilha_declaration *declaration) {
+  const trilha_declared_result result = declare(w, declaration);
+  beat(w, worker, &result, false);
+  return result;
+}
+
+static void stop(world *w, const char *worker) {
+  const trilha_worker_beat said = {.worker = trilha_text_of(worker)};
+  CHECK(w->outbox->store->op->worker_end(w->outbox->store, &said, &err));
+}
+
+static void let_starts_expire(world *w) {
+  trilha_producer_run(&w->p, w->p.pg != NULL ? "UPDATE {p}outbox_build SET starts_until = 'epoch'"
+                                             : "UPDATE {p}outbox_build SET starts_us = 1");
+}
+
+static void silence(world *w, const char *worker) {
+  char sql[160];
+  snprintf(sql, sizeof sql, "UPDATE {p}outbox_worker SET %s WHERE worker = '%s'",
+           w->p.pg != NULL ? "expected_by = 'epoch'" : "expected_us = 1", worker);
+  trilha_producer_run(&w->p, sql);
+}
+
+static void let_moves_settle(world *w) {
+  trilha_producer_run(&w->p, w->p.pg != NULL
+                                 ? "UPDATE {p}outbox_move SET since = since - interval '2 h' WHERE step > 0"
+                                 : "UPDATE {p}outbox_move SET since_us = since_us - 7200000000 WHERE step > 0");
+}
+
+static trilha_status add_name(void *user, trilha_text type_pattern, trilha_text destination) {
+  (void)type_pattern;
+  trilha_buffer_add_format(user, " %.*s", (int)destination.size, destination.data);
+  return TRILHA_OK;
+}
+
+static bool lists(trilha_buffer *names, const char *expected) {
+  const char *found = names->size > 0 ? names->data + 1 : "";
+  const bool equal = strcmp(found, expected) == 0;
+  if (!equal) print_error("'%s' is not '%s'\n", found, expected);
+  return equal;
+}
+
+static bool routes_are(world *w, const char *expected) {
+  TRILHA_BUFFER_SCOPED names = {0};
+  CHECK(trilha_outbox_routes(w->outbox, add_name, &names, &err));
+  return lists(&names, expected);
+}
+
+static bool runs_at(const trilha_placement *placement, const char *expected) {
+  TRILHA_BUFFER_SCOPED names = {0};
+  for (size_t i = 0; i < placement->count; i++) (void)add_name(&names, (trilha_text){0}, placement->runs_at[i]);
+  return lists(&names, expected);
+}
+
+static bool refuses(world *w, const trilha_declaration *declaration, const char *code, const char *part) {
+  const char *rows =
+      "SELECT (SELECT count(*) FROM {p}outbox_declared) + (SELECT count(*) FROM {p}outbox_move) + "
+      "(SELECT count(*) FROM {p}outbox_known_handler) + (SELECT count(*) FROM {p}outbox_route_history)";
+  const int64_t before = trilha_producer_count(&w->p, rows);
+  trilha_declared_result result;
+  trilha_error err = {0};
+  const bool refused = trilha_outbox_declare(w->outbox, declaration, &w->arena, &result, &err) != TRILHA_OK &&
+                       strcmp(err.code, code) == 0 && strstr(err.text, part) != NULL;
+  if (!refused) print_error("%s: %s\n", err.code, err.text);
+  return refused && trilha_producer_count(&w->p, rows) == before;
+}
+
+static void remove_as_a_migration(world *w, const char *name) {
+  char sql[160];
+  snprintf(sql, sizeof sql,
+           w->p.pg != NULL
+               ? "SELECT {p}outbox_route_remove('paid', '%s')"
+               : "INSERT INTO {p}outbox_route_remove (type_pattern, destination_name) VALUES ('paid', '%s')",
+           name);
+  trilha_producer_run(&w->p, sql);
+}
+
+static void a_retired_route_stays_while_an_older_build_lives(void **state) {
+  world w = begin(state);
+  const trilha_declaration *older = BUILD(ITEM(HANDLER, "a", "A.on", ));
+  start(&w, "old", older);
+  const trilha_declared_result newer = start(&w, "new", BUILD(ITEM(RETIRED, "a", "A.on", )));
+  assert_true(routes_are(&w, "a"));
+  assert_int_equal(beat(&w, "new", &newer, true), TRILHA_BUILDS_IDLE);
+  stop(&w, "old");
+  beat(&w, "new", &newer, false);
+  assert_true(routes_are(&w, ""));
+  start(&w, "restarted", older);
+  assert_true(routes_are(&w, "a"));
+  stop(&w, "restarted");
+  beat(&w, "new", &newer, false);
+  assert_true(routes_are(&w, ""));
+  assert_int_equal(beat(&w, "new", &newer, true), TRILHA_BUILDS_IDLE);
+  end(&w);
+}
+
+static void a_silent_worker_counts_until_another_has_been_steady(void **state) {
+  world w = begin(state);
+  const trilha_declared_result older = start(&w, "old", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  const trilha_declared_result newer = start(&w, "new", BUILD(ITEM(RETIRED, "a", "A.on", )));
+  silence(&w, "old");
+  beat(&w, "new", &newer, false);
+  assert_true(routes_are(&w, "a"));
+  beat(&w, "new", &newer, true);
+  assert_true(routes_are(&w, ""));
+  assert_int_equal(beat(&w, "old", &older, false), TRILHA_BUILDS_DECLARE_AGAIN);
+  end(&w);
+}
+
+static void no_route_goes_while_a_worker_without_declarations_serves_it(void **state) {
+  world w = begin(state);
+  start(&w, "old", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  trilha_producer_run(&w.p, "UPDATE {p}outbox_worker SET build = NULL");
+  const trilha_declared_result newer = start(&w, "new", BUILD(ITEM(RETIRED, "a", "A.on", )));
+  beat(&w, "new", &newer, true);
+  assert_true(routes_are(&w, "a"));
+  silence(&w, "old");
+  beat(&w, "new", &newer, true);
+  assert_true(routes_are(&w, ""));
+  end(&w);
+}
+
+static void a_rename_begins_when_the_last_older_build_ends_and_a_rollback_follows_it(void **state) {
+  world w = begin(state);
+  const trilha_declaration *older = BUILD(ITEM(HANDLER, "a", "A.on", ));
+  start(&w, "old", older);
+  const trilha_declared_result newer = start(&w, "new", BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))));
+  assert_true(runs_at(newer.placements, "b a") && trilha_text_is(newer.placements->first_name, "a"));
+  assert_true(routes_are(&w, "a"));
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_destination WHERE name = 'b'"), 1);
+  assert_true(runs_at(start(&w, "restarted", older).placements, "a"));
+  stop(&w, "old");
+  stop(&w, "restarted");
+  let_starts_expire(&w);
+  beat(&w, "new", &newer, false);
+  assert_true(routes_are(&w, "b"));
+  const trilha_declared_result back = start(&w, "back", older);
+  stop(&w, "new");
+  beat(&w, "back", &back, true);
+  assert_true(runs_at(back.placements, "a b") && trilha_text_is(back.placements->first_name, "a"));
+  assert_true(routes_are(&w, "b"));
+  end(&w);
+}
+
+static void a_rename_that_is_given_up_leaves_nothing(void **state) {
+  world w = begin(state);
+  const trilha_declared_result older = start(&w, "old", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  declare(&w, BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))));
+  let_starts_expire(&w);
+  beat(&w, "old", &older, false);
+  assert_true(routes_are(&w, "a"));
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_move"), 0);
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_transition"), 0);
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "A.on", )), "HANDLER_RENAMED", "formerly: 'a'"));
+  end(&w);
+}
+
+static void a_finished_move_costs_nothing_and_keeps_the_first_name(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  stop(&w, "1");
+  start(&w, "2", BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))));
+  stop(&w, "2");
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "c", "A.on", )), "HANDLER_RENAMED", "formerly: 'b'"));
+  assert_true(runs_at(start(&w, "3", BUILD(ITEM(HANDLER, "c", "C.on", FORMERLY("b")))).placements, "c a b"));
+  stop(&w, "3");
+  let_moves_settle(&w);
+  const trilha_declared_result last = start(&w, "4", BUILD(ITEM(HANDLER, "c", "D.on", )));
+  assert_true(runs_at(last.placements, "c") && trilha_text_is(last.placements->first_name, "a"));
+  assert_true(routes_are(&w, "c"));
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_transition"), 0);
+  assert_true(
+      refuses(&w, BUILD(ITEM(HANDLER, "c", "D.on", ), ITEM(HANDLER, "a", "E.on", )), "HANDLER_NAME_TAKEN", "E.on"));
+  end(&w);
+}
+
+static void a_handler_can_move_back(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  stop(&w, "1");
+  const trilha_declaration *second = BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a")));
+  start(&w, "2", second);
+  stop(&w, "2");
+  start(&w, "3", BUILD(ITEM(HANDLER, "a", "A.on", FORMERLY("b"))));
+  stop(&w, "3");
+  assert_true(routes_are(&w, "a"));
+  assert_true(runs_at(start(&w, "4", second).placements, "b a"));
+  assert_true(routes_are(&w, "a"));
+  end(&w);
+}
+
+static void a_new_place_or_a_second_name_needs_no_line(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  start(&w, "2", BUILD(ITEM(HANDLER, "a", "B.on", )));
+  start(&w, "3", BUILD(ITEM(HANDLER, "a", "B.on", ), ITEM(HANDLER, "b", "B.on", )));
+  assert_true(routes_are(&w, "a b"));
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "B.on", FORMERLY("a"))), "HANDLER_NAME_TAKEN", "retire 'a'"));
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "c", "B.on", FORMERLY("a")), ITEM(HANDLER, "a", "C.on", )),
+                      "HANDLER_NAME_TAKEN", "C.on"));
+  end(&w);
+}
+
+static void retiring_a_name_while_its_place_gets_another_is_a_move(void **state) {
+  world w = begin(state);
+  start(&w, "old", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  const trilha_declared_result newer =
+      start(&w, "new", BUILD(ITEM(RETIRED, "a", "A.on", ), ITEM(HANDLER, "b", "A.on", )));
+  assert_true(runs_at(&newer.placements[0], "a") && runs_at(&newer.placements[1], "b"));
+  assert_true(newer.placements[0].move.size > 0 &&
+              trilha_text_equal(newer.placements[0].move, newer.placements[1].move));
+  assert_true(routes_are(&w, "a"));
+  stop(&w, "old");
+  beat(&w, "new", &newer, false);
+  assert_true(routes_are(&w, "b"));
+  end(&w);
+}
+
+static void a_process_that_only_enqueues_adds_the_current_route_and_removes_none(void **state) {
+  world w = begin(state);
+  const trilha_declaration older = {ITEMS(ITEM(HANDLER, "a", "A.on", )), .only_enqueues = true};
+  trilha_declaration newer = {ITEMS(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))), .only_enqueues = true};
+  declare(&w, &older);
+  declare(&w, &newer);
+  declare(&w, &(trilha_declaration){ITEMS(ITEM(RETIRED, "a", "A.on", )), .only_enqueues = true});
+  assert_true(routes_are(&w, "a"));
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_build"), 0);
+  newer.only_enqueues = false;
+  start(&w, "new", &newer);
+  declare(&w, &older);
+  assert_true(routes_are(&w, "b"));
+  end(&w);
+}
+
+static void a_migration_waits_for_live_builds_and_an_operator_does_not(void **state) {
+  world w = begin(state);
+  const trilha_declaration older = {ITEMS(ITEM(LISTENER, "a", "A", ), ITEM(ROUTE, "a", "", )),
+                                    .routes = TRILHA_ROUTES_RESTORE};
+  assert_int_equal(start(&w, "early", &older).missing_count, 1);
+  CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("a"), &err));
+  CHECK(trilha_outbox_route_remove(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("a"), &err));
+  assert_true(routes_are(&w, ""));
+  assert_int_equal(start(&w, "old", &older).missing_count, 0);
+  remove_as_a_migration(&w, "a");
+  assert_true(routes_are(&w, "a"));
+  const trilha_declared_result newer = start(&w, "new", &(trilha_declaration){.routes = TRILHA_ROUTES_RESTORE});
+  stop(&w, "early");
+  stop(&w, "old");
+  beat(&w, "new", &newer, false);
+  assert_true(routes_are(&w, ""));
+  start(&w, "restarted", &older);
+  assert_true(routes_are(&w, "a"));
+  stop(&w, "restarted");
+  beat(&w, "new", &newer, false);
+  assert_true(routes_are(&w, ""));
+  end(&w);
+}
+
+static void one_of_a_destinations_handlers_moves_and_the_others_stay(void **state) {
+  world w = begin(state);
+  const trilha_declaration *older =
+      BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", ), ITEM(ROUTE, "a", "", ));
+  start(&w, "1", older);
+  stop(&w, "1");
+  assert_true(
+      refuses(&w, BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "b", "B", )), "HANDLER_RENAMED", "B got paid"));
+  const trilha_declared_result newer = start(&w, "2",
+                                             BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "b", "B2", FORMERLY("a")),
+                                                   ITEM(ROUTE, "a", "", ), ITEM(ROUTE, "b", "", )));
+  assert_true(runs_at(&newer.placements[0], "a") && runs_at(&newer.placements[1], "b a"));
+  assert_null(newer.placements[0].move.data);
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "c", "A", ), ITEM(LISTENER, "b", "B2", FORMERLY("a"))),
+                      "HANDLER_RENAMED", "A got paid"));
+  const trilha_declared_result back = start(&w, "3", older);
+  assert_true(runs_at(&back.placements[0], "a") && runs_at(&back.placements[1], "a b"));
+  assert_true(routes_are(&w, "a b"));
+  end(&w);
+}
+
+static void without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  stop(&w, "1");
+  const trilha_declaration newer = {ITEMS(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))), .routes = TRILHA_ROUTES_KEEP};
+  trilha_declared_result result = start(&w, "2", &newer);
+  assert_true(result.missing_count == 1 && trilha_text_is(result.missing->destination, "b"));
+  assert_int_equal(result.surplus_count, 0);
+  assert_true(routes_are(&w, "a"));
+  CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("b"), &err));
+  result = start(&w, "3", &newer);
+  assert_true(result.missing_count == 0 && result.surplus_count == 1 &&
+              trilha_text_is(result.surplus->destination, "a"));
+  assert_true(routes_are(&w, "a b"));
+  end(&w);
+}
+
+static void a_rename_with_another_pattern_is_refused(void **state) {
+  world w = begin(state);
+  CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("p*"), TRILHA_TEXT("a"), &err));
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))), "HANDLER_RENAMED", "has p*"));
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("b"))), "DESTINATION_INVALID", "itself"));
+  assert_true(runs_at(start(&w, "1", BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("never")))).placements, "b"));
+  end(&w);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+
+int main(void) {
+  if (trilha_fixture_skips()) return 0;
+  const struct CMUnitTest tests[] = {
+      TEST(a_retired_route_stays_while_an_older_build_lives),
+      TEST(a_silent_worker_counts_until_another_has_been_steady),
+      TEST(no_route_goes_while_a_worker_without_declarations_serves_it),
+      TEST(a_rename_begins_when_the_last_older_build_ends_and_a_rollback_follows_it),
+      TEST(a_rename_that_is_given_up_leaves_nothing),
+      TEST(a_finished_move_costs_nothing_and_keeps_the_first_name),
+      TEST(a_handler_can_move_back),
+      TEST(a_new_place_or_a_second_name_needs_no_line),
+      TEST(retiring_a_name_while_its_place_gets_another_is_a_move),
+      TEST(a_process_that_only_enqueues_adds_the_current_route_and_removes_none),
+      TEST(a_migration_waits_for_live_builds_and_an_operator_does_not),
+      TEST(one_of_a_destinations_handlers_moves_and_the_others_stay),
+      TEST(without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do),
+      TEST(a_rename_with_another_pattern_is_refused),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
