@@ -173,6 +173,8 @@ CREATE FUNCTION billing.outbox_breakers_write(p_destination smallint, p_rows jso
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_builds_gone(p_steady boolean) RETURNS SETOF text
+    LANGUAGE sql STABLE;
 CREATE FUNCTION billing.outbox_cancel_delayed(tenant_id text, delay_key text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -247,6 +249,19 @@ CREATE FUNCTION billing.outbox_counter_catch_up() RETURNS trigger
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_crashes_allowed(p_worker text) RETURNS integer
     LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_declarations(p_settled_ms bigint) RETURNS TABLE(kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean, is_shared boolean, has_work boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_declare(p_build text, p_declaration jsonb, p_steps bigint, p_start_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_declare_build(p_build text, p_declaration jsonb, p_steps bigint, p_start_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_declare_routes(p_build text, p_changes boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_delayed_advance(p_ms bigint) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -359,6 +374,10 @@ CREATE FUNCTION billing.outbox_find_ids(p_kind text, p_low uuid, p_high uuid, p_
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
     SET plan_cache_mode TO 'force_custom_plan';
+CREATE FUNCTION billing.outbox_follow_builds(p_steady boolean, p_waits boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_forgotten_before() RETURNS timestamp with time zone
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -870,6 +889,28 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_attempt_causes(uuid)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_blocked_causes(text, bigint, boolean)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_lane_causes(text, text, text, text, timestamptz, bigint, bigint, text)', 'operator,reader', 'EXECUTE', ''),
+    ('table', 'outbox_build', '', 'SELECT', ''),
+    ('table', 'outbox_declared', '', 'SELECT', ''),
+    ('table', 'outbox_move', '', 'SELECT', ''),
+    ('table', 'outbox_known_handler', '', 'SELECT', ''),
+    ('table', 'outbox_transition', '', 'SELECT', ''),
+    ('table', 'outbox_move_current', '', 'SELECT', ''),
+    ('table', 'outbox_declared_at', '', 'SELECT', ''),
+    ('table', 'outbox_route_wanted', '', 'SELECT', ''),
+    ('table', 'outbox_handler_count', '', 'SELECT', ''),
+    ('table', 'outbox_route_named', '', 'SELECT', ''),
+    ('table', 'outbox_destination_undeclared', '', 'SELECT', ''),
+    ('table', 'outbox_route_due', '', 'SELECT', ''),
+    ('table', 'outbox_move_due', '', 'SELECT', ''),
+    ('table', 'outbox_transition_due', '', 'SELECT', ''),
+    ('function', 'outbox_declarations(bigint)', 'producer,relay,operator', 'EXECUTE', ''),
+    ('function', 'outbox_declare(text, jsonb, bigint, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_declare_build(text, jsonb, bigint, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_worker_build(text, text, boolean)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_follow_builds(boolean, boolean)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_declare_routes(text, boolean)', '', 'EXECUTE', ''),
+    ('function', 'outbox_builds_gone(boolean)', '', 'EXECUTE', ''),
+    ('function', 'outbox_route_delete(text, text)', '', 'EXECUTE', ''),
     ('table', 'outbox_delayed', '', 'SELECT', ''),
     ('function', 'outbox_refuse_message_id()', '', 'EXECUTE', ''),
     ('function', 'outbox_delayed_check_id(uuid)', '', 'EXECUTE', ''),
@@ -1350,6 +1391,9 @@ $$;
 CREATE FUNCTION billing.outbox_route_add(type_pattern text, destination_name text) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_route_delete(p_pattern text, p_destination text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_route_remove(type_pattern text, destination_name text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1571,6 +1615,11 @@ CREATE FUNCTION billing.outbox_withdrawal_check() RETURNS trigger
 CREATE FUNCTION billing.outbox_worker_beat(p_worker text, p_destinations text, p_threads bigint, p_expected_ms bigint, p_sent bigint, p_failed bigint, p_dead_letters bigint, p_fenced bigint, p_holds text, p_quota bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_worker_build(p_worker text, p_build text, p_steady boolean) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_worker_died(p_worker text, p_backoff_ms bigint, p_backoff_max_ms bigint, p_crashes_max bigint) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1715,6 +1764,48 @@ CREATE TABLE billing.outbox_breaker_hold (
     failing_since timestamp with time zone NOT NULL,
     probed_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
 );
+CREATE TABLE billing.outbox_build (
+    build text NOT NULL,
+    changes_routes boolean NOT NULL,
+    starts_until timestamp with time zone
+);
+CREATE TABLE billing.outbox_declared (
+    build text NOT NULL,
+    type_pattern text NOT NULL,
+    name text NOT NULL,
+    place text NOT NULL,
+    role text NOT NULL,
+    move text,
+    CONSTRAINT outbox_declared_role_known CHECK ((role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text, 'route'::text, 'owner'::text])))
+);
+CREATE TABLE billing.outbox_move (
+    type_pattern text NOT NULL,
+    move text NOT NULL,
+    step bigint NOT NULL,
+    destination_name text NOT NULL,
+    places text NOT NULL,
+    shared boolean NOT NULL,
+    since timestamp with time zone
+);
+CREATE VIEW billing.outbox_move_current AS
+ SELECT m.type_pattern,
+    m.move,
+    m.step,
+    m.destination_name
+   FROM billing.outbox_move m
+  WHERE ((m.since IS NOT NULL) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_move n
+          WHERE ((n.type_pattern = m.type_pattern) AND (n.move = m.move) AND (n.step > m.step) AND (n.since IS NOT NULL))))));
+CREATE VIEW billing.outbox_declared_at AS
+ SELECT d.build,
+    d.type_pattern,
+    d.name,
+    d.place,
+    d.role,
+    d.move,
+    COALESCE(c.destination_name, d.name) AS destination_name
+   FROM (billing.outbox_declared d
+     LEFT JOIN billing.outbox_move_current c ON (((c.type_pattern = d.type_pattern) AND (c.move = d.move))));
 CREATE UNLOGGED TABLE billing.outbox_deferred_counter (
     aggregate_id bigint NOT NULL,
     tenant_id text NOT NULL COLLATE pg_catalog."C",
@@ -1792,6 +1883,29 @@ CREATE TABLE billing.outbox_destination (
     CONSTRAINT outbox_destination_name_form CHECK ((name ~ '^[a-z][a-z0-9-]{0,62}$'::text)),
     CONSTRAINT outbox_destination_range CHECK (((destination >= 0) AND (destination <= 62)))
 );
+CREATE TABLE billing.outbox_worker (
+    worker text NOT NULL,
+    destinations text NOT NULL,
+    threads bigint NOT NULL,
+    started_at timestamp with time zone NOT NULL,
+    seen_at timestamp with time zone NOT NULL,
+    expected_by timestamp with time zone NOT NULL,
+    drain_at timestamp with time zone,
+    drain_user text,
+    drain_reason text,
+    holds jsonb DEFAULT '{}'::jsonb NOT NULL,
+    tenant_quota bigint,
+    quota_per_thread boolean,
+    hung_calls jsonb,
+    has_ledger boolean,
+    build text
+)
+WITH (fillfactor='50');
+CREATE VIEW billing.outbox_destination_undeclared AS
+ SELECT t.name AS destination_name
+   FROM (billing.outbox_worker w
+     JOIN billing.outbox_destination t ON ((t.name = ANY (string_to_array(w.destinations, ', '::text)))))
+  WHERE (w.build IS NULL);
 CREATE TABLE billing.outbox_lane (
     aggregate_id bigint NOT NULL,
     destination smallint NOT NULL,
@@ -1841,23 +1955,6 @@ CREATE TABLE billing.outbox_service_change (
     CONSTRAINT outbox_service_change_action_known CHECK ((action = ANY (ARRAY['trilha.service-grant.granted'::text, 'trilha.service-grant.revoked'::text]))),
     CONSTRAINT outbox_service_change_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
-CREATE TABLE billing.outbox_worker (
-    worker text NOT NULL,
-    destinations text NOT NULL,
-    threads bigint NOT NULL,
-    started_at timestamp with time zone NOT NULL,
-    seen_at timestamp with time zone NOT NULL,
-    expected_by timestamp with time zone NOT NULL,
-    drain_at timestamp with time zone,
-    drain_user text,
-    drain_reason text,
-    holds jsonb DEFAULT '{}'::jsonb NOT NULL,
-    tenant_quota bigint,
-    quota_per_thread boolean,
-    hung_calls jsonb,
-    has_ledger boolean
-)
-WITH (fillfactor='50');
 CREATE VIEW billing.outbox_destination_unused AS
  SELECT d.destination
    FROM billing.outbox_destination d
@@ -1893,6 +1990,14 @@ CREATE TABLE billing.outbox_handler (
     CONSTRAINT outbox_handler_guarantee_known CHECK ((guarantee = ANY (ARRAY['atomic'::text, 'durable'::text, 'best effort'::text]))),
     CONSTRAINT outbox_handler_reason_given CHECK (((guarantee <> 'best effort'::text) OR (because <> ''::text)))
 );
+CREATE VIEW billing.outbox_handler_count AS
+ SELECT d.build,
+    d.type_pattern,
+    d.destination_name,
+    count(*) AS handlers
+   FROM billing.outbox_declared_at d
+  WHERE (d.role = ANY (ARRAY['handler'::text, 'listener'::text]))
+  GROUP BY d.build, d.type_pattern, d.destination_name;
 CREATE TABLE billing.outbox_handler_place (
     module text NOT NULL,
     message_type text NOT NULL,
@@ -1950,6 +2055,12 @@ CREATE TABLE billing.outbox_jump_rule (
     user_name text NOT NULL,
     reason text NOT NULL,
     CONSTRAINT outbox_jump_rule_distance CHECK ((distance > 0))
+);
+CREATE TABLE billing.outbox_known_handler (
+    type_pattern text NOT NULL,
+    name text NOT NULL,
+    place text NOT NULL,
+    is_latest boolean NOT NULL
 );
 CREATE TABLE billing.outbox_lane_key (
     aggregate_id bigint NOT NULL,
@@ -2009,6 +2120,54 @@ CREATE TABLE billing.outbox_migration (
     checksum text NOT NULL,
     applied_at timestamp with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL
 );
+CREATE TABLE billing.outbox_pause (
+    destination smallint NOT NULL,
+    paused_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    user_name text NOT NULL,
+    reason text NOT NULL
+);
+CREATE VIEW billing.outbox_route_named AS
+ SELECT r.type_pattern,
+    r.destination,
+    t.name AS destination_name
+   FROM (billing.outbox_route r
+     JOIN billing.outbox_destination t ON ((t.destination = r.destination)));
+CREATE TABLE billing.outbox_tenant_pause (
+    destination smallint NOT NULL,
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    paused_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    user_name text NOT NULL,
+    reason text NOT NULL,
+    everywhere boolean DEFAULT false NOT NULL
+);
+CREATE VIEW billing.outbox_move_due AS
+ SELECT m.type_pattern,
+    m.move,
+    m.step,
+    m.destination_name
+   FROM ((billing.outbox_move m
+     JOIN billing.outbox_move_current c ON (((c.type_pattern = m.type_pattern) AND (c.move = m.move) AND (c.step = (m.step - 1)))))
+     LEFT JOIN billing.outbox_destination former ON ((former.name = c.destination_name)))
+  WHERE ((m.since IS NULL) AND (EXISTS ( SELECT 1
+           FROM (billing.outbox_declared d
+             JOIN billing.outbox_build b ON ((b.build = d.build)))
+          WHERE ((d.type_pattern = m.type_pattern) AND (d.move = m.move) AND (d.name = m.destination_name) AND (((d.role = 'handler'::text) AND b.changes_routes) OR (EXISTS ( SELECT 1
+                   FROM billing.outbox_route_named r
+                  WHERE ((r.type_pattern = m.type_pattern) AND (r.destination_name = m.destination_name)))))))) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_declared older
+          WHERE ((older.type_pattern = m.type_pattern) AND (older.role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text])) AND ((older.name = c.destination_name) OR (older.move = m.move)) AND (NOT (EXISTS ( SELECT 1
+                   FROM billing.outbox_declared d
+                  WHERE ((d.build = older.build) AND (d.type_pattern = m.type_pattern) AND (d.move = m.move) AND (d.name = m.destination_name))))))))) AND (NOT (c.destination_name IN ( SELECT u.destination_name
+           FROM billing.outbox_destination_undeclared u))) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_pause p
+          WHERE (p.destination = former.destination)))) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_tenant_pause p
+          WHERE ((p.destination = former.destination) AND (NOT p.everywhere))))) AND ((NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_service_change s
+          WHERE (s.destination = former.destination)))) OR (EXISTS ( SELECT 1
+           FROM (billing.outbox_service_change s
+             JOIN billing.outbox_destination t ON ((t.destination = s.destination)))
+          WHERE (t.name = m.destination_name)))));
 ALTER TABLE billing.outbox_operation ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME billing.outbox_operation_id_seq
     START WITH 1
@@ -2027,12 +2186,6 @@ CREATE TABLE billing.outbox_path (
     CONSTRAINT outbox_path_holder_form CHECK (((char_length(holder) >= 1) AND (char_length(holder) <= 100))),
     CONSTRAINT outbox_path_pattern_form CHECK (((type_pattern ~ '^[^*]{0,255}[*]?$'::text) AND (type_pattern <> ''::text))),
     CONSTRAINT outbox_path_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
-);
-CREATE TABLE billing.outbox_pause (
-    destination smallint NOT NULL,
-    paused_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
-    user_name text NOT NULL,
-    reason text NOT NULL
 );
 CREATE TABLE billing.outbox_purge_queue (
     stage text NOT NULL,
@@ -2177,8 +2330,37 @@ CREATE TABLE billing.outbox_revision (
 ALTER TABLE ONLY billing.outbox_revision ALTER COLUMN payload SET STATISTICS 0;
 CREATE TABLE billing.outbox_route_history (
     type_pattern text NOT NULL,
-    destination_name text NOT NULL
+    destination_name text NOT NULL,
+    unwanted boolean DEFAULT false NOT NULL
 );
+CREATE VIEW billing.outbox_route_wanted AS
+ SELECT d.build,
+    d.type_pattern,
+    d.destination_name
+   FROM billing.outbox_declared_at d
+  WHERE (d.role = ANY (ARRAY['handler'::text, 'route'::text]));
+CREATE VIEW billing.outbox_route_due AS
+ SELECT r.type_pattern,
+    r.destination,
+    r.destination_name
+   FROM (( SELECT h.type_pattern,
+            h.destination_name,
+            false AS every_type
+           FROM billing.outbox_route_history h
+          WHERE h.unwanted
+        UNION ALL
+         SELECT d.type_pattern,
+            COALESCE(m.destination_name, d.name) AS "coalesce",
+            (d.role = 'owner'::text)
+           FROM ((billing.outbox_declared d
+             JOIN billing.outbox_build b ON (((b.build = d.build) AND b.changes_routes)))
+             LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (m.since IS NOT NULL))))
+          WHERE ((d.role = ANY (ARRAY['retired'::text, 'owner'::text])) OR ((d.role = 'handler'::text) AND (d.move IS NOT NULL)))) asked
+     JOIN billing.outbox_route_named r ON (((r.destination_name = asked.destination_name) AND (asked.every_type OR (r.type_pattern = asked.type_pattern)))))
+  WHERE ((NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_route_wanted w
+          WHERE ((w.type_pattern = r.type_pattern) AND (w.destination_name = r.destination_name))))) AND (NOT (r.destination_name IN ( SELECT u.destination_name
+           FROM billing.outbox_destination_undeclared u))));
 CREATE TABLE billing.outbox_routing (
     lowest text NOT NULL COLLATE pg_catalog."C",
     destinations bigint,
@@ -2215,14 +2397,6 @@ CREATE TABLE billing.outbox_subject_search (
     reason text NOT NULL,
     CONSTRAINT outbox_subject_search_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
-CREATE TABLE billing.outbox_tenant_pause (
-    destination smallint NOT NULL,
-    tenant_id text NOT NULL COLLATE pg_catalog."C",
-    paused_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
-    user_name text NOT NULL,
-    reason text NOT NULL,
-    everywhere boolean DEFAULT false NOT NULL
-);
 CREATE TABLE billing.outbox_total (
     id smallint NOT NULL,
     sent bigint NOT NULL,
@@ -2232,6 +2406,20 @@ CREATE TABLE billing.outbox_total (
     CONSTRAINT outbox_total_one CHECK ((id = 1))
 )
 WITH (fillfactor='50');
+CREATE TABLE billing.outbox_transition (
+    destination_name text NOT NULL
+);
+CREATE VIEW billing.outbox_transition_due AS
+ SELECT m.destination_name
+   FROM billing.outbox_move m
+  WHERE (EXISTS ( SELECT 1
+           FROM billing.outbox_declared d
+          WHERE ((d.type_pattern = m.type_pattern) AND (d.move = m.move))))
+UNION
+ SELECT c.destination_name
+   FROM billing.outbox_handler_count c
+  GROUP BY c.type_pattern, c.destination_name
+ HAVING (min(c.handlers) <> max(c.handlers));
 ALTER TABLE billing.outbox_upkeep ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME billing.outbox_upkeep_id_seq
     START WITH 1
@@ -2295,6 +2483,10 @@ ALTER TABLE ONLY billing.outbox_breaker_hold
     ADD CONSTRAINT outbox_breaker_hold_pkey PRIMARY KEY (destination);
 ALTER TABLE ONLY billing.outbox_breaker
     ADD CONSTRAINT outbox_breaker_pkey PRIMARY KEY (destination);
+ALTER TABLE ONLY billing.outbox_build
+    ADD CONSTRAINT outbox_build_pkey PRIMARY KEY (build);
+ALTER TABLE ONLY billing.outbox_declared
+    ADD CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role);
 ALTER TABLE ONLY billing.outbox_deferred_counter
     ADD CONSTRAINT outbox_deferred_counter_pkey PRIMARY KEY (aggregate_id);
 ALTER TABLE ONLY billing.outbox_delayed
@@ -2321,6 +2513,8 @@ ALTER TABLE ONLY billing.outbox_import
     ADD CONSTRAINT outbox_import_pkey PRIMARY KEY (name);
 ALTER TABLE ONLY billing.outbox_jump_rule
     ADD CONSTRAINT outbox_jump_rule_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY billing.outbox_known_handler
+    ADD CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place);
 ALTER TABLE ONLY billing.outbox_lane_key
     ADD CONSTRAINT outbox_lane_key_pkey PRIMARY KEY (aggregate_id, destination);
 ALTER TABLE ONLY billing.outbox_ledger_check
@@ -2333,6 +2527,8 @@ ALTER TABLE ONLY billing.outbox_message
     ADD CONSTRAINT outbox_message_pkey PRIMARY KEY (aggregate_id, aggregate_sequence);
 ALTER TABLE ONLY billing.outbox_migration
     ADD CONSTRAINT outbox_migration_pkey PRIMARY KEY (name);
+ALTER TABLE ONLY billing.outbox_move
+    ADD CONSTRAINT outbox_move_pkey PRIMARY KEY (type_pattern, move, step, destination_name);
 ALTER TABLE billing.outbox_operation
     ADD CONSTRAINT outbox_operation_action_known CHECK ((action = ANY (ARRAY['trilha.outbox-message.retried'::text, 'trilha.outbox-message.discarded'::text, 'trilha.outbox-message.corrected'::text, 'trilha.outbox-message.revealed'::text, 'trilha.outbox-message.resent'::text, 'trilha.outbox-message.abandoned'::text]))) NOT VALID;
 ALTER TABLE ONLY billing.outbox_operation
@@ -2377,6 +2573,8 @@ ALTER TABLE ONLY billing.outbox_tenant_pause
     ADD CONSTRAINT outbox_tenant_pause_pkey PRIMARY KEY (destination, tenant_id);
 ALTER TABLE ONLY billing.outbox_total
     ADD CONSTRAINT outbox_total_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY billing.outbox_transition
+    ADD CONSTRAINT outbox_transition_pkey PRIMARY KEY (destination_name);
 ALTER TABLE ONLY billing.outbox_upkeep
     ADD CONSTRAINT outbox_upkeep_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_worker

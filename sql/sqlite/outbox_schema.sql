@@ -271,6 +271,13 @@ CREATE TABLE billing_outbox_breaker_hold (
     probed_us        INTEGER NOT NULL
 ) STRICT;
 
+CREATE TABLE billing_outbox_build (
+    build          TEXT NOT NULL,    -- a digest of its declarations
+    changes_routes INTEGER NOT NULL, -- it asked for that, and its login may
+    starts_us      INTEGER,          -- it needs no heartbeat before then
+    CONSTRAINT outbox_build_pkey PRIMARY KEY (build)
+) STRICT, WITHOUT ROWID;
+
 CREATE VIEW billing_outbox_conflict AS
 SELECT c.destination, c.aggregate_id, c.step, c.next_sequence, c.head,
     EXISTS (SELECT 1 FROM billing_outbox_renumbered r WHERE r.aggregate_id = c.aggregate_id AND r.destination = c.destination
@@ -301,6 +308,23 @@ CREATE TRIGGER billing_outbox_conflict_renumbers INSTEAD OF UPDATE ON billing_ou
         error_code = NULL, error_text = NULL, failed_us = NULL
     WHERE destination = OLD.destination AND aggregate_id = OLD.aggregate_id AND state = 'X';
 END;
+
+CREATE TABLE billing_outbox_declared (
+    build        TEXT NOT NULL,
+    type_pattern TEXT NOT NULL,
+    name         TEXT NOT NULL, -- the destination, as the code names it
+    place        TEXT NOT NULL,
+    role         TEXT NOT NULL,
+    move         TEXT,          -- the handler's rows of outbox_move, while it runs at several destinations
+    CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role),
+    CONSTRAINT outbox_declared_role_known CHECK (role IN ('handler', 'listener', 'retired', 'route', 'owner'))
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_declared_at AS
+SELECT d.build, d.type_pattern, d.name, d.place, d.role, d.move,
+    coalesce(c.destination_name, d.name) AS destination_name
+FROM billing_outbox_declared d
+LEFT JOIN billing_outbox_move_current c ON c.type_pattern = d.type_pattern AND c.move = d.move;
 
 CREATE TABLE billing_outbox_delayed (
     id             INTEGER NOT NULL PRIMARY KEY, -- orders messages with the same due time
@@ -416,6 +440,12 @@ END;
 CREATE VIEW billing_outbox_destination_name AS
 SELECT f.destination, f.name, f.retired_us AS until_us FROM billing_outbox_former_destination f
 UNION ALL SELECT d.destination, d.name, 9223372036854775807 FROM billing_outbox_destination d;
+
+CREATE VIEW billing_outbox_destination_undeclared AS
+SELECT t.name AS destination_name
+FROM billing_outbox_worker w
+JOIN billing_outbox_destination t ON instr(', ' || w.destinations || ', ', ', ' || t.name || ', ') > 0
+WHERE w.build IS NULL;
 
 CREATE VIEW billing_outbox_destination_unused AS
 SELECT d.destination FROM billing_outbox_destination d
@@ -664,6 +694,12 @@ CREATE TABLE billing_outbox_handler (
     CONSTRAINT outbox_handler_reason_given CHECK (guarantee <> 'best effort' OR because <> '')
 ) STRICT;
 
+CREATE VIEW billing_outbox_handler_count AS
+SELECT d.build, d.type_pattern, d.destination_name, count(*) AS handlers
+FROM billing_outbox_declared_at d
+WHERE d.role IN ('handler', 'listener')
+GROUP BY d.build, d.type_pattern, d.destination_name;
+
 CREATE TABLE billing_outbox_handler_place (
     module       TEXT NOT NULL,
     message_type TEXT NOT NULL,
@@ -705,6 +741,14 @@ CREATE TABLE billing_outbox_import_aggregate (
     name         TEXT    NOT NULL,
     imported     INTEGER NOT NULL
 ) STRICT;
+
+CREATE TABLE billing_outbox_known_handler (
+    type_pattern TEXT NOT NULL,
+    name         TEXT NOT NULL,
+    place        TEXT NOT NULL,
+    is_latest    INTEGER NOT NULL, -- the last build with that type and name had it
+    CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place)
+) STRICT, WITHOUT ROWID;
 
 CREATE TABLE billing_outbox_lane (
     destination   INTEGER NOT NULL,
@@ -889,6 +933,62 @@ SELECT m.aggregate_id, m.aggregate_sequence, m.created_us, coalesce((SELECT 9223
 FROM billing_outbox_message m;
 
 CREATE TABLE billing_outbox_migration (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_us INTEGER NOT NULL) STRICT;
+
+CREATE TABLE billing_outbox_move (
+    type_pattern     TEXT NOT NULL,
+    move             TEXT NOT NULL,
+    step             INTEGER NOT NULL,
+    destination_name TEXT NOT NULL,
+    places           TEXT NOT NULL,    -- the handler's places in the code, each followed by a line feed
+    shared           INTEGER NOT NULL, -- the destination has other handlers of the type
+    since_us         INTEGER,          -- NULL: an older build still runs the handler at the previous step
+    CONSTRAINT outbox_move_pkey PRIMARY KEY (type_pattern, move, step, destination_name)
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_move_current AS
+SELECT m.type_pattern, m.move, m.step, m.destination_name
+FROM billing_outbox_move m
+WHERE m.since_us IS NOT NULL AND NOT EXISTS (
+    SELECT 1
+    FROM billing_outbox_move n
+    WHERE n.type_pattern = m.type_pattern AND n.move = m.move AND n.step > m.step AND n.since_us IS NOT NULL);
+
+CREATE VIEW billing_outbox_move_due AS
+SELECT m.type_pattern, m.move, m.step, m.destination_name
+FROM billing_outbox_move m
+JOIN billing_outbox_move_current c ON c.type_pattern = m.type_pattern AND c.move = m.move AND c.step = m.step - 1
+LEFT JOIN billing_outbox_destination former ON former.name = c.destination_name
+WHERE m.since_us IS NULL
+    AND EXISTS (
+        SELECT 1
+        FROM billing_outbox_declared d
+        JOIN billing_outbox_build b ON b.build = d.build
+        WHERE d.type_pattern = m.type_pattern AND d.move = m.move AND d.name = m.destination_name
+            AND ((d.role = 'handler' AND b.changes_routes) OR EXISTS (
+                SELECT 1
+                FROM billing_outbox_route_named r
+                WHERE r.type_pattern = m.type_pattern AND r.destination_name = m.destination_name)))
+    AND NOT EXISTS (
+        SELECT 1
+        FROM billing_outbox_declared older
+        WHERE older.type_pattern = m.type_pattern AND older.role IN ('handler', 'listener', 'retired')
+            AND (older.name = c.destination_name OR older.move = m.move)
+            AND NOT EXISTS (
+                SELECT 1
+                FROM billing_outbox_declared d
+                WHERE d.build = older.build AND d.type_pattern = m.type_pattern AND d.move = m.move
+                    AND d.name = m.destination_name))
+    AND c.destination_name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u)
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_pause p WHERE p.destination = former.destination)
+    AND NOT EXISTS (
+        SELECT 1
+        FROM billing_outbox_tenant_pause p
+        WHERE p.destination = former.destination AND NOT p.everywhere)
+    AND (NOT EXISTS (SELECT 1 FROM billing_outbox_service_change s WHERE s.destination = former.destination) OR EXISTS (
+        SELECT 1
+        FROM billing_outbox_service_change s
+        JOIN billing_outbox_destination t ON t.destination = s.destination
+        WHERE t.name = m.destination_name));
 
 CREATE TABLE billing_outbox_operation (
     id                 INTEGER NOT NULL PRIMARY KEY,
@@ -1247,18 +1347,64 @@ CREATE TRIGGER billing_outbox_route_add_insert INSTEAD OF INSERT ON billing_outb
     SELECT NEW.type_pattern, d.destination FROM billing_outbox_destination d WHERE d.name = NEW.destination_name ON CONFLICT DO NOTHING;
 END;
 
+CREATE TRIGGER billing_outbox_route_add_wanted INSTEAD OF INSERT ON billing_outbox_route_add BEGIN
+    UPDATE billing_outbox_route_history
+    SET unwanted = 0
+    WHERE type_pattern = NEW.type_pattern AND destination_name = NEW.destination_name AND unwanted;
+END;
+
+CREATE VIEW billing_outbox_route_due AS
+SELECT r.type_pattern, r.destination, r.destination_name
+FROM (
+    SELECT h.type_pattern, h.destination_name, false AS every_type
+    FROM billing_outbox_route_history h
+    WHERE h.unwanted
+    UNION ALL
+    SELECT d.type_pattern, coalesce(m.destination_name, d.name), d.role = 'owner'
+    FROM billing_outbox_declared d
+    JOIN billing_outbox_build b ON b.build = d.build AND b.changes_routes
+    LEFT JOIN billing_outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move AND m.since_us IS NOT NULL
+    WHERE d.role IN ('retired', 'owner') OR (d.role = 'handler' AND d.move IS NOT NULL)) asked
+JOIN billing_outbox_route_named r
+    ON r.destination_name = asked.destination_name AND (asked.every_type OR r.type_pattern = asked.type_pattern)
+WHERE NOT EXISTS (
+        SELECT 1
+        FROM billing_outbox_route_wanted w
+        WHERE w.type_pattern = r.type_pattern AND w.destination_name = r.destination_name)
+    AND r.destination_name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u);
+
 CREATE TABLE billing_outbox_route_history (
     type_pattern     TEXT NOT NULL,
-    destination_name TEXT NOT NULL,
+    destination_name TEXT NOT NULL, unwanted INTEGER NOT NULL DEFAULT 0,
     CONSTRAINT outbox_route_history_pkey PRIMARY KEY (type_pattern, destination_name)
 ) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_route_named AS
+SELECT r.type_pattern, r.destination, t.name AS destination_name
+FROM billing_outbox_route r
+JOIN billing_outbox_destination t ON t.destination = r.destination;
 
 CREATE VIEW billing_outbox_route_remove (type_pattern, destination_name) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER billing_outbox_route_remove_insert INSTEAD OF INSERT ON billing_outbox_route_remove BEGIN
+    UPDATE billing_outbox_route_history
+    SET unwanted = 1
+    WHERE type_pattern = NEW.type_pattern AND destination_name = NEW.destination_name;
     DELETE FROM billing_outbox_route
-    WHERE type_pattern = NEW.type_pattern AND destination = (SELECT d.destination FROM billing_outbox_destination d WHERE d.name = NEW.destination_name);
+    WHERE type_pattern = NEW.type_pattern
+        AND destination = (SELECT d.destination FROM billing_outbox_destination d WHERE d.name = NEW.destination_name)
+        AND NOT EXISTS (
+            SELECT 1
+            FROM billing_outbox_route_wanted w
+            JOIN billing_outbox_build b ON b.build = w.build
+            WHERE w.type_pattern = NEW.type_pattern AND w.destination_name = NEW.destination_name
+                AND (b.starts_us IS NOT NULL OR EXISTS (SELECT 1 FROM billing_outbox_worker k WHERE k.build = b.build)));
 END;
+
+CREATE VIEW billing_outbox_route_wanted AS
+SELECT d.build, d.type_pattern, d.destination_name
+FROM billing_outbox_declared_at d
+WHERE d.role IN ('handler', 'route');
 
 CREATE TABLE billing_outbox_service_change (
     id          INTEGER NOT NULL PRIMARY KEY,
@@ -1399,6 +1545,21 @@ CREATE TABLE billing_outbox_total (
     fenced       INTEGER NOT NULL
 ) STRICT;
 
+CREATE TABLE billing_outbox_transition (
+    destination_name TEXT NOT NULL,
+    CONSTRAINT outbox_transition_pkey PRIMARY KEY (destination_name)
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_transition_due AS
+SELECT m.destination_name
+FROM billing_outbox_move m
+WHERE EXISTS (SELECT 1 FROM billing_outbox_declared d WHERE d.type_pattern = m.type_pattern AND d.move = m.move)
+UNION
+SELECT c.destination_name
+FROM billing_outbox_handler_count c
+GROUP BY c.type_pattern, c.destination_name
+HAVING min(c.handlers) <> max(c.handlers);
+
 CREATE TABLE billing_outbox_upkeep (
     id            INTEGER NOT NULL PRIMARY KEY,
     at_us         INTEGER NOT NULL,
@@ -1442,7 +1603,7 @@ CREATE TABLE billing_outbox_worker (
     drain_user   TEXT,
     drain_reason TEXT,
     holds        TEXT NOT NULL DEFAULT '{}' -- JSON: of each destination why its lanes are left alone, '' when they are not
-, tenant_quota INTEGER, quota_per_thread INTEGER, hung_calls TEXT, has_ledger INTEGER) STRICT, WITHOUT ROWID;
+, tenant_quota INTEGER, quota_per_thread INTEGER, hung_calls TEXT, has_ledger INTEGER, build TEXT) STRICT, WITHOUT ROWID;
 
 CREATE VIEW billing_producer_outbox AS
 SELECT m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_id, m.message_type, d.name AS destination,
