@@ -1,6 +1,7 @@
 -- What the running processes declare. The PostgreSQL routines of the same names give the reasons.
 
 -- name: declarations
+-- No locks. Reads the lanes of a move's destinations by their primary key, until one is older than the move.
 SELECT 'route', h.type_pattern, h.destination_name, '', '', 0, r.type_pattern IS NOT NULL, 0,
     r.type_pattern IS NULL AND EXISTS (
         SELECT 1
@@ -28,6 +29,7 @@ JOIN (
 ORDER BY 2, 5, 6, 3, 4;
 
 -- name: declare
+-- Under the write lock. The tables have a few rows for each handler, and need no index beyond their keys.
 SELECT ?3 IS NULL OR ?3 = (SELECT count(m.since_us) FROM {{p}}outbox_move m WHERE m.step > 0);
 INSERT INTO {{p}}outbox_build (build, changes_routes, starts_us)
 VALUES (?1, json_extract(?2, '$.routes') = 'change', ?20 + ?4 * 1000)
@@ -104,6 +106,7 @@ DELETE FROM {{p}}outbox_route WHERE type_pattern = char(1);
 DELETE FROM {{p}}outbox_route_history WHERE type_pattern = char(1);
 
 -- name: follow_builds
+-- Under the write lock, on the same tables.
 UPDATE {{p}}outbox_worker SET build = '' WHERE ?1 AND build IS NULL AND expected_us <= ?20;
 DELETE FROM {{p}}outbox_build AS b
 WHERE coalesce(b.starts_us, 0) <= ?20

@@ -44,17 +44,6 @@ static trilha_status compare_routes(void *user, trilha_text type_pattern, trilha
   return TRILHA_OK;
 }
 
-static trilha_status add_wanted(trilha_outbox *outbox, const wanted_route *route, trilha_error *error) {
-  trilha_error failure = {0};
-  if (trilha_outbox_route_add(outbox, route->type_pattern, route->destination, &failure) == TRILHA_OK) return TRILHA_OK;
-  if (strcmp(failure.code, "DESTINATIONS_MAX") != 0) return trilha_error_copy(error, &failure);
-  return trilha_error_set(error, TRILHA_LIMIT, "DESTINATIONS_MAX",
-                          "the handler '%.*s' needs a destination, and an outbox has at most %d destinations. Handlers "
-                          "can share a name, so use one for each feature module. A former name counts until it has no "
-                          "route, worker or stored message",
-                          (int)route->destination.size, route->destination.data, TRILHA_OUTBOX_DESTINATIONS_MAX);
-}
-
 /* An application installs at every start, often with a login that may not add routes. */
 static trilha_status ensure_routes(trilha_outbox *outbox, const trilha_text *pairs, size_t count, trilha_error *error) {
   if (count == 0) return TRILHA_OK;
@@ -64,7 +53,8 @@ static trilha_status ensure_routes(trilha_outbox *outbox, const trilha_text *pai
   const bool listed = trilha_outbox_routes(outbox, compare_routes, &all, NULL) == TRILHA_OK;
   trilha_status status = TRILHA_OK;
   for (const wanted_route *route = all.items; status == TRILHA_OK && route < all.items + count; route++)
-    if (!listed || !route->exists) status = add_wanted(outbox, route, error);
+    if (!listed || !route->exists)
+      status = trilha_outbox_route_add(outbox, route->type_pattern, route->destination, error);
   free(all.items);
   return status;
 }

@@ -154,7 +154,7 @@ static void write_known(const plan *p, trilha_buffer *out) {
   trilha_json_open_array(out, "known");
   for (size_t i = 0; i < p->declaration->count; i++) {
     const trilha_declared *item = &p->declaration->items[i];
-    if (!trilha_role_is_run(item->role)) continue;
+    if (!trilha_role_is_run(item->role) || item->place.size == 0) continue;
     if (p->moves[i] == NULL || trilha_move_step_named(p->moves[i], item->name)->has_begun)
       TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->name);
   }
@@ -206,6 +206,20 @@ static trilha_status plan_and_store(trilha_outbox *outbox, trilha_arena *arena, 
   }
 }
 
+static trilha_status refuse_destination(const plan *p, trilha_error *err) {
+  trilha_text name = TRILHA_TEXT("");
+  for (size_t i = 0; i < p->declaration->count; i++) {
+    const trilha_past_route *r = p->history.routes;
+    while (r != NULL && !(r->is_installed && trilha_text_equal(r->name, p->declaration->items[i].name))) r = r->next;
+    if (r == NULL) name = p->declaration->items[i].name;
+  }
+  return trilha_error_set(err, TRILHA_LIMIT, "DESTINATIONS_MAX",
+                          "the handler '%.*s' needs a destination, and an outbox has at most %d destinations. Handlers "
+                          "can share a name, so use one for each feature module. A former name counts until it has no "
+                          "route, worker or stored message",
+                          (int)name.size, name.data, TRILHA_OUTBOX_DESTINATIONS_MAX);
+}
+
 trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declaration *declaration, trilha_arena *arena,
                                     trilha_declared_result *ret_result, trilha_error *error) {
   trilha_status status = TRILHA_OK;
@@ -219,8 +233,10 @@ trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declarat
             .moves = trilha_arena_array(arena, declaration->count, sizeof(trilha_move *)),
             .result = ret_result};
   if (p.moves == NULL || ret_result->placements == NULL) return trilha_error_no_memory(error);
-  status = declaration->dry_run || declaration->only_enqueues ? make_plan(outbox, arena, &p, error)
-                                                              : plan_and_store(outbox, arena, &p, error);
-  return status == TRILHA_OK ? trilha_declared_routes_check(outbox, declaration, &p.history, ret_result, error)
-                             : status;
+  trilha_error own = {0};
+  status = declaration->dry_run || declaration->only_enqueues ? make_plan(outbox, arena, &p, &own)
+                                                              : plan_and_store(outbox, arena, &p, &own);
+  if (status == TRILHA_OK) status = trilha_declared_routes_check(outbox, declaration, &p.history, ret_result, &own);
+  if (status == TRILHA_OK) return TRILHA_OK;
+  return strcmp(own.code, "DESTINATIONS_MAX") == 0 ? refuse_destination(&p, error) : trilha_error_copy(error, &own);
 }

@@ -32,10 +32,12 @@ static trilha_text wanted_at(const comparison *c, size_t index) {
   return awaits_route ? item->name : current;
 }
 
+/* A wider pattern will do, unless the build may add its own. */
 static bool reaches(const comparison *c, trilha_route_name wanted) {
+  const bool exact = c->declaration->routes == TRILHA_ROUTES_CHANGE;
   for (const trilha_past_route *r = c->history->routes; r != NULL; r = r->next)
     if (r->is_installed && trilha_text_equal(r->name, wanted.destination) &&
-        trilha_pattern_covers(r->type_pattern, wanted.type_pattern))
+        (exact ? trilha_text_equal : trilha_pattern_covers)(r->type_pattern, wanted.type_pattern))
       return true;
   for (size_t i = 0; i < c->result->missing_count; i++)
     if (trilha_text_equal(c->result->missing[i].destination, wanted.destination) &&
