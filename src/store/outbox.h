@@ -227,6 +227,7 @@ typedef enum trilha_builds_work {
 typedef struct trilha_beat_answer {
   bool drain; /* an operator asks the worker to drain */
   trilha_builds_work builds;
+  bool has_backfill; /* one has not ended */
 } trilha_beat_answer;
 
 typedef struct trilha_purge_batch {

@@ -160,6 +160,11 @@ export function heldBecause(code) {
       );
     case 'DISPATCH_HELD':
       return t('A restore is in progress.', 'Há uma restauração em andamento.');
+    case 'BACKFILL_RUNNING':
+      return t(
+        'The destination is new, and its stored messages are being queued.',
+        'O destino é novo, e suas mensagens armazenadas estão sendo enfileiradas.',
+      );
     case 'TENANT_PAUSED':
       return t('An operator paused the tenant.', 'Um operador pausou o tenant.');
     case 'DESTINATION_PAUSED':

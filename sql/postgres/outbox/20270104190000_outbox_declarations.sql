@@ -125,7 +125,7 @@ WHERE NOT EXISTS (
     AND r.destination_name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u);
 
 -- The steps that can begin: every build with that handler knows the step, and the new destination can get its route.
--- A handler does not leave a pause behind, or the service grants that its new destination lacks.
+-- A handler does not leave a pause or a backfill behind, or the service grants that its new destination lacks.
 CREATE VIEW {{p}}outbox_move_due AS
 SELECT m.type_pattern, m.move, m.step, m.destination_name
 FROM {{p}}outbox_move m
@@ -153,6 +153,8 @@ WHERE m.since IS NULL
                     AND d.name = m.destination_name))
     AND c.destination_name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u)
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_pause p WHERE p.destination = former.destination)
+    AND NOT EXISTS (
+        SELECT 1 FROM {{p}}outbox_backfill k WHERE k.destination_name = c.destination_name AND k.state <> 'ended')
     AND NOT EXISTS (
         SELECT 1
         FROM {{p}}outbox_tenant_pause p

@@ -225,6 +225,399 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RE
         || 'the error text is hidden [ERROR_TEXT_HIDDEN]' END
 $$;
 
+-- source: outbox/outbox_backfill_await.sql 982c24ef108d19a9936ca09524cb6f36bca53b31dadd977697c3135bdb869ef7
+
+-- The transactions that may still commit a message by earlier routes, or a purge: those that have read the routes, and
+-- those that have a snapshot. With p_among it returns the ones of that list that are still open.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_await(p_among text[]) RETURNS text[]
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    here constant oid := (SELECT d.oid FROM pg_database d WHERE d.datname = current_database());
+    with_snapshot integer[];
+BEGIN
+    IF p_among IS NOT NULL THEN
+        RETURN ARRAY(SELECT DISTINCT k.virtualtransaction FROM pg_locks k WHERE k.virtualtransaction = ANY (p_among));
+    END IF;
+    -- First the snapshots: a transaction that gives one up after an enqueue keeps its lock. Autovacuum has no user.
+    with_snapshot := ARRAY(
+        SELECT a.pid
+        FROM pg_stat_activity a
+        WHERE a.datid = here AND a.usesysid IS NOT NULL AND a.backend_xmin IS NOT NULL);
+    RETURN ARRAY(
+        SELECT DISTINCT k.virtualtransaction
+        FROM pg_locks k
+        WHERE k.pid IS DISTINCT FROM pg_backend_pid() AND (k.pid = ANY (with_snapshot)
+            OR (k.database = here AND k.relation = '{{p}}outbox_routing'::regclass)));
+END
+$$;
+
+-- source: outbox/outbox_backfill_batch.sql 2e2a51ad0fcecbc8867ec9123c2cdc70591256e1953acaeb3195a7617107bb51
+
+-- Reads a backfill's next p_limit messages, and adds its destination to those of its types. Returns the new state.
+-- Locks their aggregates. It waits briefly for the first, and ends before any other that a producer holds, so it
+-- cannot deadlock with one. Indexes: the primary keys, outbox_operation_discarded and outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_batch(INOUT b {{p}}outbox_backfill, p_limit bigint)
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_hashjoin = off SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    d constant smallint := (SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = b.destination_name);
+    mask constant bigint := 1::bigint << d;
+    x record;
+    a record;
+    is_first boolean := true;
+    is_in_order boolean;
+BEGIN
+    FOR x IN
+        SELECT p.aggregate_id, min(p.tenant_id) AS tenant_id, min(p.aggregate_type) AS aggregate_type,
+            min(p.aggregate_key) AS aggregate_key, max(p.aggregate_sequence) AS last_sequence,
+            count(*) FILTER (WHERE p.is_wanted AND p.is_erased) AS erased,
+            array_agg(p.aggregate_sequence ORDER BY p.aggregate_sequence)
+                FILTER (WHERE p.is_wanted AND NOT p.is_erased) AS sequences
+        FROM (
+            SELECT m.aggregate_id, m.aggregate_sequence, m.tenant_id, m.aggregate_type, m.aggregate_key,
+                m.payload = '{"trilha_apagado":{}}' AS is_erased,
+                m.destinations & mask = 0 AND EXISTS (
+                    SELECT
+                    FROM {{p}}outbox_backfill_type t
+                    WHERE t.destination_name = b.destination_name AND m.created_at >= t.since
+                        AND (m.message_type = t.type_pattern OR (right(t.type_pattern, 1) = '*'
+                            AND starts_with(m.message_type, left(t.type_pattern, -1))))) AS is_wanted
+            FROM {{p}}outbox_message m
+            WHERE (m.aggregate_id, m.aggregate_sequence) > (b.after_aggregate, b.after_sequence)
+                AND m.aggregate_id <= b.last_aggregate
+            ORDER BY m.aggregate_id, m.aggregate_sequence
+            LIMIT p_limit) p
+        GROUP BY p.aggregate_id
+        ORDER BY p.aggregate_id
+    LOOP
+        IF x.sequences IS NOT NULL THEN
+            IF is_first AND NOT {{p}}outbox_aggregate_try_lock(x.tenant_id, x.aggregate_type, x.aggregate_key, '30ms')
+            THEN
+                RETURN;
+            END IF;
+            is_first := false;
+            SELECT g.lane_keys, g.awake & mask <> 0 AS has_lane,
+                EXISTS (SELECT FROM {{p}}outbox_delivery y WHERE y.aggregate_id = x.aggregate_id AND y.destination = d)
+                    AS has_sent
+            INTO a
+            FROM {{p}}outbox_aggregate g
+            WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type AND g.aggregate_key = x.aggregate_key
+            FOR NO KEY UPDATE OF g SKIP LOCKED;
+            IF NOT FOUND THEN RETURN; END IF;
+            IF a.lane_keys THEN
+                a.has_lane := EXISTS (
+                    SELECT FROM {{p}}outbox_lane_key k WHERE k.aggregate_id = x.aggregate_id AND k.destination = d);
+            END IF;
+            is_in_order := NOT a.has_sent;
+            IF is_in_order AND a.has_lane THEN
+                is_in_order := {{p}}outbox_backfill_lane(d, x.tenant_id, x.aggregate_id, x.sequences[1], b.requested_at);
+            ELSIF is_in_order THEN
+                INSERT INTO {{p}}outbox_lane (destination, tenant_id, due_at, aggregate_id, aggregate_type,
+                    aggregate_key, head_sequence)
+                VALUES (d, x.tenant_id, b.requested_at, x.aggregate_id, x.aggregate_type, x.aggregate_key,
+                    x.sequences[1]);
+                IF a.lane_keys THEN
+                    INSERT INTO {{p}}outbox_lane_key (aggregate_id, destination) VALUES (x.aggregate_id, d);
+                ELSE
+                    UPDATE {{p}}outbox_aggregate g
+                    SET awake = g.awake | mask
+                    WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type
+                        AND g.aggregate_key = x.aggregate_key;
+                END IF;
+            END IF;
+            IF is_in_order THEN
+                -- A discarded message loses the destination, or the head would come to it again.
+                WITH discarded AS (
+                    SELECT o.aggregate_sequence
+                    FROM {{p}}outbox_operation o
+                    WHERE o.aggregate_id = x.aggregate_id AND o.aggregate_sequence >= x.sequences[1]
+                        AND o.destination = d AND o.action = 'trilha.outbox-message.discarded')
+                UPDATE {{p}}outbox_message m
+                SET destinations = CASE WHEN m.aggregate_sequence IN (TABLE discarded) THEN m.destinations & ~mask
+                    ELSE m.destinations | mask END
+                WHERE m.aggregate_id = x.aggregate_id
+                    AND m.aggregate_sequence = ANY (x.sequences || ARRAY(TABLE discarded));
+                b.added := b.added + cardinality(x.sequences);
+            ELSE
+                b.overtaken := b.overtaken + cardinality(x.sequences);
+            END IF;
+        END IF;
+        b.erased := b.erased + x.erased;
+        b.after_aggregate := x.aggregate_id;
+        b.after_sequence := x.last_sequence;
+    END LOOP;
+    IF NOT FOUND THEN b.state := 'ended'; END IF;
+END
+$$;
+
+-- source: outbox/outbox_backfill_forget.sql 3da5ee1fd72b3deada608fad4d76520d9e30eb4432717415df05e3c9a6d37460
+
+-- Forgets the requested types that after a minute have neither a route nor a live build, so that they hold nothing.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_forget() RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    target text;
+BEGIN
+    FOR target IN
+        SELECT b.destination_name
+        FROM {{p}}outbox_backfill b
+        WHERE b.state = 'requested' AND b.requested_at < clock_timestamp() - interval '1 minute'
+        FOR UPDATE SKIP LOCKED
+    LOOP
+        DELETE FROM {{p}}outbox_backfill_type t
+        USING {{p}}outbox_backfill_unrouted u
+        WHERE u.destination_name = target AND t.destination_name = target AND t.type_pattern = u.type_pattern
+            AND NOT EXISTS (
+                SELECT FROM {{p}}outbox_declared d WHERE d.name = target AND d.type_pattern = t.type_pattern);
+        DELETE FROM {{p}}outbox_backfill b
+        WHERE b.destination_name = target AND NOT EXISTS (
+            SELECT FROM {{p}}outbox_backfill_type t WHERE t.destination_name = target AND t.since IS NOT NULL);
+        IF FOUND THEN PERFORM {{p}}outbox_backfill_hold(target); END IF;
+    END LOOP;
+END
+$$;
+
+-- source: outbox/outbox_backfill_hold.sql 54829b66b7814f37eba92bbef95987db5b3145d2c52258baec88010c9dd0afbc
+
+-- Holds a destination's lanes while it has a backfill, and releases them afterwards unless a restore or a pause holds
+-- them. Locks outbox_state's row, as those do, and then the breaker's.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_hold(p_destination text) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    restoring boolean;
+BEGIN
+    SELECT s.dispatch_held INTO restoring FROM {{p}}outbox_state s FOR UPDATE;
+    INSERT INTO {{p}}outbox_breaker (destination, version, dispatch_held)
+    SELECT d.destination, 0, restoring
+        OR EXISTS (SELECT FROM {{p}}outbox_pause p WHERE p.destination = d.destination)
+        OR EXISTS (SELECT FROM {{p}}outbox_backfill b WHERE b.destination_name = d.name AND b.state <> 'ended')
+    FROM {{p}}outbox_destination d
+    WHERE d.name = p_destination
+    ON CONFLICT (destination) DO UPDATE SET dispatch_held = excluded.dispatch_held;
+    PERFORM {{p}}outbox_hint();
+END
+$$;
+
+-- source: outbox/outbox_backfill_is_due.sql 69a9c8e506498b77ec9ada108e882c90a2bd0996d93a18a9c3c66053dbb6da1a
+
+-- Part of a heartbeat: whether outbox_backfill_step may have work. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_is_due() RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM {{p}}outbox_backfill b WHERE b.state <> 'ended');
+END
+$$;
+
+-- source: outbox/outbox_backfill_lane.sql 8fc02adcc7ae822891a1baf8e46d77253513138fb7f06deb557470c7ec5264d8
+
+-- Moves the head of an existing lane back to p_head. False: a worker has tried it, so older messages would come late.
+-- The caller has locked the aggregate. No index of the lanes begins with the aggregate, so it tries the due times that
+-- a backfill (p_due) and an enqueue give a lane, before it reads all of the tenant's.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_lane(p_destination smallint, p_tenant text, p_aggregate bigint,
+    p_head bigint, p_due timestamptz) RETURNS boolean
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    lane_at constant tid := coalesce(
+        (SELECT l.ctid
+        FROM {{p}}outbox_lane l
+        WHERE l.destination = p_destination AND l.tenant_id = p_tenant AND l.state <> 'X' AND l.due_at = p_due
+            AND l.aggregate_id = p_aggregate),
+        (SELECT l.ctid
+        FROM {{p}}outbox_lane l
+        WHERE l.destination = p_destination AND l.tenant_id = p_tenant AND l.state <> 'X'
+            AND l.aggregate_id = p_aggregate AND l.due_at = (
+                SELECT m.created_at
+                FROM {{p}}outbox_message m
+                WHERE m.aggregate_id = p_aggregate AND m.aggregate_sequence >= p_head
+                    AND (m.destinations >> p_destination) & 1 = 1
+                ORDER BY m.aggregate_sequence
+                LIMIT 1)),
+        (SELECT l.ctid
+        FROM {{p}}outbox_lane l
+        WHERE l.destination = p_destination AND l.tenant_id = p_tenant AND l.state <> 'X'
+            AND l.aggregate_id = p_aggregate));
+BEGIN
+    UPDATE {{p}}outbox_lane l
+    SET head_sequence = least(l.head_sequence, p_head), due_at = p_due
+    WHERE l.ctid = lane_at AND l.state::text = 'R' AND l.attempts = 0 AND l.failed_at IS NULL;
+    RETURN FOUND;
+END
+$$;
+
+-- source: outbox/outbox_backfill_plan.sql 341d28d6ef3066953c857ca2f404ab99932982517a8364acd45752d78b7797e8
+
+-- What a destination has behind it for one type, as src/outbox/outbox/backfill.c lists it. No locks.
+-- Unless it is recorded, renamed or without a destination, it reads the deliveries until it finds one.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_plan(p_destination text, p_pattern text) RETURNS text
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    recorded timestamptz;
+    d smallint;
+BEGIN
+    SELECT t.since INTO recorded
+    FROM {{p}}outbox_backfill_type t
+    WHERE t.destination_name = p_destination AND t.type_pattern = p_pattern;
+    IF FOUND THEN RETURN CASE WHEN recorded IS NULL THEN 'ignored' ELSE 'requested' END; END IF;
+    IF EXISTS (
+            SELECT
+            FROM {{p}}outbox_move m
+            WHERE m.type_pattern = p_pattern AND m.destination_name = p_destination AND m.step > 0) THEN
+        RETURN 'renamed';
+    END IF;
+    SELECT t.destination INTO d FROM {{p}}outbox_destination t WHERE t.name = p_destination;
+    IF d IS NULL THEN RETURN 'none'; END IF;
+    IF NOT EXISTS (
+            SELECT
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = d AND (l.state <> 'R' OR l.attempts > 0 OR l.failed_at IS NOT NULL))
+        AND NOT EXISTS (SELECT FROM {{p}}outbox_delivery y WHERE y.destination = d)
+        AND NOT EXISTS (SELECT FROM {{p}}outbox_purged g WHERE g.destination = d) THEN
+        RETURN 'none';
+    END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_known_handler k WHERE k.type_pattern = p_pattern AND k.name = p_destination)
+        OR EXISTS (
+            SELECT
+            FROM {{p}}outbox_delivery y
+            JOIN {{p}}outbox_message m
+                ON m.aggregate_id = y.aggregate_id AND m.aggregate_sequence BETWEEN y.sequence_from AND y.sequence_to
+            WHERE y.destination = d AND (m.destinations >> d) & 1 = 1 AND (m.message_type = p_pattern
+                OR (right(p_pattern, 1) = '*' AND starts_with(m.message_type, left(p_pattern, -1))))) THEN
+        RETURN 'same_type';
+    END IF;
+    RETURN 'other_types';
+END
+$$;
+
+-- source: outbox/outbox_backfill_request.sql 7536d058fb471024dbb68eaf177a28d2b1efd50c2177d463db3b222e888edadb
+
+-- Records types, and holds each destination that got a new one until its backfill has ended. Returns the new ones.
+-- p_types has objects with `destination`, `type` and `since_us`, which is null for a type that is only recorded.
+-- Locks outbox_destination, like every change of routes.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_request(p_types jsonb) RETURNS TABLE (target text, pattern text)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    since_us bigint;
+BEGIN
+    LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
+    FOR target, pattern, since_us IN
+        SELECT t.destination, t.type, t.since_us
+        FROM jsonb_to_recordset(p_types) t (destination text, type text, since_us bigint)
+    LOOP
+        INSERT INTO {{p}}outbox_backfill_type (destination_name, type_pattern, since)
+        VALUES (target, pattern, timestamptz 'epoch' + since_us * interval '1 microsecond')
+        ON CONFLICT DO NOTHING;
+        CONTINUE WHEN NOT FOUND;
+        RETURN NEXT;
+        CONTINUE WHEN since_us IS NULL;
+        INSERT INTO {{p}}outbox_backfill (destination_name)
+        VALUES (target)
+        ON CONFLICT (destination_name) DO UPDATE
+        SET state = 'requested', requested_at = excluded.requested_at, after_aggregate = 0, after_sequence = 0,
+            erased = 0, overtaken = 0, worker = NULL;
+        PERFORM {{p}}outbox_backfill_hold(target);
+    END LOOP;
+END
+$$;
+
+-- source: outbox/outbox_backfill_route.sql d701d8b61db3ff82efb37f130ad0060adbe32194a9e6ba10f6ef265ace5ae362
+
+-- outbox_backfill_request, which with p_adds_routes also adds the routes. It runs with the caller's privileges.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_route(p_types jsonb, p_adds_routes boolean)
+    RETURNS TABLE (target text, pattern text) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF p_adds_routes THEN
+        PERFORM {{p}}outbox_route_add(t.type, t.destination)
+        FROM jsonb_to_recordset(p_types) t (destination text, type text);
+    END IF;
+    RETURN QUERY SELECT r.target, r.pattern FROM {{p}}outbox_backfill_request(p_types) r;
+END
+$$;
+
+-- source: outbox/outbox_backfill_step.sql 2b6b0e9e8ea9439fe1170b83d679467f419df17c8f67d00b84f789f0071831ef
+
+-- Takes the oldest running backfill one step on, unless another worker did a step within p_takeover_ms.
+-- No row: none is running. Locks the backfill's row, and then as outbox_backfill_batch or outbox_backfill_hold does.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_step(p_worker text, p_limit bigint, p_takeover_ms bigint)
+    RETURNS TABLE (target text, advanced boolean, began boolean, ended boolean, is_others boolean)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    was {{p}}outbox_backfill;
+    b {{p}}outbox_backfill;
+BEGIN
+    IF current_setting('transaction_isolation') <> 'read committed' THEN
+        RAISE EXCEPTION 'outbox_backfill_step needs a READ COMMITTED transaction: a snapshot could hide a lane'
+            USING ERRCODE = 'invalid_transaction_state';
+    END IF;
+    PERFORM {{p}}outbox_backfill_forget();
+    SELECT r.destination_name INTO target FROM {{p}}outbox_backfill_running r ORDER BY r.requested_at, 1 LIMIT 1;
+    IF NOT FOUND THEN RETURN; END IF;
+    SELECT o.* INTO was
+    FROM {{p}}outbox_backfill o
+    WHERE o.destination_name = target AND o.state <> 'ended' AND (o.worker IS NULL OR o.worker = p_worker
+        OR o.stepped_at NOT BETWEEN clock_timestamp() - p_takeover_ms * interval '1 ms' AND clock_timestamp())
+    FOR UPDATE SKIP LOCKED;
+    -- A request may have added a type since the first query.
+    IF NOT FOUND OR NOT EXISTS (SELECT FROM {{p}}outbox_backfill_running r WHERE r.destination_name = target) THEN
+        RETURN QUERY SELECT target, false, false, false, true;
+        RETURN;
+    END IF;
+    b := was;
+    IF b.state = 'reading' THEN
+        b := {{p}}outbox_backfill_batch(b, p_limit);
+    ELSE
+        b.awaited := {{p}}outbox_backfill_await(CASE WHEN b.state = 'waiting' THEN b.awaited END);
+        b.state := CASE WHEN b.awaited = '{}' THEN 'reading' ELSE 'waiting' END;
+        b.last_aggregate := (SELECT coalesce(max(m.aggregate_id), 0) FROM {{p}}outbox_message m);
+        b.purged_before := {{p}}outbox_story_purged_before();
+    END IF;
+    UPDATE {{p}}outbox_backfill o
+    SET state = b.state, awaited = b.awaited, after_aggregate = b.after_aggregate, after_sequence = b.after_sequence,
+        last_aggregate = b.last_aggregate, added = b.added, erased = b.erased, overtaken = b.overtaken,
+        purged_before = b.purged_before, worker = p_worker, stepped_at = clock_timestamp()
+    WHERE o.destination_name = target;
+    IF b.state = 'ended' THEN PERFORM {{p}}outbox_backfill_hold(target); END IF;
+    RETURN QUERY SELECT target,
+        (b.state, b.after_aggregate, b.after_sequence) <> (was.state, was.after_aggregate, was.after_sequence),
+        was.state = 'requested', b.state = 'ended', false;
+END
+$$;
+
+-- source: outbox/outbox_backfills.sql 87ce9816397b20c639f148928b231a273eac22a8488e2f9779d0a96593bcc2f7
+
+-- Every backfill. purged_before is set if a purge may have deleted messages that it asks for. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfills()
+    RETURNS TABLE (destination text, state text, percent bigint, added bigint, erased bigint, overtaken bigint,
+        purged_before timestamptz, requested_at timestamptz)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT b.destination_name,
+        CASE WHEN b.state = 'requested' AND r.destination_name IS NULL THEN 'unrouted' ELSE b.state END,
+        CASE WHEN b.state = 'ended' THEN 100 ELSE 100 * b.after_aggregate / (coalesce(b.last_aggregate, 0) + 1) END,
+        b.added, b.erased, b.overtaken,
+        CASE WHEN b.purged_before > (
+            SELECT min(t.since) FROM {{p}}outbox_backfill_type t WHERE t.destination_name = b.destination_name)
+        THEN b.purged_before END,
+        b.requested_at
+    FROM {{p}}outbox_backfill b
+    LEFT JOIN {{p}}outbox_backfill_running r ON r.destination_name = b.destination_name
+$$;
+
+-- source: outbox/outbox_hold.sql bd303e7ce55ccd13cc6723be55fd0f366cdb224a656c9bec7ff7cfc94835b537
+
+-- Why nobody sends a destination's lanes now. NULL: they are not held.
+CREATE OR REPLACE FUNCTION {{p}}outbox_hold(p_destination text) RETURNS text
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE WHEN (SELECT s.dispatch_held FROM {{p}}outbox_state s) THEN 'DISPATCH_HELD'
+        WHEN EXISTS (SELECT FROM {{p}}outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED'
+        WHEN EXISTS (SELECT FROM {{p}}outbox_backfill b WHERE b.destination_name = d.name AND b.state <> 'ended')
+            THEN 'BACKFILL_RUNNING'
+        WHEN w.code <> '' THEN w.code
+        WHEN EXISTS (SELECT FROM {{p}}outbox_outages() u WHERE u.destination = d.name AND u.holds_all) THEN 'BREAKER_OPEN'
+        WHEN w.code IS NULL AND NOT EXISTS (SELECT FROM {{p}}outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED' END
+    FROM {{p}}outbox_destination d,
+        (SELECT min(o.holds ->> p_destination) AS code FROM {{p}}outbox_worker o WHERE o.expected_by >= clock_timestamp()) w -- '': a worker takes lanes
+    WHERE d.name = p_destination
+$$;
+
 -- source: outbox/outbox_lane_groups.sql ad75aaf885a4eca946c1ae939287a299d6a81f77b418f6a40d4eb84fc2d7520d
 
 -- The lanes, with those that differ only in their aggregates and times merged into one row, which has the earliest of
@@ -1279,6 +1672,24 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_hold_copy.sql eff350ddbfd3c4db71d98414997529fb3a1cdd4ff75b36928b48f2ecda024db3
+
+-- Trigger that copies the hold on dispatch to every number that a destination may get.
+-- The end of a restore leaves paused destinations held, and those with a backfill.
+CREATE OR REPLACE FUNCTION {{p}}outbox_hold_copy() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    INSERT INTO {{p}}outbox_breaker (destination, version, dispatch_held)
+    SELECT n, 0, NEW.dispatch_held OR EXISTS (SELECT FROM {{p}}outbox_pause p WHERE p.destination = n) OR EXISTS (
+        SELECT
+        FROM {{p}}outbox_backfill b
+        JOIN {{p}}outbox_destination d ON d.name = b.destination_name
+        WHERE d.destination = n AND b.state <> 'ended')
+    FROM generate_series(0, 62) n
+    ON CONFLICT (destination) DO UPDATE SET dispatch_held = EXCLUDED.dispatch_held;
+    RETURN NULL;
+END
+$$;
+
 -- source: outbox/outbox_id_revision.sql 7b97338993501d6459594ee960a6b5b68924b47966e72c0251566ed3debc7dcf
 
 -- A message's last correction before which the destination had refused every attempt; NULL: there is none. No locks. Index: outbox_revision_pkey.
@@ -1304,83 +1715,6 @@ BEGIN
             AND c.next_sequence IS NOT NULL AND {{p}}outbox_identity_difference(c.previous, c.identity) <> 'timeline'
         ORDER BY c.generation DESC, c.at LIMIT 1);
 END
-$$;
-
--- source: outbox/outbox_lanes.sql a074a7d672cac9c84962e3e20332feccd68f04be43f65a4c3fe0231b39142d88
-
--- Lanes with work and their causes: dead ones first, then the oldest failures; with p_after, by place from there on.
--- A NULL filter matches all, and the cause 'none' matches the lanes without one.
--- `behind` counts the lane's messages after the head, up to 1,000.
--- No locks. Reads every lane, causes until the page is full, and messages only for the page.
-CREATE OR REPLACE FUNCTION {{p}}outbox_lanes(p_tenant text, p_destination text, p_state text, p_code text,
-    p_before timestamptz, p_limit bigint, p_after bigint, p_cause text DEFAULT NULL)
-    RETURNS TABLE (destination text, tenant_id text, aggregate_type text, aggregate_key text, status text,
-        head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamptz, owner text,
-        error_code text, error_text text, behind bigint, head_at timestamptz, failed_at timestamptz, place bigint,
-        held text, cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-    SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
-    -- The holds are computed once for each destination, not for each lane.
-    WITH tenant_holds AS MATERIALIZED (
-        SELECT jsonb_object_agg(d.name, {{p}}outbox_tenant_holds(d.name))
-        FROM {{p}}outbox_destination d
-    ), hold AS MATERIALIZED (
-        SELECT d.name, d.destination, {{p}}outbox_hold(d.name) AS code
-        FROM {{p}}outbox_destination d
-    ), lane AS (
-        SELECT l.*, h.name,
-            l.aggregate_id * 64 + l.destination AS place,
-            l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' AS aside,
-            CASE WHEN l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
-                WHEN l.state = 'R' OR (l.state = 'L' AND l.due_at <= statement_timestamp())
-                    THEN coalesce((TABLE tenant_holds) #>> ARRAY[h.name, l.tenant_id], h.code) END AS held,
-            CASE WHEN l.state = 'X' THEN 'DeadLettered'
-                WHEN l.state = 'L' AND l.due_at > statement_timestamp() THEN 'Dispatching'
-                WHEN l.attempts > 0 THEN 'Failed'
-                ELSE 'Pending' END AS status
-        FROM {{p}}outbox_lane l
-        JOIN hold h ON h.destination = l.destination
-    ), matching AS (
-        SELECT l.*
-        FROM lane l
-        WHERE (p_tenant IS NULL OR l.tenant_id = p_tenant)
-            AND (p_destination IS NULL OR l.name = p_destination)
-            AND (p_state IS NULL OR l.status = p_state)
-            AND (p_code IS NULL OR p_code IN (l.error_code, l.held))
-            AND (p_before IS NULL OR l.failed_at < p_before)
-            AND (p_after IS NULL OR l.place > p_after)
-        ORDER BY CASE WHEN p_after IS NOT NULL THEN l.place END, l.state = 'X' DESC, l.attempts > 0 DESC, l.failed_at,
-            l.tenant_id, l.aggregate_type, l.aggregate_key, l.name
-        LIMIT CASE WHEN p_cause IS NULL THEN p_limit END
-    ), page AS (
-        SELECT l.*, c.*
-        FROM matching l
-        LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence, l.failed_at) c ON true
-        WHERE p_cause IS NULL OR coalesce(c.cause, 'none') = p_cause
-        LIMIT p_limit
-    )
-    SELECT l.name, l.tenant_id, l.aggregate_type, l.aggregate_key, l.status,
-        coalesce(head.aggregate_sequence, l.head_sequence), head.message_id, head.message_type, l.attempts::bigint,
-        CASE WHEN l.state <> 'X' AND NOT l.aside THEN l.due_at END, l.lease_owner, l.error_code, l.error_text,
-        (SELECT count(*) FROM (
-            SELECT 1
-            FROM {{p}}outbox_message m
-            WHERE m.aggregate_id = l.aggregate_id
-                AND m.aggregate_sequence > head.aggregate_sequence
-                AND (m.destinations >> l.destination) & 1 = 1
-            LIMIT 1000) later),
-        head.created_at, l.failed_at, l.place, l.held, l.cause, l.error_class, l.error_location
-    FROM page l
-    LEFT JOIN LATERAL (
-        SELECT m.aggregate_sequence, m.message_id, m.message_type, m.created_at
-        FROM {{p}}outbox_message m
-        WHERE m.aggregate_id = l.aggregate_id
-            AND m.aggregate_sequence >= l.head_sequence
-            AND (m.destinations >> l.destination) & 1 = 1
-        ORDER BY m.aggregate_sequence
-        LIMIT 1) head ON true
-    ORDER BY CASE WHEN p_after IS NOT NULL THEN l.place END, l.state = 'X' DESC, l.attempts > 0 DESC, l.failed_at,
-        l.tenant_id, l.aggregate_type, l.aggregate_key, l.name
 $$;
 
 -- source: outbox/outbox_ledger_checked.sql 1b2572400bab0335db2a4934135947dea402c2e5d45ba3096fa6b69526d97d64
@@ -1424,46 +1758,6 @@ BEGIN
 EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
     RETURN false;
 END
-$$;
-
--- source: outbox/outbox_message_get.sql ca9937ac87ad69ca220b4319e6fb37337aa5f58b6c418cc3db0f1063b9bc3117
-
--- One message; a row for each of its destinations. Of the payload only size and digest: it is the producer's own data. dispatched_revision
--- is the revision that was current when the destination acknowledged: a correction is refused while a lease on the message lives.
-CREATE OR REPLACE FUNCTION {{p}}outbox_message_get(p_message uuid)
-    RETURNS TABLE (tenant_id text, company_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text,
-        version text, origin text, correlation_id uuid, causation_id uuid, traceparent text, occurred_at timestamptz, created_at timestamptz,
-        payload_bytes bigint, payload_sha256 text, revision bigint, destination text, status text, attempts bigint,
-        next_attempt_at timestamptz, lease_until timestamptz, dispatched_at timestamptz, dispatched_revision bigint, received_at timestamptz,
-        applied_at timestamptz, said text, said_at timestamptz, held text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.version, m.origin,
-        m.correlation_id, m.causation_id, m.traceparent, m.occurred_at, m.created_at, octet_length(coalesce(c.payload, m.payload))::bigint,
-        encode(sha256(convert_to(coalesce(c.payload, m.payload), 'UTF8')), 'hex'), coalesce(c.revision, 1),
-        v.destination, v.status, v.attempts, CASE WHEN v.next_attempt_at < '9999-12-31 00:00:00+00' THEN v.next_attempt_at END, v.lease_until, a.delivered_at,
-        CASE WHEN a.delivered_at IS NOT NULL THEN coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
-            WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence AND r.at <= a.delivered_at), 1) END,
-        (SELECT min(f.stated_at) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
-            AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Received'),
-        (SELECT min(f.stated_at) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
-            AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
-        s.fact, s.recorded_at,
-        CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN (SELECT l.error_code FROM {{p}}outbox_lane l
-                WHERE l.destination = d.destination AND l.tenant_id = m.tenant_id AND l.state <> 'X' AND l.due_at = v.next_attempt_at AND l.aggregate_id = m.aggregate_id)
-            WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp()
-                THEN coalesce({{p}}outbox_tenant_holds(d.name) ->> m.tenant_id, {{p}}outbox_hold(d.name)) END
-    FROM {{p}}outbox_message m
-    JOIN {{p}}producer_outbox v ON v.message_id = m.message_id
-    JOIN {{p}}outbox_destination d ON d.name = v.destination
-    LEFT JOIN LATERAL (SELECT r.payload, r.revision FROM {{p}}outbox_revision r
-        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence
-        ORDER BY r.revision DESC LIMIT 1) c ON true
-    LEFT JOIN LATERAL (SELECT x.delivered_at FROM {{p}}outbox_delivery x WHERE x.aggregate_id = m.aggregate_id AND x.destination = d.destination
-        AND m.aggregate_sequence BETWEEN x.sequence_from AND x.sequence_to ORDER BY x.sequence_from DESC LIMIT 1) a ON true
-    LEFT JOIN LATERAL (SELECT f.fact, f.recorded_at FROM {{p}}outbox_receipt f
-        WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
-        AND f.destination = d.destination ORDER BY f.id DESC LIMIT 1) s ON true
-    WHERE m.message_id = p_message ORDER BY v.destination
 $$;
 
 -- source: outbox/outbox_messages.sql d410a9ff7a1de2dbf0fd43ab3157596e5c8022fa6af2da3bb32dd254c5262f87
@@ -1644,6 +1938,59 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_purge_due_messages.sql 6981d3a959d8e7b5e0218ec3d6ae6095e37bb1740fd60530b91938bf80182dc0
+
+-- Deletes a batch of messages that were settled longer ago than p_older_ms.
+-- Cursor: a time and an aggregate. The lock excludes other purges and resends. Indexes: outbox_delivery_due and the primary keys.
+CREATE OR REPLACE FUNCTION {{p}}outbox_purge_due_messages(p_older_ms bigint, p_major bigint, p_minor bigint, p_batch bigint, p_user text, p_reason text)
+    RETURNS {{p}}outbox_purge_batch
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_hashjoin = off SET enable_mergejoin = off AS $$
+DECLARE
+    older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
+    after timestamptz := timestamptz 'epoch' + p_major * interval '1 microsecond';
+    ids bigint[];
+    reached timestamptz;
+    r {{p}}outbox_purge_batch := ROW(0, 0, 0, p_major, p_minor, true);
+BEGIN
+    LOCK TABLE {{p}}outbox_purged IN SHARE ROW EXCLUSIVE MODE;
+    IF EXISTS (SELECT FROM {{p}}outbox_backfill_running) THEN RETURN r; END IF; -- it may need any message
+    SELECT array_agg(x.id ORDER BY x.at, x.id), max(x.at) INTO ids, reached FROM (
+        (SELECT y.delivered_at, y.aggregate_id FROM {{p}}outbox_delivery y WHERE (y.delivered_at, y.aggregate_id) > (after, p_minor) AND y.delivered_at < older
+            ORDER BY 1, 2 LIMIT p_batch)
+        UNION ALL (SELECT q.at, q.aggregate_id FROM {{p}}outbox_purge_queue q WHERE q.stage = 'message' AND (q.at, q.aggregate_id) > (after, p_minor) AND q.at < older
+            ORDER BY 1, 2 LIMIT p_batch)
+        ORDER BY 1, 2 LIMIT p_batch) x (at, id);
+    IF ids IS NULL THEN RETURN r; END IF;
+    WITH prefix AS MATERIALIZED (SELECT * FROM {{p}}outbox_purge_prefixes(ids, older, p_batch)),
+    gone AS (
+        DELETE FROM {{p}}outbox_message m USING prefix f WHERE m.aggregate_id = f.aggregate AND m.aggregate_sequence <= f.last
+        RETURNING m.aggregate_id, m.aggregate_sequence, m.destinations, m.message_id, m.created_at),
+    marked AS (
+        INSERT INTO {{p}}outbox_purged (aggregate_id, destination, last_sequence)
+        SELECT g.aggregate_id, d.destination, max(g.aggregate_sequence) FROM gone g JOIN {{p}}outbox_destination d ON (g.destinations >> d.destination) & 1 = 1
+        WHERE NOT EXISTS (SELECT FROM {{p}}outbox_operation o WHERE o.aggregate_id = g.aggregate_id AND o.aggregate_sequence = g.aggregate_sequence
+            AND o.destination = d.destination AND o.action = 'trilha.outbox-message.discarded')
+        GROUP BY 1, 2 ON CONFLICT (aggregate_id, destination) DO UPDATE SET last_sequence = excluded.last_sequence),
+    emptied AS (UPDATE {{p}}outbox_revision v SET payload = NULL WHERE v.message_id = ANY (ARRAY(SELECT g.message_id FROM gone g)) AND v.payload IS NOT NULL)
+    SELECT count(*), {{p}}outbox_to_us(min(g.created_at)), {{p}}outbox_to_us(max(g.created_at)) INTO r.purged, r.oldest_us, r.newest_us FROM gone g;
+    DELETE FROM {{p}}outbox_delivery y WHERE y.aggregate_id = ANY (ids) AND y.sequence_to < coalesce(
+        (SELECT min(m.aggregate_sequence) FROM {{p}}outbox_message m WHERE m.aggregate_id = y.aggregate_id), 9223372036854775807);
+    DELETE FROM {{p}}outbox_purge_queue q WHERE q.stage = 'message' AND q.at BETWEEN after AND reached
+        AND (SELECT true FROM {{p}}outbox_message m WHERE m.aggregate_id = q.aggregate_id AND m.aggregate_sequence = q.aggregate_sequence) IS NULL;
+    IF r.purged > 0 THEN
+        INSERT INTO {{p}}outbox_upkeep (action, subject, older_than, row_count, user_name, reason)
+        VALUES ('trilha.outbox-message.purged', 'outbox_message', older, r.purged, p_user, p_reason);
+    END IF;
+    r.ended := r.purged < p_batch AND cardinality(ids) < p_batch;
+    IF r.purged < p_batch THEN -- otherwise these aggregates may have more
+        r.next_major := {{p}}outbox_to_us(reached);
+        r.next_minor := ids[cardinality(ids)];
+    END IF;
+    RETURN r;
+END
+$$;
+
 -- source: outbox/outbox_renew.sql 4ff0cc5a65bdc553ef3e2b2f92e450eb4e85275a4c46bfd4a7e31537c9682026
 
 -- Renews a lane's lease.
@@ -1677,6 +2024,83 @@ BEGIN
         END;
     END IF;
     RETURN true;
+END
+$$;
+
+-- source: outbox/outbox_reset.sql 43560d7a08495c7716e34a575d4fe97280afd6c4a817b0656294c10416601f44
+
+-- Empties the outbox and the inbox, for an application's tests. Configuration, workers and the audit trail stay. Only for the outbox's owner.
+-- Sequences and lease tokens are not reused, so neither a delivery in flight nor a receiver can mistake a new message for a deleted one.
+-- Producers, relays and handlers lock these tables in different orders. An attempt that has to wait therefore releases its locks long before the deadlock
+-- detector would fail one of them. Attempts go on for the session's lock_timeout, or else for 20 s.
+CREATE OR REPLACE FUNCTION {{p}}outbox_reset(confirmation text) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    callers_timeout constant text := current_setting('lock_timeout');
+    deadline constant timestamptz := clock_timestamp() + coalesce(nullif(callers_timeout, '0'), '20s')::interval;
+    highest bigint;
+BEGIN
+    IF confirmation COLLATE "C" IS DISTINCT FROM 'delete all messages' THEN
+        RAISE EXCEPTION 'a reset deletes every message of the outbox and the inbox: to confirm, pass ''delete all messages''' USING ERRCODE = 'TL080';
+    END IF;
+    IF current_setting('transaction_isolation') <> 'read committed' THEN
+        RAISE EXCEPTION 'outbox_reset needs a READ COMMITTED transaction: a snapshot could hide a message' USING ERRCODE = 'invalid_transaction_state';
+    END IF;
+    PERFORM set_config('lock_timeout', '100ms', true);
+    LOOP
+        BEGIN
+            LOCK TABLE {{p}}outbox_routing IN ACCESS EXCLUSIVE MODE; -- every enqueue reads it first
+            LOCK TABLE {{p}}outbox_purged, {{p}}outbox_delayed, {{p}}outbox_lane, {{p}}outbox_aggregate, {{p}}outbox_message IN EXCLUSIVE MODE;
+            -- During a restore these audit rows are refused, and with them the reset.
+            INSERT INTO {{p}}outbox_upkeep (action, subject, older_than, row_count, user_name, reason)
+            SELECT t.action, t.subject, clock_timestamp(), t.row_count, 'trilha', 'outbox_reset' FROM (VALUES
+                ('trilha.outbox-message.purged', 'outbox_message', (SELECT count(*) FROM {{p}}outbox_message) + (SELECT count(*) FROM {{p}}outbox_delayed)),
+                ('trilha.inbox-message.purged', 'inbox_message', (SELECT count(*) FROM {{p}}inbox_message))) t (action, subject, row_count);
+            -- The counter lags behind the messages if this transaction has enqueued many.
+            highest := greatest((SELECT max(a.last_sequence) FROM {{p}}outbox_aggregate a), (SELECT max(m.aggregate_sequence) FROM {{p}}outbox_message m));
+            UPDATE {{p}}outbox_state s SET first_sequence = highest + 1 WHERE s.first_sequence <= highest;
+
+            DELETE FROM {{p}}outbox_delayed;
+            DELETE FROM {{p}}outbox_lane;
+            DELETE FROM {{p}}outbox_lane_key;
+            DELETE FROM {{p}}outbox_lost;
+            DELETE FROM {{p}}outbox_message; -- and by its triggers the attempts and answers
+            DELETE FROM {{p}}outbox_aggregate;
+            DELETE FROM {{p}}outbox_purged;
+            DELETE FROM {{p}}outbox_delivery;
+            DELETE FROM {{p}}outbox_renumbered;
+            DELETE FROM {{p}}outbox_purge_queue;
+            DELETE FROM {{p}}outbox_import_aggregate;
+            DELETE FROM {{p}}outbox_import;
+            UPDATE {{p}}outbox_revision r SET payload = NULL WHERE r.payload IS NOT NULL;
+            PERFORM set_config('trilha.purges_receipts', 'on', true);
+            DELETE FROM {{p}}outbox_receipt;
+            PERFORM set_config('trilha.purges_receipts', '', true);
+
+            UPDATE {{p}}outbox_backfill b SET state = 'ended' WHERE b.state <> 'ended';
+            DELETE FROM {{p}}outbox_pause;
+            DELETE FROM {{p}}outbox_tenant_pause;
+            DELETE FROM {{p}}outbox_tenant_breaker;
+            DELETE FROM {{p}}outbox_breaker_hold;
+            -- The new version keeps a worker from writing back what it read earlier.
+            UPDATE {{p}}outbox_breaker b SET version = b.version + 1, failing_since = NULL, failures = 0, lanes = 0, opened_at = NULL, probes = 0, probe_at = NULL,
+                retry_at = NULL, requested = false, error_code = NULL, error_text = NULL, dispatch_held = (SELECT s.dispatch_held FROM {{p}}outbox_state s);
+
+            DELETE FROM {{p}}inbox_message; -- first, because its trigger writes the next two
+            DELETE FROM {{p}}inbox_purged;
+            DELETE FROM {{p}}inbox_last_purge;
+            DELETE FROM {{p}}inbox_order;
+            DELETE FROM {{p}}inbox_repeat;
+            EXIT;
+        EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+            IF clock_timestamp() >= deadline THEN
+                RAISE EXCEPTION 'another transaction is using the outbox or the inbox: end it, then reset again' USING ERRCODE = 'lock_not_available';
+            END IF;
+            PERFORM pg_sleep(random() * 0.02);
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', callers_timeout, true);
+    IF highest > coalesce(pg_sequence_last_value('{{p}}outbox_highest_purged'), 0) THEN PERFORM setval('{{p}}outbox_highest_purged', highest); END IF;
+    PERFORM {{p}}outbox_hint();
 END
 $$;
 
@@ -1728,7 +2152,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_route_add.sql 4ee62a182ea274908f1d1a700deda5bad54b8429ece6c4f0f6ea22d94e7a8f56
+-- source: outbox/outbox_route_add.sql 0db9db1eb5e460e0ef464e494313f55cd886cfeba045a7939a438e96c31bb450
 
 -- Messages that are in the outbox keep the destinations they were enqueued with.
 CREATE OR REPLACE FUNCTION {{p}}outbox_route_add(type_pattern text, destination_name text) RETURNS void
@@ -1746,6 +2170,9 @@ BEGIN
         ELSE
             INSERT INTO {{p}}outbox_destination (destination, name) VALUES (d, outbox_route_add.destination_name);
         END IF;
+        PERFORM {{p}}outbox_backfill_hold(b.destination_name)
+        FROM {{p}}outbox_backfill b
+        WHERE b.destination_name = outbox_route_add.destination_name AND b.state <> 'ended';
         PERFORM FROM {{p}}outbox_state s FOR SHARE; -- a tenant's pause that runs now sees the destination, or is seen here
         INSERT INTO {{p}}outbox_tenant_pause (destination, tenant_id, paused_at, user_name, reason, everywhere)
         SELECT DISTINCT ON (p.tenant_id) d, p.tenant_id, p.paused_at, p.user_name, p.reason, true FROM {{p}}outbox_tenant_pause p WHERE p.everywhere
@@ -1795,6 +2222,33 @@ BEGIN
             SELECT FROM {{p}}outbox_route_named r WHERE r.type_pattern = pattern AND r.destination_name = target);
     END IF;
     RETURN {{p}}outbox_route_delete(pattern, target);
+END
+$$;
+
+-- source: outbox/outbox_set_paused.sql eab18b72e83194072f0abe3c4b9b9a8bb1648cef5ad6f957c0b2422d1fa9b866
+
+-- Pauses or resumes a destination.
+-- False: the destination already had this state, and nothing was written. Locks outbox_state's row, as a restore does, and then the breaker's.
+CREATE OR REPLACE FUNCTION {{p}}outbox_set_paused(p_destination text, p_paused boolean, p_user text, p_reason text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    d smallint := {{p}}outbox_destination_number(p_destination);
+    restoring boolean;
+BEGIN
+    SELECT s.dispatch_held INTO restoring FROM {{p}}outbox_state s FOR UPDATE;
+    IF p_paused THEN
+        INSERT INTO {{p}}outbox_pause (destination, user_name, reason) VALUES (d, p_user, p_reason) ON CONFLICT DO NOTHING;
+    ELSE
+        DELETE FROM {{p}}outbox_pause p WHERE p.destination = d;
+    END IF;
+    IF NOT FOUND THEN RETURN false; END IF;
+    INSERT INTO {{p}}outbox_breaker (destination, version, dispatch_held) VALUES (d, 0, p_paused OR restoring
+        OR EXISTS (SELECT FROM {{p}}outbox_backfill b WHERE b.destination_name = p_destination AND b.state <> 'ended'))
+    ON CONFLICT (destination) DO UPDATE SET dispatch_held = EXCLUDED.dispatch_held;
+    INSERT INTO {{p}}outbox_upkeep (action, subject, user_name, reason)
+    VALUES (CASE WHEN p_paused THEN 'trilha.outbox-destination.paused' ELSE 'trilha.outbox-destination.resumed' END, p_destination, p_user, p_reason);
+    PERFORM {{p}}outbox_hint();
+    RETURN true;
 END
 $$;
 
@@ -2231,6 +2685,27 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_withdrawal_check.sql 1db707134bd540a9b303fd5c7742c251efa0f55d369ace0abe77dc5a2b359866
+
+-- Trigger that lets a message lose only the destinations for which it was discarded, and gain only that of a backfill.
+CREATE OR REPLACE FUNCTION {{p}}outbox_withdrawal_check() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF OLD.destinations & ~NEW.destinations = 0 AND EXISTS (
+            SELECT
+            FROM {{p}}outbox_backfill b
+            JOIN {{p}}outbox_destination d ON d.name = b.destination_name
+            WHERE b.state = 'reading' AND NEW.destinations & ~OLD.destinations = 1::bigint << d.destination) THEN
+        RETURN NEW;
+    END IF;
+    IF NEW.destinations & ~OLD.destinations <> 0 OR OLD.destinations & ~NEW.destinations & ~(SELECT coalesce(bit_or(1::bigint << o.destination), 0)
+            FROM {{p}}outbox_operation o WHERE o.aggregate_id = OLD.aggregate_id AND o.aggregate_sequence = OLD.aggregate_sequence
+                AND o.action = 'trilha.outbox-message.discarded') <> 0 THEN
+        RAISE EXCEPTION 'outbox_message is insert-only: UPDATE refused' USING ERRCODE = 'TL001';
+    END IF;
+    RETURN NEW;
+END
+$$;
+
 -- source: outbox/outbox_worker_beat.sql 633866e59de397a88cb13c1ce4f92e322757d9db77747ee8121491bf33f0d155
 
 -- A worker says that it is there and what it has done since, and is told whether to drain. One row, and one of outbox_total; those that were silent for a day go when another begins.
@@ -2315,6 +2790,123 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_attempts(p_message uuid, p_destination te
     LEFT JOIN {{p}}outbox_destination d ON d.destination = a.destination
     WHERE m.message_id = p_message
     ORDER BY a.at, d.name, a.attempt
+$$;
+
+-- source: outbox/outbox_lanes.sql a074a7d672cac9c84962e3e20332feccd68f04be43f65a4c3fe0231b39142d88
+
+-- Lanes with work and their causes: dead ones first, then the oldest failures; with p_after, by place from there on.
+-- A NULL filter matches all, and the cause 'none' matches the lanes without one.
+-- `behind` counts the lane's messages after the head, up to 1,000.
+-- No locks. Reads every lane, causes until the page is full, and messages only for the page.
+CREATE OR REPLACE FUNCTION {{p}}outbox_lanes(p_tenant text, p_destination text, p_state text, p_code text,
+    p_before timestamptz, p_limit bigint, p_after bigint, p_cause text DEFAULT NULL)
+    RETURNS TABLE (destination text, tenant_id text, aggregate_type text, aggregate_key text, status text,
+        head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamptz, owner text,
+        error_code text, error_text text, behind bigint, head_at timestamptz, failed_at timestamptz, place bigint,
+        held text, cause text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
+    -- The holds are computed once for each destination, not for each lane.
+    WITH tenant_holds AS MATERIALIZED (
+        SELECT jsonb_object_agg(d.name, {{p}}outbox_tenant_holds(d.name))
+        FROM {{p}}outbox_destination d
+    ), hold AS MATERIALIZED (
+        SELECT d.name, d.destination, {{p}}outbox_hold(d.name) AS code
+        FROM {{p}}outbox_destination d
+    ), lane AS (
+        SELECT l.*, h.name,
+            l.aggregate_id * 64 + l.destination AS place,
+            l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' AS aside,
+            CASE WHEN l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
+                WHEN l.state = 'R' OR (l.state = 'L' AND l.due_at <= statement_timestamp())
+                    THEN coalesce((TABLE tenant_holds) #>> ARRAY[h.name, l.tenant_id], h.code) END AS held,
+            CASE WHEN l.state = 'X' THEN 'DeadLettered'
+                WHEN l.state = 'L' AND l.due_at > statement_timestamp() THEN 'Dispatching'
+                WHEN l.attempts > 0 THEN 'Failed'
+                ELSE 'Pending' END AS status
+        FROM {{p}}outbox_lane l
+        JOIN hold h ON h.destination = l.destination
+    ), matching AS (
+        SELECT l.*
+        FROM lane l
+        WHERE (p_tenant IS NULL OR l.tenant_id = p_tenant)
+            AND (p_destination IS NULL OR l.name = p_destination)
+            AND (p_state IS NULL OR l.status = p_state)
+            AND (p_code IS NULL OR p_code IN (l.error_code, l.held))
+            AND (p_before IS NULL OR l.failed_at < p_before)
+            AND (p_after IS NULL OR l.place > p_after)
+        ORDER BY CASE WHEN p_after IS NOT NULL THEN l.place END, l.state = 'X' DESC, l.attempts > 0 DESC, l.failed_at,
+            l.tenant_id, l.aggregate_type, l.aggregate_key, l.name
+        LIMIT CASE WHEN p_cause IS NULL THEN p_limit END
+    ), page AS (
+        SELECT l.*, c.*
+        FROM matching l
+        LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence, l.failed_at) c ON true
+        WHERE p_cause IS NULL OR coalesce(c.cause, 'none') = p_cause
+        LIMIT p_limit
+    )
+    SELECT l.name, l.tenant_id, l.aggregate_type, l.aggregate_key, l.status,
+        coalesce(head.aggregate_sequence, l.head_sequence), head.message_id, head.message_type, l.attempts::bigint,
+        CASE WHEN l.state <> 'X' AND NOT l.aside THEN l.due_at END, l.lease_owner, l.error_code, l.error_text,
+        (SELECT count(*) FROM (
+            SELECT 1
+            FROM {{p}}outbox_message m
+            WHERE m.aggregate_id = l.aggregate_id
+                AND m.aggregate_sequence > head.aggregate_sequence
+                AND (m.destinations >> l.destination) & 1 = 1
+            LIMIT 1000) later),
+        head.created_at, l.failed_at, l.place, l.held, l.cause, l.error_class, l.error_location
+    FROM page l
+    LEFT JOIN LATERAL (
+        SELECT m.aggregate_sequence, m.message_id, m.message_type, m.created_at
+        FROM {{p}}outbox_message m
+        WHERE m.aggregate_id = l.aggregate_id
+            AND m.aggregate_sequence >= l.head_sequence
+            AND (m.destinations >> l.destination) & 1 = 1
+        ORDER BY m.aggregate_sequence
+        LIMIT 1) head ON true
+    ORDER BY CASE WHEN p_after IS NOT NULL THEN l.place END, l.state = 'X' DESC, l.attempts > 0 DESC, l.failed_at,
+        l.tenant_id, l.aggregate_type, l.aggregate_key, l.name
+$$;
+
+-- source: outbox/outbox_message_get.sql ca9937ac87ad69ca220b4319e6fb37337aa5f58b6c418cc3db0f1063b9bc3117
+
+-- One message; a row for each of its destinations. Of the payload only size and digest: it is the producer's own data. dispatched_revision
+-- is the revision that was current when the destination acknowledged: a correction is refused while a lease on the message lives.
+CREATE OR REPLACE FUNCTION {{p}}outbox_message_get(p_message uuid)
+    RETURNS TABLE (tenant_id text, company_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text,
+        version text, origin text, correlation_id uuid, causation_id uuid, traceparent text, occurred_at timestamptz, created_at timestamptz,
+        payload_bytes bigint, payload_sha256 text, revision bigint, destination text, status text, attempts bigint,
+        next_attempt_at timestamptz, lease_until timestamptz, dispatched_at timestamptz, dispatched_revision bigint, received_at timestamptz,
+        applied_at timestamptz, said text, said_at timestamptz, held text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.version, m.origin,
+        m.correlation_id, m.causation_id, m.traceparent, m.occurred_at, m.created_at, octet_length(coalesce(c.payload, m.payload))::bigint,
+        encode(sha256(convert_to(coalesce(c.payload, m.payload), 'UTF8')), 'hex'), coalesce(c.revision, 1),
+        v.destination, v.status, v.attempts, CASE WHEN v.next_attempt_at < '9999-12-31 00:00:00+00' THEN v.next_attempt_at END, v.lease_until, a.delivered_at,
+        CASE WHEN a.delivered_at IS NOT NULL THEN coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
+            WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence AND r.at <= a.delivered_at), 1) END,
+        (SELECT min(f.stated_at) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+            AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Received'),
+        (SELECT min(f.stated_at) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+            AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
+        s.fact, s.recorded_at,
+        CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN (SELECT l.error_code FROM {{p}}outbox_lane l
+                WHERE l.destination = d.destination AND l.tenant_id = m.tenant_id AND l.state <> 'X' AND l.due_at = v.next_attempt_at AND l.aggregate_id = m.aggregate_id)
+            WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp()
+                THEN coalesce({{p}}outbox_tenant_holds(d.name) ->> m.tenant_id, {{p}}outbox_hold(d.name)) END
+    FROM {{p}}outbox_message m
+    JOIN {{p}}producer_outbox v ON v.message_id = m.message_id
+    JOIN {{p}}outbox_destination d ON d.name = v.destination
+    LEFT JOIN LATERAL (SELECT r.payload, r.revision FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence
+        ORDER BY r.revision DESC LIMIT 1) c ON true
+    LEFT JOIN LATERAL (SELECT x.delivered_at FROM {{p}}outbox_delivery x WHERE x.aggregate_id = m.aggregate_id AND x.destination = d.destination
+        AND m.aggregate_sequence BETWEEN x.sequence_from AND x.sequence_to ORDER BY x.sequence_from DESC LIMIT 1) a ON true
+    LEFT JOIN LATERAL (SELECT f.fact, f.recorded_at FROM {{p}}outbox_receipt f
+        WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
+        AND f.destination = d.destination ORDER BY f.id DESC LIMIT 1) s ON true
+    WHERE m.message_id = p_message ORDER BY v.destination
 $$;
 
 -- source: outbox/outbox_backlogs.sql b1fb2300f7171098bbba85968154f72a38e050413ba8c2064b653dc19cd215ed
@@ -2590,20 +3182,6 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_only_refused(p_destination text, p_messag
         AND {{p}}outbox_head_was_refused(l.destination, m.aggregate_id, m.aggregate_sequence, l.attempts)
 $$;
 
--- source: outbox/outbox_lane_causes.sql 01114c9f78d63b6bed10a0cb7f82e5df87ae8e9c5c8b4fcb1a05a479985a0c94
-
--- The name under which 0.7.0 calls outbox_lanes.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_lane_causes(p_tenant text, p_destination text, p_state text, p_code text,
-    p_before timestamptz, p_limit bigint, p_after bigint, p_cause text)
-    RETURNS TABLE (destination text, tenant_id text, aggregate_type text, aggregate_key text, status text,
-        head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamptz, owner text,
-        error_code text, error_text text, behind bigint, head_at timestamptz, failed_at timestamptz, place bigint,
-        held text, cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT l.* FROM {{p}}outbox_lanes(p_tenant, p_destination, p_state, p_code, p_before, p_limit, p_after, p_cause) l
-$$;
-
 -- source: outbox/outbox_message_search.sql 6d914a8f93c4960a154ff19ee52a58c2116a43693c3f1ef850dec9e89519ff3b
 
 -- The name under which 0.7.0 calls outbox_messages.
@@ -2639,6 +3217,20 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_attempt_causes(p_message uuid)
         cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     SELECT a.* FROM {{p}}outbox_attempts(p_message) a
+$$;
+
+-- source: outbox/outbox_lane_causes.sql 01114c9f78d63b6bed10a0cb7f82e5df87ae8e9c5c8b4fcb1a05a479985a0c94
+
+-- The name under which 0.7.0 calls outbox_lanes.
+-- replaced in: 0.8.0
+CREATE OR REPLACE FUNCTION {{p}}outbox_lane_causes(p_tenant text, p_destination text, p_state text, p_code text,
+    p_before timestamptz, p_limit bigint, p_after bigint, p_cause text)
+    RETURNS TABLE (destination text, tenant_id text, aggregate_type text, aggregate_key text, status text,
+        head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamptz, owner text,
+        error_code text, error_text text, behind bigint, head_at timestamptz, failed_at timestamptz, place bigint,
+        held text, cause text, error_class text, error_location text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT l.* FROM {{p}}outbox_lanes(p_tenant, p_destination, p_state, p_code, p_before, p_limit, p_after, p_cause) l
 $$;
 
 -- source: outbox/outbox_gauges.sql dee662767831f838b4b6a3ea8b76f8db132d57c138de937c95e38ec4caca79ce

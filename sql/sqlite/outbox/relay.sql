@@ -182,8 +182,10 @@ WHERE l.destination = ?1 AND l.aggregate_id = ?2 AND l.state = 'L' AND l.lease_t
 ORDER BY m.aggregate_sequence LIMIT 1;
 
 -- name: gate
--- ?1 destination. Whether dispatch is held or the destination paused; its breaker; whether any tenant has a breaker or is paused; the end of a pause after crashes.
-SELECT s.dispatch_held OR ?1 IN (SELECT p.destination FROM {{p}}outbox_pause p), b.failing_since_us, b.opened_us, b.probe_us, b.retry_us,
+-- ?1 destination. Whether dispatch is held or the destination paused or backfilled; its breaker; whether any tenant has a breaker or is paused; the end of a pause after crashes.
+SELECT s.dispatch_held OR ?1 IN (SELECT p.destination FROM {{p}}outbox_pause p)
+        OR ?1 IN (SELECT k.destination FROM {{p}}outbox_backfill_held k),
+    b.failing_since_us, b.opened_us, b.probe_us, b.retry_us,
     iif(b.probe_us, (SELECT h.probed_us FROM {{p}}outbox_breaker_hold h WHERE h.destination = ?1 AND h.failing_since_us = b.failing_since_us), NULL),
     EXISTS (SELECT 1 FROM {{p}}outbox_tenant_breaker WHERE destination = ?1) OR EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause WHERE destination = ?1),
     (SELECT d.crash_pause_until_us FROM {{p}}outbox_destination d WHERE d.destination = ?1)

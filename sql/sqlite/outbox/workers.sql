@@ -64,7 +64,8 @@ UPDATE {{p}}outbox_worker SET build = ?2 WHERE worker = ?1;
 UPDATE {{p}}outbox_build SET starts_us = NULL WHERE build = ?2;
 
 -- name: builds_work
--- ?1 the worker's build, ?2 whether its heartbeats are steady, ?3 now_us. Returns a trilha_builds_work.
+-- ?1 the worker's build, ?2 whether its heartbeats are steady, ?3 now_us. Returns a trilha_builds_work, and whether
+-- a backfill has not ended.
 SELECT CASE
     WHEN ?1 <> '' AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_build b WHERE b.build = ?1) THEN 2
     WHEN EXISTS (
@@ -75,4 +76,5 @@ SELECT CASE
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE ?2 AND w.build IS NULL AND w.expected_us <= ?3) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_move_due) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_route_due) THEN 1
-    ELSE 0 END;
+    ELSE 0 END,
+    EXISTS (SELECT 1 FROM {{p}}outbox_backfill k WHERE k.state <> 'ended');

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "doctor/check.h"
 #include "doctor/example.h"
+#include "trilha/backfill.h"
 #include "trilha/breaker.h"
 #include "trilha/browse.h"
 #include "trilha/cause.h"
@@ -381,6 +382,23 @@ static void report_held(trilha_doctor *d, const trilha_outbox_blocked_group *gro
                        TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(group->code));
 }
 
+/* A backfill is part of a deployment, and needs attention only if it does not begin. */
+static trilha_status check_backfill(void *user, const trilha_outbox_backfill *backfill) {
+  trilha_doctor *d = user;
+  if (!trilha_text_equal(backfill->destination, d->about.destination) || backfill->state >= TRILHA_BACKFILL_READING ||
+      trilha_doctor_age_s(backfill->requested_at) < LATE_S)
+    return TRILHA_OK;
+  d->about.kind = "lanes_held";
+  fix_for(d, "outbox status");
+  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                       "%.*s has not begun to get its stored messages (BACKFILL_RUNNING). The outbox's status says "
+                       "what it waits for",
+                       "%.*s ainda não começou a receber suas mensagens armazenadas (BACKFILL_RUNNING). O status do "
+                       "outbox diz o que ele espera",
+                       TEXT_ARGUMENTS(backfill->destination));
+  return TRILHA_OK;
+}
+
 static void check_group(survey *s, const trilha_outbox_blocked_group *group) {
   trilha_doctor *d = s->d;
   destination *to = find(s, group->destination);
@@ -410,6 +428,8 @@ static void check_group(survey *s, const trilha_outbox_blocked_group *group) {
     report_dead(s, group);
   else if (is_outage)
     report_outage(s, group, to);
+  else if (is_held && trilha_text_is(group->code, "BACKFILL_RUNNING"))
+    (void)!trilha_outbox_backfills(d->outbox, check_backfill, d, NULL);
   else if (is_held)
     report_held(d, group);
   else

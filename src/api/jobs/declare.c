@@ -21,7 +21,8 @@ static trilha_status read_declaration(trilha_job *job, trilha_declaration *ret, 
         .type_pattern = trilha_job_text(&given[i], "handlers.type"),
         .name = trilha_job_text(&given[i], "handlers.name"),
         .place = trilha_job_text(&given[i], "handlers.place"),
-        .formerly = trilha_job_text(&given[i], "handlers.formerly")};
+        .formerly = trilha_job_text(&given[i], "handlers.formerly"),
+        .from = trilha_job_text(&given[i], "handlers.from")};
     (void)trilha_error_copy(&job->invalid, &given[i].invalid);
   }
   *ret = (trilha_declaration){
@@ -35,11 +36,13 @@ static trilha_status read_declaration(trilha_job *job, trilha_declaration *ret, 
 }
 
 static void placement_members(trilha_buffer *out, const trilha_placement *placement) {
+  static const char *const past_names[] = {[TRILHA_PAST_STARTED] = "started", [TRILHA_PAST_IGNORED] = "ignored"};
   trilha_json_open_array(out, "runsAt");
   for (size_t i = 0; i < placement->count; i++) trilha_json_put_item(out, placement->runs_at[i]);
   trilha_json_close_array(out);
   trilha_json_put_text(out, "firstName", placement->first_name);
   trilha_json_put_text(out, "move", placement->move);
+  trilha_json_put_string(out, "past", past_names[placement->past]);
 }
 
 static void route_members(trilha_buffer *out, const trilha_route_name *route) {

@@ -2,6 +2,7 @@
 #include "base/error.h"
 #include "base/hash.h"
 #include "json/object.h"
+#include "outbox/backfill.h"
 #include "outbox/declare_internal.h"
 #include "store/operator.h"
 
@@ -18,7 +19,9 @@ typedef struct plan {
 } plan;
 
 static trilha_status check_item(const trilha_declared *item, trilha_error *err) {
+  int64_t since_us = 0;
   trilha_status status = trilha_outbox_check_destination(item->name, err);
+  if (status == TRILHA_OK && item->from.data != NULL) status = trilha_backfill_read_from(item->from, &since_us, err);
   if (status == TRILHA_OK && item->formerly.data != NULL) status = trilha_outbox_check_destination(item->formerly, err);
   if (status == TRILHA_OK && item->role != TRILHA_ROLE_OWNER)
     status = trilha_outbox_check_pattern(item->type_pattern, err);
@@ -86,6 +89,7 @@ static trilha_status place(plan *p, size_t index, trilha_error *err) {
   return TRILHA_OK;
 }
 
+/* It also requests backfills, which must come before the routes. */
 static trilha_status make_plan(trilha_outbox *outbox, trilha_arena *arena, plan *p, trilha_error *err) {
   trilha_status status = trilha_handler_history_read(outbox, arena, &p->history, err);
   if (status == TRILHA_OK) status = trilha_handler_moves_find(p->declaration, &p->history, p->moves, err);
@@ -93,7 +97,7 @@ static trilha_status make_plan(trilha_outbox *outbox, trilha_arena *arena, plan 
     if (trilha_role_handles(p->declaration->items[i].role)) status = place(p, i, err);
   for (size_t i = 0; i < p->declaration->count; i++)
     if (p->result->placements[i].move.data == NULL) p->moves[i] = NULL;
-  return status;
+  return status == TRILHA_OK ? trilha_backfill_declare(outbox, p->declaration, p->result->placements, err) : status;
 }
 
 /* --- the build's document ----------------------------------------------------------------------------------------- */

@@ -36,6 +36,7 @@ typedef struct trilha_declared {
   trilha_text type_pattern, name;
   trilha_text place;    /* in the code, such as Class.method; only a hint, and may be absent */
   trilha_text formerly; /* the handler's previous name; may be absent */
+  trilha_text from;     /* "start" or an ISO-8601 time: a new handler also gets stored messages; may be absent */
 } trilha_declared;
 
 typedef struct trilha_declaration {
@@ -47,12 +48,20 @@ typedef struct trilha_declaration {
   const char *former_line; /* what a user writes to name a former name, with {} for that name */
 } trilha_declaration;
 
+/* What a declaration did about an item's `from`. Later declarations do nothing about it. */
+typedef enum trilha_past {
+  TRILHA_PAST_NONE,
+  TRILHA_PAST_STARTED, /* it requested a backfill */
+  TRILHA_PAST_IGNORED  /* the handler has been getting messages at its destination */
+} trilha_past;
+
 /* Where a declared handler must run. */
 typedef struct trilha_placement {
   const trilha_text *runs_at;
   size_t count;
   trilha_text first_name; /* the key of its inbox rows, if each handler has its own */
   trilha_text move;       /* identifies its move among those of its type; absent if it runs only under its name */
+  trilha_past past;
 } trilha_placement;
 
 typedef struct trilha_route_name {
@@ -70,8 +79,9 @@ typedef struct trilha_declared_result {
 
 /* Call it before the relay starts, which must follow within 30 s. The result borrows from the arena and the items.
  *
- * Errors: CONFLICT (HANDLER_RENAMED, HANDLER_NAME_TAKEN), which changes nothing; INVALID (PATTERN_INVALID,
- * DESTINATION_INVALID), LIMIT (DESTINATIONS_MAX), DENIED, and those of the store. */
+ * Errors: CONFLICT (HANDLER_RENAMED, HANDLER_NAME_TAKEN, BACKFILL_REFUSED), which changes nothing; INVALID
+ * (PATTERN_INVALID, DESTINATION_INVALID), USAGE (BACKFILL_FROM_INVALID), LIMIT (DESTINATIONS_MAX), DENIED, and those of
+ * the store. */
 trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declaration *declaration, trilha_arena *arena,
                                     trilha_declared_result *ret_result, trilha_error *error) TRILHA_MUST_USE;
 

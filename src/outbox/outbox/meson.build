@@ -5,6 +5,7 @@ import_schema = custom_target('import_schema', output : ['import_schema.c', 'imp
 outbox_rooms = [dep_base, dep_json, dep_schema, dep_store]
 lib_outbox = static_library('trilha_outbox',
   files(
+    'backfill.c',
     'breaker.c',
     'browse.c',
     'declare.c',

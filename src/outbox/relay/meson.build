@@ -2,6 +2,7 @@ relay_rooms = [dep_base, dep_json, dep_store, dep_policy, dep_threads]
 lib_relay = static_library('trilha_relay',
   files(
     'answers.c',
+    'backfill.c',
     'batch.c',
     'build.c',
     'claim.c',

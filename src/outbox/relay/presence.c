@@ -120,6 +120,7 @@ static void beat(trilha_relay *relay, trilha_outbox_store *store) {
   declare(relay, store);
   trilha_relay_store_hung_calls(relay, store);
   trilha_relay_follow_builds(relay, store, answer.builds, said.steady);
+  if (answer.has_backfill) trilha_relay_backfill_is_due(relay);
   if (answer.drain) begin_drain(relay);
 }
 

@@ -14,6 +14,7 @@
 #include "policy/policy.h"
 #include "policy/schedule.h"
 #include "relay/relay.h"
+#include "store/backfill.h"
 #include "store/history.h"
 #include "store/watcher.h"
 
@@ -295,6 +296,13 @@ typedef struct trilha_relay_promotion { /* of delayed messages */
   bool failing; /* which was logged */
 } trilha_relay_promotion;
 
+typedef struct trilha_relay_backfilling {
+  trilha_backfill_step step; /* the last one */
+  trilha_deadline by;        /* the next one */
+  trilha_deadline patience;  /* of a relay that is to end */
+  bool failing;              /* which was logged */
+} trilha_relay_backfilling;
+
 typedef struct trilha_relay_erasures { /* erasures.c */
   bool due;                            /* the worker claims nothing until it has read the database's history again */
   bool knows_server;                   /* it has done so since `server_us` started, and since its last error */
@@ -310,6 +318,7 @@ struct trilha_relay_worker {
   trilha_outbox_store *store;
   trilha_relay_outage outage;
   trilha_relay_promotion promotion;
+  trilha_relay_backfilling backfill;
   bool claim_failed;                   /* and ended this turn: settlements may still pass */
   bool is_starting;                    /* between trilha_suspects_begin_start() and its end */
   bool has_started;                    /* trilha_relay_start_worker() has passed */
@@ -383,9 +392,10 @@ struct trilha_relay {
   trilha_relay_counts
       told; /* of those, what the outbox knows; of the thread that tells, and `telling` says that one does */
   atomic_bool telling;
-  bool has_stored_hung;  /* its row names hung calls; guarded like `told` */
-  bool has_woken_failed; /* failed_heads.c; of the first worker */
-  atomic_bool declared;  /* what its transports guarantee is stored */
+  bool has_stored_hung;     /* its row names hung calls; guarded like `told` */
+  bool has_woken_failed;    /* failed_heads.c; of the first worker */
+  atomic_bool declared;     /* what its transports guarantee is stored */
+  atomic_bool has_backfill; /* backfill.c */
 
   char build_id[65];                     /* empty if it declares no handlers */
   trilha_buffer build;                   /* trilha_relay_set_build() */
@@ -439,6 +449,13 @@ trilha_deadline trilha_relay_next_beat(const trilha_relay *relay);
 void trilha_relay_register_again(trilha_relay *relay);
 /* It has come to its end. After its threads. */
 void trilha_relay_leave(trilha_relay *relay);
+
+/* backfill.c */
+void trilha_relay_backfill_is_due(trilha_relay *relay);
+bool trilha_relay_is_backfilling(const trilha_relay_worker *worker);
+/* Does a step if one is due. Only a relay that is to end gets an error. */
+trilha_status trilha_relay_backfill(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
+trilha_deadline trilha_relay_next_backfill(const trilha_relay_worker *worker);
 
 /* promote.c */
 /* Promotes a batch of due messages, if it is time. Only an unreachable database fails it, unless the relay is `once`.

@@ -105,6 +105,7 @@ static trilha_status go_round(trilha_relay_worker *w, trilha_error *err) {
   for (size_t i = 0; status == TRILHA_OK && i < rounds_of(w); i++) status = turn(&w->rounds[i], err);
   if (status != TRILHA_OK) return status;
   status = trilha_relay_promote(w, err);
+  if (status == TRILHA_OK) status = trilha_relay_backfill(w, err);
   w->claim_failed = status != TRILHA_OK;
   return status;
 }
@@ -129,6 +130,7 @@ static size_t sum_of(const trilha_relay_worker *w, bool sending_only);
 static trilha_deadline next_turn(const trilha_relay_worker *w) {
   trilha_deadline next = trilha_deadline_earlier(trilha_relay_next_beat(w->relay), trilha_relay_next_promotion(w));
   next = trilha_deadline_earlier(next, trilha_relay_next_takeover(w));
+  next = trilha_deadline_earlier(next, trilha_relay_next_backfill(w));
   if (!trilha_relay_takes_more(w->relay) && sum_of(w, false) == 0)
     next = trilha_deadline_earlier(next, trilha_relay_reservations_end(w));
   if (w->outage.with_lanes && is_dry(w)) next = trilha_deadline_earlier(next, w->outage.lanes_due);
@@ -194,7 +196,8 @@ static bool may_hold_leases(const trilha_relay_worker *w) {
 
 static bool is_done(const trilha_relay_worker *w) {
   bool drained = atomic_load(&w->relay->draining) && !may_hold_leases(w);
-  return drained || (w->relay->options.once && is_dry(w) && !w->erasures.due && !w->promotion.more);
+  return drained || (w->relay->options.once && is_dry(w) && !w->erasures.due && !w->promotion.more &&
+                     !trilha_relay_is_backfilling(w));
 }
 
 static void close_all(trilha_relay_queue *queue) {

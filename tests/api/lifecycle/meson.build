@@ -7,7 +7,7 @@ foreach store : stores_of_tests
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   test('lifecycle-late-' + store, python, args : [files('test_late.py'), exe_trilha], protocol : 'tap', suite : 'lifecycle',
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
-  foreach name : ['resend', 'copy', 'inherited', 'new_destination', 'delayed', 'retention', 'planned']
+  foreach name : ['resend', 'backfill', 'copy', 'inherited', 'new_destination', 'delayed', 'retention', 'planned']
     test('lifecycle-' + name.replace('_', '-') + '-' + store, python, args : [files('test_' + name + '.py'), exe_trilha], protocol : 'tap', suite : 'lifecycle',
       depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   endforeach

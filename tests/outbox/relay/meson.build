@@ -5,7 +5,7 @@ foreach name, program : {'relay' : 'test_relay', 'relay-lanes' : 'test_lanes', '
     'relay-grants' : 'test_grants', 'relay-reports' : 'test_reports', 'relay-moving' : 'test_moving', 'relay-replaced' : 'test_replaced', 'relay-floors' : 'test_floors',
     'relay-quota' : 'test_quota', 'relay-window' : 'test_window', 'relay-session' : 'test_session', 'relay-deprecation' : 'test_deprecation',
     'relay-outage' : 'test_outage', 'relay-restored' : 'test_restored', 'relay-isolation' : 'test_isolation',
-    'relay-delayed' : 'test_delayed', 'relay-reset' : 'test_reset', 'relay-prefetch' : 'test_prefetch',
+    'relay-backfill' : 'test_backfill', 'relay-delayed' : 'test_delayed', 'relay-reset' : 'test_reset', 'relay-prefetch' : 'test_prefetch',
     'relay-memory' : 'test_memory', 'relay-skipping' : 'test_skipping',
     'relay-postpone' : 'test_postpone', 'relay-reservations' : 'test_reservations', 'relay-suspects' : 'test_suspects'}
   built = executable(program, program + '.c', dependencies : dep_relay_destination,

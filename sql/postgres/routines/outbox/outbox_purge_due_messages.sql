@@ -12,6 +12,7 @@ DECLARE
     r {{p}}outbox_purge_batch := ROW(0, 0, 0, p_major, p_minor, true);
 BEGIN
     LOCK TABLE {{p}}outbox_purged IN SHARE ROW EXCLUSIVE MODE;
+    IF EXISTS (SELECT FROM {{p}}outbox_backfill_running) THEN RETURN r; END IF; -- it may need any message
     SELECT array_agg(x.id ORDER BY x.at, x.id), max(x.at) INTO ids, reached FROM (
         (SELECT y.delivered_at, y.aggregate_id FROM {{p}}outbox_delivery y WHERE (y.delivered_at, y.aggregate_id) > (after, p_minor) AND y.delivered_at < older
             ORDER BY 1, 2 LIMIT p_batch)

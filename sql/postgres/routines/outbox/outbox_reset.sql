@@ -45,6 +45,7 @@ BEGIN
             DELETE FROM {{p}}outbox_receipt;
             PERFORM set_config('trilha.purges_receipts', '', true);
 
+            UPDATE {{p}}outbox_backfill b SET state = 'ended' WHERE b.state <> 'ended';
             DELETE FROM {{p}}outbox_pause;
             DELETE FROM {{p}}outbox_tenant_pause;
             DELETE FROM {{p}}outbox_tenant_breaker;

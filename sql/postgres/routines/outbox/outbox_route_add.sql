@@ -14,6 +14,9 @@ BEGIN
         ELSE
             INSERT INTO {{p}}outbox_destination (destination, name) VALUES (d, outbox_route_add.destination_name);
         END IF;
+        PERFORM {{p}}outbox_backfill_hold(b.destination_name)
+        FROM {{p}}outbox_backfill b
+        WHERE b.destination_name = outbox_route_add.destination_name AND b.state <> 'ended';
         PERFORM FROM {{p}}outbox_state s FOR SHARE; -- a tenant's pause that runs now sees the destination, or is seen here
         INSERT INTO {{p}}outbox_tenant_pause (destination, tenant_id, paused_at, user_name, reason, everywhere)
         SELECT DISTINCT ON (p.tenant_id) d, p.tenant_id, p.paused_at, p.user_name, p.reason, true FROM {{p}}outbox_tenant_pause p WHERE p.everywhere

@@ -13,7 +13,8 @@ BEGIN
         DELETE FROM {{p}}outbox_pause p WHERE p.destination = d;
     END IF;
     IF NOT FOUND THEN RETURN false; END IF;
-    INSERT INTO {{p}}outbox_breaker (destination, version, dispatch_held) VALUES (d, 0, p_paused OR restoring)
+    INSERT INTO {{p}}outbox_breaker (destination, version, dispatch_held) VALUES (d, 0, p_paused OR restoring
+        OR EXISTS (SELECT FROM {{p}}outbox_backfill b WHERE b.destination_name = p_destination AND b.state <> 'ended'))
     ON CONFLICT (destination) DO UPDATE SET dispatch_held = EXCLUDED.dispatch_held;
     INSERT INTO {{p}}outbox_upkeep (action, subject, user_name, reason)
     VALUES (CASE WHEN p_paused THEN 'trilha.outbox-destination.paused' ELSE 'trilha.outbox-destination.resumed' END, p_destination, p_user, p_reason);

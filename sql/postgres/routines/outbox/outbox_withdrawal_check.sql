@@ -1,6 +1,13 @@
--- Trigger that lets a message lose only the destinations for which it was discarded.
+-- Trigger that lets a message lose only the destinations for which it was discarded, and gain only that of a backfill.
 CREATE OR REPLACE FUNCTION {{p}}outbox_withdrawal_check() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
+    IF OLD.destinations & ~NEW.destinations = 0 AND EXISTS (
+            SELECT
+            FROM {{p}}outbox_backfill b
+            JOIN {{p}}outbox_destination d ON d.name = b.destination_name
+            WHERE b.state = 'reading' AND NEW.destinations & ~OLD.destinations = 1::bigint << d.destination) THEN
+        RETURN NEW;
+    END IF;
     IF NEW.destinations & ~OLD.destinations <> 0 OR OLD.destinations & ~NEW.destinations & ~(SELECT coalesce(bit_or(1::bigint << o.destination), 0)
             FROM {{p}}outbox_operation o WHERE o.aggregate_id = OLD.aggregate_id AND o.aggregate_sequence = OLD.aggregate_sequence
                 AND o.action = 'trilha.outbox-message.discarded') <> 0 THEN

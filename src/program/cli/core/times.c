@@ -23,13 +23,18 @@ int trilha_cli_resolve_times(trilha_cli *cli, trilha_cli_args *args) {
   int status = TRILHA_EXIT_OK;
   for (size_t i = 0; status == TRILHA_EXIT_OK && i < args->given_count; i++) {
     trilha_cli_given *given = &args->given[i];
-    if (given->option->argument == NULL || strcmp(given->option->argument, "TIME") != 0) continue;
+    const char *argument = given->option->argument != NULL ? given->option->argument : "";
+    const bool takes_start = strcmp(argument, "start|TIME") == 0;
+    if (takes_start ? strcmp(given->value, "start") == 0 : strcmp(argument, "TIME") != 0) continue;
     if (trilha_timestamp_parse(trilha_text_of(given->value), &us)) continue;
     if (trilha_moment_parse(trilha_text_of(given->value), now_us, &us)) {
       trilha_timestamp_format(us, given->time);
       given->value = given->time;
     } else {
       status = refuse(cli, given);
+      if (takes_start)
+        trilha_cli_hint(cli, "`start` selects every stored message",
+                        "`start` seleciona todas as mensagens armazenadas");
     }
   }
   return status;

@@ -17,7 +17,7 @@ typedef struct lane_rows {
   trilha_cli_rows rows;
   trilha_cli_table *narrow; /* NULL: the rows have all columns */
   int64_t last;
-  bool path, copy, ledger, gone, open, route, restore, paused, tenant, other;
+  bool path, copy, ledger, gone, open, route, restore, paused, tenant, backfill, other;
 } lane_rows;
 
 static void note_hold(lane_rows *l, trilha_text held) {
@@ -31,6 +31,7 @@ static void note_hold(lane_rows *l, trilha_text held) {
                : trilha_text_is(held, "DISPATCH_HELD")       ? &l->restore
                : trilha_text_is(held, "DESTINATION_PAUSED")  ? &l->paused
                : trilha_text_is(held, "TENANT_PAUSED")       ? &l->tenant
+               : trilha_text_is(held, "BACKFILL_RUNNING")    ? &l->backfill
                                                              : &l->other;
   *seen = true;
 }
@@ -53,6 +54,7 @@ static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *
   if (l->open) trilha_cli_hint_losses(cli, outbox);
   if (l->restore) trilha_cli_hint(cli, SAY_HELD_RESTORE);
   if (l->route) trilha_cli_hint(cli, SAY_HELD_ROUTE);
+  if (l->backfill) trilha_cli_hint_backfills(cli, outbox);
   if (l->other) trilha_cli_hint(cli, SAY_HELD_OTHER);
 }
 

@@ -12,6 +12,11 @@ trilha_status trilha_cli_outbox_ask(trilha_cli *cli, const trilha_cli_args *args
 trilha_status trilha_cli_outbox_ask_fact(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                          trilha_text id, const char **ret_fact, trilha_error *error);
 
+/* backfill.c: `outbox route --from`, and a hint for each backfill that has not ended. */
+trilha_status trilha_cli_route_from(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
+                                    trilha_error *error);
+void trilha_cli_hint_backfills(trilha_cli *cli, trilha_outbox *outbox);
+
 /* Prints a hint for each breaker that a receiver's 4xx answers keep open. Prints nothing if it cannot read them. */
 void trilha_cli_hint_refusals(trilha_cli *cli, trilha_outbox *outbox);
 

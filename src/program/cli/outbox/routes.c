@@ -36,7 +36,10 @@ static trilha_status route(trilha_cli *cli, const trilha_cli_args *args, trilha_
 }
 
 static int trilha_cli_run_outbox_route(trilha_cli *cli, const trilha_cli_args *args) {
-  return trilha_cli_with_outbox(cli, args, route);
+  if (!trilha_cli_has(args, "from")) return trilha_cli_with_outbox(cli, args, route);
+  if (trilha_cli_has(args, "remove"))
+    return trilha_cli_usage(cli, "give either --from or --remove", "informe --from ou --remove, não ambos");
+  return trilha_cli_with_outbox(cli, args, trilha_cli_route_from);
 }
 
 static trilha_status put_route(void *user, trilha_text pattern, trilha_text destination) {
@@ -61,15 +64,23 @@ static int trilha_cli_run_outbox_routes(trilha_cli *cli, const trilha_cli_args *
 
 /* clang-format off */
 static const trilha_cli_option outbox_route_options[] = {
-    SCHEMA, {"remove", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"remove the route", "remover a rota"}}, TRILHA_CLI_OPTIONS_END};
+    SCHEMA, {"remove", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"remove the route", "remover a rota"}},
+    {"from", 0, TRILHA_CLI_TEXT, false, 0, "start|TIME",
+     {"also give a new destination the stored messages: all, or those enqueued from this time on",
+      "dar também a um destino novo as mensagens armazenadas: todas, ou as enfileiradas a partir deste horário"}},
+    TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_route =
   {.noun = "outbox",
    .name = "route",
    .summary = {"route message types to a destination", "rotear tipos de mensagem para um destino"},
-   .explains = {"PATTERN is a type, a prefix followed by *, or *. Enqueueing a type without a route fails. Messages that are already in the outbox keep their destinations.",
+   .explains = {"PATTERN is a type, a prefix followed by *, or *. Enqueueing a type without a route fails. Messages that are already in the outbox keep their destinations, unless --from adds one to which nothing was sent yet. It gets each aggregate's messages in order, and no other destination gets them again.",
                 "PATTERN é um tipo, um prefixo seguido de *, ou *. Enfileirar um tipo sem rota falha. As "
-                "mensagens que já estão no outbox mantêm seus destinos."},
+                "mensagens que já estão no outbox mantêm seus destinos, salvo se --from acrescentar um ao qual "
+                "nada foi enviado ainda. Ele recebe em ordem as mensagens de cada agregado, e nenhum outro destino as "
+                "recebe de novo."},
+   .manual = "With --from the command waits until the stored messages are queued. If it is interrupted, any running "
+             "worker does the rest. Until then nothing is sent to the destination, and no message is purged.",
    .operands = "PATTERN DESTINATION",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 2,
@@ -77,7 +88,9 @@ const trilha_cli_verb trilha_cli_verb_outbox_route =
    .shared = TRILHA_CLI_STORE,
    .options = outbox_route_options,
    .examples = {{"trilha outbox route 'invoice.*' erp --schema billing",
-                 {"all types of invoices to erp", "todos os tipos de faturas para erp"}}},
+                 {"all types of invoices to erp", "todos os tipos de faturas para erp"}},
+                {"trilha outbox route 'invoice.*' search --from start --schema billing",
+                 {"a new destination, which also gets the stored invoices", "um destino novo, que recebe também as faturas armazenadas"}}},
    .run = trilha_cli_run_outbox_route};
 
 static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_END};

@@ -51,6 +51,7 @@ static trilha_status standing(trilha_cli *cli, const trilha_cli_args *args, tril
   trilha_cli_rows_end(&all.rows, status, (trilha_cli_words){SAY_NO_DESTINATIONS});
   if (status == TRILHA_OK && !cli->json) {
     tell_quotas(cli, &all.quotas);
+    trilha_cli_hint_backfills(cli, outbox);
     trilha_cli_hint_delayed(cli, outbox);
     trilha_cli_hint_refusals(cli, outbox);
     trilha_cli_hint_losses(cli, outbox);

@@ -63,7 +63,7 @@ static trilha_status record_build(trilha_sqlite_connection *c, const char *prefi
 }
 
 static trilha_status find_builds_work(trilha_sqlite_connection *c, const char *prefix, const trilha_worker_beat *beat,
-                                      int64_t now_us, trilha_builds_work *ret_work, trilha_error *err) {
+                                      int64_t now_us, trilha_beat_answer *ret_answer, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *query = NULL;
   bool has_row = false;
   trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_builds_work, &query, err);
@@ -72,8 +72,10 @@ static trilha_status find_builds_work(trilha_sqlite_connection *c, const char *p
   sqlite3_bind_int(query, 2, beat->steady);
   sqlite3_bind_int64(query, 3, now_us);
   status = trilha_sqlite_step(c, query, &has_row, err);
-  if (status == TRILHA_OK) *ret_work = (trilha_builds_work)sqlite3_column_int(query, 0);
-  return status;
+  if (status != TRILHA_OK) return status;
+  ret_answer->builds = (trilha_builds_work)sqlite3_column_int(query, 0);
+  ret_answer->has_backfill = sqlite3_column_int(query, 1) != 0;
+  return TRILHA_OK;
 }
 
 static trilha_status beat_in(trilha_sqlite_connection *c, const char *prefix, const trilha_worker_beat *beat,
@@ -96,7 +98,7 @@ static trilha_status beat_in(trilha_sqlite_connection *c, const char *prefix, co
   if (status == TRILHA_OK && !known) status = record_build(c, prefix, trilha_sql_sqlite_outbox_worker_build, beat, err);
   if (status == TRILHA_OK && !known)
     status = record_build(c, prefix, trilha_sql_sqlite_outbox_build_started, beat, err);
-  if (status == TRILHA_OK) status = find_builds_work(c, prefix, beat, now_us, &ret_answer->builds, err);
+  if (status == TRILHA_OK) status = find_builds_work(c, prefix, beat, now_us, ret_answer, err);
   return status == TRILHA_OK ? add_counts(c, prefix, &beat->since, err) : status;
 }
 
