@@ -133,6 +133,63 @@ CREATE FUNCTION billing.outbox_attempts_reveal(p_message uuid, p_user text, p_re
 CREATE FUNCTION billing.outbox_audit_write(entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_backfill_await(p_among text[]) RETURNS text[]
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE TABLE billing.outbox_backfill (
+    destination_name text NOT NULL,
+    state text DEFAULT 'requested'::text NOT NULL,
+    requested_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    awaited text[],
+    after_aggregate bigint DEFAULT 0 NOT NULL,
+    after_sequence bigint DEFAULT 0 NOT NULL,
+    last_aggregate bigint,
+    added bigint DEFAULT 0 NOT NULL,
+    erased bigint DEFAULT 0 NOT NULL,
+    overtaken bigint DEFAULT 0 NOT NULL,
+    purged_before timestamp with time zone,
+    worker text,
+    stepped_at timestamp with time zone,
+    CONSTRAINT outbox_backfill_state_known CHECK ((state = ANY (ARRAY['requested'::text, 'waiting'::text, 'reading'::text, 'ended'::text])))
+);
+CREATE FUNCTION billing.outbox_backfill_batch(INOUT b billing.outbox_backfill, p_limit bigint) RETURNS billing.outbox_backfill
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_backfill_forget() RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_backfill_hold(p_destination text) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_backfill_is_due() RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_backfill_lane(p_destination smallint, p_tenant text, p_aggregate bigint, p_head bigint, p_due timestamp with time zone) RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_backfill_plan(p_destination text, p_pattern text) RETURNS text
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_backfill_request(p_types jsonb) RETURNS TABLE(target text, pattern text)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_backfill_route(p_types jsonb, p_adds_routes boolean) RETURNS TABLE(target text, pattern text)
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_backfill_step(p_worker text, p_limit bigint, p_takeover_ms bigint) RETURNS TABLE(target text, advanced boolean, began boolean, ended boolean, is_others boolean)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_backfills() RETURNS TABLE(destination text, state text, percent bigint, added bigint, erased bigint, overtaken bigint, purged_before timestamp with time zone, requested_at timestamp with time zone)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_backlog_types(p_all_delayed boolean) RETURNS TABLE(destination text, message_type text, version text, routed boolean, waiting bigint, delayed bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -889,6 +946,21 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_attempt_causes(uuid)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_blocked_causes(text, bigint, boolean)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_lane_causes(text, text, text, text, timestamptz, bigint, bigint, text)', 'operator,reader', 'EXECUTE', ''),
+    ('table', 'outbox_backfill', '', 'SELECT', ''),
+    ('table', 'outbox_backfill_type', '', 'SELECT', ''),
+    ('table', 'outbox_backfill_unrouted', '', 'SELECT', ''),
+    ('table', 'outbox_backfill_running', '', 'SELECT', ''),
+    ('function', 'outbox_backfill_plan(text, text)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_request(jsonb)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_is_due()', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_step(text, bigint, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_backfills()', 'relay,operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_route(jsonb, boolean)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_hold(text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_forget()', '', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_await(text[])', '', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_batch("billing".outbox_backfill, bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_lane(smallint, text, bigint, bigint, timestamptz)', '', 'EXECUTE', ''),
     ('table', 'outbox_build', '', 'SELECT', ''),
     ('table', 'outbox_declared', '', 'SELECT', ''),
     ('table', 'outbox_move', '', 'SELECT', ''),
@@ -1741,6 +1813,37 @@ CREATE TABLE billing.outbox_attempt (
     error_location text
 );
 ALTER TABLE ONLY billing.outbox_attempt ALTER COLUMN error_text SET STATISTICS 0;
+CREATE TABLE billing.outbox_backfill_type (
+    destination_name text NOT NULL,
+    type_pattern text NOT NULL,
+    since timestamp with time zone
+);
+CREATE TABLE billing.outbox_destination (
+    destination smallint NOT NULL,
+    name text NOT NULL,
+    CONSTRAINT outbox_destination_name_form CHECK ((name ~ '^[a-z][a-z0-9-]{0,62}$'::text)),
+    CONSTRAINT outbox_destination_range CHECK (((destination >= 0) AND (destination <= 62)))
+);
+CREATE TABLE billing.outbox_route (
+    type_pattern text NOT NULL,
+    destination smallint NOT NULL,
+    CONSTRAINT outbox_route_pattern_form CHECK (((type_pattern ~ '^[^*]{0,255}[*]?$'::text) AND (type_pattern <> ''::text)))
+);
+CREATE VIEW billing.outbox_backfill_unrouted AS
+ SELECT t.destination_name,
+    t.type_pattern
+   FROM billing.outbox_backfill_type t
+  WHERE ((t.since IS NOT NULL) AND (NOT (EXISTS ( SELECT 1
+           FROM (billing.outbox_route r
+             JOIN billing.outbox_destination d ON ((d.destination = r.destination)))
+          WHERE ((d.name = t.destination_name) AND ((r.type_pattern = t.type_pattern) OR (("right"(r.type_pattern, 1) = '*'::text) AND starts_with(t.type_pattern, "left"(r.type_pattern, '-1'::integer)))))))));
+CREATE VIEW billing.outbox_backfill_running AS
+ SELECT b.destination_name,
+    b.requested_at
+   FROM billing.outbox_backfill b
+  WHERE ((b.state = ANY (ARRAY['waiting'::text, 'reading'::text])) OR ((b.state = 'requested'::text) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_backfill_unrouted u
+          WHERE (u.destination_name = b.destination_name))))));
 CREATE TABLE billing.outbox_breaker (
     destination smallint NOT NULL,
     version bigint NOT NULL,
@@ -1877,12 +1980,6 @@ CREATE VIEW billing.outbox_delivered AS
    FROM (billing.outbox_delivery y
      JOIN billing.outbox_message m ON (((m.aggregate_id = y.aggregate_id) AND ((m.aggregate_sequence >= y.sequence_from) AND (m.aggregate_sequence <= y.sequence_to)))))
   WHERE (((m.destinations >> (y.destination)::integer) & (1)::bigint) = 1);
-CREATE TABLE billing.outbox_destination (
-    destination smallint NOT NULL,
-    name text NOT NULL,
-    CONSTRAINT outbox_destination_name_form CHECK ((name ~ '^[a-z][a-z0-9-]{0,62}$'::text)),
-    CONSTRAINT outbox_destination_range CHECK (((destination >= 0) AND (destination <= 62)))
-);
 CREATE TABLE billing.outbox_worker (
     worker text NOT NULL,
     destinations text NOT NULL,
@@ -1934,11 +2031,6 @@ CREATE TABLE billing.outbox_lost (
     destination smallint NOT NULL,
     aggregate_id bigint NOT NULL,
     aggregate_sequence bigint NOT NULL
-);
-CREATE TABLE billing.outbox_route (
-    type_pattern text NOT NULL,
-    destination smallint NOT NULL,
-    CONSTRAINT outbox_route_pattern_form CHECK (((type_pattern ~ '^[^*]{0,255}[*]?$'::text) AND (type_pattern <> ''::text)))
 );
 CREATE TABLE billing.outbox_service_change (
     id bigint NOT NULL,
@@ -2161,6 +2253,8 @@ CREATE VIEW billing.outbox_move_due AS
            FROM billing.outbox_destination_undeclared u))) AND (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_pause p
           WHERE (p.destination = former.destination)))) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_backfill k
+          WHERE ((k.destination_name = c.destination_name) AND (k.state <> 'ended'::text))))) AND (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_tenant_pause p
           WHERE ((p.destination = former.destination) AND (NOT p.everywhere))))) AND ((NOT (EXISTS ( SELECT 1
            FROM billing.outbox_service_change s
@@ -2479,6 +2573,10 @@ ALTER TABLE ONLY billing.outbox_answer
     ADD CONSTRAINT outbox_answer_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, destination);
 ALTER TABLE ONLY billing.outbox_attempt
     ADD CONSTRAINT outbox_attempt_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, destination, attempt);
+ALTER TABLE ONLY billing.outbox_backfill
+    ADD CONSTRAINT outbox_backfill_pkey PRIMARY KEY (destination_name);
+ALTER TABLE ONLY billing.outbox_backfill_type
+    ADD CONSTRAINT outbox_backfill_type_pkey PRIMARY KEY (destination_name, type_pattern);
 ALTER TABLE ONLY billing.outbox_breaker_hold
     ADD CONSTRAINT outbox_breaker_hold_pkey PRIMARY KEY (destination);
 ALTER TABLE ONLY billing.outbox_breaker

@@ -232,6 +232,52 @@ CREATE TRIGGER billing_outbox_attempt_bounded AFTER INSERT ON billing_outbox_att
         AND destination = NEW.destination AND attempt BETWEEN 2 AND NEW.attempt - 49;
 END;
 
+CREATE TABLE billing_outbox_backfill (
+    destination_name TEXT NOT NULL,
+    state            TEXT NOT NULL DEFAULT 'requested',
+    requested_us     INTEGER NOT NULL,
+    after_aggregate  INTEGER NOT NULL DEFAULT 0, -- the last message that it has read
+    after_sequence   INTEGER NOT NULL DEFAULT 0,
+    last_aggregate   INTEGER,                    -- later aggregates began with its routes
+    added            INTEGER NOT NULL DEFAULT 0,
+    erased           INTEGER NOT NULL DEFAULT 0,
+    overtaken        INTEGER NOT NULL DEFAULT 0, -- left out, because a newer message was already sent
+    purged_before_us INTEGER,
+    worker           TEXT,                       -- it did the last step, and the others leave it the next
+    stepped_us       INTEGER,
+    CONSTRAINT outbox_backfill_pkey PRIMARY KEY (destination_name),
+    CONSTRAINT outbox_backfill_state_known CHECK (state IN ('requested', 'reading', 'ended'))
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_backfill_held AS
+SELECT d.destination, b.state
+FROM billing_outbox_backfill b
+CROSS JOIN billing_outbox_destination d ON d.name = b.destination_name
+WHERE b.state <> 'ended';
+
+CREATE VIEW billing_outbox_backfill_running AS
+SELECT b.destination_name, b.requested_us
+FROM billing_outbox_backfill b
+WHERE b.state = 'reading' OR (b.state = 'requested' AND NOT EXISTS (
+    SELECT 1 FROM billing_outbox_backfill_unrouted u WHERE u.destination_name = b.destination_name));
+
+CREATE TABLE billing_outbox_backfill_type (
+    destination_name TEXT NOT NULL,
+    type_pattern     TEXT NOT NULL,
+    since_us         INTEGER, -- NULL: its handler was not new, and gets no stored messages
+    CONSTRAINT outbox_backfill_type_pkey PRIMARY KEY (destination_name, type_pattern)
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_backfill_unrouted AS
+SELECT t.destination_name, t.type_pattern
+FROM billing_outbox_backfill_type t
+WHERE t.since_us IS NOT NULL AND NOT EXISTS (
+    SELECT 1
+    FROM billing_outbox_route r
+    JOIN billing_outbox_destination d ON d.destination = r.destination
+    WHERE d.name = t.destination_name AND (r.type_pattern = t.type_pattern
+        OR (substr(r.type_pattern, -1) = '*' AND instr(t.type_pattern, rtrim(r.type_pattern, '*')) = 1)));
+
 CREATE TABLE billing_outbox_breaker (
     destination      INTEGER NOT NULL PRIMARY KEY,
     version          INTEGER NOT NULL, -- raised by every change
@@ -713,7 +759,8 @@ CREATE TABLE billing_outbox_handler_place (
 
 CREATE VIEW billing_outbox_hold AS
 SELECT d.name, CASE WHEN (SELECT s.dispatch_held FROM billing_outbox_state s) THEN 'DISPATCH_HELD'
-        WHEN EXISTS (SELECT 1 FROM billing_outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED' END AS dispatch,
+        WHEN EXISTS (SELECT 1 FROM billing_outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED'
+        WHEN d.destination IN (SELECT h.destination FROM billing_outbox_backfill_held h) THEN 'BACKFILL_RUNNING' END AS dispatch,
     (SELECT 'BREAKER_OPEN' FROM billing_outbox_breaker b WHERE b.destination = d.destination AND b.opened_us IS NOT NULL) AS breaker,
     CASE WHEN NOT EXISTS (SELECT 1 FROM billing_outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED' END AS route
 FROM billing_outbox_destination d;
@@ -779,9 +826,12 @@ CREATE INDEX billing_outbox_lane_soonest ON billing_outbox_lane (destination, du
 
 CREATE TRIGGER billing_outbox_lane_dispatch_held BEFORE UPDATE OF lease_token ON billing_outbox_lane
 WHEN NEW.state = 'L' AND ((SELECT s.dispatch_held FROM billing_outbox_state s WHERE s.id = 1)
-    OR NEW.destination IN (SELECT p.destination FROM billing_outbox_pause p)) BEGIN
+    OR NEW.destination IN (SELECT p.destination FROM billing_outbox_pause p)
+    OR NEW.destination IN (SELECT h.destination FROM billing_outbox_backfill_held h)) BEGIN
     SELECT RAISE(ABORT, 'DISPATCH_HELD: dispatch is held for a restore; start this worker again after `trilha restore finish`')
     FROM billing_outbox_state s WHERE s.dispatch_held;
+    SELECT RAISE(ABORT, 'DESTINATION_PAUSED: the destination is getting stored messages; start this worker again later')
+    FROM billing_outbox_backfill_held h WHERE h.destination = NEW.destination;
     SELECT RAISE(ABORT, 'DESTINATION_PAUSED: the destination is paused; start this worker again after `trilha outbox resume`');
 END;
 
@@ -897,7 +947,9 @@ CREATE TRIGGER billing_outbox_message_only_erased BEFORE UPDATE OF payload ON bi
 BEGIN SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused'); END;
 
 CREATE TRIGGER billing_outbox_message_only_withdrawn BEFORE UPDATE OF destinations ON billing_outbox_message
-WHEN NEW.destinations & ~OLD.destinations <> 0 OR OLD.destinations & ~NEW.destinations & ~(SELECT coalesce(sum(1 << o.destination), 0)
+WHEN NEW.destinations & ~OLD.destinations & ~(
+    SELECT coalesce(sum(1 << h.destination), 0) FROM billing_outbox_backfill_held h WHERE h.state = 'reading') <> 0
+OR OLD.destinations & ~NEW.destinations & ~(SELECT coalesce(sum(1 << o.destination), 0)
     FROM billing_outbox_operation o WHERE o.aggregate_id = OLD.aggregate_id AND o.aggregate_sequence = OLD.aggregate_sequence
         AND o.action = 'trilha.outbox-message.discarded') <> 0 BEGIN
     SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused');
@@ -920,7 +972,9 @@ CREATE TRIGGER billing_outbox_message_takes_attempts AFTER DELETE ON billing_out
 END;
 
 CREATE VIEW billing_outbox_message_settled AS
-SELECT m.aggregate_id, m.aggregate_sequence, m.created_us, coalesce((SELECT 9223372036854775807 FROM billing_outbox_destination t CROSS JOIN billing_outbox_lane l
+SELECT m.aggregate_id, m.aggregate_sequence, m.created_us, coalesce(
+    (SELECT 9223372036854775807 FROM billing_outbox_backfill_running),
+    (SELECT 9223372036854775807 FROM billing_outbox_destination t CROSS JOIN billing_outbox_lane l
         WHERE l.destination = t.destination AND l.aggregate_id = m.aggregate_id AND l.head_sequence <= m.aggregate_sequence),
     (SELECT max(coalesce(
         (SELECT 9223372036854775807 FROM billing_outbox_lost x WHERE x.destination = d.destination AND x.aggregate_id = m.aggregate_id
@@ -980,6 +1034,8 @@ WHERE m.since_us IS NULL
                     AND d.name = m.destination_name))
     AND c.destination_name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u)
     AND NOT EXISTS (SELECT 1 FROM billing_outbox_pause p WHERE p.destination = former.destination)
+    AND NOT EXISTS (
+        SELECT 1 FROM billing_outbox_backfill k WHERE k.destination_name = c.destination_name AND k.state <> 'ended')
     AND NOT EXISTS (
         SELECT 1
         FROM billing_outbox_tenant_pause p
