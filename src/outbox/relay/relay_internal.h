@@ -417,7 +417,7 @@ static inline size_t trilha_relay_open_max(const trilha_relay *relay) {
   return (size_t)relay->options.lanes + TRILHA_RELAY_RESERVATIONS;
 }
 
-/* build.c */
+/* live_builds.c */
 /* Call it before each heartbeat. Whether this relay has reached the database for long enough to call others silent. */
 bool trilha_relay_beats_steadily(trilha_relay *relay);
 void trilha_relay_follow_builds(trilha_relay *relay, trilha_outbox_store *store, trilha_builds_work work, bool steady);

@@ -1,4 +1,4 @@
-/* relay/build: keeps the relay's build live, and does the work that a heartbeat finds (outbox/declare.h). */
+/* relay/live_builds: keeps the relay's build live, and does the work that a heartbeat finds (outbox/declare.h). */
 #include <stdlib.h>
 
 #include "base/error.h"
