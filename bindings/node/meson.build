@@ -52,6 +52,7 @@ if get_option('tests')
     ['conflicts', ['postgresql'], ['node', 'processes']],
     ['messages', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['routes', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['deployments', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['metrics', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['hosted', ['sqlite', 'postgresql'], ['node', 'processes']],
@@ -67,8 +68,8 @@ if get_option('tests')
     foreach store : program[1]
       test('node-@0@-@1@'.format(program[0], store), find_program('scripts/test'), args : [program[0], node_addon],
         env : node_env + ['TRILHA_TEST_STORE=' + store] + (program[0] == 'tls' ? own_server : []),
-        protocol : 'tap', suite : program[2], depends : exe_trilha, timeout : program[0] in ['crashes', 'routes'] ? 300 : 120,
-        priority : program[0] in ['limits', 'crashes', 'routes'] ? 1 : 0)
+        protocol : 'tap', suite : program[2], depends : exe_trilha, timeout : program[0] in ['crashes', 'routes', 'deployments'] ? 300 : 120,
+        priority : program[0] in ['limits', 'crashes', 'routes', 'deployments'] ? 1 : 0)
     endforeach
   endforeach
   if import('fs').is_dir(node_headers) and get_option('b_sanitize') == 'none'

@@ -102,6 +102,10 @@ test('a message is validated when it is made, and keeps only what its schema kee
   assert.throws(() => Handle(Placed, 'Billing'), /lower-case/);
   assert.throws(() => Handle(Placed, 'a', { timeout: 1 } as never), /no option 'timeout'/);
   assert.throws(() => Handle(Placed, 'a', { timeoutMs: 0 }), /needs a time limit/);
+  assert.throws(() => Handle(Placed, 'a', { formerly: 'a' }), /formerly must be the name that the handler had/);
+  for (const from of ['yesterday', '2027-01-01', new Date(NaN), 7 as never])
+    assert.throws(() => Handle(Placed, 'a', { from }), /from must be 'now', 'start'/);
+  assert.throws(() => Handle(Placed, 'a', { retired: true, from: 'start' }), /remove from/);
 });
 
 test('methods of classes, values and scoped providers get instances, and a resend runs only those without a transaction', async (t) => {
@@ -268,7 +272,7 @@ test('a converted handler keeps its inbox, and gets a warning of the pattern tha
   const { bus, deliver } = await start([Billing], { schema: 'shop' });
   await bus.outboxOperator({ schema: 'shop' }).resend({ message_id, destination: 'billing', reason: 'a test' });
   await deliver(new Placed(ORDER));
-  assert.deepEqual([calls, named('outbox.route_added')], [['old', 'new'], []]);
+  assert.deepEqual(calls, ['old', 'new']);
   assert.match(named('outbox.route_unhandled').join(), /route --remove 'pl\*' billing --schema shop/);
 });
 
@@ -293,12 +297,12 @@ test('a test that has closed leaves no dropping route to a running application',
   await running.deliver(new Placed(ORDER));
 });
 
-test('a handler that replaces the dropping route of a killed test says that it misses earlier messages', async (t) => {
-  const { start, named } = await open(t);
-  const { bus } = await start([]);
-  await bus.installOutbox({ schema: 'outbox', routes: { placed: 'unhandled-in-test' } });
+test("the application's start removes the dropping route of a killed test", async (t) => {
+  const { start } = await open(t);
+  const { bus, enqueue } = await start([]);
+  await bus.installOutbox({ schema: 'outbox', routes: { paid: 'unhandled-in-test' } });
   await start([billing([])]);
-  assert.match(named('outbox.route_added').join(), /^'billing' gets placed from now on/);
+  await assert.rejects(enqueue(new Paid({ id: 1 })), { code: 'NO_ROUTE' });
 });
 
 test('a test does not drop a type that install.routes has', async (t) => {

@@ -31,7 +31,7 @@ async function main({ methods, ...options }: Release): Promise<void> {
         report({ handled: `${name} ${type} ${payload.id}` });
       }
     }
-    return Feature;
+    return Object.defineProperty(Feature, 'name', { value: name });
   });
   const file = /^sqlite:(.*)/.exec(options.store)?.[1];
   const db = file ? new Database(file, { timeout: 60_000 }) : new Pool({ connectionString: options.store });

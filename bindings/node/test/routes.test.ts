@@ -62,21 +62,20 @@ test('a rolling deploy that adds a method keeps its messages, and their order', 
   assert.deepEqual([web.handled, old.about(), web.about(), next.about()], [[], [], [], []]);
 });
 
-test("a web process without the handlers' modules removes no route, and a new handler says what it missed", async (t) => {
+test("a web process without the handlers' modules removes no route", async (t) => {
   const store = await emptyStore();
   const web = await start(t, store, []);
   assert.equal(await web.ask(['placed', '0']), 'NO_ROUTE');
   const billing = await start(t, store, [['billing', 'placed']]);
   await web.ask(['placed', '1']);
   const mail = await start(t, store, [['mail', 'placed']], { relay: false });
-  assert.equal(mail.about().length, 1);
-  assert.match(mail.about()[0], /^outbox.route_added: 'mail' gets placed from now on.*earlier do not reach it/);
+  assert.deepEqual(mail.about(), []);
   const [restarted, second] = await Promise.all([start(t, store, []), start(t, store, [['mail', 'placed']])]);
   await restarted.ask(['placed', '2']);
   await until(() => billing.handled.length === 2 && second.handled.length > 0);
   assert.deepEqual(second.handled, ['mail placed 2']);
   assert.deepEqual([web.logged, restarted.logged, billing.about()], [[], [], []]);
-  assert.doesNotMatch(second.logged.join(), /route_added|--remove/);
+  assert.doesNotMatch(second.logged.join(), /--remove/);
   assert.equal((await web.health()).status, 'up');
 });
 

@@ -33,6 +33,8 @@ export interface Subject extends LimitedHandler {
   keepsLease?: boolean;
   /** Of an outbox message: the same for all relays of its outbox. */
   outboxKey?: string;
+  /** The name that the code gives an outbox message's handler, which may run at another destination. */
+  declaredName?: string;
   /** Tells an outbox's retry from a resend. Both can have attempt 1. */
   failedBefore?: boolean;
   /** The moves whose handlers get this outbox message at another destination. */
@@ -52,6 +54,8 @@ export class RunningDelivery implements Delivery {
   readonly #id: number;
   readonly #depth: number;
   readonly #outboxKey: string | undefined;
+  readonly #declaredName: string | undefined;
+  readonly #elsewhere: readonly string[] | undefined;
   readonly #message: MessageNames | undefined;
   readonly #mixedTenants: boolean;
   #controller: AbortController | undefined;
@@ -86,6 +90,8 @@ export class RunningDelivery implements Delivery {
     this.#id = id;
     this.#depth = depth;
     this.#outboxKey = subject.outboxKey;
+    this.#declaredName = subject.declaredName;
+    this.#elsewhere = subject.elsewhere;
     this.#message = subject.outboxKey === undefined ? undefined : (subject.value as MessageNames);
     this.#handler = this.#firstHandler = subject.handler;
   }
@@ -112,6 +118,16 @@ export class RunningDelivery implements Delivery {
   /** It may hold a password, so it is no property that an inspection would print. */
   get outboxKey(): string | undefined {
     return this.#outboxKey;
+  }
+
+  /** @internal */
+  get declaredName(): string {
+    return this.#declaredName ?? this.colonia;
+  }
+
+  /** @internal Whether the handler of this move gets the message at another destination. */
+  runsElsewhere(move: string | null): boolean {
+    return move !== null && this.#elsewhere?.includes(move) === true;
   }
 
   /** The tenant of a publish or enqueue that names none. An outbox writes 'default' for no tenant. */

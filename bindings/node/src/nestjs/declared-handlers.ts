@@ -23,6 +23,7 @@ import {
   providersOf,
 } from './discovery.js';
 import { refuseLazyHandlers } from './lazy-modules.js';
+import type { UnroutedTypes } from './unrouted-types.js';
 
 /** How long after the bus has opened the application may still be starting, before that is logged. */
 const START_WAIT_MS = 10_000;
@@ -102,6 +103,8 @@ export class DeclaredHandlers {
   leaveOutbox: (() => Promise<unknown>) | undefined;
   /** With `install: false`: names the routes that the outbox lacks. */
   whyNotReady: (() => Promise<string | undefined>) | undefined;
+  /** OutboxModule.forRoot()'s. */
+  unroutedTypes: UnroutedTypes | undefined;
   readonly #startTimer: NodeJS.Timeout;
   readonly all: DeclaredHandler[] = [];
   readonly #bus: EventBus;

@@ -6,6 +6,7 @@ import type { EventTypes, EventoConsultado, PayloadOf, StoredEvent, StoredEventT
 import { invalidArgument } from '../foundation/errors.js';
 import { checkMilliseconds } from '../options.js';
 import type { MessageDeclaration } from './handle.js';
+import type { HandlerHistory } from './handler-history.js';
 
 const NOT_FOR_METHODS = ['colonia', 'tipos', 'grupo', 'handler', 'batchHandler', 'once'] as const;
 
@@ -32,7 +33,7 @@ type LiveEvent<T extends string> = T extends keyof EventTypes
 export type Declaration =
   | { kind: 'consumer'; types: string[]; colony: string; options: ConsumeOptions }
   | { kind: 'subscriber'; types: string[]; colony: string; options: SubscribeOptions }
-  | { kind: 'outbox'; destination: string; schema: string | undefined; timeoutMs?: number }
+  | { kind: 'outbox'; destination: string; schema: string | undefined; timeoutMs?: number; history: HandlerHistory }
   | MessageDeclaration;
 
 // By name, because another decorator may replace the function; and by function, because a mixin may copy it.

@@ -96,16 +96,18 @@ export class EventBusService
     };
   }
 
-  /** It also names declared handlers and relays that have not started. They leave the status 'up'; a route that is missing under `install: false` does not. */
+  /** It also names declared handlers and relays that have not started, and types without a route. They leave the status 'up'; a route that is missing under `install: false` does not. */
   override async health(timeoutMs = 2000): Promise<Health> {
     const routes = this.declared.whyNotReady?.();
-    const [health, notReady] = await Promise.all([
+    const unrouted = this.declared.unroutedTypes?.faults();
+    const [health, notReady, unroutedFaults] = await Promise.all([
       super.health(timeoutMs),
       routes &&
         within(
           timeoutMs,
           routes.then((why) => ({ why })),
         ),
+      unrouted && within(timeoutMs, unrouted),
     ]);
     if (routes !== undefined && health.status === 'up' && (notReady === undefined || notReady.why !== undefined))
       return {
@@ -113,9 +115,10 @@ export class EventBusService
         status: 'down',
         message: notReady?.why ?? `the outbox did not answer within ${timeoutMs} ms`,
       };
-    const fault = this.declared.notStarted();
-    if (fault === undefined || health.status === 'down') return health;
-    return { ...withHostFaults(health, [fault]), message: fault.message };
+    if (health.status === 'down') return health;
+    const faults = [this.declared.notStarted() ?? [], unroutedFaults ?? []].flat();
+    const message = faults.find(({ level }) => level === 'error')?.message;
+    return { ...withHostFaults(health, faults), ...(message && { message }) };
   }
 
   override async waitForDeliveries(timeoutMs?: number): Promise<void> {

@@ -6,20 +6,21 @@ import type { TransactionOptions } from '../outbox/database.js';
 import type { OutboxEnvelope } from '../relay/relay.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import { declaring } from './decorators.js';
+import { type HandlerHistory, type HandlerHistoryOptions, historyOf } from './handler-history.js';
 
-export interface HandleOptions {
+export interface HandleOptions extends HandlerHistoryOptions {
   /** False: the method runs without a transaction or an inbox, so it can get a message twice. For work outside the database. Default: true. */
   transaction?: boolean;
   /**
-   * Removes the route at the start, and handles the messages that still wait. Delete the method in a later release, when
-   * none waits. An older replica that restarts adds the route again, until a retired one starts. Default: false.
+   * Removes the route once no older replica runs, and handles the messages that still wait. Delete the method in a later
+   * release, when none waits. Default: false.
    */
   retired?: boolean;
   /** The time limit of each call, and of its transaction on Prisma. Default: the relay's, which is 30,000. */
   timeoutMs?: number;
   /** The isolation level of its transaction on PostgreSQL. Default: one at which it loses no update, chosen from its statements. */
   isolationLevel?: TransactionOptions['isolationLevel'];
-  /** The inbox's consumer, for a converted handler whose inbox has another name. Default: the handler's name. */
+  /** The inbox's consumer, for a converted handler whose inbox has another name. Default: the handler's first name. */
   consumer?: string;
   /** A handler of another name uses this consumer on purpose. Otherwise that is refused. Default: false. */
   sharedConsumer?: boolean;
@@ -43,11 +44,14 @@ export interface MessageDeclaration extends HandleOptions {
   kind: 'message';
   message: { readonly type: string; from(envelope: OutboxEnvelope): object };
   destination: string;
+  history: HandlerHistory;
 }
 
 const OPTIONS: OptionNames<HandleOptions> = {
   transaction: true,
   retired: true,
+  formerly: true,
+  from: true,
   timeoutMs: true,
   isolationLevel: true,
   consumer: true,
@@ -66,6 +70,8 @@ function check(classes: Partial<MessageDeclaration['message']>[], name: unknown,
     if (typeof (options[flag] ?? true) !== 'boolean') throw invalidArgument(`${flag} must be true or false`);
   if (checkMilliseconds('timeoutMs', options.timeoutMs ?? 1) === 0)
     throw invalidArgument(`the handler '${name}' needs a time limit, because its lease has one`);
+  if (options.retired && (options.from ?? 'now') !== 'now')
+    throw invalidArgument('a retired method gets no further messages: remove from');
   if (options.transaction === false && (options.consumer ?? options.sharedConsumer) !== undefined)
     throw invalidArgument('with transaction: false there is no inbox: remove consumer and sharedConsumer');
   if (options.transaction === false && options.isolationLevel !== undefined)
@@ -75,7 +81,7 @@ function check(classes: Partial<MessageDeclaration['message']>[], name: unknown,
 /**
  * Routes messages to a provider's method, which gets `(message, delivery)` and can get a message twice.
  *
- * `name` is stored, so it must not change. Use one for each feature module. It needs OutboxModule.forRoot().
+ * `name` is stored, so a change needs `formerly`. Use one for each feature module. It needs OutboxModule.forRoot().
  */
 export function Handle<Class extends HandledClass>(
   message: Class | readonly Class[],
@@ -89,7 +95,7 @@ export function Handle<Class extends HandledClass>(
  * Routes messages to a provider's method, which gets `(message, tx, delivery)`. What it writes through the client, its
  * repositories or `tx` commits once.
  *
- * `name` is stored, so it must not change. Use one for each feature module. It needs OutboxModule.forRoot().
+ * `name` is stored, so a change needs `formerly`. Use one for each feature module. It needs OutboxModule.forRoot().
  */
 export function Handle<Class extends HandledClass>(
   message: Class | readonly Class[],
@@ -102,8 +108,8 @@ export function Handle<Class extends HandledClass>(
 export function Handle(messages: unknown, destination: string, options: HandleOptions = {}): HandleDecorator<never> {
   const classes = [...new Set([messages].flat())] as MessageDeclaration['message'][];
   check(classes, destination, options);
+  const common = { ...options, destination, history: historyOf(destination, options) };
   return (target, name, descriptor) => {
-    const common = { ...options, destination };
     for (const message of classes)
       declaring('Handle', { ...common, kind: 'message', message })(target, name, descriptor);
   };

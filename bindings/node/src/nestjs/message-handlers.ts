@@ -3,28 +3,22 @@ import type { InjectionToken } from '@nestjs/common';
 import type { ModuleRef } from '@nestjs/core';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
-import { DeliveryError } from '../handlers/delivery-error.js';
-import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { checkBegin } from '../outbox/database.js';
 import { Inbox } from '../outbox/inbox.js';
-import { definedTypes, refuseSharedType } from '../outbox/message.js';
+import { refuseSharedType } from '../outbox/message.js';
 import { sharedConsumerError } from '../outbox/shared-consumers.js';
-import {
-  type DeclaredRoutes,
-  UNHANDLED_IN_TEST,
-  checkRoutes,
-  removeTestRoutes,
-  storeRoutes,
-} from '../relay/declared-routes.js';
-import { type OutboxHandler, outboxUrl } from '../relay/relay.js';
-import { type TypeHandler, withTypeHandlers } from '../relay/relay-limits.js';
-import { type Route, expectNoRoute, routesOf, takes } from '../relay/routes.js';
+import { type OutboxHandler, type RelayOptions, outboxUrl } from '../relay/relay.js';
+import { type Route, routeCommand, routesOf, storedRoutes } from '../relay/routes.js';
 import type { KnownOutbox, Session } from '../session/session.js';
 import { whenDatabaseAnswers } from './database-wait.js';
+import { itemsOfRoutes, withoutDataInErrors } from './destination-handlers.js';
 import { type DeclaredHandler, ofKind } from './discovery.js';
 import { EventBusService } from './event-bus.service.js';
+import { OUTBOX_WAIT_MS, OutboxDeclaration } from './outbox-declaration.js';
+import type { RelayItem } from './placement.js';
+import { UNHANDLED_IN_TEST, dropOnly, droppingHandler, stopDropping, typesBeyond } from './test-routes.js';
+import { UnroutedTypes, routeRemedy } from './unrouted-types.js';
 
-const ROUTE_CHECK_WAIT_MS = 2000;
 const TEST_CLEANUP_WAIT_MS = 10_000;
 
 type Method = DeclaredHandler<'message'>;
@@ -35,7 +29,7 @@ export interface HandlerSettings {
   url?: string;
   client: InjectionToken | undefined;
   installs: boolean;
-  relays: boolean;
+  relay: false | RelayOptions | undefined;
   /** Those of `install.routes`. */
   routes: Record<string, string | readonly string[]> | undefined;
 }
@@ -47,6 +41,10 @@ export class MessageHandlers {
   /** Undefined when a test has replaced the bus with a mock. */
   private readonly bus: EventBusService | undefined;
   private client: object | undefined;
+  private dropped: string[] = [];
+  private unrouted: UnroutedTypes | undefined;
+  declaration: OutboxDeclaration | undefined;
+  items: RelayItem[] = [];
 
   constructor(
     private readonly settings: HandlerSettings,
@@ -67,27 +65,68 @@ export class MessageHandlers {
     this.add(ofKind('message', declared.all));
     this.checkConsumers();
     this.checkTransactions();
-    const [outbox, routes] = [this.outbox(session), this.routes()];
-    for (const [, destination] of routes.retired)
-      if (!routes.wanted.some((route) => route[1] === destination)) expectNoRoute(session, destination);
-    if (this.settings.installs) {
-      await whenDatabaseAnswers(
-        () => storeRoutes(session, outbox, routes),
-        (line) => session.log(line),
-      );
-      let removed: Promise<unknown> | undefined;
-      declared.leaveOutbox = () =>
-        (removed ??= within(TEST_CLEANUP_WAIT_MS, removeTestRoutes(session, outbox, routes)));
-      return;
+    const { schema, installs, relay, routes } = this.settings;
+    const { inTest } = declared;
+    const outbox = this.outbox(session);
+    const others = ofKind('outbox', declared.all).filter(
+      ({ declaration }) => (declaration.schema ?? schema) === schema,
+    );
+    this.items = [
+      ...this.all().map((method) => this.itemOf(method)),
+      ...itemsOfRoutes(routesOf(routes), others, relay),
+    ];
+    const declaration = new OutboxDeclaration(session, outbox, { installs, relays: relay !== false, inTest });
+    this.declaration = declaration;
+    declared.unroutedTypes = this.unrouted = new UnroutedTypes(session, outbox, routeRemedy(installs, schema));
+    if (!inTest && (relay === false || this.methods.size === 0)) this.unrouted.watchLoadedTypes();
+    if (installs) return await this.install(session, outbox, declaration);
+    declared.whyNotReady = () => declaration.whyNotReady();
+    const known = await declaration.prepare(this.items);
+    if (known === undefined || this.methods.size === 0) return;
+    const stored = await within(
+      OUTBOX_WAIT_MS,
+      storedRoutes(session, outbox).catch(() => []),
+    );
+    this.warnOfUnhandledRoutes(session, stored ?? [], known);
+  }
+
+  private async install(session: Session, outbox: KnownOutbox, declaration: OutboxDeclaration): Promise<void> {
+    const { declared } = this.bus as EventBusService;
+    await whenDatabaseAnswers(
+      () => session.job('installOutbox', outbox),
+      (line) => session.log(line),
+    );
+    session.addOutbox(outbox.url, outbox.schema);
+    const known = await declaration.prepare(this.items);
+    // A login that may only enqueue cannot read the routes.
+    const stored = await storedRoutes(session, outbox).catch((error: TrilhaError) => {
+      if (error.kind !== 'denied') throw error;
+      return [];
+    });
+    this.warnOfUnhandledRoutes(session, stored, known ?? []);
+    if (declared.inTest) this.dropped = typesBeyond(this.items.map(({ type }) => type));
+    await dropOnly(session, outbox, this.dropped, stored);
+    let removed: Promise<unknown> | undefined;
+    declared.leaveOutbox = () =>
+      (removed ??= within(TEST_CLEANUP_WAIT_MS, stopDropping(session, outbox, this.dropped)));
+  }
+
+  private warnOfUnhandledRoutes(session: Session, stored: Route[], known: Route[]): void {
+    for (const [pattern, destination] of stored) {
+      if (!this.methods.has(destination) || known.some(([type, name]) => type === pattern && name === destination))
+        continue;
+      const problem = pattern.endsWith('*')
+        ? `where a type without a method would block its aggregate. Its methods have their own routes, so run ${routeCommand('--remove ', [pattern, destination], this.settings.schema)}`
+        : 'which has no method for it here, so such messages block their aggregates. Unless a newer release has the method, restore it with { retired: true }';
+      const message = `${pattern} is routed to '${destination}', ${problem}`;
+      session.warnOnce('outbox.route_unhandled', message, { pattern, destination });
     }
-    declared.whyNotReady = () =>
-      checkRoutes(session, outbox, routes).catch(
-        ({ code }: TrilhaError) => `the outbox's routes cannot be read: ${code}`,
-      );
-    const log = (message: string | undefined): void => {
-      if (message !== undefined) session.log({ level: 'error', name: 'outbox.route_missing', message, fields: {} });
-    };
-    await within(ROUTE_CHECK_WAIT_MS, declared.whyNotReady().then(log));
+  }
+
+  /** Call it when an enqueue has failed with NO_ROUTE. Returns the remedy. */
+  noteUnrouted(type: string): string {
+    this.unrouted?.noteRefused(type);
+    return routeRemedy(this.settings.installs, this.settings.schema);
   }
 
   private outbox(session: Session): KnownOutbox {
@@ -145,33 +184,28 @@ export class MessageHandlers {
   /** An instance that only enqueues needs no client. */
   private checkTransactions(): void {
     const methods = this.all().filter(({ declaration }) => declaration.transaction !== false);
-    if (methods.length === 0 || !this.settings.relays) return;
+    if (methods.length === 0 || this.settings.relay === false) return;
     this.client = this.findClient(methods[0]);
     for (const { declaration } of methods) checkBegin(this.client, { isolationLevel: declaration.isolationLevel });
   }
 
-  /** A test may import only some feature modules. Their messages to the others would otherwise fail with NO_ROUTE. */
-  private typesToDrop(): string[] {
-    if (!this.bus?.declared.inTest || !this.settings.installs) return [];
-    const patterns = [
-      ...this.all().map(({ declaration }) => declaration.message.type),
-      ...routesOf(this.settings.routes).map(([pattern]) => pattern),
-    ];
-    return [...definedTypes].filter((type) => !patterns.some((pattern) => takes(pattern, type)));
+  private itemOf(method: Method): RelayItem {
+    const { message, destination, retired, history, timeoutMs } = method.declaration;
+    return {
+      role: retired ? 'retired' : 'handler',
+      type: message.type,
+      name: destination,
+      place: method.handler.name,
+      ...history,
+      timeoutMs,
+      createHandler: (firstName) => withoutDataInErrors(this.handlerOf(method, firstName)),
+    };
   }
 
-  private routes(): DeclaredRoutes {
-    const of = (retired: boolean): Route[] =>
-      this.all()
-        .filter(({ declaration }) => (declaration.retired ?? false) === retired)
-        .map(({ declaration }) => [declaration.message.type, declaration.destination]);
-    const dropped = this.typesToDrop().map((type): Route => [type, UNHANDLED_IN_TEST]);
-    const wanted = [...of(false), ...routesOf(this.settings.routes), ...dropped];
-    return { wanted, retired: of(true), own: new Set(this.methods.keys()) };
-  }
-
-  private handlerOf({ declaration, handler, call }: Method): OutboxHandler {
-    const { message, destination, consumer = destination, sharedConsumer, isolationLevel } = declaration;
+  /** A handler that has moved keeps its inbox, which the methods that stayed may use for their types. */
+  private handlerOf({ declaration, handler, call }: Method, firstName: string): OutboxHandler {
+    const { message, destination, consumer = firstName, isolationLevel } = declaration;
+    const sharedConsumer = declaration.sharedConsumer || firstName !== destination;
     const direct: OutboxHandler = (envelope, delivery) => call(delivery, message.from(envelope), delivery);
     const inTransaction = (client: object): OutboxHandler =>
       new Inbox(client, { schema: this.settings.schema, consumer, sharedConsumer, isolationLevel }).handler(
@@ -181,31 +215,13 @@ export class MessageHandlers {
     return Object.defineProperty(result, 'name', { value: handler.name });
   }
 
-  /** The handler of each destination. `wrap` is applied to each method. */
-  relayHandlers(wrap: (handler: OutboxHandler) => OutboxHandler): Map<string, OutboxHandler> {
-    const handlers = new Map<string, OutboxHandler>();
-    for (const [destination, methods] of this.methods) {
-      const types = new Map<string, TypeHandler>();
-      for (const [type, method] of methods)
-        types.set(type, { handler: wrap(this.handlerOf(method)), timeoutMs: method.declaration.timeoutMs });
-      // A newer release may have added the route, and has the method.
-      const otherTypes: OutboxHandler = ({ message_type }, delivery) => {
-        const problem = `'${destination}' has no method for ${message_type}`;
-        this.bus?.session.warnOnce(
-          'handler.type_unknown',
-          `${problem}, so such messages wait for a replica that has one`,
-        );
-        (delivery as RunningDelivery).skipReport();
-        throw new DeliveryError(problem, { outcome: 'no handler' });
-      };
-      handlers.set(destination, withTypeHandlers(otherTypes, types));
-    }
-    if (this.typesToDrop().length > 0) {
-      handlers.set(UNHANDLED_IN_TEST, ({ message_type }) => {
-        const message = `no module of this test handles ${message_type}. Outside a test, it needs a handler or its enqueue fails`;
-        this.bus?.session.warnOnce('outbox.unhandled_in_test', message);
-      });
-    }
-    return handlers;
+  /** Adds a test's own to the handlers of whole destinations. */
+  complete(handlers: Map<string, OutboxHandler>): void {
+    const shared = [...this.methods.keys()].find((destination) => handlers.has(destination));
+    if (shared !== undefined)
+      throw invalidArgument(
+        `'${shared}' has @Handle() methods and another handler: convert all of that destination's types at once`,
+      );
+    if (this.bus && this.dropped.length > 0) handlers.set(UNHANDLED_IN_TEST, droppingHandler(this.bus.session));
   }
 }

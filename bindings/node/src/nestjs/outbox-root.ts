@@ -117,7 +117,7 @@ function providers(moduleOptions: InjectionToken): Provider[] {
         ...rest: [EventBusService, ModuleRef]
       ) => {
         const routes = typeof install === 'object' ? install.routes : undefined;
-        const settings = { schema, url, client, routes, installs: install !== false, relays: relay !== false };
+        const settings = { schema, url, client, routes, installs: install !== false, relay };
         return new MessageHandlers(settings, ...rest);
       },
     },

@@ -9,16 +9,19 @@ import {
   Optional,
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import { completionOf } from '../handlers/completion.js';
 import { noteOutbox } from '../console/outboxes.js';
 import { invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import { whenDatabaseAnswers } from '../nestjs/database-wait.js';
 import { declaring } from '../nestjs/decorators.js';
-import { handlersOfClasses, handlersOfValues, ofKind, providersOf } from '../nestjs/discovery.js';
+import { itemsOfRoutes, methodsOfOutbox, withoutDataInErrors } from '../nestjs/destination-handlers.js';
+import { providersOf } from '../nestjs/discovery.js';
 import { EventBusService } from '../nestjs/event-bus.service.js';
+import { type HandlerHistoryOptions, historyOf } from '../nestjs/handler-history.js';
 import { MessageHandlers } from '../nestjs/message-handlers.js';
+import { OUTBOX_WAIT_MS, OutboxDeclaration } from '../nestjs/outbox-declaration.js';
 import { type OutboxRootAsyncOptions, type OutboxRootOptions, rootModule } from '../nestjs/outbox-root.js';
+import type { RelayItem } from '../nestjs/placement.js';
 import {
   type InstallOutboxOptions,
   type OutboxHandler,
@@ -28,17 +31,16 @@ import {
   RunningRelay,
   outboxUrl,
 } from '../relay/relay.js';
-import type { RunningDelivery } from '../handlers/running-delivery.js';
+import { installedRoutes, warnOfUndeclaredRoutes } from '../relay/routes.js';
 import { sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { within } from '../foundation/timers.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
 import { guardPool } from './pg-guard.js';
 import { isClient, warnIfUnreachable, warnOfOtherDatabase } from './reachability.js';
-import { withoutData } from './handler-transaction.js';
 
 export * from './index.js';
 export { Handle, type HandleOptions } from '../nestjs/handle.js';
-export type { OutboxRootAsyncOptions, OutboxRootOptions };
+export type { HandlerHistoryOptions, OutboxRootAsyncOptions, OutboxRootOptions };
 
 export interface OutboxModuleOptions extends OutboxOptions {
   /** The database that has the outbox, which is the one that your ORM writes to. Default: the bus's store. */
@@ -49,7 +51,6 @@ export interface OutboxModuleOptions extends OutboxOptions {
   relay?: false | Omit<RelayOptions, 'schema' | 'url'>;
 }
 
-const ROUTE_CHECK_WAIT_MS = 2000;
 const OPTIONS: OptionNames<OutboxModuleOptions> = {
   schema: true,
   origin: true,
@@ -60,7 +61,8 @@ const OPTIONS: OptionNames<OutboxModuleOptions> = {
   relay: true,
 };
 
-export interface OnOutboxMessageOptions {
+/** `formerly` and `from` apply to the types that the module's `install.routes` sends to the destination. */
+export interface OnOutboxMessageOptions extends HandlerHistoryOptions {
   /** With several outboxes, the schema of the one whose destination this is. */
   schema?: string;
   /** The time limit of each call. Default: the relay's. */
@@ -73,13 +75,15 @@ export const OnOutboxMessage = (
   schemaOrOptions?: string | OnOutboxMessageOptions,
 ): MethodDecorator => {
   if (typeof destination !== 'string') throw invalidArgument("@OnOutboxMessage() takes a destination's name");
-  const options = typeof schemaOrOptions === 'string' ? { schema: schemaOrOptions } : (schemaOrOptions ?? {});
-  refuseUnknownOptions('@OnOutboxMessage()', options, { schema: true, timeoutMs: true });
+  const options: OnOutboxMessageOptions =
+    typeof schemaOrOptions === 'string' ? { schema: schemaOrOptions } : (schemaOrOptions ?? {});
+  refuseUnknownOptions('@OnOutboxMessage()', options, { schema: true, timeoutMs: true, formerly: true, from: true });
   return declaring('OnOutboxMessage', {
     kind: 'outbox',
     destination,
     schema: options.schema,
     timeoutMs: options.timeoutMs,
+    history: historyOf(destination, options),
   });
 };
 
@@ -135,32 +139,43 @@ function attach(outbox: Outbox, options: OutboxModuleOptions, bus: EventBusServi
   };
 }
 
-async function createOutbox(options: OutboxModuleOptions, bus: EventBusService): Promise<Outbox> {
-  refuseUnknownOptions('OutboxModule', options, OPTIONS);
-  const { schema, origin, tenant_id, busDestination, install } = options;
-  const outbox = new Outbox({ schema, origin, tenant_id, busDestination });
-  if (EventBusService.isOpened(bus)) attach(outbox, options, bus);
-  if (install) {
-    await whenDatabaseAnswers(
-      () => bus.installOutbox({ ...install, ...locationOf(options), schema }),
-      (line) => bus.session.log(line),
-    );
-  }
-  return outbox;
+/** Of the modules that register() has given `install.routes`. */
+const declarations = new WeakMap<OutboxModuleOptions, OutboxDeclaration>();
+
+function itemsOf({ schema, install, relay }: OutboxModuleOptions, modules: ModulesContainer): RelayItem[] {
+  return itemsOfRoutes(installedRoutes(install?.routes), methodsOfOutbox(modules, schema), relay);
 }
 
-/** The stored error quotes no data. The log and onHandlerError get the original's class and place. */
-function withoutDataInErrors(handler: OutboxHandler): OutboxHandler {
-  const call: (...values: Parameters<OutboxHandler>) => Promise<void> = async (envelope, delivery) => {
-    try {
-      await completionOf(handler(envelope, delivery), delivery);
-    } catch (error) {
-      (delivery as RunningDelivery).reportFailure(error);
-      throw error;
-    }
-  };
-  const safe: OutboxHandler = (envelope, delivery) => withoutData(call(envelope, delivery));
-  return Object.defineProperty(safe, 'name', { value: handler.name });
+async function install(options: OutboxModuleOptions, bus: EventBusService, modules: ModulesContainer): Promise<void> {
+  const given: InstallOutboxOptions = { ...options.install, ...locationOf(options), schema: options.schema };
+  if (!EventBusService.isOpened(bus)) return await (bus as EventBusService).installOutbox(given); // a test's mock
+  const { session, declared } = bus;
+  const { routes, ...location } = given;
+  const items = itemsOf(options, modules);
+  await whenDatabaseAnswers(
+    () => bus.installOutbox(location),
+    (line) => session.log(line),
+  );
+  if (!routes) return;
+  const outbox = { url: outboxUrl(session, location), schema: options.schema };
+  const settings = { installs: true, relays: options.relay !== false, inTest: declared.inTest };
+  const declaration = new OutboxDeclaration(session, { ...location, ...outbox }, settings);
+  declarations.set(options, declaration);
+  await warnOfUndeclaredRoutes(session, outbox, (await declaration.prepare(items)) ?? []);
+}
+
+async function createOutbox(
+  options: OutboxModuleOptions,
+  bus: EventBusService,
+  modules: ModulesContainer,
+): Promise<Outbox> {
+  refuseUnknownOptions('OutboxModule', options, OPTIONS);
+  const { schema, origin, tenant_id, busDestination } = options;
+  const outbox = new Outbox({ schema, origin, tenant_id, busDestination });
+  outbox.onNoRoute = (type) => `add { '${type}': 'DESTINATION' } to the install.routes of its OutboxModule`;
+  if (EventBusService.isOpened(bus)) attach(outbox, options, bus);
+  if (options.install) await install(options, bus, modules);
+  return outbox;
 }
 
 /** Starts the relay when all providers are initialised. EventBusService drains it at shutdown. */
@@ -175,7 +190,9 @@ class RelayStarter implements OnApplicationBootstrap {
     private readonly modules: ModulesContainer,
     /** Only under forRoot(). */
     @Optional() private readonly methods?: MessageHandlers,
-  ) {}
+  ) {
+    if (methods && outbox instanceof Outbox) outbox.onNoRoute = (type) => methods.noteUnrouted(type);
+  }
 
   /** A hybrid application can run the hook twice. */
   onApplicationBootstrap(): Promise<void> {
@@ -185,26 +202,13 @@ class RelayStarter implements OnApplicationBootstrap {
   private async bootstrap(): Promise<void> {
     const { relay } = this.options;
     for (const { instance } of providersOf(this.modules)) if (isClient(instance)) guardPool(instance);
-    await within(ROUTE_CHECK_WAIT_MS, this.checkClients());
+    await within(OUTBOX_WAIT_MS, this.checkClients());
     if (relay === false) return;
-    const handlers = new Map(Object.entries(relay?.handlers ?? {}));
-    const timeoutsMs = { ...relay?.timeoutsMs };
-    const typed = this.methods?.relayHandlers(withoutDataInErrors) ?? new Map<string, OutboxHandler>();
-    for (const [destination, handler, timeoutMs] of this.decoratedHandlers()) {
-      if (handlers.has(destination))
-        throw invalidArgument(`the destination '${destination}' has two handlers: route the type to two destinations`);
-      handlers.set(destination, withoutDataInErrors(handler));
-      if (timeoutMs !== undefined) timeoutsMs[destination] = timeoutMs;
-    }
-    for (const [destination, handler] of typed) {
-      if (handlers.has(destination))
-        throw invalidArgument(
-          `'${destination}' has @Handle() methods and another handler: convert all of that destination's types at once`,
-        );
-      handlers.set(destination, handler);
-    }
+    const items = this.methods?.items ?? itemsOf(this.options, this.modules);
+    const options = { ...relay, ...locationOf(this.options), ...this.destinationHandlers(items) };
     if (
-      handlers.size === 0 &&
+      Object.keys(options.handlers).length === 0 &&
+      items.every(({ role }) => role === 'route') &&
       !relay?.retention &&
       (relay?.busDestination ?? this.options.busDestination) === undefined
     ) {
@@ -213,15 +217,32 @@ class RelayStarter implements OnApplicationBootstrap {
         'the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false',
       );
     }
-    const running = this.start({
-      ...relay,
-      ...locationOf(this.options),
-      handlers: Object.fromEntries(handlers),
-      timeoutsMs,
-    });
+    const start = (complete: RelayOptions): RunningRelay => this.start(complete) as RunningRelay;
+    const declaration = this.methods?.declaration ?? declarations.get(this.options);
+    const running = declaration ? await declaration.startRelay(options, items, start) : start(options);
     this.noteStart();
     // An outbox that is unreachable must not delay the start.
-    if (running instanceof RunningRelay) await within(ROUTE_CHECK_WAIT_MS, running.warnOfUnmatchedRoutes());
+    if (running instanceof RunningRelay) await within(OUTBOX_WAIT_MS, running.warnOfUnmatchedRoutes());
+  }
+
+  private destinationHandlers(items: RelayItem[]): Required<Pick<RelayOptions, 'handlers' | 'timeoutsMs'>> {
+    const relay = this.options.relay || undefined;
+    const handlers = new Map(Object.entries(relay?.handlers ?? {}));
+    const timeoutsMs = { ...relay?.timeoutsMs };
+    for (const { declaration, handler } of methodsOfOutbox(this.modules, this.options.schema)) {
+      const { destination, timeoutMs, history } = declaration;
+      if (handlers.has(destination))
+        throw invalidArgument(`the destination '${destination}' has two handlers: route the type to two destinations`);
+      const isKnown = !EventBusService.isOpened(this.bus) || items.some(({ name }) => name === destination);
+      if ((history.formerly ?? history.from) !== undefined && !isKnown)
+        throw invalidArgument(
+          `${handler.name} has formerly or from, which need its types: route them to '${destination}' in the module's install.routes`,
+        );
+      handlers.set(destination, withoutDataInErrors(handler as OutboxHandler));
+      if (timeoutMs !== undefined) timeoutsMs[destination] = timeoutMs;
+    }
+    this.methods?.complete(handlers);
+    return { handlers: Object.fromEntries(handlers), timeoutsMs };
   }
 
   private noteStart(): void {
@@ -244,13 +265,6 @@ class RelayStarter implements OnApplicationBootstrap {
     const providers = providersOf(this.modules).map(({ instance }): unknown => instance);
     await warnIfUnreachable(bus.session, urlOf(options, bus), options.schema, providers);
   }
-
-  private decoratedHandlers(): [string, OutboxHandler, number | undefined][] {
-    const { schema } = this.options;
-    return ofKind('outbox', [...handlersOfClasses(this.modules), ...handlersOfValues(this.modules)])
-      .filter(({ declaration }) => (declaration.schema ?? schema) === schema)
-      .map(({ declaration, handler }) => [declaration.destination, handler as OutboxHandler, declaration.timeoutMs]);
-  }
 }
 
 /**
@@ -260,7 +274,7 @@ class RelayStarter implements OnApplicationBootstrap {
  */
 @Module({
   providers: [
-    { provide: Outbox, inject: [MODULE_OPTIONS_TOKEN, EventBusService], useFactory: createOutbox },
+    { provide: Outbox, inject: [MODULE_OPTIONS_TOKEN, EventBusService, ModulesContainer], useFactory: createOutbox },
     RelayStarter,
   ],
   exports: [Outbox],

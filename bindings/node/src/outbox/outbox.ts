@@ -155,6 +155,8 @@ export class Outbox {
   #events: EventChecker | undefined;
   /** @internal OutboxModule's: the time of a test's clock. */
   testNow: (() => Date | undefined) | undefined;
+  /** @internal Returns the remedy for a type without a route. */
+  onNoRoute = (type: string): string => `add { '${type}': 'DESTINATION' } to the routes of bus.installOutbox()`;
   /** @internal OutboxModule's: compares each transaction's database with the relay's. */
   checkDialect: ((dialect: 'postgres' | 'sqlite') => void) | undefined;
 
@@ -167,6 +169,8 @@ export class Outbox {
     refuseUnknownOptions('Outbox', options, OPTIONS);
     this.#options = { ...options };
     this.#sql = outboxStatements(options.schema, NAMES);
+    for (const sql of [this.#sql.enqueue, this.#sql.enqueueDelayed])
+      sql.explain = (error, values) => this.#explain(error, values);
     this.#cancelWithoutTenant = withOtherTenants(options.schema, this.#sql.cancelDelayed);
   }
 
@@ -365,6 +369,12 @@ export class Outbox {
       });
     if (watched) result.catch(() => undefined); // transaction() reports it
     return result;
+  }
+
+  #explain(error: TrilhaError, values: Values): TrilhaError {
+    if (error.code !== 'NO_ROUTE') return error;
+    const type = String(values[NAMES.indexOf('message_type')]);
+    return new TrilhaError({ ...error, message: `no route takes ${type}: ${this.onNoRoute(type)}` });
   }
 
   #tenant(given: string | undefined): string {

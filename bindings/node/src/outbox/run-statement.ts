@@ -61,7 +61,8 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
       const row = await dialect.run(watch?.pipeline?.next(current) ?? current, open, sql, ready);
       return sql.complete ? await sql.complete(row, current, ready.values) : row;
     }).catch((error: TrilhaError) => {
-      const failure = error.code === 'NOT_IN_TRANSACTION' ? error : (ready.refusal ?? error);
+      const failure =
+        error.code === 'NOT_IN_TRANSACTION' ? error : (ready.refusal ?? sql.explain?.(error, ready.values) ?? error);
       // The commit of the transaction that this one has joined must look for the failure too.
       const outer = scope && scopeWatches.get(scope);
       if (outer !== undefined) outer.failure ??= failure;

@@ -54,7 +54,8 @@ export function refuseSharedConsumer(db: object, schema: string, consumer: strin
   const client = clientOf(db);
   const users = firstUsers.get(client) ?? new Map<string, string>();
   const key = `${delivery.outboxKey}\0${schema}\0${consumer}`;
-  const first = users.get(key) ?? delivery.colonia;
+  const name = delivery.declaredName;
+  const first = users.get(key) ?? name;
   firstUsers.set(client, users.set(key, first));
-  if (first !== delivery.colonia) throw sharedConsumerError([first, delivery.colonia], consumer);
+  if (first !== name) throw sharedConsumerError([first, name], consumer);
 }

@@ -2,7 +2,7 @@
 // a query function may replace placeholders by position. Results are text, in columns of one word, which no plugin renames.
 //
 // SQLite evaluates RETURNING after a view's trigger, so one statement makes the call and reads its result.
-import { invalidArgument } from '../foundation/errors.js';
+import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import type { Queries, Row, Values } from './database.js';
 import type { StandbyFunction } from './standby.js';
 
@@ -18,6 +18,8 @@ export interface Statement {
   sqliteCleanup?: string;
   /** Completes the row with a further query, before the transaction's next statement of Trilha. */
   complete?(row: Row, queries: Queries, values: Values): Promise<Row>;
+  /** Returns the error that the caller gets for a failure. */
+  explain?(error: TrilhaError, values: Values): TrilhaError;
   /** Set once a query function has turned out to run on SQLite. */
   seenOnSqlite?: boolean;
 }

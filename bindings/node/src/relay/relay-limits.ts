@@ -2,6 +2,7 @@
 import { invalidArgument } from '../foundation/errors.js';
 import { checkMilliseconds } from '../options.js';
 import type { OutboxHandler, RelayOptions } from './relay.js';
+import { takes } from './routes.js';
 import type { Session } from '../session/session.js';
 
 const TIMEOUT_MS = 30_000;
@@ -15,10 +16,18 @@ export interface TypeHandler {
   handler: OutboxHandler;
   /** Default: its destination's. */
   timeoutMs: number | undefined;
+  /** The name that the code gives it. */
+  name: string;
 }
 
-/** @internal By a destination's handler: the handlers that take its place for single types. */
-export const typeHandlers = new WeakMap<OutboxHandler, ReadonlyMap<string, TypeHandler>>();
+/** By a destination's handler: the handlers that take its place for single types or patterns. */
+const typeHandlers = new WeakMap<OutboxHandler, ReadonlyMap<string, TypeHandler>>();
+
+/** @internal */
+export function typeHandlerOf(handler: OutboxHandler, type: string): TypeHandler | undefined {
+  const types = typeHandlers.get(handler);
+  return types && (types.get(type) ?? [...types].find(([pattern]) => takes(pattern, type))?.[1]);
+}
 
 /** @internal Returns `otherTypes`. A delivery then has the name and the limit of its type's handler. */
 export function withTypeHandlers(otherTypes: OutboxHandler, types: ReadonlyMap<string, TypeHandler>): OutboxHandler {

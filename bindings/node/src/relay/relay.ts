@@ -5,10 +5,11 @@ import { type Payload, withToJson } from '../foundation/dto.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions, toJobJson } from '../session/native.js';
 import { refuseIgnoredValues } from '../session/option-values.js';
-import { inFlightArguments, relayLimits, typeHandlers } from './relay-limits.js';
+import { declareHandlers } from './declaration.js';
+import { inFlightArguments, relayLimits, typeHandlerOf } from './relay-limits.js';
 import { type RetentionOptions, retentionArgument } from './retention.js';
 import { refuseSharedConsumers } from '../outbox/shared-consumers.js';
-import { routesOf, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
+import { installedRoutes, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
 import type { Session } from '../session/session.js';
 import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { RunningWorker, type Worker } from '../session/worker.js';
@@ -129,6 +130,9 @@ export interface Relay extends Worker {
   wake(): void;
 }
 
+/** @internal A member of a relay's options: the build that its heartbeat keeps live. */
+export const BUILD = Symbol('build');
+
 const LOCATION_OPTIONS: OptionNames<OutboxLocation> = { url: true, schema: true, lockTimeoutMs: true };
 const INSTALL_OPTIONS: OptionNames<InstallOutboxOptions> = { ...LOCATION_OPTIONS, routes: true };
 const RELAY_OPTIONS: OptionNames<RelayOptions> = {
@@ -167,15 +171,16 @@ export function outboxUrl(session: Session, location: OutboxLocation): string {
 /** @internal */
 export async function installOutbox(session: Session, options: InstallOutboxOptions): Promise<void> {
   refuseUnknownOptions('installOutbox', options, INSTALL_OPTIONS);
-  for (const [pattern, destinations] of Object.entries(options.routes ?? {})) {
-    if (destinations?.length === 0)
-      throw invalidArgument(`the route '${pattern}' has no destination: name one, or leave the route out`);
-  }
-  const routes = routesOf(options.routes);
+  const routes = installedRoutes(options.routes);
   const location = { url: outboxUrl(session, options), schema: options.schema };
   refuseDeadlock(sqliteFileOf(location.url), 'installOutbox()');
-  await session.job('installOutbox', { ...options, ...location, routes: routes.flat() });
+  await session.job('installOutbox', { ...options, ...location, routes: undefined });
   session.addOutbox(location.url, location.schema);
+  if (routes.length > 0) {
+    const items = routes.map(([type, name]) => ({ role: 'route' as const, type, name }));
+    const { lockTimeoutMs } = options;
+    await declareHandlers(session, { ...location, lockTimeoutMs }, items, { routes: 'change', onlyEnqueues: true });
+  }
   if (options.routes) await warnOfUndeclaredRoutes(session, location, routes);
 }
 
@@ -214,6 +219,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       restart: options.restart ?? false,
       retention: retentionArgument(options.retention),
       erasures: session.erasures(),
+      build: (options as { [BUILD]?: string })[BUILD],
     };
     const json = toJobJson(flat);
     const outboxKey = keyOf(flat);
@@ -227,7 +233,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
       envelope.previous_sequence = BigInt(envelope.previous_sequence);
       const handler = handlers.get(envelope.destination) as OutboxHandler;
-      const ofType = typeHandlers.get(handler)?.get(envelope.message_type);
+      const ofType = typeHandlerOf(handler, envelope.message_type);
       return {
         handler: ofType?.handler ?? handler,
         value: envelope,
@@ -235,6 +241,7 @@ export class RunningRelay extends RunningWorker implements Relay {
         attempts: Infinity, // only C knows which one is the last
         keepsLease: true,
         outboxKey,
+        declaredName: ofType?.name,
         colonia: envelope.destination,
         eventId: envelope.message_id,
         correlationId: envelope.correlation_id,

@@ -22,24 +22,29 @@ export function routesOf(routes: InstallOutboxOptions['routes']): Route[] {
 }
 
 /** @internal */
+export function installedRoutes(routes: InstallOutboxOptions['routes']): Route[] {
+  for (const [pattern, destinations] of Object.entries(routes ?? {})) {
+    if (destinations?.length === 0)
+      throw invalidArgument(`the route '${pattern}' has no destination: name one, or leave the route out`);
+  }
+  return routesOf(routes);
+}
+
+/** @internal */
 export const takes = (pattern: string, type: string): boolean =>
   pattern.endsWith('*') ? type.startsWith(pattern.slice(0, -1)) : pattern === type;
 
 const quoted = (pattern: string): string => `'${pattern.replaceAll("'", "'\\''")}'`;
 
 /** @internal */
-export function routeCommand(
-  flag: '' | '--remove ',
-  [pattern, destination]: Route,
-  schema: string | undefined,
-): string {
-  return `\`trilha outbox route ${flag}${quoted(pattern)} ${destination}${schema === undefined ? '' : ` --schema ${schema}`}\``;
+export function routeCommand(flags: string, [pattern, destination]: Route, schema: string | undefined): string {
+  return `\`trilha outbox route ${flags}${quoted(pattern)} ${destination}${schema === undefined ? '' : ` --schema ${schema}`}\``;
 }
 
 /** The routes of each bus's calls of installOutbox(), with their outbox. */
 const declaredRoutes = new WeakMap<Session, Set<string>>();
-/** The destinations of each bus whose handlers are all retired. */
-const retiredDestinations = new WeakMap<Session, Set<string>>();
+/** The destinations of each bus that a retired or moving handler may leave without a route. */
+const leftDestinations = new WeakMap<Session, Set<string>>();
 
 /** @internal Removes nothing: another service, or the release that is being replaced, may need the route. */
 export async function warnOfUndeclaredRoutes(
@@ -64,12 +69,12 @@ export async function warnOfUndeclaredRoutes(
 
 /** @internal */
 export function expectNoRoute(session: Session, destination: string): void {
-  retiredDestinations.set(session, (retiredDestinations.get(session) ?? new Set<string>()).add(destination));
+  leftDestinations.set(session, (leftDestinations.get(session) ?? new Set<string>()).add(destination));
 }
 
 /** @internal */
 export function warnOfMissingRoute(session: Session, schema: string | undefined, destination: string): void {
-  if (retiredDestinations.get(session)?.has(destination)) return;
+  if (leftDestinations.get(session)?.has(destination)) return;
   const problem = `the destination '${destination}' has a handler but no route: check its spelling, or add a route`;
   session.warnOnce('relay.route_missing', `the relay of ${schema ?? 'the outbox'}: ${problem}`, { destination });
 }

@@ -33,6 +33,7 @@ const METRICS_MAX = 8;
 const REDELIVERIES_MAX = 32;
 /** These wait for handlers, which may need a query to finish: they must not use up the queries' threads. */
 const REDELIVERIES = ['reprocess', 'redeliver'];
+const NESTED_ARGUMENTS = ['answerConsole', 'declareHandlers'];
 
 interface Running {
   job: string;
@@ -42,7 +43,7 @@ interface Running {
 
 function argumentsOf(job: string, options: object): string[] {
   if (job === 'open') return toArguments(options);
-  return ['json', job === 'answerConsole' ? JSON.stringify(options) : toJobJson(options)];
+  return ['json', NESTED_ARGUMENTS.includes(job) ? JSON.stringify(options) : toJobJson(options)];
 }
 
 export class Jobs {

@@ -402,10 +402,10 @@ export class Session implements Acknowledger {
   }
 
   /** Logs each message once. */
-  warnOnce(name: string, message: string, fields: Diagnostic['fields'] = {}): void {
+  warnOnce(name: string, message: string, fields: Diagnostic['fields'] = {}, level: 'warn' | 'error' = 'warn'): void {
     if (this.#warned.has(message) || this.#warned.size >= WARNINGS_MAX) return;
     this.#warned.add(message);
-    this.log({ level: 'warn', name, message, fields });
+    this.log({ level, name, message, fields });
   }
 
   report(fault: HostFault): void {

@@ -1,0 +1,221 @@
+// Declares the handlers and routes of one OutboxModule: before the providers' hooks, and again when its relay starts.
+import { TrilhaError } from '../foundation/errors.js';
+import { clearInterval, setInterval, sleep, within } from '../foundation/timers.js';
+import { DeliveryError } from '../handlers/delivery-error.js';
+import type { RunningDelivery } from '../handlers/running-delivery.js';
+import { type DeclarationResult, declareHandlers } from '../relay/declaration.js';
+import { BUILD, type OutboxHandler, type OutboxLocation, type RelayOptions, RunningRelay } from '../relay/relay.js';
+import { inFlightArguments, relayLimits } from '../relay/relay-limits.js';
+import { type Route, expectNoRoute, routeCommand } from '../relay/routes.js';
+import { completeAdvice } from '../session/native.js';
+import type { Session } from '../session/session.js';
+import { whenDatabaseAnswers } from './database-wait.js';
+import { type RelayItem, destinationsOf, withPlacedHandlers } from './placement.js';
+
+/** @internal How long a start that installs nothing waits for its outbox. */
+export const OUTBOX_WAIT_MS = 2000;
+/** Without a relay, a declaration lasts 30 s. */
+const RENEW_MS = 10_000;
+const RETRY_MS = 1000;
+
+/** @internal */
+export interface DeclarationSettings {
+  installs: boolean;
+  relays: boolean;
+  inTest: boolean;
+}
+
+type Outcome = DeclarationResult | TrilhaError;
+
+/** The code is wrong, and not the database. */
+const isRefusal = ({ code }: TrilhaError): boolean => /^(HANDLER_|PATTERN_|DESTINATION|BACKFILL_)/.test(code);
+
+const giveBack: OutboxHandler = (_envelope, delivery) => {
+  (delivery as RunningDelivery).skipReport();
+  throw new DeliveryError('the handlers are not declared yet', { outcome: 'given back', retryAfterMs: RETRY_MS });
+};
+
+/** @internal */
+export class OutboxDeclaration {
+  readonly #session: Session;
+  readonly #location: OutboxLocation;
+  readonly #settings: DeclarationSettings;
+  #items: readonly RelayItem[] = [];
+  #renewals: NodeJS.Timeout | undefined;
+  #renewing: Promise<unknown> | undefined;
+  /** Why the relay's handlers do not run. */
+  #undeclared: string | undefined;
+
+  constructor(session: Session, location: OutboxLocation, settings: DeclarationSettings) {
+    this.#session = session;
+    this.#location = location;
+    this.#settings = settings;
+  }
+
+  /** A test has mocks and only some modules, so its places say nothing about renames. */
+  #use(items: readonly RelayItem[]): void {
+    this.#items = this.#settings.inTest ? items.map((item) => ({ ...item, place: undefined })) : items;
+  }
+
+  #declare(onlyEnqueues: boolean): Promise<DeclarationResult> {
+    const routes = this.#settings.installs ? 'change' : 'keep';
+    return declareHandlers(this.#session, this.#location, this.#items, { routes, onlyEnqueues });
+  }
+
+  /** Rejects only with a refusal. */
+  #attempt(onlyEnqueues: boolean): Promise<Outcome> {
+    return this.#declare(onlyEnqueues).catch((error: TrilhaError) => {
+      if (isRefusal(error)) throw error;
+      return error;
+    });
+  }
+
+  #insist(onlyEnqueues: boolean): Promise<DeclarationResult> {
+    return whenDatabaseAnswers(
+      () => this.#declare(onlyEnqueues),
+      (line) => this.#session.log(line),
+    );
+  }
+
+  /**
+   * Adds the routes, so that the providers' hooks can enqueue. The start may still fail, so nothing is retired or moved
+   * yet. Returns the routes that the items account for, or undefined if the outbox did not answer.
+   */
+  async prepare(items: readonly RelayItem[]): Promise<Route[] | undefined> {
+    this.#use(items);
+    if (items.length === 0) return [];
+    const { installs, relays, inTest } = this.#settings;
+    const awaitsRelay = relays && !inTest && items.some(({ role }) => role !== 'route');
+    const onlyEnqueues = !awaitsRelay || items.some(({ role, formerly }) => role === 'retired' || formerly);
+    const result = await (installs ? this.#insist(onlyEnqueues) : within(OUTBOX_WAIT_MS, this.#attempt(onlyEnqueues)));
+    if (awaitsRelay) this.#renewUntilStart(onlyEnqueues);
+    if (result === undefined || result instanceof TrilhaError) return undefined;
+    this.#warn(result);
+    return items.flatMap((item, index) =>
+      destinationsOf(item, result.handlers[index]).map((destination): Route => [item.type, destination]),
+    );
+  }
+
+  /** Otherwise another release could remove a route while a slow hook enqueues. */
+  #renewUntilStart(onlyEnqueues: boolean): void {
+    const renew = (): void => {
+      if (this.#session.closing) return clearInterval(this.#renewals);
+      this.#renewing ??= this.#declare(onlyEnqueues)
+        .catch(() => undefined)
+        .finally(() => (this.#renewing = undefined));
+    };
+    this.#renewals = setInterval(renew, RENEW_MS).unref();
+  }
+
+  /** Starts the relay of `options`, with the handlers of `items` too. */
+  async startRelay(
+    options: RelayOptions,
+    items: readonly RelayItem[],
+    start: (options: RelayOptions) => RunningRelay,
+  ): Promise<RunningRelay | undefined> {
+    clearInterval(this.#renewals);
+    this.#use(items);
+    const unplaced = withPlacedHandlers(this.#session, options, items);
+    if (items.length === 0) return start(unplaced);
+    // A limit must name what the code names, and a mistake must stop the start before it retires anything.
+    relayLimits(this.#session, unplaced);
+    inFlightArguments(unplaced);
+    const startDeclared = (result: DeclarationResult): RunningRelay => start(this.#placed(options, result));
+    if (this.#settings.installs) {
+      await this.#renewing;
+      return startDeclared(await this.#insist(false));
+    }
+    const attempt = this.#attempt(false);
+    const result = await within(OUTBOX_WAIT_MS, attempt);
+    if (result !== undefined && !(result instanceof TrilhaError)) return startDeclared(result);
+    // This relay reports what the outbox lacks, in the log and in health().
+    const handlers = Object.fromEntries(Object.keys(unplaced.handlers ?? {}).map((name) => [name, giveBack]));
+    void this.#replace(start({ ...unplaced, handlers }), attempt, startDeclared);
+    return undefined;
+  }
+
+  async #replace(
+    waiting: RunningRelay,
+    first: Promise<Outcome>,
+    startDeclared: (result: DeclarationResult) => RunningRelay,
+  ): Promise<void> {
+    const hasEnded = (): boolean => waiting.stopping || waiting.failure !== undefined || this.#session.closing;
+    this.#undeclared = 'the outbox has not answered';
+    try {
+      let result = await first;
+      for (; result instanceof TrilhaError; result = await this.#attempt(false)) {
+        this.#undeclared = result.code;
+        await (waiting.ended
+          ? sleep(RETRY_MS)
+          : within(
+              RETRY_MS,
+              waiting.done.catch(() => undefined),
+            ));
+        if (hasEnded()) return;
+      }
+      if (hasEnded()) return;
+      void waiting.stop();
+      startDeclared(result);
+      this.#undeclared = undefined;
+    } catch (error) {
+      const { code, message } = error as TrilhaError;
+      this.#undeclared = code;
+      const name = 'worker.failed';
+      this.#session.log({ level: 'error', name, message: `${waiting.name} has stopped: ${message}`, fields: { code } });
+      void waiting.stop();
+    }
+  }
+
+  #placed(options: RelayOptions, result: DeclarationResult): RelayOptions {
+    for (const [index, item] of this.#items.entries()) {
+      const destinations = destinationsOf(item, result.handlers[index]);
+      if (item.role === 'retired' || destinations.length > 1)
+        for (const destination of destinations) expectNoRoute(this.#session, destination);
+    }
+    this.#warn(result);
+    const placed = withPlacedHandlers(this.#session, options, this.#items, result.handlers);
+    return Object.assign(placed, { [BUILD]: result.build });
+  }
+
+  #command(flag: '' | '--remove ', { type, destination }: DeclarationResult['missing'][number]): string {
+    const item = this.#items.find((each) => each.type === type && each.name === destination);
+    const from = flag === '' && item?.from !== undefined ? `--from ${item.from} ` : '';
+    return routeCommand(flag + from, [type, destination], this.#location.schema);
+  }
+
+  #lacking({ missing }: DeclarationResult): string | undefined {
+    if (missing.length === 0) return undefined;
+    const commands = missing.map((route) => this.#command('', route)).join(' and ');
+    return completeAdvice(
+      `the outbox lacks the routes of handlers, which miss their messages until you run ${commands}`,
+    );
+  }
+
+  #warn(result: DeclarationResult): void {
+    const lacking = this.#lacking(result);
+    if (lacking !== undefined) this.#session.warnOnce('outbox.route_missing', lacking, {}, 'error');
+    for (const { name } of this.#items.filter((_, index) => result.handlers[index].past === 'ignored')) {
+      const message = `'${name}' already gets messages, so from is ignored: to start again, give the handler a new name without formerly`;
+      this.#session.warnOnce('outbox.from_ignored', message, { destination: name });
+    }
+    for (const route of result.surplus) {
+      const { type: pattern, destination } = route;
+      const message = `${pattern} is routed to '${destination}', whose handler is retired or renamed: when no older replica runs, run ${this.#command('--remove ', route)}`;
+      this.#session.warnOnce('outbox.route_unhandled', message, { pattern, destination });
+    }
+  }
+
+  /** For a process that installs nothing. A login without any duty skips the check of the routes. */
+  async whyNotReady(): Promise<string | undefined> {
+    if (this.#undeclared !== undefined) return `the handlers cannot be declared: ${this.#undeclared}`;
+    if (this.#items.length === 0) return undefined;
+    try {
+      const result = await this.#declare(true);
+      this.#warn(result);
+      return this.#lacking(result);
+    } catch (error) {
+      const { kind, code } = error as TrilhaError;
+      return kind === 'denied' ? undefined : `the outbox's routes cannot be read: ${code}`;
+    }
+  }
+}
