@@ -426,6 +426,11 @@ CREATE FUNCTION billing.outbox_fetch(p_destination smallint, p_aggregates bigint
     SET enable_mergejoin TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_fetch_state(p_destination smallint, p_aggregates bigint[], OUT numbering bigint, OUT in_transition boolean) RETURNS record
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_find_ids(p_kind text, p_low uuid, p_high uuid, p_tail text, p_limit bigint, p_tenants jsonb) RETURNS SETOF uuid
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -725,6 +730,8 @@ CREATE FUNCTION billing.outbox_path_take(p_pattern text, p_override boolean, p_u
 CREATE FUNCTION billing.outbox_paths() RETURNS TABLE(type_pattern text, holder text, held_at timestamp with time zone, user_name text, reason text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_pattern_takes(p_pattern text, p_type text) RETURNS boolean
+    LANGUAGE sql IMMUTABLE;
 CREATE FUNCTION billing.outbox_payload_fault(payload text) RETURNS text
     LANGUAGE plpgsql IMMUTABLE;
 CREATE FUNCTION billing.outbox_plan_aggregates(p_older_ms bigint, p_major bigint, p_batch bigint) RETURNS billing.outbox_purge_batch
@@ -983,6 +990,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_declare_routes(text, boolean)', '', 'EXECUTE', ''),
     ('function', 'outbox_builds_gone(boolean)', '', 'EXECUTE', ''),
     ('function', 'outbox_route_delete(text, text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_fetch_state(smallint, bigint[])', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_transition_rows(text, jsonb)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_transition_wake(bigint[])', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_pattern_takes(text, text)', '', 'EXECUTE', ''),
     ('table', 'outbox_delayed', '', 'SELECT', ''),
     ('function', 'outbox_refuse_message_id()', '', 'EXECUTE', ''),
     ('function', 'outbox_delayed_check_id(uuid)', '', 'EXECUTE', ''),
@@ -1661,6 +1672,18 @@ CREATE FUNCTION billing.outbox_trail(p_operation bigint, p_upkeep bigint, p_limi
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_custom_plan';
+CREATE FUNCTION billing.outbox_transition_rows(p_destination text, p_runs jsonb) RETURNS TABLE(run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean, message_type text, build text, handler text, move text, is_unaware boolean)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_transition_wake(p_aggregates bigint[]) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_try_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_unreconciled(p_destination text, p_messages jsonb, OUT unknown bigint, OUT refused bigint) RETURNS record
@@ -2250,6 +2273,7 @@ CREATE VIEW billing.outbox_move_due AS
           WHERE ((older.type_pattern = m.type_pattern) AND (older.role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text])) AND ((older.name = c.destination_name) OR (older.move = m.move)) AND (NOT (EXISTS ( SELECT 1
                    FROM billing.outbox_declared d
                   WHERE ((d.build = older.build) AND (d.type_pattern = m.type_pattern) AND (d.move = m.move) AND (d.name = m.destination_name))))))))) AND (NOT (c.destination_name IN ( SELECT u.destination_name
+           FROM billing.outbox_destination_undeclared u))) AND (NOT (m.destination_name IN ( SELECT u.destination_name
            FROM billing.outbox_destination_undeclared u))) AND (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_pause p
           WHERE (p.destination = former.destination)))) AND (NOT (EXISTS ( SELECT 1

@@ -128,8 +128,8 @@ typedef struct trilha_outbox_row { /* one message of a leased lane */
   int64_t revision;      /* 1: as enqueued */
   int64_t id_revision;   /* the last one that followed only refusals of this destination; 0: none */
   bool guarded;          /* dispatching it needs a grant: to be asked right before, service_may */
+  bool in_transition;    /* its destination is in outbox_transition */
   trilha_text held_by;   /* the other dispatcher that has its type: it may not be sent; absent: none */
-  trilha_text elsewhere; /* the relay sets it: trilha_sending_elsewhere() */
 } trilha_outbox_row;
 typedef trilha_status (*trilha_outbox_row_visit)(void *user, const trilha_outbox_row *row, trilha_error *err);
 

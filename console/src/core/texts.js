@@ -97,6 +97,10 @@ export const TEXTS = [
     '% ainda entrega %: pare-o, e depois `trilha outbox take` (`trilha outbox paths` lista o que está retido)',
   ],
   [
+    'a handler has moved, and an earlier message of this aggregate is unfinished at its other destination: `trilha outbox lanes` shows that message',
+    'um handler mudou de destino, e uma mensagem anterior deste agregado não terminou no outro destino: `trilha outbox lanes` mostra essa mensagem',
+  ],
+  [
     'this message has an invalid id or text that is not UTF-8: it can only be discarded',
     'esta mensagem tem um id inválido ou texto que não é UTF-8: só pode ser descartada',
   ],

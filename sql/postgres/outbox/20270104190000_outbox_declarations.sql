@@ -152,6 +152,7 @@ WHERE m.since IS NULL
                 WHERE d.build = older.build AND d.type_pattern = m.type_pattern AND d.move = m.move
                     AND d.name = m.destination_name))
     AND c.destination_name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u)
+    AND m.destination_name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u)
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_pause p WHERE p.destination = former.destination)
     AND NOT EXISTS (
         SELECT 1 FROM {{p}}outbox_backfill k WHERE k.destination_name = c.destination_name AND k.state <> 'ended')

@@ -198,7 +198,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_public_cause.sql 2e41c84cb2ac2bec5ce327761d58a7bb41069fda3ae6ee6074f72cd93d7df73a
+-- source: outbox/outbox_public_cause.sql 50261bca91fa74c59000c725e197ad27c9158fb7515e4755c61a5f2839e6cfe1
 
 -- What every reader may see of an error text: all of it if Trilha wrote it, which the code shows, and a program's exit status. Applying it twice changes nothing.
 -- The library replaces the code ERROR_TEXT_HIDDEN with the command that reveals the text.
@@ -216,7 +216,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RE
             'SEQUENCE_BEHIND', 'SUBJECT_ERASED', 'VERSION_INVALID', 'STORE_BUSY', 'STORE_CANNOT_OPEN', 'STORE_COMMIT_UNKNOWN', 'STORE_CONNECTIONS',
             'STORE_DENIED', 'STORE_FULL', 'STORE_IO', 'STORE_NOT_INITIALIZED', 'STORE_OUTDATED', 'STORE_READ_ONLY', 'STORE_TIMEOUT', 'STORE_UNAVAILABLE',
             'STORE_UNREACHABLE', 'OUTPUT_FAILED', 'OUTBOX_NOT_INSTALLED', 'STORE_FILE_MISSING', 'STORE_FOLDER_MISSING', 'STORE_NEWER',
-            'ASYNC_CLOSED', 'COPY_HELD', 'THREAD_FAILED', 'REACTION_BATCH', 'REACTION_RESULT')
+            'ASYNC_CLOSED', 'COPY_HELD', 'HANDLER_MOVING', 'THREAD_FAILED', 'REACTION_BATCH', 'REACTION_RESULT')
         OR (p_code = 'SEND_FAILED' AND p_text LIKE 'the transport gave no reason (%)')
         OR (p_code = 'MAPPING_REFUSED' AND p_text LIKE 'the mapper refused the message (%) and gave no reason')
         OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^(exit status|ended by signal) [0-9]{1,3}$')
@@ -1571,6 +1571,30 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_fetch_state.sql 4cb81bbb6108650818bcd8b86f5039af328d4e8063a3382b996d551f0eeec946
+
+-- What a relay must know beside the messages of a fetch. It runs for every fetch, so one call answers both questions.
+-- numbering is the outbox's id, negated if one of the aggregates has a renumbered message.
+-- in_transition is true if the relay must ask outbox_transition_rows, and else NULL.
+CREATE OR REPLACE FUNCTION {{p}}outbox_fetch_state(p_destination smallint, p_aggregates bigint[], OUT numbering bigint,
+    OUT in_transition boolean)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    SELECT s.outbox_id INTO numbering FROM {{p}}outbox_state s;
+    -- Both tables are nearly always empty, and a size is known without reading a page.
+    IF pg_relation_size('{{p}}outbox_renumbered', 'main') > 0 THEN
+        PERFORM FROM {{p}}outbox_renumbered r WHERE r.aggregate_id = ANY (p_aggregates) LIMIT 1;
+        IF FOUND THEN numbering := -numbering; END IF;
+    END IF;
+    IF pg_relation_size('{{p}}outbox_transition', 'main') > 0 THEN
+        SELECT true INTO in_transition
+        FROM {{p}}outbox_transition t
+        WHERE t.destination_name = (SELECT d.name FROM {{p}}outbox_destination d WHERE d.destination = p_destination);
+    END IF;
+END
+$$;
+
 -- source: outbox/outbox_follow_builds.sql 46adcbc0a502a5d851c4c12b8d82b62b8246f7c983dc38317deed589754b449f
 
 -- Forgets the builds that have ended, begins the moves that waited for them, and removes the routes that they kept.
@@ -1714,6 +1738,75 @@ BEGIN
         WHERE c.after_step >= (SELECT max(s.id) FROM {{p}}outbox_restore_step s WHERE s.action IN ('installed', 'started', 'finished', 'acknowledged'))
             AND c.next_sequence IS NOT NULL AND {{p}}outbox_identity_difference(c.previous, c.identity) <> 'timeline'
         ORDER BY c.generation DESC, c.at LIMIT 1);
+END
+$$;
+
+-- source: outbox/outbox_lease_new_lane.sql 4da0331d55735c5ffd40e57a6ea57a366d46efeaa91beaddd3088c10680a85b6
+
+-- The work of outbox_try_lease (docs/adr/0144). A lane is new if the message is its head, and it is due since that message's creation.
+-- The lease counts from the same moment, so that outbox_saved_lease can find it by the message alone.
+-- The owner's heartbeat proves that it reads this database, and has not stopped.
+-- Locks: no row that another transaction can see, and tables only if they are free. Indexes: one entry for the message, and one of outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_lease_new_lane(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    head record;
+    report text;
+BEGIN
+    -- A snapshot would miss a pause, or fail to serialize. Without the commit's flush, a crash could undo a message that was handled.
+    IF current_setting('transaction_isolation') <> 'read committed' OR current_setting('synchronous_commit') = 'off' THEN RETURN NULL; END IF;
+    LOCK TABLE {{p}}outbox_destination, {{p}}outbox_worker, {{p}}outbox_breaker, {{p}}outbox_tenant_breaker, {{p}}outbox_tenant_pause,
+        {{p}}outbox_state, {{p}}outbox_renumbered, {{p}}outbox_revision, {{p}}outbox_path, {{p}}outbox_service_change, {{p}}outbox_operation,
+        {{p}}outbox_purged, {{p}}outbox_transition IN ACCESS SHARE MODE NOWAIT;
+    LOCK TABLE {{p}}outbox_lane IN ROW EXCLUSIVE MODE NOWAIT;
+    SELECT (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = p_destination) AS destination,
+        m.tenant_id, m.aggregate_id, m.aggregate_sequence, m.created_at
+    INTO head FROM {{p}}outbox_message m WHERE m.message_id = p_message;
+    UPDATE {{p}}outbox_lane l
+    SET state = 'L', lease_owner = p_owner, lease_token = nextval('{{p}}outbox_lease_token'), due_at = l.due_at + p_lease_ms * interval '1 ms'
+    WHERE l.destination = head.destination AND l.tenant_id = head.tenant_id AND l.due_at = head.created_at AND l.aggregate_id = head.aggregate_id
+        AND l.state <> 'X' AND l.state <> 'L' AND l.head_sequence = head.aggregate_sequence AND head.created_at BETWEEN transaction_timestamp() AND begun
+        AND (SELECT s.is_free FROM {{p}}outbox_lease_state(head.destination, head.tenant_id, begun) s)
+        AND EXISTS (SELECT FROM {{p}}outbox_worker w WHERE w.worker = p_owner AND w.drain_at IS NULL AND w.expected_by > begun)
+    RETURNING {{p}}outbox_lease_report(l.destination, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+        l.lease_token, l.due_at, l.ctid, true, 16384) -- the relay reads a larger payload itself, which keeps the save short
+    INTO report;
+    -- Converting the report to another encoding could fail the save, or change a text. After an empty one, the relay asks for its own.
+    IF pg_client_encoding() <> 'UTF8' THEN report := NULL; END IF;
+    RETURN CASE WHEN FOUND THEN coalesce(report, '{}') END;
+END
+$$;
+
+-- source: outbox/outbox_lease_report.sql 008d6f7dc7ad7f5c50939e0f7c59e21ab72aa2820ac90d84accf696378c55ce4
+
+-- A lease that a save took, with its lane's head, as a JSON object that only the relay reads (src/store/postgres/outbox/saved_lane.c).
+-- Relays of the previous release read it too, so members may only be added. Times are microseconds since 1970. A payload of more than p_bytes is null.
+-- No locks. Indexes: those of outbox_fetch. The caller has set the search path and the planner's settings.
+CREATE OR REPLACE FUNCTION {{p}}outbox_lease_report(p_destination smallint, p_tenant text, p_aggregate bigint, p_type text, p_key text, p_head bigint,
+    p_token bigint, p_until timestamptz, p_place tid, p_is_free boolean, p_bytes bigint) RETURNS text
+    LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    state constant record := {{p}}outbox_fetch_state(p_destination, ARRAY[p_aggregate]);
+    numbering constant bigint := state.numbering;
+BEGIN
+    RETURN (SELECT json_build_object(
+            'tenant_id', p_tenant, 'aggregate_id', p_aggregate, 'aggregate_type', p_type, 'aggregate_key', p_key,
+            'token', p_token, 'place', p_place, 'is_free', p_is_free,
+            'until', extract(epoch FROM p_until) * 1000000,
+            'server', extract(epoch FROM pg_postmaster_start_time()) * 1000000,
+            'outbox_id', abs(numbering), 'sequence', f.aggregate_sequence, 'previous', f.previous_sequence,
+            'sent_sequence', CASE WHEN numbering < 0 THEN {{p}}outbox_sent_sequence(p_destination, p_aggregate, f.aggregate_sequence) END,
+            'sent_previous', CASE WHEN numbering < 0 THEN {{p}}outbox_sent_sequence(p_destination, p_aggregate, f.previous_sequence) END,
+            'message_id', f.message_id, 'company_id', f.company_id, 'message_type', f.message_type, 'version', f.version, 'origin', f.origin,
+            'correlation_id', f.correlation_id, 'causation_id', f.causation_id, 'traceparent', f.traceparent,
+            'occurred_at', extract(epoch FROM f.occurred_at) * 1000000,
+            'created_at', extract(epoch FROM f.created_at) * 1000000,
+            'revision', f.revision, 'guarded', f.guarded, 'held_by', f.held_by, 'in_transition', state.in_transition,
+            'payload', CASE WHEN octet_length(f.payload) <= p_bytes THEN f.payload END)::text
+        FROM {{p}}outbox_fetch(p_destination, ARRAY[p_aggregate], ARRAY[p_head], 1, p_bytes, ARRAY[p_tenant], ARRAY[p_type], ARRAY[p_key],
+            ARRAY[p_until], pg_postmaster_start_time()) f);
 END
 $$;
 
@@ -1861,7 +1954,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_operate.sql 65acfa7051f2953111bafc91cbf238d911b1cdc1de7c0c49eb5d7a7c70453576
+-- source: outbox/outbox_operate.sql b3119833fe9fda9d8e07636acef0e510c3e2e242e74d435d4ce46d2471980445
 
 -- Retries a dead or failed head, or discards any head that is not under a live lease. Discarding a head that may have been sent needs a reconciliation: the operator's
 -- words, a receipt recorded since its last failure, or an override. Locks the lane.
@@ -1923,6 +2016,9 @@ BEGIN
     VALUES (CASE WHEN p_discard THEN 'trilha.outbox-message.discarded' ELSE 'trilha.outbox-message.retried' END, d, m.aggregate_id,
         m.aggregate_sequence, p_message, p_user, p_reason, said);
     IF p_discard THEN PERFORM {{p}}outbox_lane_park(d, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence + 1, due); END IF;
+    IF p_discard AND pg_relation_size('{{p}}outbox_transition', 'main') > 0 THEN
+        PERFORM {{p}}outbox_transition_wake(ARRAY[m.aggregate_id]) FROM {{p}}outbox_transition t WHERE t.destination_name = p_destination;
+    END IF;
     PERFORM {{p}}outbox_hint();
 END
 $$;
@@ -1936,6 +2032,14 @@ BEGIN
     PERFORM {{p}}outbox_operate(p_message, p_destination, p_discard, p_user, p_reason, p_reconciliation, p_override,
         NULL);
 END
+$$;
+
+-- source: outbox/outbox_pattern_takes.sql 7f4eeaeea53f290e51e08ce927c46e1d1f3017ffbefe5ddbc2e5ccac9825d090
+
+-- Whether a route's pattern takes the type. The planner inlines it. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_pattern_takes(p_pattern text, p_type text) RETURNS boolean
+    LANGUAGE sql IMMUTABLE AS $$
+    SELECT p_pattern = p_type OR (right(p_pattern, 1) = '*' AND starts_with(p_type, left(p_pattern, -1)))
 $$;
 
 -- source: outbox/outbox_purge_due_messages.sql 6981d3a959d8e7b5e0218ec3d6ae6095e37bb1740fd60530b91938bf80182dc0
@@ -2280,7 +2384,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_settle_lanes.sql 1347a93ceff699bcf1aafa3e8e566b15f92de2694f899051350e620c027d2f0f
+-- source: outbox/outbox_settle_lanes.sql 0c826db6a6ae00ab713f54f742cd2e7f37c5ec09f26e6c31c0d24c24ee89d1bc
 
 -- Ends leases. The arrays have one entry for each lane, and so has the result. False means that the lease is no longer
 -- this worker's: nothing of that lane was changed, and its next owner sends the messages again.
@@ -2292,6 +2396,7 @@ $$;
 --   spared    Likewise, but it uses no attempt.
 --   dead      The message uses an attempt, and becomes a dead letter.
 --   held      Another dispatcher has the message's type. The lane waits for outbox_path_take().
+--             With the code HANDLER_MOVING it waits only for its delay.
 -- p_delays is in milliseconds, and 0 where the outcome has none. The last four outcomes have a code and an error text.
 -- p_messages is the message that failed, else the last one delivered, or NULL.
 -- p_causes has three entries for each lane: its cause's id, class and location. It may end after the last cause.
@@ -2450,7 +2555,7 @@ BEGIN
         FROM unnest(places, rows_at) x (place, row_at)
         WHERE p_outcomes[x.place] IN ('failed', 'spared', 'dead');
         FOREACH i IN ARRAY places LOOP
-            CONTINUE WHEN p_outcomes[i] <> 'held';
+            CONTINUE WHEN p_outcomes[i] <> 'held' OR p_codes[i] = 'HANDLER_MOVING';
             IF p_codes[i] = 'COPY_HELD' THEN
                 -- The lock makes a later step of a restore wake this lane. A step that runs now may need the lanes, so this one goes on instead of waiting.
                 BEGIN
@@ -2488,7 +2593,7 @@ BEGIN
             CASE WHEN x.is_failure THEN clock_timestamp() END),
         -- Only a result of the head ends the suspicion that it crashes its process.
         expired_leases = CASE WHEN x.next = o.head_sequence
-            AND (x.has_no_cause OR p_codes[x.place] IN ('NO_HANDLER', 'GIVEN_BACK', 'LEASES_RAN_OUT'))
+            AND (x.has_no_cause OR p_codes[x.place] IN ('NO_HANDLER', 'GIVEN_BACK', 'LEASES_RAN_OUT', 'HANDLER_MOVING'))
             THEN o.expired_leases END,
         spared = CASE WHEN x.outcome = 'spared' THEN true END,
         -- A head that failed before and is only given back keeps its cause.
@@ -2682,6 +2787,159 @@ BEGIN
     RETURN QUERY SELECT t.tenant_id, t.version, t.state, t.failing_since, t.slow, t.probe_due
     FROM {{p}}outbox_throttled_tenants(p_destination, p_limit, p_with_slow, p_started, p_failed_before, NULL, NULL) t
     WHERE t.tenant_id IS NOT NULL ORDER BY t.served_at;
+END
+$$;
+
+-- source: outbox/outbox_transition_rows.sql adb3a9b6099bcb7e7aad3ed49d84fa8e55b1e83948e25daa2f1cbe55f0b8d1b4
+
+-- Where the handlers get the messages that a relay has read. src/outbox/relay/transition.c has the rules, and
+-- transition.sql in sql/postgres/queries describes the arguments and rows.
+-- Its lock waits for a step that is beginning, so no later step can claim one of these messages.
+-- Indexes: the primary keys of messages and deliveries, and one entry of outbox_aggregate for each run.
+CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_runs jsonb)
+    RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
+        message_type text, build text, handler text, move text, is_unaware boolean)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    here constant smallint := {{p}}outbox_destination_number(p_destination);
+BEGIN
+    LOCK TABLE {{p}}outbox_move IN ROW SHARE MODE;
+    RETURN QUERY WITH step AS MATERIALIZED (
+        SELECT s.type_pattern, s.move, s.step, s.since, s.shared, s.places, t.destination
+        FROM {{p}}outbox_move s
+        JOIN {{p}}outbox_destination t ON t.name = s.destination_name
+        WHERE (s.type_pattern, s.move) IN (SELECT d.type_pattern, d.move FROM {{p}}outbox_declared d)
+            AND (s.type_pattern, s.move) IN (
+                SELECT n.type_pattern, n.move FROM {{p}}outbox_move n WHERE n.destination_name = p_destination)
+    ), moving AS MATERIALIZED (
+        SELECT s.type_pattern, s.move, bit_or(1::bigint << s.destination) AS destinations,
+            chr(10) || string_agg(s.places, '') AS places,
+            bool_or(s.destination = here AND s.shared) AS is_shared,
+            bool_or(s.destination = here AND s.since IS NOT NULL) AS has_begun,
+            max(s.step) FILTER (WHERE s.destination = here) < max(s.step) AS goes_on, max(s.since) AS moved_at,
+            max(s.step) FILTER (WHERE s.destination = here AND s.since IS NOT NULL)
+                IS NOT DISTINCT FROM max(s.step) FILTER (WHERE s.since IS NOT NULL) AS is_current
+        FROM step s
+        GROUP BY s.type_pattern, s.move
+    ), other AS MATERIALIZED (
+        SELECT DISTINCT s.destination FROM step s WHERE s.destination <> here
+    ), placed AS MATERIALIZED (
+        SELECT r.run - 1 AS run, a.aggregate_id, a.lanes, g.aggregate_sequence, g.message_type, v.move, v.destinations,
+            v.is_shared, v.goes_on OR g.created_at < v.moved_at AS goes_on, here = (
+                SELECT s.destination
+                FROM step s
+                WHERE s.type_pattern = v.type_pattern AND s.move = v.move AND (g.destinations >> s.destination) & 1 = 1
+                ORDER BY CASE WHEN s.since <= g.created_at THEN s.step ELSE -1 - s.step END DESC, s.destination
+                LIMIT 1) AS runs_here
+        FROM jsonb_array_elements(p_runs) WITH ORDINALITY r (bounds, run)
+        CROSS JOIN LATERAL (
+            SELECT o.aggregate_id, CASE WHEN NOT o.lane_keys THEN o.awake ELSE (
+                SELECT bit_or(1::bigint << k.destination)
+                FROM {{p}}outbox_lane_key k
+                WHERE k.aggregate_id = o.aggregate_id) END AS lanes
+            FROM {{p}}outbox_aggregate o
+            WHERE o.aggregate_id = (r.bounds ->> 0)::bigint
+            OFFSET 0) a
+        CROSS JOIN LATERAL (
+            SELECT o.aggregate_sequence, o.message_type, o.destinations, o.created_at
+            FROM {{p}}outbox_message o
+            WHERE o.aggregate_id = a.aggregate_id AND (o.destinations >> here) & 1 = 1
+                AND o.aggregate_sequence BETWEEN (r.bounds ->> 1)::bigint AND (r.bounds ->> 2)::bigint
+            OFFSET 0) g
+        LEFT JOIN moving v ON {{p}}outbox_pattern_takes(v.type_pattern, g.message_type)
+    ), judged AS (
+        -- No index finds an aggregate's lane, so its deliveries and discards tell where its head is.
+        SELECT p.run, p.aggregate_sequence,
+            string_agg(p.move, chr(10)) FILTER (WHERE NOT p.runs_here) AS elsewhere,
+            bool_or(p.runs_here AND p.goes_on) IS TRUE AS is_awaited,
+            bool_or(NOT p.runs_here AND NOT p.is_shared) IS TRUE AS is_vacated,
+            bool_or(EXISTS (
+                SELECT
+                FROM (SELECT o.destination FROM other o WHERE (p.lanes >> o.destination) & 1 = 1 OFFSET 0) o
+                CROSS JOIN LATERAL (
+                    SELECT e.aggregate_sequence, e.message_type, e.destinations, e.created_at
+                    FROM {{p}}outbox_message e
+                    WHERE e.aggregate_id = p.aggregate_id AND (e.destinations >> o.destination) & 1 = 1
+                        AND e.aggregate_sequence < p.aggregate_sequence
+                        AND e.aggregate_sequence > coalesce((
+                            SELECT y.sequence_to
+                            FROM {{p}}outbox_delivery y
+                            WHERE y.aggregate_id = p.aggregate_id AND y.destination = o.destination
+                            ORDER BY y.sequence_from DESC
+                            LIMIT 1), 0)
+                    OFFSET 0) e
+                WHERE EXISTS (
+                        SELECT
+                        FROM moving v
+                        WHERE {{p}}outbox_pattern_takes(v.type_pattern, e.message_type)
+                            AND (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1))
+                            AND o.destination = (
+                                SELECT s.destination
+                                FROM step s
+                                WHERE s.type_pattern = v.type_pattern AND s.move = v.move
+                                    AND (e.destinations >> s.destination) & 1 = 1
+                                ORDER BY CASE WHEN s.since <= e.created_at THEN s.step ELSE -1 - s.step END DESC,
+                                    s.destination
+                                LIMIT 1)
+                        OFFSET 0)
+                    AND NOT EXISTS (
+                        SELECT
+                        FROM {{p}}outbox_operation x
+                        WHERE x.aggregate_id = p.aggregate_id AND x.aggregate_sequence = e.aggregate_sequence
+                            AND x.destination = o.destination AND x.action = 'trilha.outbox-message.discarded'
+                        OFFSET 0))) AS waits
+        FROM placed p
+        GROUP BY p.run, p.aggregate_sequence
+    )
+    SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated,
+        NULL::text, NULL::text, NULL::text, NULL::text, false
+    FROM judged j
+    WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited
+    UNION ALL
+    SELECT NULL, NULL, NULL, false, false, false,
+        t.message_type, d.build, coalesce(v.move, chr(10) || d.place), v.move, d.move IS NULL AND v.move IS NOT NULL
+    FROM (SELECT DISTINCT p.message_type FROM placed p) t
+    JOIN {{p}}outbox_declared d ON {{p}}outbox_pattern_takes(d.type_pattern, t.message_type)
+    LEFT JOIN moving v ON v.type_pattern = d.type_pattern AND (v.move = d.move OR (
+        d.move IS NULL AND v.has_begun AND NOT v.is_current AND strpos(v.places, chr(10) || d.place || chr(10)) > 0))
+    WHERE d.role IN ('handler', 'listener', 'retired')
+        AND (d.name = p_destination OR (v.move = d.move AND v.has_begun));
+END
+$$;
+
+-- source: outbox/outbox_transition_wake.sql ea26d358530cde899a7e30c602f786dbb1c0a4aa7c8074f714270612bd255001
+
+-- Ends the pause of these aggregates' lanes that wait for another step of a move, and returns their number.
+-- Locks: those lanes, skipping locked ones. Index: outbox_lane_due, for the lanes that are not due yet of each tenant
+-- and destination in transition at which one of the aggregates has a lane.
+CREATE OR REPLACE FUNCTION {{p}}outbox_transition_wake(p_aggregates bigint[]) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    woken bigint;
+BEGIN
+    UPDATE {{p}}outbox_lane o
+    SET due_at = begun
+    WHERE o.ctid = ANY (ARRAY(
+        SELECT l.row_at
+        FROM (
+            SELECT DISTINCT d.destination, a.tenant_id
+            FROM {{p}}outbox_aggregate a
+            JOIN {{p}}outbox_destination d ON a.lane_keys OR (a.awake >> d.destination) & 1 = 1
+            WHERE a.aggregate_id = ANY (p_aggregates)
+                AND d.name IN (SELECT t.destination_name FROM {{p}}outbox_transition t)) x
+        CROSS JOIN LATERAL (
+            SELECT l.ctid AS row_at
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = x.destination AND l.tenant_id = x.tenant_id AND l.state <> 'X' AND l.state <> 'L'
+                AND l.due_at > begun AND l.error_code = 'HANDLER_MOVING'
+                AND (l.aggregate_id IN (SELECT unnest(p_aggregates))) IS TRUE -- hashed, and no join
+            FOR UPDATE SKIP LOCKED) l));
+    GET DIAGNOSTICS woken = ROW_COUNT;
+    RETURN woken;
 END
 $$;
 

@@ -36,13 +36,14 @@ FROM {{p}}outbox_throttled_tenants({{p}}outbox_destination_number($1::text), $2:
 -- name: fetch
 -- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run; arrays: $6 tenants, $7 types, $8 keys, $9 dues; $10 the server that granted the leases.
 -- $11 bytes in all: later payloads are NULL. The server knows a payload's size without reading it.
--- The last column is the outbox's id, negated if a message is renumbered: fetch_in_full then replaces this result, as it does if one is corrected.
+-- The last columns are those of outbox_fetch_state. If a message is renumbered or corrected, fetch_in_full replaces this result.
 /* only reads */
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
     f.causation_id, f.traceparent, f.occurred_at,
     CASE WHEN sum(octet_length(f.payload)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(f.payload) < $11::int8 THEN f.payload END,
-    f.revision, f.guarded, f.held_by, f.created_at, (SELECT {{p}}outbox_numbering($2::int8[]))
-FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
+    f.revision, f.guarded, f.held_by, f.created_at, n.numbering, n.in_transition
+FROM {{p}}outbox_destination_number($1::text) d (number), {{p}}outbox_fetch_state(d.number, $2::int8[]) n,
+    {{p}}outbox_fetch(d.number, $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
     $9::timestamptz[], $10::timestamptz) f;
 
 -- name: fetch_in_full
@@ -51,11 +52,12 @@ FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3:
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
     f.causation_id, f.traceparent, f.occurred_at,
     CASE WHEN sum(octet_length(f.payload)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(f.payload) < $11::int8 THEN f.payload END,
-    f.revision, f.guarded, f.held_by, f.created_at, n.id,
+    f.revision, f.guarded, f.held_by, f.created_at, n.id, n.in_transition,
     CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.aggregate_sequence) END,
     CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.previous_sequence) END,
     CASE WHEN f.revision IS NOT NULL THEN {{p}}outbox_id_revision({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.aggregate_sequence) END
-FROM {{p}}outbox_numbering($2::int8[]) n (id), {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
+FROM {{p}}outbox_destination_number($1::text) d (number), {{p}}outbox_fetch_state(d.number, $2::int8[]) n (id, in_transition),
+    {{p}}outbox_fetch(d.number, $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
     $9::timestamptz[], $10::timestamptz) f;
 
 -- name: read_saved_lane

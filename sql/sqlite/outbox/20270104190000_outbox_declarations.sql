@@ -152,6 +152,7 @@ WHERE m.since_us IS NULL
                 WHERE d.build = older.build AND d.type_pattern = m.type_pattern AND d.move = m.move
                     AND d.name = m.destination_name))
     AND c.destination_name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u)
+    AND m.destination_name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u)
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_pause p WHERE p.destination = former.destination)
     AND NOT EXISTS (
         SELECT 1 FROM {{p}}outbox_backfill k WHERE k.destination_name = c.destination_name AND k.state <> 'ended')
@@ -197,3 +198,6 @@ CREATE TRIGGER {{p}}outbox_route_remove_insert INSTEAD OF INSERT ON {{p}}outbox_
             WHERE w.type_pattern = NEW.type_pattern AND w.destination_name = NEW.destination_name
                 AND (b.starts_us IS NOT NULL OR EXISTS (SELECT 1 FROM {{p}}outbox_worker k WHERE k.build = b.build)));
 END;
+
+INSERT INTO {{p}}outbox_public_cause (id, code_pattern)
+SELECT min(id) - 1, 'HANDLER_MOVING' FROM {{p}}outbox_public_cause;

@@ -184,6 +184,12 @@ UPDATE {{p}}outbox_lane SET due_us = min(due_us, ?4) WHERE destination = ?1 AND 
 DELETE FROM {{p}}outbox_lane WHERE destination = ?1 AND aggregate_id = ?2
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message WHERE aggregate_id = ?2 AND aggregate_sequence >= ?3 AND (destinations >> ?1) & 1 = 1);
 
+-- name: wake_moving
+-- ?1 now_us, ?2 aggregate. Ends the pause of its lanes that may have waited for a discarded message. Index: the primary key.
+UPDATE {{p}}outbox_lane SET due_us = min(due_us, ?1)
+WHERE destination IN (SELECT d.destination FROM {{p}}outbox_transition t CROSS JOIN {{p}}outbox_destination d ON d.name = t.destination_name)
+    AND aggregate_id = ?2 AND state = 'R' AND error_code = 'HANDLER_MOVING';
+
 -- name: operation
 -- ?1 now_us, ?2 action, ?3 destination, ?4 aggregate, ?5 sequence, ?6 message, ?7 user, ?8 reason, ?9 reconciliation.
 INSERT INTO {{p}}outbox_operation (at_us, action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)

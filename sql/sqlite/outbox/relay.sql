@@ -136,8 +136,9 @@ SELECT coalesce((SELECT m.aggregate_sequence FROM {{p}}outbox_message m WHERE m.
 FROM {{p}}outbox_lane l WHERE l.destination = ?1 AND l.aggregate_id = ?2 AND l.lease_token = ?4;
 
 -- name: numbering
--- The outbox's id, and whether any message is renumbered.
-SELECT outbox_id, EXISTS (SELECT 1 FROM {{p}}outbox_renumbered) FROM {{p}}outbox_state WHERE id = 1;
+-- ?1 the destination's name. The outbox's id, whether any message is renumbered, and whether the destination is in transition.
+SELECT outbox_id, EXISTS (SELECT 1 FROM {{p}}outbox_renumbered), EXISTS (SELECT 1 FROM {{p}}outbox_transition WHERE destination_name = ?1)
+FROM {{p}}outbox_state WHERE id = 1;
 
 -- name: sent_sequence
 -- ?1 destination, ?2 aggregate, ?3 sequence. No row: the message goes under its own number.
@@ -167,7 +168,8 @@ UPDATE {{p}}outbox_lane SET state = ?4, attempts = CASE WHEN head_sequence = ?5 
     error_text = CASE WHEN ?8 IS NULL AND head_sequence = ?5 AND failed_us IS NOT NULL THEN error_text ELSE ?9 END,
     failed_us = CASE WHEN ?10 IS NOT NULL THEN ?10 WHEN ?8 IS NULL AND head_sequence = ?5 THEN failed_us END,
     failing_since_us = coalesce(iif(head_sequence = ?5 AND attempts > expired_leases, failing_since_us, NULL), ?10), spared = ?10 AND NOT ?6,
-    expired_leases = iif(head_sequence = ?5 AND (?8 IS NULL OR ?8 = 'NO_HANDLER' OR ?8 = 'GIVEN_BACK' OR ?8 = 'LEASES_RAN_OUT'), expired_leases, 0)
+    expired_leases = iif(head_sequence = ?5 AND (?8 IS NULL OR ?8 = 'NO_HANDLER' OR ?8 = 'GIVEN_BACK' OR ?8 = 'LEASES_RAN_OUT'
+        OR ?8 = 'HANDLER_MOVING'), expired_leases, 0)
 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
 
 -- name: attempt_add

@@ -11,7 +11,7 @@ static const trilha_job_kind OPTIONS = {
     .arguments = TRILHA_JOB_OUTBOX
     "credential destinations busDestination guarantee because workers maxLanes maxLanesPerTenant maxInFlight "
     "messagesPerLease timeoutMs leaseMs initialBackoffMs maxBackoffMs maxAttempts pollIntervalMs once "
-    "restart build " TRILHA_JOB_RETENTION
+    "restart build deliversElsewhere " TRILHA_JOB_RETENTION
     "retention.intervalMs retention.url retention.user " TRILHA_HOSTED_WEBHOOKS TRILHA_HOSTED_ERASURES};
 
 /* No restart can repair these, so they are refused at once. */
@@ -137,6 +137,7 @@ static trilha_status configure(trilha_hosted *h, uint64_t token, trilha_error *e
   options.transport_count = h->transport_count;
   if (status == TRILHA_OK && h->transport_count > 0) status = trilha_relay_new(&options, &h->relay, err);
   if (h->relay != NULL) trilha_relay_host(h->relay, restarts);
+  if (h->relay != NULL && trilha_job_flag(job, "deliversElsewhere")) trilha_relay_deliver_elsewhere(h->relay);
   const trilha_text build = trilha_job_text(job, "build");
   if (h->relay != NULL && build.data != NULL) status = trilha_relay_set_build(h->relay, build, err);
   return status;

@@ -30,7 +30,8 @@ bool trilha_relay_may_follow(const trilha_sending *lane, size_t at) {
   const trilha_outbox_row *next = &lane->messages[lane->at], *row = &lane->messages[at];
   return is_same(row->company_id, next->company_id) && row->guarded == next->guarded &&
          (!row->guarded || is_same(row->message_type, next->message_type)) && row->held_by.data == NULL &&
-         !trilha_relay_is_inherited(lane, at) && !trilha_relay_is_malformed(lane, at);
+         !trilha_relay_is_inherited(lane, at) && !trilha_relay_is_malformed(lane, at) &&
+         trilha_relay_action_of(lane, at) == TRILHA_ACTION_SEND;
 }
 
 /* How many of the lane's next messages may go in a batch. None after a failure: if that was a lease which ran out, any

@@ -104,6 +104,7 @@ static trilha_status keep_message(void *user, const trilha_outbox_row *row, tril
   }
   lane->messages[lane->count] = *row; /* its texts live as long as the lane */
   if (lane->count == 0) note_age(r, row);
+  r->group->in_transition |= row->in_transition;
   r->group->bytes += row->payload.size;
   lane->count++;
   return TRILHA_OK;
@@ -307,6 +308,7 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
   if (group == NULL) return trilha_error_no_memory(err);
   trilha_status status = lease(round, group, claim, err);
   if (status == TRILHA_OK) status = fill(round, group, err);
+  if (status == TRILHA_OK) status = trilha_relay_place(round, group, err);
   if (status == TRILHA_OK) status = charge(round, group, claim, err);
   if (status == TRILHA_OK) trilha_relay_store_answered(round->worker);
   if (status != TRILHA_OK) round->worker->outage.with_lanes = group->count > 0;
@@ -357,6 +359,7 @@ trilha_status trilha_relay_take_saved_lane(trilha_relay_round *round, const tril
   trilha_status status = store->op->read_saved_lane(store, &saved, &group->arena, err);
   const bool is_new = status == TRILHA_OK && saved.is_found && !holds(round, group->leases);
   if (is_new) status = keep_message(&r, &saved.head, err);
+  if (is_new && status == TRILHA_OK) status = trilha_relay_place(round, group, err);
   if (is_new && status == TRILHA_OK) status = charge(round, group, &(trilha_claim){0}, err);
   if (is_new && status == TRILHA_OK) {
     enter_group(round, group, sends && saved.is_free);

@@ -81,7 +81,7 @@ void trilha_relay_note_failure(trilha_sending *lane, trilha_status status) {
 
 /* A refusal, or one failing Kafka topic, never delays a message that has not been tried. */
 trilha_lane_use trilha_relay_use_of(const trilha_sending *lane) {
-  if (lane->at > 0) return TRILHA_LANE_USEFUL;
+  if (lane->at > lane->skipped) return TRILHA_LANE_USEFUL;
   if (lane->failure == TRILHA_RESULT_ACCEPTED) return TRILHA_LANE_UNUSED;
   const bool final = lane->failure == TRILHA_RESULT_REFUSED || lane->failure == TRILHA_RESULT_REACHED;
   return final && !lane->ticket.retry && !lane->slow ? TRILHA_LANE_USEFUL : TRILHA_LANE_WASTED;

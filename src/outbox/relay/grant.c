@@ -38,7 +38,7 @@ static trilha_status refuse(const trilha_service_grant *asked, const trilha_serv
 
 static bool needs_one(const trilha_sending *lane) {
   const trilha_outbox_row *row = &lane->messages[lane->at];
-  return row->guarded && row->held_by.data == NULL;
+  return row->guarded && row->held_by.data == NULL && trilha_relay_action_of(lane, lane->at) == TRILHA_ACTION_SEND;
 }
 
 static trilha_service_grant question_of(const trilha_sending *lane) {

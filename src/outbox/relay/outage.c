@@ -130,10 +130,11 @@ static bool collect(batch *b, trilha_arena *arena) {
   trilha_lane_outcome *o = b->round->outcomes;
   for (const trilha_sending *lane = b->round->finished.head; lane != NULL; lane = lane->next, o++) {
     trilha_breaker *tenant = breaker_of(&b->set, lane->lease->tenant_id);
-    if (lane->at > 0) b->sends[b->count++] = (lane_send){lane, o, tenant, TRILHA_RESULT_ACCEPTED, lane->accepted_ns};
+    if (lane->at > lane->skipped)
+      b->sends[b->count++] = (lane_send){lane, o, tenant, TRILHA_RESULT_ACCEPTED, lane->accepted_ns};
     if (lane->failure != TRILHA_RESULT_ACCEPTED)
       b->sends[b->count++] = (lane_send){lane, o, tenant, lane->failure, lane->begun_ns};
-    else if (lane->at == 0 && lane->probe) /* it sent nothing, and the hold must not wait for its lease */
+    else if (lane->at == lane->skipped && lane->probe) /* it sent nothing, and the hold must not wait for its lease */
       b->sends[b->count++] = (lane_send){lane, o, tenant, TRILHA_RESULT_REACHED, lane->group->begun_ns};
   }
   qsort(b->sends, b->count, sizeof *b->sends, by_start);

@@ -26,6 +26,10 @@ void trilha_relay_host(trilha_relay *relay, bool restarts);
 /* Before it runs: its heartbeats keep that result of trilha_outbox_declare() live. */
 trilha_status trilha_relay_set_build(trilha_relay *relay, trilha_text build, trilha_error *err) TRILHA_MUST_USE;
 
+/* Before it runs: a hosted relay's handlers also get a message whose handlers are all elsewhere, for an inbox that must
+ * have a row for every message of its destination. */
+void trilha_relay_deliver_elsewhere(trilha_relay *relay);
+
 /* Sends the next message of several lanes of one outbox, whatever their tenants. Unlike trilha_send_batch it need not
  * be atomic, since no message follows another. On TRILHA_OK, ret_accepted says which of them the destination has. Each
  * of the others then goes to the transport's `send`, which decides on its failure. */

@@ -66,6 +66,20 @@ typedef enum trilha_lane_state {
   TRILHA_LANE_CLOSED    /* settled, or left to its lease */
 } trilha_lane_state;
 
+/* transition.c has the rules. */
+typedef enum trilha_relay_action {
+  TRILHA_ACTION_SEND,
+  TRILHA_ACTION_SKIP, /* its handlers get it at other destinations */
+  TRILHA_ACTION_WAIT, /* for an earlier message at another destination */
+  TRILHA_ACTION_OFFER /* to the processes of another build */
+} trilha_relay_action;
+
+typedef struct trilha_relay_placement { /* of a message whose destination is in transition */
+  trilha_relay_action action;
+  trilha_text elsewhere; /* as the statement `transition` reports these */
+  bool is_awaited, is_vacated;
+} trilha_relay_placement;
+
 /* A lane under our lease. */
 struct trilha_sending {
   trilha_lane_state state;
@@ -78,13 +92,15 @@ struct trilha_sending {
   trilha_deadline lease_end;   /* on our own clock, from before it was asked for: never later than the database's */
   trilha_outbox_row *messages; /* the run */
   char *texts;                 /* of the messages, owned; NULL: they are in the group */
-  size_t count, at;            /* of messages; the one that is next or under way */
-  size_t together;             /* of messages from `at` on, those that go in a batch or in one sending */
-  size_t accepted;             /* of those, before the one that failed */
-  bool deferred;               /* the failure is that of a part of the destination */
-  int64_t lasted_ms;           /* and has lasted so long */
-  bool alone;                  /* it was in a batch that failed: the rest of the run goes one by one */
-  trilha_relay_batch *batch;   /* that it stands for while it is being sent, and owns; NULL: only for itself */
+  trilha_relay_placement *placements; /* of each message; NULL: the destination is not in transition */
+  size_t skipped;                     /* of the messages before `at`, those that were not sent */
+  size_t count, at;                   /* of messages; the one that is next or under way */
+  size_t together;                    /* of messages from `at` on, those that go in a batch or in one sending */
+  size_t accepted;                    /* of those, before the one that failed */
+  bool deferred;                      /* the failure is that of a part of the destination */
+  int64_t lasted_ms;                  /* and has lasted so long */
+  bool alone;                         /* it was in a batch that failed: the rest of the run goes one by one */
+  trilha_relay_batch *batch;          /* that it stands for while it is being sent, and owns; NULL: only for itself */
   trilha_envelope envelope;
   char occurred_at[TRILHA_TIMESTAMP_SIZE];
   char credential[TRILHA_OUTBOX_CREDENTIAL_SIZE]; /* that was checked for the next message; "": none was asked for */
@@ -167,15 +183,16 @@ struct trilha_relay_group {
   trilha_lane_lease *leases;
   trilha_sending *lanes;
   size_t count, open, room;
-  size_t run;       /* the most messages that were read of one lane */
-  size_t window;    /* the round's, when it was claimed */
-  int64_t begun_ns; /* when it was claimed */
-  bool fresh;       /* a head was enqueued just now */
-  bool overtakes;   /* and that head is much younger than others */
-  bool is_cut;      /* the fetch reached its limit of bytes */
-  bool is_spare;    /* its bytes are beyond the round's limit */
-  size_t bytes;     /* of payload */
-  int64_t claim_ns; /* how long its claim and the read of its messages took */
+  size_t run;         /* the most messages that were read of one lane */
+  size_t window;      /* the round's, when it was claimed */
+  int64_t begun_ns;   /* when it was claimed */
+  bool fresh;         /* a head was enqueued just now */
+  bool overtakes;     /* and that head is much younger than others */
+  bool in_transition; /* its destination was, when the messages were read */
+  bool is_cut;        /* the fetch reached its limit of bytes */
+  bool is_spare;      /* its bytes are beyond the round's limit */
+  size_t bytes;       /* of payload */
+  int64_t claim_ns;   /* how long its claim and the read of its messages took */
 
   int64_t youngest_ms, oldest_ms; /* the ages of its youngest fresh head, and of its oldest head that is no retry */
   uint64_t closed_before;         /* the round's `closed`, when it was claimed */
@@ -370,6 +387,7 @@ struct trilha_relay {
   atomic_bool misses_ledger;        /* and is not there */
   atomic_bool copy_told;            /* that it holds inherited messages, once */
 
+  bool delivers_elsewhere;                              /* trilha_relay_deliver_elsewhere() */
   bool hosted, restarts;                                /* trilha_relay_host() */
   atomic_bool unrouted[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport */
 
@@ -488,6 +506,18 @@ void trilha_relay_defer_unhandled(trilha_sending *lane);
 int64_t trilha_relay_unhandled_pause_ms(int64_t aggregate_id, int64_t age_ms, int64_t gap_ms, int64_t held_ms);
 /* The round's trilha_claim.failed_before_us. */
 int64_t trilha_relay_failed_before_us(const trilha_relay_round *round);
+
+/* transition.c */
+/* Call it once the group's messages are read. */
+trilha_status trilha_relay_place(trilha_relay_round *round, trilha_relay_group *group,
+                                 trilha_error *err) TRILHA_MUST_USE;
+static inline trilha_relay_action trilha_relay_action_of(const trilha_sending *lane, size_t at) {
+  return lane->placements != NULL ? lane->placements[at].action : TRILHA_ACTION_SEND;
+}
+/* Of a lane whose next message waits. */
+int64_t trilha_relay_moving_pause_ms(const trilha_sending *lane);
+/* Call it when the finished lanes are settled, and not yet closed. */
+void trilha_relay_wake_followers(trilha_relay_round *round);
 
 /* window.c */
 void trilha_relay_window_init(trilha_relay_round *round);

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/fault.h"
 #include "relay/relay_internal.h"
+#include "relay/sending.h"
 
 static trilha_text absent_when_empty(const char *text) {
   return *text == '\0' ? (trilha_text){0} : trilha_text_of(text);
@@ -250,6 +251,42 @@ static void put_aside(trilha_sending *lane) {
   finish_as_held(lane);
 }
 
+static void wait_for_predecessor(trilha_sending *lane) {
+  trilha_error_clear(&lane->result.error);
+  trilha_error_set(&lane->result.error, TRILHA_CONFLICT, "HANDLER_MOVING",
+                   "a handler has moved, and an earlier message of this aggregate is unfinished at its other "
+                   "destination: `trilha outbox lanes` shows that message");
+  lane->outcome.delay_ms = trilha_relay_moving_pause_ms(lane);
+  finish_as_held(lane);
+}
+
+static void offer_to_others(trilha_sending *lane) {
+  const trilha_text type = lane->messages[lane->at].message_type;
+  lane->result = (trilha_send_result){.status = TRILHA_IO};
+  trilha_error_set(&lane->result.error, TRILHA_IO, "NO_HANDLER", "another live build has other handlers for %.*s",
+                   (int)type.size, type.data);
+  lane->begun_ns = trilha_clock_monotonic_ns();
+  trilha_sending_set_unhandled(lane);
+  trilha_relay_note_failure(lane, TRILHA_IO);
+  end_with_failure(lane, TRILHA_IO, attempt_of(lane, lane->at));
+}
+
+static void pass(trilha_sending *lane, size_t count) {
+  lane->at += count;
+  lane->outcome.last = &lane->messages[lane->at - 1];
+  lane->outcome.next_sequence = lane->outcome.last->aggregate_sequence + 1;
+}
+
+/* The destination gets no call, so its breaker learns nothing. */
+static void skip(trilha_sending *lane) {
+  lane->skipped++;
+  pass(lane, 1);
+  if (lane->at == lane->count)
+    trilha_relay_finish(lane);
+  else
+    trilha_relay_put(&lane->round->waiting, lane);
+}
+
 /* SQLite keeps bytes that are no text as a text, and an id of any length: no destination gets what only looks like a
  * message. */
 bool trilha_relay_is_malformed(const trilha_sending *lane, size_t at) {
@@ -279,12 +316,19 @@ static bool dispatch_next(trilha_relay_round *round, size_t others) {
   const trilha_relay_options *o = &round->worker->relay->options;
   int64_t needed_ms = (int64_t)o->timeout_ms + o->margin_ms;
   trilha_sending *lane = trilha_relay_take(&round->waiting);
+  const trilha_relay_action action = trilha_relay_action_of(lane, lane->at);
   if (trilha_relay_stops(round->worker->relay) || trilha_relay_is_held(lane))
     give_back(lane);
   else if (trilha_relay_is_inherited(lane, lane->at))
     hold_inherited(lane);
   else if (lane->messages[lane->at].held_by.data != NULL)
     put_aside(lane);
+  else if (action == TRILHA_ACTION_SKIP)
+    skip(lane);
+  else if (action == TRILHA_ACTION_WAIT)
+    wait_for_predecessor(lane);
+  else if (action == TRILHA_ACTION_OFFER)
+    offer_to_others(lane);
   else if (trilha_relay_is_malformed(lane, lane->at))
     refuse_malformed(lane);
   else if (lane->granted != TRILHA_OK)
@@ -347,10 +391,8 @@ void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result 
 
 static void advance(trilha_sending *lane, size_t count) {
   atomic_fetch_add(&lane->round->worker->relay->sent, (int64_t)count);
-  lane->at += count;
   lane->accepted_ns = lane->begun_ns;
-  lane->outcome.last = &lane->messages[lane->at - 1];
-  lane->outcome.next_sequence = lane->outcome.last->aggregate_sequence + 1;
+  pass(lane, count);
 }
 
 void trilha_relay_accepted(trilha_sending *lane, size_t count) {

@@ -25,10 +25,6 @@ bool trilha_sending_failed_before(const trilha_sending *sending) {
   return sending->at == 0 && sending->lease->failed_us != 0;
 }
 
-trilha_text trilha_sending_elsewhere(const trilha_sending *sending) {
-  return sending->messages[sending->at].elsewhere;
-}
-
 int64_t trilha_sending_id_revision(const trilha_sending *sending) {
   return sending->messages[sending->at].id_revision;
 }

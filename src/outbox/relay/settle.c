@@ -180,6 +180,7 @@ trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) 
   const trilha_lane_outcome *outcome = round->outcomes;
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next)
     count_outcome(round, lane, outcome++);
+  trilha_relay_wake_followers(round);
   close_settled(round);
   if (TRILHA_FAULT("relay.settle.after"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.settle.after");

@@ -214,7 +214,7 @@ static void keep_to_give_back(trilha_relay_queue *finished) {
       trilha_relay_close_lane(lane);
       continue;
     }
-    lane->at = 0;
+    lane->at = lane->skipped = 0;
     lane->result.status = TRILHA_OK;
     lane->failure = TRILHA_RESULT_ACCEPTED;
     lane->hold = TRILHA_HOLD_LANE;

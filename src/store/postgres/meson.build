@@ -221,6 +221,7 @@ postgres_operator_queries = custom_target('postgres_operator_queries', output : 
     '../../../sql/postgres/queries/backfill.sql',
     '../../../sql/postgres/queries/declarations.sql',
     '../../../sql/postgres/queries/takeover.sql',
+    '../../../sql/postgres/queries/transition.sql',
     '../../../sql/postgres/queries/story.sql',
     '../../../sql/postgres/queries/delayed.sql',
     '../../../sql/postgres/queries/history.sql',

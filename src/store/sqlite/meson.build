@@ -190,6 +190,7 @@ sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sq
     '../../../sql/sqlite/queries/backfill.sql',
     '../../../sql/sqlite/queries/declarations.sql',
     '../../../sql/sqlite/queries/takeover.sql',
+    '../../../sql/sqlite/queries/transition.sql',
     '../../../sql/sqlite/queries/story.sql',
     '../../../sql/sqlite/queries/delayed.sql',
     '../../../sql/sqlite/queries/history.sql',

@@ -138,8 +138,9 @@ static trilha_status run_on_subjects(trilha_sqlite_connection *c, const trilha_s
 static trilha_status run_explained(trilha_sqlite_connection *c, const char *sql, const trilha_statement_call *call,
                                    trilha_error *err) {
   trilha_error own = {0};
-  const bool in_every_scan = call->statement == TRILHA_STATEMENT_delayed_next;
-  const trilha_status status = in_every_scan ? run_kept(c, sql, call, &own) : run_script(c, sql, call, &own);
+  const bool is_frequent =
+      call->statement == TRILHA_STATEMENT_delayed_next || call->statement == TRILHA_STATEMENT_transition;
+  const trilha_status status = is_frequent ? run_kept(c, sql, call, &own) : run_script(c, sql, call, &own);
   return status == TRILHA_OK || own.status == TRILHA_OK ? status : trilha_sqlite_outbox_explain(c, &own, err);
 }
 

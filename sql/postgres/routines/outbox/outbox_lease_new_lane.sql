@@ -14,7 +14,7 @@ BEGIN
     IF current_setting('transaction_isolation') <> 'read committed' OR current_setting('synchronous_commit') = 'off' THEN RETURN NULL; END IF;
     LOCK TABLE {{p}}outbox_destination, {{p}}outbox_worker, {{p}}outbox_breaker, {{p}}outbox_tenant_breaker, {{p}}outbox_tenant_pause,
         {{p}}outbox_state, {{p}}outbox_renumbered, {{p}}outbox_revision, {{p}}outbox_path, {{p}}outbox_service_change, {{p}}outbox_operation,
-        {{p}}outbox_purged IN ACCESS SHARE MODE NOWAIT;
+        {{p}}outbox_purged, {{p}}outbox_transition IN ACCESS SHARE MODE NOWAIT;
     LOCK TABLE {{p}}outbox_lane IN ROW EXCLUSIVE MODE NOWAIT;
     SELECT (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = p_destination) AS destination,
         m.tenant_id, m.aggregate_id, m.aggregate_sequence, m.created_at

@@ -5,7 +5,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lease_report(p_destination smallint, p_te
     p_token bigint, p_until timestamptz, p_place tid, p_is_free boolean, p_bytes bigint) RETURNS text
     LANGUAGE plpgsql STABLE AS $$
 DECLARE
-    numbering constant bigint := {{p}}outbox_numbering(ARRAY[p_aggregate]);
+    state constant record := {{p}}outbox_fetch_state(p_destination, ARRAY[p_aggregate]);
+    numbering constant bigint := state.numbering;
 BEGIN
     RETURN (SELECT json_build_object(
             'tenant_id', p_tenant, 'aggregate_id', p_aggregate, 'aggregate_type', p_type, 'aggregate_key', p_key,
@@ -19,7 +20,7 @@ BEGIN
             'correlation_id', f.correlation_id, 'causation_id', f.causation_id, 'traceparent', f.traceparent,
             'occurred_at', extract(epoch FROM f.occurred_at) * 1000000,
             'created_at', extract(epoch FROM f.created_at) * 1000000,
-            'revision', f.revision, 'guarded', f.guarded, 'held_by', f.held_by,
+            'revision', f.revision, 'guarded', f.guarded, 'held_by', f.held_by, 'in_transition', state.in_transition,
             'payload', CASE WHEN octet_length(f.payload) <= p_bytes THEN f.payload END)::text
         FROM {{p}}outbox_fetch(p_destination, ARRAY[p_aggregate], ARRAY[p_head], 1, p_bytes, ARRAY[p_tenant], ARRAY[p_type], ARRAY[p_key],
             ARRAY[p_until], pg_postmaster_start_time()) f);

@@ -1,4 +1,5 @@
--- The outbox's id, negated if one of the aggregates has a renumbered message. It runs for every fetch: one call costs half as much as two.
+-- The numbering of outbox_fetch_state, for the workers of 0.7.0.
+-- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_numbering(p_aggregates bigint[]) RETURNS bigint
     LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 BEGIN

@@ -58,6 +58,9 @@ BEGIN
     VALUES (CASE WHEN p_discard THEN 'trilha.outbox-message.discarded' ELSE 'trilha.outbox-message.retried' END, d, m.aggregate_id,
         m.aggregate_sequence, p_message, p_user, p_reason, said);
     IF p_discard THEN PERFORM {{p}}outbox_lane_park(d, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence + 1, due); END IF;
+    IF p_discard AND pg_relation_size('{{p}}outbox_transition', 'main') > 0 THEN
+        PERFORM {{p}}outbox_transition_wake(ARRAY[m.aggregate_id]) FROM {{p}}outbox_transition t WHERE t.destination_name = p_destination;
+    END IF;
     PERFORM {{p}}outbox_hint();
 END
 $$;

@@ -14,7 +14,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RE
             'SEQUENCE_BEHIND', 'SUBJECT_ERASED', 'VERSION_INVALID', 'STORE_BUSY', 'STORE_CANNOT_OPEN', 'STORE_COMMIT_UNKNOWN', 'STORE_CONNECTIONS',
             'STORE_DENIED', 'STORE_FULL', 'STORE_IO', 'STORE_NOT_INITIALIZED', 'STORE_OUTDATED', 'STORE_READ_ONLY', 'STORE_TIMEOUT', 'STORE_UNAVAILABLE',
             'STORE_UNREACHABLE', 'OUTPUT_FAILED', 'OUTBOX_NOT_INSTALLED', 'STORE_FILE_MISSING', 'STORE_FOLDER_MISSING', 'STORE_NEWER',
-            'ASYNC_CLOSED', 'COPY_HELD', 'THREAD_FAILED', 'REACTION_BATCH', 'REACTION_RESULT')
+            'ASYNC_CLOSED', 'COPY_HELD', 'HANDLER_MOVING', 'THREAD_FAILED', 'REACTION_BATCH', 'REACTION_RESULT')
         OR (p_code = 'SEND_FAILED' AND p_text LIKE 'the transport gave no reason (%)')
         OR (p_code = 'MAPPING_REFUSED' AND p_text LIKE 'the mapper refused the message (%) and gave no reason')
         OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^(exit status|ended by signal) [0-9]{1,3}$')

@@ -8,6 +8,7 @@
 --   spared    Likewise, but it uses no attempt.
 --   dead      The message uses an attempt, and becomes a dead letter.
 --   held      Another dispatcher has the message's type. The lane waits for outbox_path_take().
+--             With the code HANDLER_MOVING it waits only for its delay.
 -- p_delays is in milliseconds, and 0 where the outcome has none. The last four outcomes have a code and an error text.
 -- p_messages is the message that failed, else the last one delivered, or NULL.
 -- p_causes has three entries for each lane: its cause's id, class and location. It may end after the last cause.
@@ -166,7 +167,7 @@ BEGIN
         FROM unnest(places, rows_at) x (place, row_at)
         WHERE p_outcomes[x.place] IN ('failed', 'spared', 'dead');
         FOREACH i IN ARRAY places LOOP
-            CONTINUE WHEN p_outcomes[i] <> 'held';
+            CONTINUE WHEN p_outcomes[i] <> 'held' OR p_codes[i] = 'HANDLER_MOVING';
             IF p_codes[i] = 'COPY_HELD' THEN
                 -- The lock makes a later step of a restore wake this lane. A step that runs now may need the lanes, so this one goes on instead of waiting.
                 BEGIN
@@ -204,7 +205,7 @@ BEGIN
             CASE WHEN x.is_failure THEN clock_timestamp() END),
         -- Only a result of the head ends the suspicion that it crashes its process.
         expired_leases = CASE WHEN x.next = o.head_sequence
-            AND (x.has_no_cause OR p_codes[x.place] IN ('NO_HANDLER', 'GIVEN_BACK', 'LEASES_RAN_OUT'))
+            AND (x.has_no_cause OR p_codes[x.place] IN ('NO_HANDLER', 'GIVEN_BACK', 'LEASES_RAN_OUT', 'HANDLER_MOVING'))
             THEN o.expired_leases END,
         spared = CASE WHEN x.outcome = 'spared' THEN true END,
         -- A head that failed before and is only given back keeps its cause.

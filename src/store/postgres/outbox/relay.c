@@ -14,6 +14,7 @@ static void read_id(const PGresult *r, int row, int column, char out[TRILHA_UUID
 enum {
   REVISION = 13,
   NUMBERING = 17,
+  IN_TRANSITION,
   SENT_SEQUENCE,
   SENT_PREVIOUS,
   ID_REVISION
@@ -41,6 +42,7 @@ static void read_row(const PGresult *r, int row, trilha_outbox_row *out) {
                              .held_by = trilha_pg_get_text(r, row, 15)};
   out->created_at_us = PQgetisnull(r, row, 16) ? out->occurred_at_us : trilha_pg_get_time(r, row, 16);
   out->outbox_id = llabs(trilha_pg_get_i64(r, row, NUMBERING));
+  out->in_transition = !PQgetisnull(r, row, IN_TRANSITION);
   if (PQnfields(r) > SENT_SEQUENCE) {
     out->sent_sequence = trilha_pg_get_i64(r, row, SENT_SEQUENCE);
     out->sent_previous = trilha_pg_get_i64(r, row, SENT_PREVIOUS);

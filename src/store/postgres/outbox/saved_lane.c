@@ -61,7 +61,8 @@ static bool read_head(const trilha_json_value *report, trilha_arena *arena, tril
                              .outbox_id = number_or(report, "outbox_id", 0),
                              .occurred_at_us = number_or(report, "occurred_at", 0),
                              .revision = number_or(report, "revision", 1),
-                             .guarded = is_true(report, "guarded")};
+                             .guarded = is_true(report, "guarded"),
+                             .in_transition = is_true(report, "in_transition")};
   out->created_at_us = number_or(report, "created_at", out->occurred_at_us);
   read_id(report, "message_id", out->message_id);
   read_id(report, "correlation_id", out->correlation_id);

@@ -214,6 +214,16 @@ static trilha_status park_discarded(trilha_sqlite_connection *c, const char *pre
   return trilha_sqlite_outbox_run(c, park, NULL, err);
 }
 
+static trilha_status wake_moving(trilha_sqlite_connection *c, const char *prefix, const dead_head *head, int64_t now_us,
+                                 trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *wake = NULL;
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_wake_moving, &wake, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(wake, 1, now_us);
+  sqlite3_bind_int64(wake, 2, head->aggregate_id);
+  return trilha_sqlite_outbox_run(c, wake, NULL, err);
+}
+
 static trilha_status revive(trilha_sqlite_connection *c, const char *prefix, const dead_head *head, bool discard,
                             int64_t now_us, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *revived = NULL;
@@ -288,6 +298,7 @@ static trilha_status operate_in(trilha_sqlite_connection *c, const char *prefix,
     status = reconciliation_of(c, prefix, &head, id, operation, arena, &trail.reconciliation, err);
   if (status == TRILHA_OK) status = revive(c, prefix, &head, discard, trail.now_us, err);
   if (status == TRILHA_OK && discard) status = park_discarded(c, prefix, &head, err);
+  if (status == TRILHA_OK && discard) status = wake_moving(c, prefix, &head, trail.now_us, err);
   trail.destination = head.destination;
   trail.aggregate_id = head.aggregate_id;
   trail.sequence = head.sequence;

@@ -38,7 +38,7 @@ typedef struct fetching {
   int64_t destination, outbox_id;
   trilha_fetch_limits limits;
   int64_t bytes; /* of the payloads so far */
-  bool guarded, renumbered;
+  bool guarded, renumbered, in_transition;
   trilha_arena *arena;
   trilha_outbox_row_visit visit;
   void *user;
@@ -65,7 +65,8 @@ static trilha_status read_sent(const fetching *f, const trilha_lane_lease *lease
 
 static trilha_status fetch_lane(fetching *f, size_t lane, const trilha_lane_lease *lease, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *previous = NULL, *fetch = NULL;
-  trilha_outbox_row message = {.lane = lane, .guarded = f->guarded, .outbox_id = f->outbox_id};
+  trilha_outbox_row message = {
+      .lane = lane, .guarded = f->guarded, .in_transition = f->in_transition, .outbox_id = f->outbox_id};
   bool row = false;
   int64_t bytes = 0;
   trilha_status status = trilha_sqlite_outbox_kept(f->c, f->prefix, trilha_sql_sqlite_outbox_previous, &previous, err);
@@ -105,14 +106,16 @@ static trilha_status look_for_guard(fetching *f, trilha_error *err) {
   return status == TRILHA_OK ? trilha_sqlite_value(f->c, look, &one, &f->guarded, err) : status;
 }
 
-static trilha_status read_numbering(fetching *f, trilha_error *err) {
+static trilha_status read_numbering(fetching *f, trilha_text destination, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *look = NULL;
   bool row = false;
   trilha_status status = trilha_sqlite_outbox_kept(f->c, f->prefix, trilha_sql_sqlite_outbox_numbering, &look, err);
+  if (status == TRILHA_OK) trilha_sqlite_bind(look, 1, destination);
   if (status == TRILHA_OK) status = trilha_sqlite_step(f->c, look, &row, err);
   if (status != TRILHA_OK || !row) return status;
   f->outbox_id = sqlite3_column_int64(look, 0);
   f->renumbered = sqlite3_column_int(look, 1) != 0;
+  f->in_transition = sqlite3_column_int(look, 2) != 0;
   sqlite3_reset(look);
   return TRILHA_OK;
 }
@@ -127,7 +130,7 @@ trilha_status trilha_sqlite_outbox_fetch(trilha_outbox_store *store, trilha_text
   if (status != TRILHA_OK) return status;
   status = trilha_sqlite_outbox_destination(f.c, o->prefix, destination, &f.destination, err);
   if (status == TRILHA_OK) status = look_for_guard(&f, err);
-  if (status == TRILHA_OK) status = read_numbering(&f, err);
+  if (status == TRILHA_OK) status = read_numbering(&f, destination, err);
   for (size_t i = 0; status == TRILHA_OK && i < count && f.bytes < limits.bytes; i++)
     status = fetch_lane(&f, i, &leases[i], err);
   trilha_sqlite_read_end(o->s, f.c);
@@ -209,7 +212,7 @@ static trilha_status is_held(trilha_sqlite_connection *c, const char *prefix, co
                              bool *ret_held, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *look = NULL;
   *ret_held = false;
-  if (outcome->kind != TRILHA_LANE_HELD) return TRILHA_OK;
+  if (outcome->kind != TRILHA_LANE_HELD || trilha_text_is(outcome->code, "HANDLER_MOVING")) return TRILHA_OK;
   const bool by_copy = trilha_text_is(outcome->code, "COPY_HELD");
   const char *query = by_copy ? trilha_sql_sqlite_outbox_copy_unanswered : trilha_sql_sqlite_outbox_held_by;
   trilha_status status = trilha_sqlite_outbox_kept(c, prefix, query, &look, err);

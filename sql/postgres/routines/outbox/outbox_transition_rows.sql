@@ -1,0 +1,116 @@
+-- Where the handlers get the messages that a relay has read. src/outbox/relay/transition.c has the rules, and
+-- transition.sql in sql/postgres/queries describes the arguments and rows.
+-- Its lock waits for a step that is beginning, so no later step can claim one of these messages.
+-- Indexes: the primary keys of messages and deliveries, and one entry of outbox_aggregate for each run.
+CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_runs jsonb)
+    RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
+        message_type text, build text, handler text, move text, is_unaware boolean)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    here constant smallint := {{p}}outbox_destination_number(p_destination);
+BEGIN
+    LOCK TABLE {{p}}outbox_move IN ROW SHARE MODE;
+    RETURN QUERY WITH step AS MATERIALIZED (
+        SELECT s.type_pattern, s.move, s.step, s.since, s.shared, s.places, t.destination
+        FROM {{p}}outbox_move s
+        JOIN {{p}}outbox_destination t ON t.name = s.destination_name
+        WHERE (s.type_pattern, s.move) IN (SELECT d.type_pattern, d.move FROM {{p}}outbox_declared d)
+            AND (s.type_pattern, s.move) IN (
+                SELECT n.type_pattern, n.move FROM {{p}}outbox_move n WHERE n.destination_name = p_destination)
+    ), moving AS MATERIALIZED (
+        SELECT s.type_pattern, s.move, bit_or(1::bigint << s.destination) AS destinations,
+            chr(10) || string_agg(s.places, '') AS places,
+            bool_or(s.destination = here AND s.shared) AS is_shared,
+            bool_or(s.destination = here AND s.since IS NOT NULL) AS has_begun,
+            max(s.step) FILTER (WHERE s.destination = here) < max(s.step) AS goes_on, max(s.since) AS moved_at,
+            max(s.step) FILTER (WHERE s.destination = here AND s.since IS NOT NULL)
+                IS NOT DISTINCT FROM max(s.step) FILTER (WHERE s.since IS NOT NULL) AS is_current
+        FROM step s
+        GROUP BY s.type_pattern, s.move
+    ), other AS MATERIALIZED (
+        SELECT DISTINCT s.destination FROM step s WHERE s.destination <> here
+    ), placed AS MATERIALIZED (
+        SELECT r.run - 1 AS run, a.aggregate_id, a.lanes, g.aggregate_sequence, g.message_type, v.move, v.destinations,
+            v.is_shared, v.goes_on OR g.created_at < v.moved_at AS goes_on, here = (
+                SELECT s.destination
+                FROM step s
+                WHERE s.type_pattern = v.type_pattern AND s.move = v.move AND (g.destinations >> s.destination) & 1 = 1
+                ORDER BY CASE WHEN s.since <= g.created_at THEN s.step ELSE -1 - s.step END DESC, s.destination
+                LIMIT 1) AS runs_here
+        FROM jsonb_array_elements(p_runs) WITH ORDINALITY r (bounds, run)
+        CROSS JOIN LATERAL (
+            SELECT o.aggregate_id, CASE WHEN NOT o.lane_keys THEN o.awake ELSE (
+                SELECT bit_or(1::bigint << k.destination)
+                FROM {{p}}outbox_lane_key k
+                WHERE k.aggregate_id = o.aggregate_id) END AS lanes
+            FROM {{p}}outbox_aggregate o
+            WHERE o.aggregate_id = (r.bounds ->> 0)::bigint
+            OFFSET 0) a
+        CROSS JOIN LATERAL (
+            SELECT o.aggregate_sequence, o.message_type, o.destinations, o.created_at
+            FROM {{p}}outbox_message o
+            WHERE o.aggregate_id = a.aggregate_id AND (o.destinations >> here) & 1 = 1
+                AND o.aggregate_sequence BETWEEN (r.bounds ->> 1)::bigint AND (r.bounds ->> 2)::bigint
+            OFFSET 0) g
+        LEFT JOIN moving v ON {{p}}outbox_pattern_takes(v.type_pattern, g.message_type)
+    ), judged AS (
+        -- No index finds an aggregate's lane, so its deliveries and discards tell where its head is.
+        SELECT p.run, p.aggregate_sequence,
+            string_agg(p.move, chr(10)) FILTER (WHERE NOT p.runs_here) AS elsewhere,
+            bool_or(p.runs_here AND p.goes_on) IS TRUE AS is_awaited,
+            bool_or(NOT p.runs_here AND NOT p.is_shared) IS TRUE AS is_vacated,
+            bool_or(EXISTS (
+                SELECT
+                FROM (SELECT o.destination FROM other o WHERE (p.lanes >> o.destination) & 1 = 1 OFFSET 0) o
+                CROSS JOIN LATERAL (
+                    SELECT e.aggregate_sequence, e.message_type, e.destinations, e.created_at
+                    FROM {{p}}outbox_message e
+                    WHERE e.aggregate_id = p.aggregate_id AND (e.destinations >> o.destination) & 1 = 1
+                        AND e.aggregate_sequence < p.aggregate_sequence
+                        AND e.aggregate_sequence > coalesce((
+                            SELECT y.sequence_to
+                            FROM {{p}}outbox_delivery y
+                            WHERE y.aggregate_id = p.aggregate_id AND y.destination = o.destination
+                            ORDER BY y.sequence_from DESC
+                            LIMIT 1), 0)
+                    OFFSET 0) e
+                WHERE EXISTS (
+                        SELECT
+                        FROM moving v
+                        WHERE {{p}}outbox_pattern_takes(v.type_pattern, e.message_type)
+                            AND (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1))
+                            AND o.destination = (
+                                SELECT s.destination
+                                FROM step s
+                                WHERE s.type_pattern = v.type_pattern AND s.move = v.move
+                                    AND (e.destinations >> s.destination) & 1 = 1
+                                ORDER BY CASE WHEN s.since <= e.created_at THEN s.step ELSE -1 - s.step END DESC,
+                                    s.destination
+                                LIMIT 1)
+                        OFFSET 0)
+                    AND NOT EXISTS (
+                        SELECT
+                        FROM {{p}}outbox_operation x
+                        WHERE x.aggregate_id = p.aggregate_id AND x.aggregate_sequence = e.aggregate_sequence
+                            AND x.destination = o.destination AND x.action = 'trilha.outbox-message.discarded'
+                        OFFSET 0))) AS waits
+        FROM placed p
+        GROUP BY p.run, p.aggregate_sequence
+    )
+    SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated,
+        NULL::text, NULL::text, NULL::text, NULL::text, false
+    FROM judged j
+    WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited
+    UNION ALL
+    SELECT NULL, NULL, NULL, false, false, false,
+        t.message_type, d.build, coalesce(v.move, chr(10) || d.place), v.move, d.move IS NULL AND v.move IS NOT NULL
+    FROM (SELECT DISTINCT p.message_type FROM placed p) t
+    JOIN {{p}}outbox_declared d ON {{p}}outbox_pattern_takes(d.type_pattern, t.message_type)
+    LEFT JOIN moving v ON v.type_pattern = d.type_pattern AND (v.move = d.move OR (
+        d.move IS NULL AND v.has_begun AND NOT v.is_current AND strpos(v.places, chr(10) || d.place || chr(10)) > 0))
+    WHERE d.role IN ('handler', 'listener', 'retired')
+        AND (d.name = p_destination OR (v.move = d.move AND v.has_begun));
+END
+$$;
