@@ -2385,12 +2385,24 @@ components:
         drain_reason: {type: [string, 'null']}
         threads: {type: integer, minimum: 0}
         leases: {type: integer, minimum: 0}
+    OutboxHandler:
+      type: object
+      required: [name, type_pattern, place, retired, destination, workers]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        type_pattern: {type: string}
+        place: {type: [string, 'null'], description: 'Its class or method, or a transport and a digest of its receiver'}
+        retired: {type: boolean, description: It only handles what waits}
+        destination: {type: string, description: 'Where it gets new messages; another name before a move has begun, or after a rollback'}
+        workers: {type: string, description: 'The running workers that declare it, separated by a comma and a space'}
     OutboxWorkers:
       type: object
-      required: [linhas]
+      required: [linhas, handlers]
       additionalProperties: false
       properties:
         linhas: {type: array, items: {$ref: '#/components/schemas/OutboxWorker'}}
+        handlers: {type: array, items: {$ref: '#/components/schemas/OutboxHandler'}}
     OutboxReason:
       type: object
       required: [reason]

@@ -393,6 +393,14 @@ export interface OutboxWorker {
   threads: number;
   leases: number;
 }
+export interface OutboxHandler {
+  name: string;
+  type_pattern: string;
+  place: string | null;
+  retired: boolean;
+  destination: string;
+  workers: string;
+}
 export interface OutboxDestination {
   destination: string;
   paused: boolean;

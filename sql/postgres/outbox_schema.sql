@@ -319,6 +319,10 @@ CREATE FUNCTION billing.outbox_declare_build(p_build text, p_declaration jsonb, 
 CREATE FUNCTION billing.outbox_declare_routes(p_build text, p_changes boolean) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_declared_handlers() RETURNS TABLE(name text, type_pattern text, place text, is_retired boolean, destination_name text, workers text)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_delayed_advance(p_ms bigint) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1315,6 +1319,11 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_destination_name(smallint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_destination_take_over(text)', '', 'EXECUTE', ''),
     ('function', 'outbox_reset(text)', '', 'EXECUTE', ''),
+    ('table', 'outbox_route_surplus', '', 'SELECT', ''),
+    ('table', 'outbox_route_missing', '', 'SELECT', ''),
+    ('table', 'outbox_move_obstacle', '', 'SELECT', ''),
+    ('function', 'outbox_route_obstacles()', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_declared_handlers()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_aggregates_of_key(text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_messages_in_state(text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_message_search(uuid, uuid, bigint, text, text, text, text, uuid, text, text, bigint, bigint, jsonb, bigint, bigint)', 'operator,reader', 'EXECUTE', ''),
@@ -1477,6 +1486,10 @@ CREATE FUNCTION billing.outbox_route_add(type_pattern text, destination_name tex
 CREATE FUNCTION billing.outbox_route_delete(p_pattern text, p_destination text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_route_obstacles() RETURNS TABLE(worker text, kind text, type_pattern text, destination_name text, former_name text)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_route_remove(type_pattern text, destination_name text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -2286,6 +2299,35 @@ CREATE VIEW billing.outbox_move_due AS
            FROM (billing.outbox_service_change s
              JOIN billing.outbox_destination t ON ((t.destination = s.destination)))
           WHERE (t.name = m.destination_name)))));
+CREATE VIEW billing.outbox_move_obstacle AS
+ SELECT d.build,
+    m.type_pattern,
+    m.destination_name,
+    c.destination_name AS former_name,
+        CASE
+            WHEN ((EXISTS ( SELECT 1
+               FROM billing.outbox_pause p
+              WHERE (p.destination = former.destination))) OR (EXISTS ( SELECT 1
+               FROM billing.outbox_tenant_pause p
+              WHERE ((p.destination = former.destination) AND (NOT p.everywhere))))) THEN 'move_paused'::text
+            WHEN ((NOT ((d.role = 'handler'::text) AND b.changes_routes)) AND (NOT (EXISTS ( SELECT 1
+               FROM billing.outbox_route_named r
+              WHERE ((r.type_pattern = m.type_pattern) AND (r.destination_name = m.destination_name)))))) THEN 'move_unrouted'::text
+            WHEN ((EXISTS ( SELECT 1
+               FROM billing.outbox_service_change s
+              WHERE (s.destination = former.destination))) AND (NOT (EXISTS ( SELECT 1
+               FROM (billing.outbox_service_change s
+                 JOIN billing.outbox_destination t ON ((t.destination = s.destination)))
+              WHERE (t.name = m.destination_name))))) THEN 'move_ungranted'::text
+            ELSE NULL::text
+        END AS kind
+   FROM ((((billing.outbox_move m
+     JOIN billing.outbox_declared d ON (((d.type_pattern = m.type_pattern) AND (d.move = m.move) AND (d.name = m.destination_name))))
+     JOIN billing.outbox_build b ON ((b.build = d.build)))
+     JOIN billing.outbox_move_current c ON (((c.type_pattern = m.type_pattern) AND (c.move = m.move) AND (c.step = (m.step - 1)))))
+     LEFT JOIN billing.outbox_destination former ON ((former.name = c.destination_name)))
+  WHERE ((m.since IS NULL) AND (NOT (c.destination_name IN ( SELECT u.destination_name
+           FROM billing.outbox_destination_undeclared u))));
 ALTER TABLE billing.outbox_operation ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME billing.outbox_operation_id_seq
     START WITH 1
@@ -2476,6 +2518,37 @@ CREATE VIEW billing.outbox_route_due AS
           WHERE ((d.role = ANY (ARRAY['retired'::text, 'owner'::text])) OR ((d.role = 'handler'::text) AND (d.move IS NOT NULL)))) asked
      JOIN billing.outbox_route_named r ON (((r.destination_name = asked.destination_name) AND (asked.every_type OR (r.type_pattern = asked.type_pattern)))))
   WHERE ((NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_route_wanted w
+          WHERE ((w.type_pattern = r.type_pattern) AND (w.destination_name = r.destination_name))))) AND (NOT (r.destination_name IN ( SELECT u.destination_name
+           FROM billing.outbox_destination_undeclared u))));
+CREATE VIEW billing.outbox_route_missing AS
+ SELECT w.build,
+    w.type_pattern,
+    w.destination_name,
+        CASE
+            WHEN (h.type_pattern IS NULL) THEN 'missing'::text
+            ELSE 'removed'::text
+        END AS kind
+   FROM (billing.outbox_route_wanted w
+     LEFT JOIN billing.outbox_route_history h ON (((h.type_pattern = w.type_pattern) AND (h.destination_name = w.destination_name))))
+  WHERE ((NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_route_named r
+          WHERE ((r.type_pattern = w.type_pattern) AND (r.destination_name = w.destination_name))))) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_route_named r
+          WHERE ((r.destination_name = w.destination_name) AND (r.type_pattern ~~ '%*'::text) AND ((substr(w.type_pattern, 1, (length(r.type_pattern) - 1)) || '*'::text) = r.type_pattern) AND (NOT (EXISTS ( SELECT 1
+                   FROM billing.outbox_declared o
+                  WHERE ((o.build = w.build) AND (o.role = 'owner'::text) AND (o.name = r.destination_name) AND (NOT (r.type_pattern IN ( SELECT k.type_pattern
+                           FROM billing.outbox_route_wanted k
+                          WHERE (k.destination_name = r.destination_name)))))))))))));
+CREATE VIEW billing.outbox_route_surplus AS
+ SELECT d.build,
+    r.type_pattern,
+    r.destination_name
+   FROM (((billing.outbox_build b
+     JOIN billing.outbox_declared d ON ((d.build = b.build)))
+     LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (m.since IS NOT NULL))))
+     JOIN billing.outbox_route_named r ON (((r.destination_name = COALESCE(m.destination_name, d.name)) AND ((d.role = 'owner'::text) OR (r.type_pattern = d.type_pattern)))))
+  WHERE ((NOT b.changes_routes) AND ((d.role = ANY (ARRAY['retired'::text, 'owner'::text])) OR ((d.role = 'handler'::text) AND (d.move IS NOT NULL))) AND (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_route_wanted w
           WHERE ((w.type_pattern = r.type_pattern) AND (w.destination_name = r.destination_name))))) AND (NOT (r.destination_name IN ( SELECT u.destination_name
            FROM billing.outbox_destination_undeclared u))));

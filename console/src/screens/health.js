@@ -14,6 +14,7 @@ const LANE_STATUS = new Map([
   ['no_handler', 'Failed'],
   ['topic_failing', 'Failed'],
 ]);
+const ABOUT_WORKERS = new Set(['no_worker', 'destination_paused', 'no_route', 'move_waiting', 'route_surplus']);
 /** The commands that the finding's link or an operator's button stands for. */
 const DONE_ON_A_SCREEN =
   /trilha (retry|dlq|inbox conflicts|consumers list|outbox (lanes|show|routes|retry|probe|resume))\b/;
@@ -27,7 +28,7 @@ export const useOverview = (points = '1') =>
 /** The screen that has the details. @param {Finding} finding */
 function details({ kind, source, destination, tenant, colonia, instance, code: errorCode, cause_id: cause }) {
   const status = LANE_STATUS.get(kind ?? '');
-  if (source && (kind === 'no_worker' || kind === 'destination_paused')) return href('workers', { source });
+  if (source && ABOUT_WORKERS.has(kind ?? '')) return href('workers', { source });
   if (source && destination)
     return href('lanes', { source, tenant, destination, status, code: status && errorCode, cause: status && cause });
   if (source && kind === 'inbox_conflict') return href('inbox', { source });

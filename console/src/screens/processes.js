@@ -1,5 +1,5 @@
 // Consumers of the log; destinations and workers of a source.
-/** @import { Consumer, OutboxBreaker, OutboxDestination, OutboxRoute, OutboxTenantState, OutboxWorker, Page } from '../records.js' */
+/** @import { Consumer, OutboxBreaker, OutboxDestination, OutboxHandler, OutboxRoute, OutboxTenantState, OutboxWorker, Page } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, V1, outbox, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
@@ -199,9 +199,34 @@ function destinations(source) {
   );
 }
 
+/** @param {OutboxHandler[]} rows */
+const handlerTable = (rows) =>
+  table(
+    rows,
+    [
+      { title: 'Handler', show: (row) => [e('strong', row.name), note(row.place)] },
+      { title: t('Type', 'Tipo'), show: (row) => code(row.type_pattern) },
+      {
+        title: t('New messages', 'Novas mensagens'),
+        show: ({ name, destination, retired }) => {
+          if (retired) return t('None: it is retired', 'Nenhuma: está aposentado');
+          return destination === name
+            ? t('Under its own name', 'No próprio nome')
+            : t(`Under the name ${destination}`, `No nome ${destination}`);
+        },
+      },
+      {
+        title: t('Declared by', 'Declarado por'),
+        show: (row) => row.workers.split(', ').map((worker) => e('div', code(worker))),
+      },
+    ],
+    t('No running worker declares a handler.', 'Nenhum worker em execução declara um handler.'),
+    (row) => JSON.stringify([row.name, row.type_pattern, row.place, row.retired, row.destination]),
+  );
+
 export function workers() {
   const source = currentSource();
-  /** @type {Resource<Page<OutboxWorker>>} */
+  /** @type {Resource<Page<OutboxWorker> & { handlers: OutboxHandler[] }>} */
   const page = use(outbox(source, 'workers'));
   return [
     heading(
@@ -237,5 +262,6 @@ export function workers() {
         (row) => row.worker,
       ),
     ),
+    page.data && card('Handlers', handlerTable(page.data.handlers)),
   ];
 }

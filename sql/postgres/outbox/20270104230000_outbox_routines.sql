@@ -1462,6 +1462,20 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_declared_handlers.sql a560d55d0263de00ece7ff7b652e87b403620135228e453fda7fa16525286d09
+
+-- The handlers that the live workers declare, and where each gets its new messages. No locks. Reads the declarations.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declared_handlers()
+    RETURNS TABLE (name text, type_pattern text, place text, is_retired boolean, destination_name text, workers text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT d.name, d.type_pattern, nullif(d.place, ''), d.role = 'retired', d.destination_name,
+        string_agg(w.worker, ', ' ORDER BY w.started_at, w.worker)
+    FROM {{p}}outbox_declared_at d
+    JOIN {{p}}outbox_worker w ON w.build = d.build AND w.expected_by > statement_timestamp()
+    WHERE d.role IN ('handler', 'listener', 'retired')
+    GROUP BY d.name, d.type_pattern, d.place, d.role = 'retired', d.destination_name
+$$;
+
 -- source: outbox/outbox_enqueue_delayed.sql 430ce74a464b25cf5adb7f2a0b5fd0b86bb9d4c91a2873aab58978d1bc9aa24f
 
 -- Writes a message that is not sent before due_at. It replaces the tenant's waiting message with the same delay_key, and `replaced` says whether there was one.
@@ -2302,6 +2316,35 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_route_obstacles.sql 9a3cb83caa6ec68cb57bbd173a98361686d623d4903ee1a2fd996e35cb1149fe
+
+-- What keeps the routes from following each build until an operator acts. No locks. Reads the declarations.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_obstacles()
+    RETURNS TABLE (worker text, kind text, type_pattern text, destination_name text, former_name text)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_build) THEN RETURN; END IF;
+    RETURN QUERY
+    SELECT w.worker, o.kind, o.type_pattern, o.destination_name, NULL::text
+    FROM {{p}}outbox_route_missing o
+    JOIN {{p}}outbox_worker w ON w.build = o.build AND w.expected_by > statement_timestamp();
+    -- The small tests first: a session plans the other views only if they can have rows.
+    IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
+        RETURN QUERY
+        SELECT w.worker, o.kind, o.type_pattern, o.destination_name, o.former_name
+        FROM {{p}}outbox_move_obstacle o
+        JOIN {{p}}outbox_worker w ON w.build = o.build AND w.expected_by > statement_timestamp()
+        WHERE o.kind IS NOT NULL;
+    END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_build b WHERE NOT b.changes_routes) THEN
+        RETURN QUERY
+        SELECT w.worker, 'surplus', o.type_pattern, o.destination_name, NULL::text
+        FROM {{p}}outbox_route_surplus o
+        JOIN {{p}}outbox_worker w ON w.build = o.build AND w.expected_by > statement_timestamp();
+    END IF;
+END
+$$;
+
 -- source: outbox/outbox_route_remove.sql 506cf39e8c414697d91897bf0fff84e0b76f1f28abb90266e21bdc80f78227ae
 
 -- Removes a route, as a migration does. While a running build declares the route it stays, and a relay removes it
@@ -2326,6 +2369,29 @@ BEGIN
             SELECT FROM {{p}}outbox_route_named r WHERE r.type_pattern = pattern AND r.destination_name = target);
     END IF;
     RETURN {{p}}outbox_route_delete(pattern, target);
+END
+$$;
+
+-- source: outbox/outbox_route_search.sql ace2db81a59234d64af1f20789d4874a9284576f75f01e1c693f55c04a2b4428
+
+-- Where a type goes by its patterns, or why it is refused. Called inside functions that have set their search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_search(message_type text) RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+    targets bigint;
+    elsewhere text;
+BEGIN
+    SELECT h.holder INTO elsewhere FROM {{p}}outbox_path h WHERE NOT h.importing AND (h.type_pattern = message_type
+        OR (right(h.type_pattern, 1) = '*' AND starts_with(message_type, left(h.type_pattern, -1)))) LIMIT 1;
+    IF elsewhere IS NOT NULL THEN
+        RAISE EXCEPTION '% still delivers this message_type: stop it, then `trilha outbox take`', elsewhere USING ERRCODE = 'TL015';
+    END IF;
+    SELECT bit_or(1::bigint << r.destination) INTO targets FROM {{p}}outbox_route r
+    WHERE r.type_pattern = message_type OR (right(r.type_pattern, 1) = '*' AND starts_with(message_type, left(r.type_pattern, -1)));
+    IF targets IS NULL THEN
+        RAISE EXCEPTION 'no route takes the type %: add one with outbox_route_add or trilha outbox route', message_type
+            USING ERRCODE = 'TL002';
+    END IF;
+    RETURN targets;
 END
 $$;
 

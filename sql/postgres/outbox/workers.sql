@@ -15,7 +15,8 @@ SELECT {{p}}outbox_worker_end($1::text, $2::int8, $3::int8, $4::int8, $5::int8);
 
 -- name: workers
 /* only reads */
-SELECT w.worker, w.status, w.destinations, w.threads, w.leases, w.started_at, w.seen_at, w.expected_by, w.drain_at, w.drain_user, w.drain_reason
+SELECT w.worker, w.status, w.destinations, w.threads, w.leases, w.started_at, w.seen_at, w.expected_by, w.drain_at, w.drain_user, w.drain_reason,
+    (w.worker IN (SELECT o.worker FROM {{p}}outbox_route_obstacles() o))::int::int8
 FROM {{p}}outbox_workers() w;
 
 -- name: worker_drain

@@ -65,3 +65,20 @@ SELECT f.destination, f.lanes, f.seconds, f.locked_by FROM {{p}}outbox_stalls() 
 -- row: destination text, message_type text, version text, routed bool, waiting int, delayed int
 -- The routine's file names its locks and index.
 SELECT f.destination, f.message_type, f.version, f.routed::int::int8, f.waiting, f.delayed FROM {{p}}outbox_backlog_types($1::int8 <> 0) f;
+
+-- name: route_obstacles
+-- statement: reads
+-- row: kind text, type_pattern text, destination text, former text
+-- No locks. Reads the declarations and the routes.
+SELECT o.kind, o.type_pattern, o.destination_name, o.former_name
+FROM {{p}}outbox_route_obstacles() o
+GROUP BY o.kind, o.type_pattern, o.destination_name, o.former_name
+ORDER BY o.kind COLLATE "C", o.destination_name COLLATE "C", o.type_pattern COLLATE "C";
+
+-- name: declared_handlers
+-- statement: reads
+-- row: name text, type_pattern text, place text, is_retired bool, destination text, workers text
+-- No locks. Reads the declarations and the workers.
+SELECT h.name, h.type_pattern, h.place, h.is_retired::int::int8, h.destination_name, h.workers
+FROM {{p}}outbox_declared_handlers() h
+ORDER BY h.name COLLATE "C", h.type_pattern COLLATE "C", h.place COLLATE "C" NULLS FIRST, h.is_retired;

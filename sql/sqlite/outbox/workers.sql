@@ -45,7 +45,8 @@ DELETE FROM {{p}}outbox_worker WHERE worker = ?1;
 -- name: workers
 -- ?1 now_us. Lanes in flight are counted once.
 SELECT w.worker, CASE WHEN w.expected_us < ?1 THEN 'silent' WHEN w.drain_us IS NOT NULL THEN 'draining' ELSE 'running' END, w.destinations, w.threads,
-    coalesce(h.leases, 0), w.started_us, w.seen_us, w.expected_us, w.drain_us, w.drain_user, w.drain_reason
+    coalesce(h.leases, 0), w.started_us, w.seen_us, w.expected_us, w.drain_us, w.drain_user, w.drain_reason,
+    w.expected_us >= ?1 AND w.build <> '' AND w.build IN (SELECT o.build FROM {{p}}outbox_route_obstacle o)
 FROM {{p}}outbox_worker w LEFT JOIN (SELECT l.lease_owner, count(*) AS leases FROM {{p}}outbox_lane l WHERE l.state = 'L' AND l.due_us > ?1
     GROUP BY l.lease_owner) h ON h.lease_owner = w.worker
 ORDER BY w.started_us, w.worker;

@@ -81,3 +81,22 @@ SELECT name, message_type, version, 0, sum(waiting), sum(delayed) FROM found GRO
 UNION ALL SELECT name, type_pattern, NULL, max(installed), 0, 0 FROM (
     SELECT d.name, r.type_pattern, 1 AS installed FROM {{p}}outbox_route r JOIN {{p}}outbox_destination d ON d.destination = r.destination
     UNION ALL SELECT destination_name, type_pattern, 0 FROM {{p}}outbox_route_history) GROUP BY 1, 2;
+
+-- name: route_obstacles
+-- No locks. Reads the declarations and the routes.
+SELECT DISTINCT o.kind, o.type_pattern, o.destination_name, o.former_name
+FROM {{p}}outbox_route_obstacle o
+WHERE o.build IN (SELECT w.build FROM {{p}}outbox_worker w WHERE w.expected_us >= ?20)
+ORDER BY o.kind, o.destination_name, o.type_pattern;
+
+-- name: declared_handlers
+-- No locks. Reads the declarations and the workers.
+SELECT h.name, h.type_pattern, nullif(h.place, ''), h.is_retired, h.destination_name, group_concat(h.worker, ', ')
+FROM (
+    SELECT d.name, d.type_pattern, d.place, d.role = 'retired' AS is_retired, d.destination_name, w.worker
+    FROM {{p}}outbox_declared_at d
+    JOIN {{p}}outbox_worker w ON w.build = d.build AND w.expected_us >= ?20
+    WHERE d.role IN ('handler', 'listener', 'retired')
+    ORDER BY w.started_us, w.worker) h
+GROUP BY h.name, h.type_pattern, h.place, h.is_retired, h.destination_name
+ORDER BY h.name, h.type_pattern, h.place, h.is_retired;

@@ -172,6 +172,11 @@ void trilha_doctor_hosted_relay(trilha_doctor *d, const trilha_doctor_applicatio
 /* Adds to the check of an outbox's lanes: the types that no process handles. `tenant` may be absent. */
 void trilha_doctor_unhandled(trilha_doctor *d, trilha_text tenant);
 
+/* routes.c. It adds to the check of an outbox's workers. */
+void trilha_doctor_route_obstacles(trilha_doctor *d);
+/* Whether a running worker declares this handler, so that a fault of its route is among those obstacles. */
+bool trilha_doctor_is_declared_live(trilha_doctor *d, const char *name, const char *type);
+
 /* hung.c. It adds to the check of an outbox's workers. */
 void trilha_doctor_hung_workers(trilha_doctor *d);
 /* Adds the option of the time limit as evidence, if the next finding is about HANDLER_TIMED_OUT. */

@@ -87,6 +87,7 @@ typedef struct trilha_doctor_destination {
   size_t type_count;
   const char *transport; /* its kind, such as "webhook"; NULL: unknown */
   bool is_unsigned;      /* a webhook without a secret */
+  const char *formerly;  /* may be NULL */
 } trilha_doctor_destination;
 
 typedef struct trilha_doctor_outbox {

@@ -47,6 +47,7 @@ typedef struct staffing {
   trilha_buffer routes;                        /* destination and pattern of each, both terminated */
   stuck stuck[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* reported afterwards, because that asks the database */
   size_t stuck_count;
+  bool has_route_obstacle;
 } staffing;
 
 static bool lists(const trilha_buffer *buffer, trilha_text item) {
@@ -62,6 +63,7 @@ static bool lists(const trilha_buffer *buffer, trilha_text item) {
 
 static trilha_status note_worker(void *user, const trilha_outbox_worker *worker) {
   staffing *s = user;
+  s->has_route_obstacle |= worker->has_route_obstacle;
   if (trilha_text_is(worker->status, "running"))
     trilha_buffer_add_format(&s->served, "%.*s, ", TEXT_ARGUMENTS(worker->destinations));
   if (trilha_text_is(worker->status, "silent")) {
@@ -153,10 +155,10 @@ static void advise_on_undeclared(const staffing *s, const stuck *to) {
     trilha_doctor_add_word(&route, trilha_text_of(pattern));
     trilha_doctor_add_word(&route, trilha_text_of(name));
     trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS,
-                        "If it was renamed or retired, remove each route, as with `trilha outbox route%s --remove`. "
-                        "Then discard the messages that the receiver already has",
-                        "Se ele foi renomeado ou desativado, remova cada rota, como em `trilha outbox route%s "
-                        "--remove`. Depois descarte as mensagens que o receptor já tem",
+                        "If it was renamed, give its successor that former name. If it was retired, remove each route, "
+                        "as with `trilha outbox route%s --remove`, and discard its messages",
+                        "Se ele foi renomeado, informe esse nome antigo no sucessor. Se foi desativado, remova cada "
+                        "rota, como em `trilha outbox route%s --remove`, e descarte suas mensagens",
                         trilha_buffer_text(&route).data);
     return;
   }
@@ -231,13 +233,18 @@ static bool has_route(const staffing *s, const char *destination, const char *ty
   return false;
 }
 
+static bool is_routed(const staffing *s, const trilha_doctor_destination *declared, const char *type) {
+  return has_route(s, declared->name, type) || (declared->formerly != NULL && has_route(s, declared->formerly, type)) ||
+         (s->served.size > 0 && trilha_doctor_is_declared_live(s->d, declared->name, type));
+}
+
 /* The service adds the routes of a destination that has `types`, if its login may. Until then its messages go elsewhere
  * or are refused. */
 static void check_routed(const staffing *s, const trilha_doctor_destination *declared) {
   trilha_doctor *d = s->d;
   const trilha_instance_part *setup = trilha_instances_part(d->instances, "setup", d->where->name, NULL);
   size_t i = 0;
-  while (i < declared->type_count && has_route(s, declared->name, declared->types[i])) i++;
+  while (i < declared->type_count && is_routed(s, declared, declared->types[i])) i++;
   if (i == declared->type_count || trilha_instances_settling(d->instances, setup)) return;
   d->about = (trilha_finding_about){.kind = "no_route", .destination = trilha_text_of(declared->name)};
   if (setup != NULL && setup->failing) {
@@ -294,6 +301,7 @@ void trilha_doctor_workers(trilha_doctor *d) {
   if (status == TRILHA_OK) status = trilha_doctor_each_standing(d, check_served, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) status = trilha_inspect_stalls(d->outbox, keep_stall, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) trilha_doctor_hung_workers(d);
+  if (status == TRILHA_OK && s.has_route_obstacle) trilha_doctor_route_obstacles(d);
   for (size_t i = 0; i < s.stuck_count; i++) report_stuck(&s, &s.stuck[i]);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (size_t i = 0; status == TRILHA_OK && i < where->destination_count; i++)

@@ -113,6 +113,51 @@ trilha_status trilha_inspect_hung_workers(trilha_outbox *outbox, trilha_hung_wor
   return trilha_statement_on_outbox(outbox->store, trilha_sql_hung_workers(visit_hung, &list), error);
 }
 
+typedef struct declared_list {
+  trilha_declared_handler_visit visit;
+  void *user;
+} declared_list;
+
+static trilha_status visit_declared(void *user, const trilha_sql_declared_handlers_row *row, trilha_error *err) {
+  const declared_list *list = user;
+  const trilha_declared_handler handler = {.name = row->name,
+                                           .type_pattern = row->type_pattern,
+                                           .place = row->place,
+                                           .is_retired = row->is_retired,
+                                           .destination = row->destination,
+                                           .workers = row->workers};
+  return list->visit(list->user, &handler);
+}
+
+trilha_status trilha_inspect_declared_handlers(trilha_outbox *outbox, trilha_declared_handler_visit visit, void *user,
+                                               trilha_error *error) {
+  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and visit");
+  declared_list list = {visit, user};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_declared_handlers(visit_declared, &list), error);
+}
+
+typedef struct obstacle_list {
+  trilha_route_obstacle_visit visit;
+  void *user;
+} obstacle_list;
+
+static trilha_status visit_obstacle(void *user, const trilha_sql_route_obstacles_row *row, trilha_error *err) {
+  static const char *const kinds[] = {"missing",       "removed",        "move_paused",
+                                      "move_unrouted", "move_ungranted", "surplus"};
+  const obstacle_list *list = user;
+  for (trilha_route_obstacle_kind kind = 0; kind <= TRILHA_ROUTE_SURPLUS; kind++)
+    if (trilha_text_is(row->kind, kinds[kind]))
+      return list->visit(list->user, &(trilha_route_obstacle){kind, row->type_pattern, row->destination, row->former});
+  return TRILHA_OK; /* a kind of the next release */
+}
+
+trilha_status trilha_inspect_route_obstacles(trilha_outbox *outbox, trilha_route_obstacle_visit visit, void *user,
+                                             trilha_error *error) {
+  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and visit");
+  obstacle_list list = {visit, user};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_route_obstacles(visit_obstacle, &list), error);
+}
+
 typedef struct backlog_list {
   trilha_backlog_type_visit visit;
   void *user;

@@ -258,10 +258,18 @@ static trilha_status add_worker(void *user, const trilha_outbox_worker *w) {
   return TRILHA_OK;
 }
 
+static trilha_status add_handler(void *out, const trilha_declared_handler *handler) {
+  TRILHA_JSON_PUT_OBJECT(out, trilha_view_declared_handler, handler);
+  return TRILHA_OK;
+}
+
 static trilha_status workers(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
   rows r = rows_begin(call);
   (void)user;
   trilha_status status = trilha_outbox_workers(outbox, add_worker, &r, error);
+  trilha_json_close_array(r.out);
+  trilha_json_open_array(r.out, "handlers");
+  if (status == TRILHA_OK) status = trilha_inspect_declared_handlers(outbox, add_handler, r.out, error);
   trilha_view_close_list(r.out);
   return status;
 }

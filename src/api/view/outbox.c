@@ -116,6 +116,15 @@ void trilha_view_worker(trilha_buffer *out, const trilha_outbox_worker *worker) 
   trilha_json_put_text(out, "drain_reason", worker->drain_reason);
 }
 
+void trilha_view_declared_handler(trilha_buffer *out, const trilha_declared_handler *handler) {
+  trilha_json_put_text(out, "name", handler->name);
+  trilha_json_put_text(out, "type_pattern", handler->type_pattern);
+  trilha_json_put_text(out, "place", handler->place);
+  trilha_json_put_bool(out, "retired", handler->is_retired);
+  trilha_json_put_text(out, "destination", handler->destination);
+  trilha_json_put_text(out, "workers", handler->workers);
+}
+
 void trilha_view_operated(trilha_buffer *out, const trilha_outbox_operation *operation, bool discarded) {
   trilha_json_put_text(out, "message_id", operation->message_id);
   trilha_json_put_text(out, "destination", operation->destination);

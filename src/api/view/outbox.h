@@ -4,6 +4,7 @@
 #ifndef TRILHA_VIEW_OUTBOX_H
 #define TRILHA_VIEW_OUTBOX_H
 
+#include "trilha/inspect.h"
 #include "trilha/outbox.h"
 #include "view/object.h"
 #include "view/quota_holders.h"
@@ -19,6 +20,7 @@ void trilha_view_delivery(trilha_buffer *out, const trilha_outbox_entry *entry);
 void trilha_view_revision(trilha_buffer *out, const trilha_outbox_revision *revision);
 void trilha_view_receipt(trilha_buffer *out, const trilha_outbox_receipt *receipt);
 void trilha_view_worker(trilha_buffer *out, const trilha_outbox_worker *worker);
+void trilha_view_declared_handler(trilha_buffer *out, const trilha_declared_handler *handler);
 /* The result of retrying or discarding one message. */
 void trilha_view_operated(trilha_buffer *out, const trilha_outbox_operation *operation, bool discarded);
 /* The result of a bulk retry or discard. `count` repeats `done`. */

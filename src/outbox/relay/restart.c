@@ -102,8 +102,9 @@ trilha_status trilha_relay_supervise(trilha_relay_worker *worker, trilha_error *
 
 /* --- routes ------------------------------------------------------------------------------------------------------- */
 
+/* A build's next destination may not exist before an operator adds its route, and the former one must go on. */
 bool trilha_relay_awaits_route(const trilha_relay *relay, const trilha_error *why) {
-  return relay->hosted && strcmp(why->code, "DESTINATION_UNKNOWN") == 0;
+  return (relay->hosted || relay->build.size > 0) && strcmp(why->code, "DESTINATION_UNKNOWN") == 0;
 }
 
 static atomic_bool *unrouted_of(const trilha_relay_round *round) {

@@ -1,6 +1,7 @@
 /* config/declared: reads `destinations` and `consumers`, and checks what the schema cannot express. */
 #include "config/declared.h"
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "config/config_internal.h"
 
@@ -55,6 +56,31 @@ static trilha_status check_sources(const trilha_config *config, const trilha_con
                           d->name);
 }
 
+static bool share_source(const trilha_config *config, const trilha_config_destination *a,
+                         const trilha_config_destination *b) {
+  for (const trilha_config_source *s = config->sources; s < config->sources + config->source_count; s++)
+    if (trilha_config_destination_serves(a, s) && trilha_config_destination_serves(b, s)) return true;
+  return false;
+}
+
+static const char *mistake_in_history(const trilha_config *config, const trilha_config_destination *d) {
+  int64_t unused = 0;
+  if ((d->formerly != NULL || d->from != NULL) && d->type_count == 0)
+    return "formerly and from change its routes, so list them in `types`";
+  if (d->from != NULL && strcmp(d->from, "start") != 0 && !trilha_timestamp_parse(trilha_text_of(d->from), &unused))
+    return "from must be start, or a time with its zone, such as 2026-03-01T00:00:00Z";
+  if (d->formerly == NULL) return NULL;
+  if (strcmp(d->formerly, d->name) == 0) return "formerly must be its previous name, and not its present one";
+  for (size_t i = 0; i < config->destination_count; i++) {
+    const trilha_config_destination *other = &config->destinations[i];
+    if (other == d || !share_source(config, d, other)) continue;
+    if (strcmp(other->name, d->formerly) == 0) return "formerly names a destination of the file: remove that entry";
+    if (other->formerly != NULL && strcmp(other->formerly, d->formerly) == 0)
+      return "another destination has the same formerly: keep it in one of them";
+  }
+  return NULL;
+}
+
 static trilha_status take_destinations(trilha_config *config, const trilha_config_node *list, trilha_error *err) {
   config->destinations = trilha_arena_array(&config->arena, list->count + 1, sizeof *config->destinations);
   if (config->destinations == NULL) return trilha_error_no_memory(err);
@@ -64,10 +90,18 @@ static trilha_status take_destinations(trilha_config *config, const trilha_confi
     d->node = &list->children[i];
     d->name = trilha_node_text(d->node, "name");
     d->types = trilha_node_words(d->node, "types", &d->type_count);
+    d->formerly = trilha_node_text(d->node, "formerly");
+    d->from = trilha_node_text(d->node, "from");
     d->credential = trilha_node_text(d->node, "service");
     d->max_in_flight = trilha_node_number(d->node, "max_in_flight");
     status = take_transport(d, err);
     if (status == TRILHA_OK) status = check_sources(config, d, err);
+  }
+  for (size_t i = 0; status == TRILHA_OK && i < list->count; i++) {
+    const char *mistake = mistake_in_history(config, &config->destinations[i]);
+    if (mistake != NULL)
+      status = trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID", "destination %s: %s",
+                                config->destinations[i].name, mistake);
   }
   return status;
 }

@@ -10,6 +10,8 @@ typedef struct trilha_config_destination {
   const char *name;
   const char *const *types; /* patterns of its routes; none: the file does not manage its routes */
   size_t type_count;
+  const char *formerly;     /* its previous name; may be NULL */
+  const char *from;         /* "start" or a time, from which it gets stored messages; may be NULL */
   const char *credential;   /* for service grants; may be NULL */
   bool inherits_credential; /* a subcommand took it from the file, and may have another login than the service */
   int64_t max_in_flight;    /* 0: no limit */

@@ -25,9 +25,12 @@ static bool declare_outbox(trilha_arena *arena, const trilha_config *config, con
                                    .destinations = served};
   for (size_t i = 0; served != NULL && i < count; i++)
     if (trilha_config_destination_serves(&all[i], source))
-      served[outbox->destination_count++] =
-          (trilha_doctor_destination){all[i].name, (const char *const *)all[i].types, all[i].type_count,
-                                      all[i].transport->name, is_unsigned(all[i].transport)};
+      served[outbox->destination_count++] = (trilha_doctor_destination){all[i].name,
+                                                                        (const char *const *)all[i].types,
+                                                                        all[i].type_count,
+                                                                        all[i].transport->name,
+                                                                        is_unsigned(all[i].transport),
+                                                                        all[i].formerly};
   return served != NULL;
 }
 

@@ -2,6 +2,7 @@
 // With TRILHA_SCREENSHOTS=FOLDER it also saves every screen: light, dark, narrow, on a phone, and in Portuguese.
 // With TRILHA_ALL_CASES=1 the cases that test the pages more than the store run on PostgreSQL too. TRILHA_TEST=PATTERN picks cases.
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -606,6 +607,36 @@ const cases = {
       ),
       [null, 2, null, 3],
     );
+  },
+
+  async the_workers_screen_shows_who_declares_each_handler(site, page) {
+    const { worker } = JSON.parse(site.run('worker list --json'.split(' ')));
+    const handler = (name) => page.getByRole('row').filter({ has: page.locator('strong', { hasText: name }) });
+    site.write(
+      'renamed.yaml',
+      `serve: {event_log: false, status: {port: 0}}\nsources: [{name: billing, store: '${site.url}', schema: billing}]\n` +
+        `destinations: [${site.destination.replace('name: erp', 'name: sap, formerly: erp')}]\n`,
+    );
+    const renamed = spawn(site.program, ['serve', '--config', 'renamed.yaml'], { ...site.options, stdio: 'ignore' });
+    const ended = once(renamed, 'exit');
+    try {
+      await show(page, 'workers');
+      await refresh(page, 'Under the name erp');
+      assert.match(await handler('erp').innerText(), /exec [0-9a-f]{6}\s+invoice\.\*\s+Under its own name/);
+      assert.deepEqual(await handler('erp').locator('code').allTextContents(), ['invoice.*', worker]);
+      assert.match(await handler('sap').innerText(), new RegExp(`:${renamed.pid}:`));
+      await capture(page, 'handlers');
+      await page.getByLabel('Language').selectOption('pt-BR');
+      await see(handler('sap'), 'No nome erp');
+      await see(page, 'Declarado por');
+      await capture(page, 'handlers-pt');
+      await page.getByLabel('Idioma').selectOption('en');
+    } finally {
+      renamed.kill();
+      await ended;
+    }
+    await button(page, 'Refresh').click();
+    await handler('sap').waitFor({ state: 'detached' });
   },
 
   async a_worker_is_drained_and_started_again(site, page) {

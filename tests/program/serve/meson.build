@@ -24,6 +24,10 @@ foreach store : ['sqlite', 'postgresql']
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve-without-log-' + store, python, args : [files('test_without_log.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+  test('serve-deployments-' + store, python, args : [files('test_deployments.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+    priority : 1, depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  test('serve-route-findings-' + store, python, args : [files('test_route_findings.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+    priority : 1, depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   test('serve-operating-' + store, python, args : [files('test_operating.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve consumers ' + store, python, args : [files('test_consumers.py'), exe_trilha], protocol : 'tap', suite : serve_suites,

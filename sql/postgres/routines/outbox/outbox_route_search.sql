@@ -12,7 +12,8 @@ BEGIN
     SELECT bit_or(1::bigint << r.destination) INTO targets FROM {{p}}outbox_route r
     WHERE r.type_pattern = message_type OR (right(r.type_pattern, 1) = '*' AND starts_with(message_type, left(r.type_pattern, -1)));
     IF targets IS NULL THEN
-        RAISE EXCEPTION 'no route takes this message_type: add one with outbox_route_add' USING ERRCODE = 'TL002';
+        RAISE EXCEPTION 'no route takes the type %: add one with outbox_route_add or trilha outbox route', message_type
+            USING ERRCODE = 'TL002';
     END IF;
     RETURN targets;
 END

@@ -110,7 +110,8 @@
 #define SAY_IMPORT_DONE "%lld imported, and nothing is left", "%lld importadas, e nada resta"
 #define SAY_IMPORT_STOPPED \
   "%lld of %lld imported; run it again to resume", "%lld de %lld importadas; execute de novo para continuar"
-#define SAY_NO_WORKERS "no worker is registered", "nenhum worker registrado"
+#define SAY_NO_DECLARED_HANDLERS "no running worker declares a handler", "nenhum worker em execução declara um handler"
+#define SAY_NO_WORKERS           "no worker is registered", "nenhum worker registrado"
 #define SAY_DRAIN_ASKED                                                \
   "%s was asked to finish its lanes and exit; it notices within %d s", \
       "%s deve concluir suas faixas e sair; ele recebe o pedido em até %d s"

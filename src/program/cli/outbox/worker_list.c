@@ -36,8 +36,34 @@ static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   return status;
 }
 
+static trilha_status put_handler(void *user, const trilha_declared_handler *h) {
+  trilha_cli_rows *r = user;
+  r->count++;
+  if (r->cli->json) {
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_declared_handler, h);
+    return TRILHA_OK;
+  }
+  trilha_cli_table_add(&r->table, h->name);
+  trilha_cli_table_add(&r->table, h->type_pattern);
+  trilha_cli_table_add(&r->table, h->is_retired ? TRILHA_TEXT("(retired)") : h->destination);
+  trilha_cli_table_add(&r->table, h->place);
+  trilha_cli_table_add(&r->table, h->workers);
+  return TRILHA_OK;
+}
+
+static trilha_status list_handlers(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
+                                   trilha_error *error) {
+  static const char *const headings[] = {"HANDLER", "TYPE", "DESTINATION", "PLACE", "WORKERS"};
+  trilha_cli_rows r;
+  trilha_cli_rows_begin(&r, cli, headings, sizeof headings / sizeof headings[0]);
+  r.table.firm[0] = r.table.firm[1] = true;
+  const trilha_status status = trilha_inspect_declared_handlers(outbox, put_handler, &r, error);
+  trilha_cli_rows_end(&r, status, (trilha_cli_words){SAY_NO_DECLARED_HANDLERS});
+  return status;
+}
+
 static int trilha_cli_run_worker_list(trilha_cli *cli, const trilha_cli_args *args) {
-  return trilha_cli_with_outbox(cli, args, list);
+  return trilha_cli_with_outbox(cli, args, trilha_cli_has(args, "handlers") ? list_handlers : list);
 }
 
 static trilha_status drain(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
@@ -57,7 +83,11 @@ static int trilha_cli_run_worker_drain(trilha_cli *cli, const trilha_cli_args *a
 }
 
 /* clang-format off */
-static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option worker_list_options[] = {
+    SCHEMA,
+    {"handlers", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"list each handler, and the running workers that declare it", "listar cada handler e os workers em execução que o declaram"}},
+    TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_worker_list =
   {.noun = "worker",
@@ -69,7 +99,7 @@ const trilha_cli_verb trilha_cli_verb_worker_list =
                 "ao banco, e seus leases expiram sozinhos."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-   .options = outbox_schema_options,
+   .options = worker_list_options,
    .examples = {{"trilha worker list --schema billing", {"since when, and with how many leases", "desde quando, e com quantos leases"}}},
    .run = trilha_cli_run_worker_list};
 

@@ -12,6 +12,7 @@
 #include "cli/serve/notify.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
+#include "cli/service/handlers.h"
 #include "cli/service/service.h"
 #include "os/os.h"
 #include "view/object.h"
@@ -152,7 +153,8 @@ static int run_service(trilha_cli *cli, const trilha_cli_args *args, trilha_serv
   if (status != TRILHA_EXIT_OK) return status;
   if (trilha_service_start(service, config, &error) != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
-    return error.status == TRILHA_USAGE || service->supervisor == NULL ? status : TRILHA_EXIT_UNAVAILABLE;
+    const bool is_of_file = error.status == TRILHA_USAGE || trilha_handlers_is_refusal(&error);
+    return is_of_file || service->supervisor == NULL ? status : TRILHA_EXIT_UNAVAILABLE;
   }
   status = listen_and_announce(cli, args, service);
   if (status != TRILHA_EXIT_OK) return status;

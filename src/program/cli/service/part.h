@@ -35,6 +35,9 @@ typedef struct trilha_part_kind {
   void (*stop)(trilha_part *part);
   /* Optional. Frees part->state. Called whenever `open` left it set, also after an error. */
   void (*close)(trilha_part *part);
+  /* Optional. Declares a new or changed part to its source at a reload, while its predecessor still runs. A `dry_run`
+   * comes first, and may refuse the reload. It is called without `open`. */
+  trilha_status (*announce)(trilha_part *part, bool dry_run, trilha_error *error);
   /* Its parts exist although the configuration does not ask for them, so they do not decide how the service starts. */
   bool is_implicit;
   /* Of a periodic part: the longest time between two of its calls of trilha_part_step(). 0: it is not watched. */
@@ -70,7 +73,7 @@ struct trilha_part {
   const trilha_cli *cli;          /* read-only */
   trilha_foreground *foreground;  /* NULL in the service */
   trilha *log;                    /* set by trilha_part_open_log() */
-  atomic_bool is_ready;           /* a consumer has its cursors, so the service may report that it is ready */
+  atomic_bool is_ready;           /* a consumer has its cursors, or a worker has tried to declare its routes */
   void *state;                    /* the kind's own */
 };
 

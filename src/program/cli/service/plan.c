@@ -174,6 +174,14 @@ static void take_digest(trilha_planned_part *planned) {
 
 /* --- planning --------------------------------------------------------------------------------------------------- */
 
+/* False: it is too long. */
+static bool write_name(char out[TRILHA_PART_NAME_SIZE], const trilha_part_kind *kind, const char *name,
+                       const char *detail) {
+  const int size = snprintf(out, TRILHA_PART_NAME_SIZE, "%s/%s%s%s", kind->name, name, detail == NULL ? "" : "/",
+                            detail == NULL ? "" : detail);
+  return size >= 0 && size < TRILHA_PART_NAME_SIZE;
+}
+
 trilha_status trilha_plan_add(trilha_plan *plan, const trilha_part_spec *spec, trilha_error *error) {
   trilha_planned_part **parts = reallocarray(plan->parts, plan->count + 1, sizeof(trilha_planned_part *));
   if (parts == NULL) return trilha_error_no_memory(error);
@@ -195,9 +203,7 @@ trilha_status trilha_plan_add(trilha_plan *plan, const trilha_part_spec *spec, t
     part->diagnostics = plan->sink;
     return TRILHA_OK;
   }
-  int size = snprintf(part->name, sizeof part->name, "%s/%s%s%s", plan->kind->name, spec->name,
-                      spec->detail == NULL ? "" : "/", spec->detail == NULL ? "" : spec->detail);
-  if (size < 0 || (size_t)size >= sizeof part->name)
+  if (!write_name(part->name, plan->kind, spec->name, spec->detail))
     return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "the name of a %s is longer than %zu bytes",
                             plan->kind->name, sizeof part->name - 1);
   for (size_t i = 0; i + 1 < plan->count; i++)
@@ -221,6 +227,12 @@ static bool is_listed(const trilha_config *config, trilha_setting setting, const
 
 static bool is_selected(const trilha_config *config, const char *name) {
   return is_listed(config, TRILHA_SETTING_SERVE_ONLY, name) && !is_listed(config, TRILHA_SETTING_SERVE_SKIP, name);
+}
+
+bool trilha_plan_selects(const trilha_config *config, const trilha_part_kind *kind, const char *name,
+                         const char *detail) {
+  char whole[TRILHA_PART_NAME_SIZE];
+  return write_name(whole, kind, name, detail) && is_selected(config, whole);
 }
 
 /* A misspelt pattern would silently run a part that should be off, or the reverse. */

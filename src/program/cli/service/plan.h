@@ -41,6 +41,9 @@ extern const trilha_part_kind trilha_part_kind_setup, trilha_part_kind_worker, t
 
 /* Set `cli`, `config` and `sink` first. Call trilha_plan_done() afterwards, also on failure. */
 trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) TRILHA_MUST_USE;
+/* Whether serve.only and serve.skip leave the part KIND/name/detail to this instance. `detail` may be NULL. */
+bool trilha_plan_selects(const trilha_config *config, const trilha_part_kind *kind, const char *name,
+                         const char *detail);
 /* The name of a part that needs the event log, or NULL. */
 const char *trilha_plan_log_user(const trilha_plan *plan);
 void trilha_plan_done(trilha_plan *plan);

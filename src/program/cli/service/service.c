@@ -122,7 +122,7 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
     note_time_limits(service, &plan);
     trilha_supervisor_apply(service->supervisor, &plan, service->config);
     /* Whoever sees the service ready may enqueue and publish at once. */
-    trilha_supervisor_await_setup(service->supervisor);
+    status = trilha_supervisor_await_setup(service->supervisor, error);
   }
   trilha_plan_done(&plan);
   return status;
@@ -218,7 +218,8 @@ static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_
     return trilha_error_set(error, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
                             "a reload is audited in the event log, which is unreachable");
   status = try_archive_settings(service, plan->config, error);
-  return status == TRILHA_OK ? trilha_supervisor_validate(service->supervisor, plan, error) : status;
+  if (status == TRILHA_OK) status = trilha_supervisor_validate(service->supervisor, plan, error);
+  return status == TRILHA_OK ? trilha_supervisor_announce(service->supervisor, plan, true, error) : status;
 }
 
 void trilha_service_reload(trilha_service *service, trilha_config *config, trilha_file_digest file,
@@ -241,6 +242,8 @@ void trilha_service_reload(trilha_service *service, trilha_config *config, trilh
     trilha_reporter_set_partial(service->reporter, plan.is_partial);
     trilha_reporter_watch_files(service->reporter, config);
     note_time_limits(service, &plan);
+    /* First, so that no route goes between a worker's end and its successor's start. */
+    (void)!trilha_supervisor_announce(service->supervisor, &plan, false, NULL);
     trilha_supervisor_apply(service->supervisor, &plan, config);
   }
   trilha_reporter_end_reload(service->reporter, file, status == TRILHA_OK ? NULL : &error);

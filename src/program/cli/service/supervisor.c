@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/wait.h"
 #include "cli/core/stop.h"
+#include "cli/service/handlers.h"
 #include "doctor/instances.h"
 #include "os/os.h"
 #include "view/object.h"
@@ -48,6 +49,7 @@ struct trilha_supervisor {
   runner *runners;      /* including those that are stopping; only the owner's thread changes the list */
   uint64_t retry_wave;  /* grows when failed parts should try again at once */
   trilha_error failure; /* the first of a part in the foreground */
+  bool has_started;     /* a refusal of the file no longer ends the service */
   void (*watcher)(void *user);
   void *watcher_user;
 };
@@ -81,7 +83,8 @@ static bool must_wait_for(const runner *r, const runner *other) {
   const trilha_part *part = &r->planned->part, *theirs = &other->planned->part;
   if (other == r || other->finished) return false;
   if (is_stopping(other)) return strcmp(part->name, theirs->name) == 0;
-  return is_setup(other) && !other->tried && part->spec.source != NULL &&
+  const bool ends_service = !r->supervisor->has_started && trilha_handlers_is_refusal(&other->error);
+  return is_setup(other) && (!other->tried || ends_service) && part->spec.source != NULL &&
          trilha_text_equal(part->spec.source->name, theirs->spec.source->name);
 }
 
@@ -233,6 +236,25 @@ trilha_status trilha_supervisor_validate(trilha_supervisor *s, const trilha_plan
   return TRILHA_OK;
 }
 
+trilha_status trilha_supervisor_announce(trilha_supervisor *s, const trilha_plan *plan, bool dry_run,
+                                         trilha_error *error) {
+  const trilha_config_source *sources[TRILHA_CONFIG_SOURCES_MAX]; /* that did not answer, and are not asked again */
+  size_t silent = 0;
+  for (size_t i = 0; i < plan->count; i++) {
+    trilha_planned_part *planned = plan->parts[i];
+    bool skips = planned->kind->announce == NULL || (planned->kind != &trilha_part_kind_setup && has_same(s, planned));
+    for (size_t k = 0; k < silent; k++) skips |= sources[k] == planned->part.spec.source;
+    trilha_error own = {0};
+    const trilha_status status = skips ? TRILHA_OK : planned->kind->announce(&planned->part, dry_run, &own);
+    if (trilha_handlers_is_refusal(&own)) {
+      trilha_error_while(&own, "checking the source %s", planned->part.spec.name);
+      return trilha_error_copy(error, &own);
+    }
+    if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT) sources[silent++] = planned->part.spec.source;
+  }
+  return TRILHA_OK;
+}
+
 static void ask_to_stop(runner *r) {
   if (atomic_exchange(&r->planned->stopping, true)) return;
   if (r->is_open && r->planned->kind->stop != NULL) r->planned->kind->stop(&r->planned->part);
@@ -318,17 +340,24 @@ void trilha_supervisor_watch(trilha_supervisor *s, void (*changed)(void *user), 
 }
 
 static bool is_preparing(const runner *r) {
-  const bool lacks_cursors = r->planned->kind == &trilha_part_kind_consumer && !atomic_load(&r->planned->part.is_ready);
-  return (is_setup(r) || lacks_cursors) && !r->tried && !r->finished;
+  const trilha_part_kind *kind = r->planned->kind;
+  const bool gets_ready = kind == &trilha_part_kind_consumer || kind == &trilha_part_kind_worker;
+  return (is_setup(r) || (gets_ready && !atomic_load(&r->planned->part.is_ready))) && !r->tried && !r->finished;
 }
 
-void trilha_supervisor_await_setup(trilha_supervisor *s) {
+trilha_status trilha_supervisor_await_setup(trilha_supervisor *s, trilha_error *error) {
   enum { READY_POLL_MS = 10 };
   trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_SERVE_SETUP_WAIT_MS);
+  trilha_status status = TRILHA_OK;
   pthread_mutex_lock(&s->mutex);
-  for (const runner *r = s->runners; r != NULL; r = r->next)
+  for (const runner *r = s->runners; status == TRILHA_OK && r != NULL; r = r->next) {
     while (is_preparing(r) && !trilha_deadline_passed(deadline)) wait_until(s, trilha_deadline_in_ms(READY_POLL_MS));
+    if (trilha_handlers_is_refusal(&r->error)) status = trilha_error_copy(error, &r->error);
+  }
+  s->has_started = status == TRILHA_OK;
+  pthread_cond_broadcast(&s->changed);
   pthread_mutex_unlock(&s->mutex);
+  return status;
 }
 
 void trilha_supervisor_stop(trilha_supervisor *s) {

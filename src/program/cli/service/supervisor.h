@@ -19,11 +19,15 @@ trilha_status trilha_supervisor_new(trilha_supervisor **ret_supervisor, trilha_e
 /* Opens and closes each part of the plan that is new or changed. Returns the first error. */
 trilha_status trilha_supervisor_validate(trilha_supervisor *supervisor, const trilha_plan *plan,
                                          trilha_error *error) TRILHA_MUST_USE;
+/* Declares those parts to their sources. Only a refusal of the file is an error: the parts retry after any other. */
+trilha_status trilha_supervisor_announce(trilha_supervisor *supervisor, const trilha_plan *plan, bool dry_run,
+                                         trilha_error *error) TRILHA_MUST_USE;
 /* Stops the parts that the plan changes or lacks, and starts its new ones, each after its predecessor has ended. Does
  * not wait. Each started part retains `config`, which is the plan's. */
 void trilha_supervisor_apply(trilha_supervisor *supervisor, trilha_plan *plan, trilha_config *config);
-/* Returns when each source's setup has succeeded or failed once, or after TRILHA_SERVE_SETUP_WAIT_MS. */
-void trilha_supervisor_await_setup(trilha_supervisor *supervisor);
+/* Returns when each source's setup has succeeded or failed once, or after TRILHA_SERVE_SETUP_WAIT_MS. It fails if an
+ * outbox has refused the file. */
+trilha_status trilha_supervisor_await_setup(trilha_supervisor *supervisor, trilha_error *error) TRILHA_MUST_USE;
 /* Starts a part that has ended, or ends the pause of one that has failed. Does nothing to any other. */
 void trilha_supervisor_start_again(trilha_supervisor *supervisor, const char *name);
 /* Calls `changed` after a part has started, failed or ended, with the supervisor locked. Set it before any part starts.

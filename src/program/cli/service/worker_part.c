@@ -2,14 +2,21 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
+#include "base/diagnostics.h"
 #include "base/error.h"
 #include "cli/core/sealing.h"
 #include "cli/outbox/destination.h"
 #include "cli/restore/notice.h"
+#include "cli/service/handlers.h"
+#include "cli/service/plan.h"
 #include "cli/service/transport.h"
+#include "relay/relay.h"
 #include "sources/source_check.h"
 #include "trilha/breaker.h"
 #include "trilha/subject_data.h"
+
+enum { DECLARE_PAUSE_MS = 1000, STOP_POLL_MS = 50 };
 
 typedef struct worker {
   const trilha_transport_kind *kind;
@@ -17,6 +24,8 @@ typedef struct worker {
   trilha_transport transport;
   _Atomic(trilha_relay *) relay; /* NULL until the transport is connected */
   trilha_buffer ledger;          /* its path or URL */
+  trilha_handlers_relay serves;
+  trilha_arena arena; /* of `serves` */
 } worker;
 
 static trilha_status plan_workers(trilha_plan *plan, const trilha_config *config, trilha_error *error) {
@@ -73,11 +82,74 @@ static trilha_status open_worker(trilha_part *part, trilha_error *error) {
   return w->kind->open(part, destination->transport, &w->transport, &w->transport_state, error);
 }
 
+static bool declares(const trilha_part *part) {
+  return part->foreground == NULL && trilha_handlers_has_routes(part->spec.item, part->spec.source);
+}
+
+static bool has_setup(const trilha_part *part) {
+  return trilha_plan_selects(part->config, &trilha_part_kind_setup, part->spec.name, NULL);
+}
+
+static trilha_status declare(const trilha_part *part, trilha_arena *arena, trilha_handlers_relay *ret_serves,
+                             trilha_error *error) {
+  const trilha_outbox_options where = trilha_part_outbox(part);
+  trilha_outbox *outbox = NULL;
+  trilha_status status = trilha_outbox_open(&where, &outbox, error);
+  /* Only at the start: later the file may have changed for the other destinations. */
+  if (status == TRILHA_OK && !has_setup(part) && !atomic_load(&part->is_ready)) {
+    trilha_error own = {0};
+    if (trilha_handlers_add_routes(part, outbox, &own) != TRILHA_OK && trilha_handlers_is_refusal(&own))
+      status = trilha_error_copy(error, &own);
+  }
+  if (status == TRILHA_OK) status = trilha_handlers_declare(part, outbox, part->spec.item, arena, ret_serves, error);
+  trilha_outbox_close(outbox);
+  return status;
+}
+
+static trilha_status announce_worker(trilha_part *part, bool dry_run, trilha_error *error) {
+  if (!declares(part) || (dry_run && has_setup(part))) return TRILHA_OK;
+  if (dry_run) return trilha_part_kind_setup.announce(part, true, error);
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_handlers_relay unused;
+  return declare(part, &arena, &unused, error);
+}
+
+static void log_wait(const trilha_part *part, const trilha_error *why, bool is_outdated) {
+  trilha_fields fields = {0};
+  trilha_fields_error(&fields, why);
+  if (is_outdated)
+    trilha_emit(&part->diagnostics, TRILHA_ERROR, "relay.outbox_outdated",
+                "the outbox needs an upgrade; the relay sends nothing, and starts by itself afterwards", &fields);
+  else
+    trilha_emit(&part->diagnostics, TRILHA_WARNING, "relay.store_away",
+                "the outbox's database is unavailable; the relay keeps retrying", &fields);
+}
+
+/* It waits for the database and its migration as a relay does, so that delivery resumes as soon. */
+static trilha_status await_declaration(trilha_part *part, trilha_error *error) {
+  worker *w = part->state;
+  for (uint64_t tries = 1; !trilha_part_stopping(part); tries++) {
+    trilha_error own = {0};
+    trilha_arena_reset(&w->arena);
+    const trilha_status status = declare(part, &w->arena, &w->serves, &own);
+    if (!trilha_handlers_is_refusal(&own)) atomic_store(&part->is_ready, true);
+    if (status == TRILHA_OK) break;
+    const bool is_outdated = strcmp(own.code, "OUTBOX_OUTDATED") == 0;
+    if (!is_outdated && status != TRILHA_UNAVAILABLE && status != TRILHA_TIMEOUT && status != TRILHA_OUTCOME_UNKNOWN)
+      return trilha_error_copy(error, &own);
+    if ((tries & (tries - 1)) == 0) log_wait(part, &own, is_outdated);
+    const trilha_deadline until = trilha_deadline_in_ms(DECLARE_PAUSE_MS);
+    while (!trilha_part_stopping(part) && !trilha_deadline_passed(until)) trilha_clock_sleep_ms(STOP_POLL_MS);
+  }
+  return TRILHA_OK;
+}
+
 /* A subcommand may be started before the first route is added. */
 static trilha_status check_and_connect(trilha_part *part, const trilha_outbox_options *outbox, trilha_error *error) {
   worker *w = part->state;
+  const bool checks = declares(part) ? w->serves.lacks_routes && w->serves.count == 1 : part->foreground == NULL;
   const trilha_status status =
-      part->foreground != NULL ? TRILHA_OK : trilha_cli_check_destination(outbox, w->transport.destination, error);
+      checks ? trilha_cli_check_destination(outbox, w->transport.destination, error) : TRILHA_OK;
   if (status != TRILHA_OK || w->kind->connect == NULL) return status;
   return w->kind->connect(part, &w->transport, &w->transport_state, error);
 }
@@ -128,20 +200,31 @@ static trilha_status run_worker(trilha_part *part, trilha_error *error) {
   const trilha_config_destination *destination = part->spec.item;
   trilha_foreground *foreground = part->foreground;
   worker *w = part->state;
+  w->serves = (trilha_handlers_relay){.names = {w->transport.destination}, .count = 1};
+  trilha_status status = declares(part) ? await_declaration(part, error) : TRILHA_OK;
+  if (status != TRILHA_OK || trilha_part_stopping(part)) return status;
+  atomic_store(&part->is_ready, true);
+  trilha_transport transports[TRILHA_OUTBOX_DESTINATIONS_MAX];
   trilha_relay *relay = NULL;
   trilha_relay_options options = {.outbox = trilha_part_outbox(part),
-                                  .transports = &w->transport,
-                                  .transport_count = 1,
+                                  .transports = transports,
+                                  .transport_count = w->serves.count,
                                   .once = foreground != NULL && foreground->once,
                                   .credential = destination->credential,
                                   .fall_back_to_login = destination->inherits_credential};
   trilha_source_relay(part->spec.source, &options);
-  trilha_status status = check_and_connect(part, &options.outbox, error);
+  status = check_and_connect(part, &options.outbox, error);
   w->transport.max_in_flight = (unsigned)destination->max_in_flight;
+  for (size_t i = 0; i < w->serves.count; i++) {
+    transports[i] = w->transport;
+    transports[i].destination = w->serves.names[i];
+  }
   if (status == TRILHA_OK) status = find_ledger(part, &options.ledger, error);
   if (status == TRILHA_OK) status = trilha_relay_new(&options, &relay, error);
   if (status != TRILHA_OK) return in_source(part, "creating the relay of", status, error);
   atomic_store(&w->relay, relay);
+  if (w->serves.build.size > 0) status = trilha_relay_set_build(relay, w->serves.build, error);
+  if (status != TRILHA_OK) return status;
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_worker() may have found no relay */
   const bool in_restore = trilha_cli_log_restore(&options.outbox, part->spec.source->name.data);
   if (foreground != NULL && in_restore) foreground->held_by_restore = true;
@@ -160,8 +243,14 @@ static void close_worker(trilha_part *part) {
   trilha_relay_free(atomic_load(&w->relay));
   if (w->transport_state != NULL) w->kind->close(w->transport_state);
   trilha_buffer_done(&w->ledger);
+  trilha_arena_done(&w->arena);
   free(w);
 }
 
-const trilha_part_kind trilha_part_kind_worker = {"worker",   plan_workers, open_worker,
-                                                  run_worker, stop_worker,  close_worker};
+const trilha_part_kind trilha_part_kind_worker = {.name = "worker",
+                                                  .plan = plan_workers,
+                                                  .open = open_worker,
+                                                  .run = run_worker,
+                                                  .stop = stop_worker,
+                                                  .close = close_worker,
+                                                  .announce = announce_worker};

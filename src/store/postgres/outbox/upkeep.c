@@ -178,7 +178,8 @@ trilha_status trilha_pg_outbox_workers(trilha_outbox_store *store, trilha_outbox
                                          .expected_by = time_text(r, i, 7, times[2]),
                                          .drain_at = time_text(r, i, 8, times[3]),
                                          .drain_user = trilha_pg_get_text(r, i, 9),
-                                         .drain_reason = trilha_pg_get_text(r, i, 10)};
+                                         .drain_reason = trilha_pg_get_text(r, i, 10),
+                                         .has_route_obstacle = trilha_pg_get_i64(r, i, 11) != 0};
     status = visit(user, &worker);
   }
   return status;

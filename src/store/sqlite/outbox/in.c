@@ -105,7 +105,14 @@ static trilha_status enqueue_in(trilha_sqlite_connection *c, const char *prefix,
       sqlite3_bind_int64(insert, COUNT + 2, due->delay_ms);
     trilha_sqlite_bind(insert, COUNT + 3, due->key);
   }
-  return trilha_sqlite_outbox_run_enqueue(c, insert, NULL, err);
+  trilha_error own = {0};
+  status = trilha_sqlite_outbox_run_enqueue(c, insert, NULL, &own);
+  if (status == TRILHA_OK) return TRILHA_OK;
+  if (strcmp(own.code, "NO_ROUTE") != 0) return trilha_error_copy(err, &own);
+  /* A trigger's message cannot contain a value. */
+  return trilha_error_set(err, status, own.code,
+                          "no route takes the type %.*s: add one with outbox_route_add or trilha outbox route",
+                          (int)m->message_type.size, m->message_type.data);
 }
 
 trilha_status trilha_sqlite_enqueue(sqlite3 *db, const char *schema, const trilha_message *m, trilha_enqueued *ret,

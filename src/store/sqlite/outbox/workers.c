@@ -159,7 +159,8 @@ static trilha_status tell_worker(sqlite3_stmt *row, void *user) {
                                        .expected_by = trilha_sqlite_time_text(row, 7, times[2]),
                                        .drain_at = trilha_sqlite_time_text(row, 8, times[3]),
                                        .drain_user = trilha_sqlite_borrow(row, 9),
-                                       .drain_reason = trilha_sqlite_borrow(row, 10)};
+                                       .drain_reason = trilha_sqlite_borrow(row, 10),
+                                       .has_route_obstacle = sqlite3_column_int64(row, 11) != 0};
   return l->visit(l->user, &worker);
 }
 
