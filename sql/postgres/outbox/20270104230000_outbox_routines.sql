@@ -251,7 +251,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_backfill_batch.sql 2e2a51ad0fcecbc8867ec9123c2cdc70591256e1953acaeb3195a7617107bb51
+-- source: outbox/outbox_backfill_batch.sql 79e2f87a499c0ac2ea1afdff940d6b2ee1801d2bfe09182b9cf2d572b9d7e665
 
 -- Reads a backfill's next p_limit messages, and adds its destination to those of its types. Returns the new state.
 -- Locks their aggregates. It waits briefly for the first, and ends before any other that a producer holds, so it
@@ -301,7 +301,8 @@ BEGIN
                     AS has_sent
             INTO a
             FROM {{p}}outbox_aggregate g
-            WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type AND g.aggregate_key = x.aggregate_key
+            WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type
+                AND g.aggregate_key = x.aggregate_key
             FOR NO KEY UPDATE OF g SKIP LOCKED;
             IF NOT FOUND THEN RETURN; END IF;
             IF a.lane_keys THEN
@@ -310,7 +311,8 @@ BEGIN
             END IF;
             is_in_order := NOT a.has_sent;
             IF is_in_order AND a.has_lane THEN
-                is_in_order := {{p}}outbox_backfill_lane(d, x.tenant_id, x.aggregate_id, x.sequences[1], b.requested_at);
+                is_in_order := {{p}}outbox_backfill_lane(d, x.tenant_id, x.aggregate_id, x.sequences[1],
+                    b.requested_at);
             ELSIF is_in_order THEN
                 INSERT INTO {{p}}outbox_lane (destination, tenant_id, due_at, aggregate_id, aggregate_type,
                     aggregate_key, head_sequence)

@@ -144,7 +144,8 @@ LEFT JOIN (
     LIMIT 1) last
 WHERE o.destination_name = b.destination_name AND b.is_mine;
 -- Always a row, which replaces that of the PRAGMA.
-SELECT coalesce(b.destination_name, ''), b.is_mine, b.is_mine AND b.state = 'requested', o.state = 'ended', NOT b.is_mine
+SELECT coalesce(b.destination_name, ''), b.is_mine, b.is_mine AND b.state = 'requested', o.state = 'ended',
+    NOT b.is_mine
 FROM (SELECT 1)
 LEFT JOIN temp.trilha_backfill b
 LEFT JOIN {{p}}outbox_backfill o ON o.destination_name = b.destination_name;

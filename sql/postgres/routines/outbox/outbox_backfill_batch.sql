@@ -46,7 +46,8 @@ BEGIN
                     AS has_sent
             INTO a
             FROM {{p}}outbox_aggregate g
-            WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type AND g.aggregate_key = x.aggregate_key
+            WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type
+                AND g.aggregate_key = x.aggregate_key
             FOR NO KEY UPDATE OF g SKIP LOCKED;
             IF NOT FOUND THEN RETURN; END IF;
             IF a.lane_keys THEN
@@ -55,7 +56,8 @@ BEGIN
             END IF;
             is_in_order := NOT a.has_sent;
             IF is_in_order AND a.has_lane THEN
-                is_in_order := {{p}}outbox_backfill_lane(d, x.tenant_id, x.aggregate_id, x.sequences[1], b.requested_at);
+                is_in_order := {{p}}outbox_backfill_lane(d, x.tenant_id, x.aggregate_id, x.sequences[1],
+                    b.requested_at);
             ELSIF is_in_order THEN
                 INSERT INTO {{p}}outbox_lane (destination, tenant_id, due_at, aggregate_id, aggregate_type,
                     aggregate_key, head_sequence)
