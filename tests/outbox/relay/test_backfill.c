@@ -88,7 +88,7 @@ static void assert_sends(const world *w, const char *name, const char *expected)
   pthread_mutex_init(&d->lock, NULL);
   const trilha_transport transport = {trilha_text_of(name), receive, d, .guarantee = TRILHA_GUARANTEE_DURABLE};
   drain_with(fast(w->f, &transport, 1), 1);
-  for (char key = 'a'; key <= 'z'; key++)
+  for (int key = 'a'; key <= 'z'; key++)
     for (const seen *s = d->items; s < d->items + d->count; s++)
       if (s->key[0] == key)
         (void)snprintf(sent + strlen(sent), 24, "%c:%d/%d ", key, (int)s->sequence, (int)s->previous);
