@@ -303,6 +303,19 @@ static void erased_messages_are_left_out_and_a_purge_waits(void **state) {
   end(&w);
 }
 
+/* As when a claim had passed the hold just before the request. */
+static void an_aggregate_whose_newer_message_was_tried_gets_no_older_one(void **state) {
+  world w = begin(state);
+  enqueue(&w.p, "a", "paid", 2);
+  enqueue(&w.p, "b", "paid", 1);
+  route_from(&w, "paid", "start");
+  enqueue(&w.p, "a", "paid", 1);
+  trilha_producer_run(&w.p, "UPDATE {p}outbox_lane SET attempts = 1 WHERE head_sequence = 3");
+  assert_sends(&w, "search", "a:3/0 b:1/0 ");
+  assert_int_equal(progress(&w).overtaken, 2);
+  end(&w);
+}
+
 static void set_paused(const world *w, bool paused) {
   bool changed = false;
   CHECKED(trilha_outbox_set_paused(w->outbox, TRILHA_TEXT("search"), paused, TRILHA_TEXT("ana"), TRILHA_TEXT("test"),
@@ -481,6 +494,7 @@ int main(void) {
       TEST(a_handler_that_has_been_getting_messages_ignores_it),
       TEST(a_shared_destination_or_a_bad_time_is_refused_before_any_change),
       TEST(erased_messages_are_left_out_and_a_purge_waits),
+      TEST(an_aggregate_whose_newer_message_was_tried_gets_no_older_one),
       TEST(a_resume_does_not_end_the_hold_and_the_end_keeps_a_pause),
       TEST(outside_a_backfill_a_message_gains_no_destination),
       ON_POSTGRES(TEST(transactions_that_knew_the_earlier_routes_are_waited_for)),
