@@ -316,6 +316,25 @@ static void an_aggregate_whose_newer_message_was_tried_gets_no_older_one(void **
   end(&w);
 }
 
+static void a_message_that_was_discarded_for_the_destination_stays_so(void **state) {
+  world w = begin(state);
+  char id[40];
+  trilha_outbox_tally tally;
+  enqueue(&w.p, "a", "paid", 1);
+  route(&w, "paid", "search");
+  enqueue(&w.p, "a", "paid", 2);
+  trilha_producer_text(&w.p, "SELECT message_id FROM {p}outbox_message WHERE aggregate_sequence = 2", id, sizeof id);
+  const trilha_outbox_operation discard = {.message_id = trilha_text_of(id),
+                                           .destination = TRILHA_TEXT("search"),
+                                           .user = TRILHA_TEXT("ana"),
+                                           .reason = TRILHA_TEXT("test"),
+                                           .reconciliation = TRILHA_TEXT("never sent")};
+  CHECKED(trilha_outbox_discard(w.outbox, &discard, &tally, error));
+  route_from(&w, "paid", "start");
+  assert_sends(&w, "search", "a:1/0 a:3/1 ");
+  end(&w);
+}
+
 static void set_paused(const world *w, bool paused) {
   bool changed = false;
   CHECKED(trilha_outbox_set_paused(w->outbox, TRILHA_TEXT("search"), paused, TRILHA_TEXT("ana"), TRILHA_TEXT("test"),
@@ -495,6 +514,7 @@ int main(void) {
       TEST(a_shared_destination_or_a_bad_time_is_refused_before_any_change),
       TEST(erased_messages_are_left_out_and_a_purge_waits),
       TEST(an_aggregate_whose_newer_message_was_tried_gets_no_older_one),
+      TEST(a_message_that_was_discarded_for_the_destination_stays_so),
       TEST(a_resume_does_not_end_the_hold_and_the_end_keeps_a_pause),
       TEST(outside_a_backfill_a_message_gains_no_destination),
       ON_POSTGRES(TEST(transactions_that_knew_the_earlier_routes_are_waited_for)),

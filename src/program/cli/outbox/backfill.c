@@ -5,8 +5,9 @@
 #include "cli/outbox/outbox_messages.h"
 
 #define SAY_FOUND "stored messages found for %.*s: %lld", "mensagens armazenadas encontradas para %.*s: %lld"
-#define SAY_KNOWN \
-  "%s had already started from the past, so --from is ignored", "%s já havia começado do passado, e --from é ignorado"
+#define SAY_KNOWN                                                           \
+  "a start from the past is already recorded for %s, so --from is ignored", \
+      "um começo do passado já está registrado para %s, e --from é ignorado"
 #define SAY_ERASED "erased messages that are left out: %lld", "mensagens apagadas que ficam de fora: %lld"
 #define SAY_OVERTAKEN                                                             \
   "messages that are left out, because a worker had just taken newer ones: %lld", \
