@@ -2550,7 +2550,9 @@ CREATE VIEW billing.outbox_route_surplus AS
      JOIN billing.outbox_route_named r ON (((r.destination_name = COALESCE(m.destination_name, d.name)) AND ((d.role = 'owner'::text) OR (r.type_pattern = d.type_pattern)))))
   WHERE ((NOT b.changes_routes) AND ((d.role = ANY (ARRAY['retired'::text, 'owner'::text])) OR ((d.role = 'handler'::text) AND (d.move IS NOT NULL))) AND (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_route_wanted w
-          WHERE ((w.type_pattern = r.type_pattern) AND (w.destination_name = r.destination_name))))) AND (NOT (r.destination_name IN ( SELECT u.destination_name
+          WHERE ((w.type_pattern = r.type_pattern) AND (w.destination_name = r.destination_name))))) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_move n
+          WHERE ((n.type_pattern = r.type_pattern) AND (n.destination_name = r.destination_name) AND (n.since IS NULL))))) AND (NOT (r.destination_name IN ( SELECT u.destination_name
            FROM billing.outbox_destination_undeclared u))));
 CREATE TABLE billing.outbox_routing (
     lowest text NOT NULL COLLATE pg_catalog."C",

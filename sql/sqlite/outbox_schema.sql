@@ -1531,6 +1531,10 @@ WHERE NOT b.changes_routes AND (d.role IN ('retired', 'owner') OR (d.role = 'han
         SELECT 1
         FROM billing_outbox_route_wanted w
         WHERE w.type_pattern = r.type_pattern AND w.destination_name = r.destination_name)
+    AND NOT EXISTS (
+        SELECT 1
+        FROM billing_outbox_move n
+        WHERE n.type_pattern = r.type_pattern AND n.destination_name = r.destination_name AND n.since_us IS NULL)
     AND r.destination_name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u);
 
 CREATE VIEW billing_outbox_route_wanted AS

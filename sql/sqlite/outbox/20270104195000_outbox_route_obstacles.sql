@@ -1,6 +1,6 @@
 -- What keeps the routes from following the builds until an operator acts. The health checks report it.
 
--- The routes that a build asks to remove, and may not.
+-- The routes that a build asks to remove, and may not. That of a move's next step is about to be wanted.
 CREATE VIEW {{p}}outbox_route_surplus AS
 SELECT d.build, r.type_pattern, r.destination_name
 FROM {{p}}outbox_build b
@@ -14,6 +14,10 @@ WHERE NOT b.changes_routes AND (d.role IN ('retired', 'owner') OR (d.role = 'han
         SELECT 1
         FROM {{p}}outbox_route_wanted w
         WHERE w.type_pattern = r.type_pattern AND w.destination_name = r.destination_name)
+    AND NOT EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_move n
+        WHERE n.type_pattern = r.type_pattern AND n.destination_name = r.destination_name AND n.since_us IS NULL)
     AND r.destination_name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u);
 
 -- The routes that a build wants, and that are not installed. A wider pattern serves too, unless it is about to go.

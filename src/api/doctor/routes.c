@@ -61,12 +61,13 @@ static void report_move(trilha_doctor *d, const trilha_route_obstacle *o) {
 static void report_surplus(trilha_doctor *d, const trilha_route_obstacle *o) {
   d->about.kind = "route_surplus";
   fix_by_route(d, o, "outbox route --remove");
-  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                       "%.*s still goes to %.*s, although no running process wants that route. The processes do not "
-                       "change routes. Remove it in a migration, or as the outbox's owner",
-                       "%.*s ainda vai para %.*s, embora nenhum processo em execução queira essa rota. Os processos "
-                       "não alteram rotas. Remova-a em uma migração, ou como dono do outbox",
-                       TEXT_ARGUMENTS(o->type_pattern), TEXT_ARGUMENTS(o->destination));
+  trilha_doctor_report(
+      d, TRILHA_FINDING_WARNING,
+      "%.*s still goes to %.*s, although no running process wants that route. The processes do not "
+      "change routes. Unless a coming deployment needs it, remove it in a migration or as the outbox's owner",
+      "%.*s ainda vai para %.*s, embora nenhum processo em execução queira essa rota. Os processos "
+      "não alteram rotas. Se nenhuma implantação futura precisa dela, remova-a em uma migração ou como dono do outbox",
+      TEXT_ARGUMENTS(o->type_pattern), TEXT_ARGUMENTS(o->destination));
 }
 
 /* While a route is missing, a surplus one may be all that takes its messages. */
