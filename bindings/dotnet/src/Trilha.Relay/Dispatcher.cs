@@ -16,10 +16,10 @@ internal sealed class Dispatcher(
     /// <summary>The ends of the handlers that still run.</summary>
     public List<Task> Running => [.. calls.Values.Select(call => call.Ended.Task)];
 
-    public void Start(ulong id, MessageContext message)
+    public void Start(ulong id, Receiver receiver, MessageContext message)
     {
-        var destination = host.Destinations[message.Destination];
-        if (!destination.Takes(message))
+        var destination = receiver.Destination;
+        if (!destination.Takes(message) && !receiver.Guests.Exists(guest => guest.Takes(message)))
         {
             handle.Acknowledge(
                 id,
@@ -30,7 +30,7 @@ internal sealed class Dispatcher(
             return;
         }
         var call = calls[id] = new(new(), new(), new(TaskCreationOptions.RunContinuationsAsynchronously));
-        _ = RunInSlotAsync(id, destination, message, call);
+        _ = RunInSlotAsync(id, receiver, message, call);
     }
 
     /// <summary>Cancels a handler's token. Its callbacks run on the thread pool.</summary>
@@ -62,13 +62,13 @@ internal sealed class Dispatcher(
         };
     }
 
-    private async Task RunInSlotAsync(ulong id, Destination destination, MessageContext message, Call call)
+    private async Task RunInSlotAsync(ulong id, Receiver receiver, MessageContext message, Call call)
     {
         try
         {
-            Slot slot = new(handle, id, slots[destination.Name], message.TenantId, stopping, call.Cancellation.Token);
+            Slot slot = new(handle, id, slots[receiver.SlotsOf], message.TenantId, stopping, call.Cancellation.Token);
             // A handler that hangs for good gives up its slot when the library gives up on it.
-            var handler = Task.Run(() => HandleAsync(id, destination, message, call, slot), CancellationToken.None);
+            var handler = Task.Run(() => HandleAsync(id, receiver, message, call, slot), CancellationToken.None);
             await handler.WaitAsync(call.Abandoned.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await slot.ReleaseAsync().ConfigureAwait(false);
             await handler.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -81,22 +81,19 @@ internal sealed class Dispatcher(
         }
     }
 
-    private async Task HandleAsync(ulong id, Destination destination, MessageContext message, Call call, Slot slot)
+    private async Task HandleAsync(ulong id, Receiver receiver, MessageContext message, Call call, Slot slot)
     {
+        var destination = receiver.Destination;
         Failure? failure = null;
         try
         {
             await slot.EnterAsync().ConfigureAwait(false);
-            Delivery delivery = new(host, destination, message, call.Cancellation.Token)
+            await DeliverAsync(destination, message, call, slot).ConfigureAwait(false);
+            foreach (var guest in receiver.Guests)
             {
-                Abandoned = call.Abandoned.Token,
-                Slot = slot,
-            };
-            await delivery
-                .RunAsync(() =>
-                    (stopping.IsCancellationRequested && call.Abandoned.IsCancellationRequested) || IsHostDisposed()
-                )
-                .ConfigureAwait(false);
+                if (guest.Takes(message))
+                    await DeliverAsync(destination = guest, message, call, slot).ConfigureAwait(false);
+            }
         }
         catch (OperationCanceledException) when (slot.IsRefused)
         {
@@ -121,6 +118,15 @@ internal sealed class Dispatcher(
         }
         handle.Acknowledge(id, failure);
     }
+
+    private Task DeliverAsync(Destination destination, MessageContext message, Call call, Slot slot) =>
+        new Delivery(host, destination, message, call.Cancellation.Token)
+        {
+            Abandoned = call.Abandoned.Token,
+            Slot = slot,
+        }.RunAsync(() =>
+            (stopping.IsCancellationRequested && call.Abandoned.IsCancellationRequested) || IsHostDisposed()
+        );
 
     // A host that is disposed without being stopped refuses its services before the relay's own disposal.
     private bool IsHostDisposed()

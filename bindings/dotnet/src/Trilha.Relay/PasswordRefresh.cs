@@ -13,7 +13,14 @@ internal sealed class PasswordRefresh(TrilhaHost host, RelayOptions options, IRe
     private readonly Channel<bool> requests = Channel.CreateBounded<bool>(1);
     private readonly ConcurrentDictionary<string, bool> supplied = new();
 
-    public bool Supplies(string url) => options.PasswordProvider is not null || supplied.GetValueOrDefault(url);
+    /// <summary>What to append to the text of a failed connection.</summary>
+    public string? Advice(string? code, string url) =>
+        code == "STORE_UNAVAILABLE"
+        && options.PasswordProvider is null
+        && !supplied.GetValueOrDefault(url)
+        && RelayPlan.LacksPassword(url)
+            ? ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay."
+            : null;
 
     public void Request() => requests.Writer.TryWrite(true);
 

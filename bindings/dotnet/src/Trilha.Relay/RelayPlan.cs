@@ -66,11 +66,17 @@ internal sealed class RelayPlan
             .SelectMany(relay => relay.Destinations.Concat(relay.Webhooks.Select(webhook => webhook.Destination)))
             .Concat(host.ExternalInboxes)
             .Concat(inMemory.SelectMany(RoutedHere))
-            .Concat(host.Destinations.Values.Where(each => each.MayLackRoute).Select(each => each.Name));
+            .ToList();
+        // A moving handler needs a route to only one of its destinations.
+        var moving = host
+            .Destinations.Values.Where(each =>
+                each.Transport is null && each.AllSubscriptions.All(one => one.Handler.RunsAt.Any(served.Contains))
+            )
+            .Select(each => each.Name);
         if (
             host
                 .Destinations.Keys.Concat(options.Webhooks.Keys)
-                .Except(served, StringComparer.OrdinalIgnoreCase)
+                .Except(served.Concat(moving), StringComparer.OrdinalIgnoreCase)
                 .FirstOrDefault() is
             { } unserved
         )
@@ -101,8 +107,6 @@ internal sealed class RelayPlan
                 addresses[module].Dialect is not null && !IsMissingFile(addresses[module].ConnectionString ?? "")
             ),
         ];
-
-    public bool HasOnlySqlite => addresses.Values.All(address => address.Dialect != Dialect.Postgres);
 
     /// <summary>By destination.</summary>
     public Dictionary<string, HandlerSlots> Slots { get; } = [];
@@ -180,7 +184,13 @@ internal sealed class RelayPlan
     }
 
     private IEnumerable<string> RoutedHere(ModuleDefinition module) =>
-        module.Routes.Select(route => route.Destination).Where(IsHere);
+        module.Routes.Select(route => route.Destination).Where(IsHere).Concat(RetiredFrom(module));
+
+    private IEnumerable<string> RetiredFrom(ModuleDefinition producer) =>
+        from destination in host.Destinations.Values
+        from each in destination.AllSubscriptions
+        where each.Handler.IsRetired && producer.Routes.Any(route => route.Message == each.Message.Name)
+        select destination.Name;
 
     private bool IsHere(string destination) =>
         host.Destinations.ContainsKey(destination) || options.Webhooks.ContainsKey(destination);
@@ -218,6 +228,14 @@ internal sealed class RelayPlan
                 $"{module.ContextType.Name} has no connection string outside a request, so the relay cannot find its outbox. "
                     + $"In AddTrilhaRelay, call Sources.Add(new(\"{module.Schema}\", connectionString)) for each of its databases.",
                 addresses[module].Fault
+            );
+
+    /// <summary>The module on whose own connection the relay's outbox can be read, if any.</summary>
+    public ModuleDefinition? OwnerOf(RelayArguments relay) =>
+        options.Sources.Any(source => source.Schema == relay.Schema)
+            ? null
+            : host.Modules.FirstOrDefault(module =>
+                module.Schema == relay.Schema && !addresses[module].IsInMemory && UrlOf(SourceOf(module)) == relay.Url
             );
 
     private RelayArguments Describe(RelaySource source)

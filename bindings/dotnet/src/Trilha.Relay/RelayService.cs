@@ -15,15 +15,16 @@ internal sealed class RelayService(
 ) : IHostedLifecycleService, IRelay, IDisposable
 {
     private static readonly TimeSpan RollbackTimeout = TimeSpan.FromSeconds(2),
-        FileChecksTimeout = TimeSpan.FromSeconds(5);
+        DeclarationPatience = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource stopping = new();
     private readonly TaskCompletionSource closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ConcurrentDictionary<
         (string Schema, string Database, string DataSource),
-        long[]
+        OutboxRelay[]
     > relaysOfProducers = new();
-    private readonly MoveCheck moves = new(host);
+    private List<OutboxRelay> outboxes = [];
+    private PasswordRefresh? passwords;
     private RelayPlan? plan;
     private Started? started;
 
@@ -56,6 +57,12 @@ internal sealed class RelayService(
         await new LayoutCheck(host, options.Value.Sources.Select(source => source.Schema))
             .RunAsync(plan.ModulesWithDatabases, cancellationToken)
             .ConfigureAwait(false);
+        if (plan.IsInMemory)
+            return;
+        passwords = new(host, options.Value, plan.Databases);
+        outboxes = OutboxRelay.AllOf(host, plan, passwords);
+        // Before the web server, so that older replicas know of a new handler when its build saves the first message.
+        await DeclareAsync(outboxes, cancellationToken).ConfigureAwait(false);
     }
 
     // After the other hosted services, which may migrate the database or prepare what handlers need.
@@ -63,38 +70,26 @@ internal sealed class RelayService(
     {
         if (plan is null or { IsInMemory: true })
             return;
-        var producers = plan.ModulesWithDatabases;
-        await HandlerMove.WarnOfBacklogsAsync(host, producers, cancellationToken).ConfigureAwait(false);
-        await moves.StartAsync(producers, cancellationToken, stopping.Token).ConfigureAwait(false);
-        PasswordRefresh passwords = new(host, options.Value, plan.Databases);
+        if (outboxes.FindAll(outbox => outbox.NeedsAnotherDeclaration) is [_, ..] undeclared)
+            await DeclareAsync(undeclared, cancellationToken).ConfigureAwait(false);
         var handle = RelayHandle.Open();
         try
         {
-            await passwords.RefreshAsync(cancellationToken).ConfigureAwait(false);
-            started = new(
-                handle,
-                plan.Relays.ToDictionary(handle.StartRelay),
-                new(host, handle, plan.Slots, stopping.Token),
-                passwords
-            );
+            foreach (var outbox in outboxes)
+                outbox.Start(handle, stopping.Token);
         }
         catch
         {
+            await stopping.CancelAsync().ConfigureAwait(false);
             handle.Dispose();
             throw;
         }
-        _ = passwords.RunAsync(stopping.Token);
+        started = new(handle, new(host, handle, plan.Slots, stopping.Token), new(handle, plan.Relays, ExpectsNoRoute));
+        _ = passwords!.RunAsync(stopping.Token);
         host.Relay = this;
         AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
         // Without the starter's execution context, so that no handler inherits an AsyncLocal.
         new Thread(() => Pump(started)) { IsBackground = true, Name = "Trilha relay" }.UnsafeStart();
-        // A test often deletes its SQLite file right after the start, and no connection of these checks may still use it then.
-        if (plan.HasOnlySqlite)
-        {
-            await moves
-                .Background.WaitAsync(FileChecksTimeout, cancellationToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
     }
 
     public async Task StopAsync(CancellationToken cancellationToken)
@@ -125,8 +120,8 @@ internal sealed class RelayService(
 
     public void Wake(ModuleDefinition module, DbConnection connection)
     {
-        foreach (var id in RelaysOf(module, connection))
-            started!.Handle.Wake(id);
+        foreach (var outbox in RelaysOf(module, connection))
+            outbox.Wake(started!.Handle);
     }
 
     public LaneReservation? Reserve(
@@ -135,7 +130,7 @@ internal sealed class RelayService(
         string destination,
         Guid messageId
     ) =>
-        RelaysOf(module, connection) is [var id]
+        RelaysOf(module, connection) is [{ Id: > 0 and var id }]
             ? started!.Handle.Reserve(id, destination, messageId.ToString())
             : null;
 
@@ -144,14 +139,18 @@ internal sealed class RelayService(
 
     public bool HasWebhook(string destination) => options.Value.Webhooks.ContainsKey(destination);
 
-    private IEnumerable<RelayFinding> MoveFindings =>
-        moves.Faults.Select(fault => new RelayFinding(fault.Schema, "problem", "handler_moved", null, fault.Text));
-
     public RelayHandle? Handle => started?.Handle;
 
-    public bool Reads(RelaySource source) =>
-        started?.Relays.Values.Any(relay => relay.Schema == source.Schema && relay.Url == RelayPlan.UrlOf(source))
-        == true;
+    public bool Reads(RelaySource source) => started is not null && outboxes.Exists(outbox => outbox.Reads(source));
+
+    /// <summary>The handlers that run at a destination because of a move, which their code may not name.</summary>
+    public IEnumerable<Subscription> MovedHandlersAt(RelaySource source, string destination) =>
+        outboxes.Find(outbox => outbox.Reads(source))?.Receivers.GetValueOrDefault(destination) is { } receiver
+            ? receiver
+                .Guests.Append(receiver.Destination)
+                .SelectMany(each => each.AllSubscriptions)
+                .Where(each => each.Move is not null)
+            : [];
 
     public async Task<IReadOnlyList<RelayFinding>> CheckHealthAsync(TimeSpan patience)
     {
@@ -161,7 +160,11 @@ internal sealed class RelayService(
         {
             if (started is not null)
             {
-                return [.. await started.Health.FindAsync(patience).ConfigureAwait(false), .. MoveFindings];
+                return
+                [
+                    .. await started.Health.FindAsync(patience).ConfigureAwait(false),
+                    .. outboxes.Select(outbox => outbox.Finding).OfType<RelayFinding>(),
+                ];
             }
         }
         catch (ObjectDisposedException)
@@ -169,6 +172,18 @@ internal sealed class RelayService(
             // The relay has stopped.
         }
         return [new("", "problem", "relay_failing", null, "the relay has not started, or has stopped")];
+    }
+
+    // An outbox that does not answer holds the start only for a moment. Its relay starts later.
+    private async Task DeclareAsync(List<OutboxRelay> undeclared, CancellationToken cancellationToken)
+    {
+        await passwords!.RefreshAsync(cancellationToken).ConfigureAwait(false);
+        await ((Task)Task.WhenAll(undeclared.Select(outbox => outbox.DeclareAsync())))
+            .WaitAsync(DeclarationPatience, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
+        if (undeclared.Select(outbox => outbox.Refusal).OfType<TrilhaException>().FirstOrDefault() is { } refusal)
+            throw new InvalidOperationException(OutboxRelay.Explain(refusal), refusal);
     }
 
     // An unhandled exception needs no such notice: it aborts the process, which leaves the leases as a kill does.
@@ -185,22 +200,20 @@ internal sealed class RelayService(
         stopping.Cancel();
     }
 
-    private long[] RelaysOf(ModuleDefinition module, DbConnection connection) =>
+    private OutboxRelay[] RelaysOf(ModuleDefinition module, DbConnection connection) =>
         relaysOfProducers.GetOrAdd((module.Schema, connection.Database, connection.DataSource), _ =>
             FindRelays(module, connection)
         );
 
-    private long[] FindRelays(ModuleDefinition module, DbConnection connection)
+    private OutboxRelay[] FindRelays(ModuleDefinition module, DbConnection connection)
     {
         var database = RelayPlan.DatabaseOf(connection.ConnectionString);
-        var ofSchema = started!.Relays.Where(relay => relay.Value.Schema == module.Schema).ToList();
-        long[] found =
+        var ofSchema = outboxes.FindAll(outbox => outbox.Planned.Schema == module.Schema);
+        OutboxRelay[] found =
         [
-            .. ofSchema
-                .Where(relay =>
-                    RelayPlan.DatabaseOf(relay.Value.Url) is var read && (read == database || read.Length == 0)
-                )
-                .Select(relay => relay.Key),
+            .. ofSchema.Where(outbox =>
+                RelayPlan.DatabaseOf(outbox.Planned.Url) is var read && (read == database || read.Length == 0)
+            ),
         ];
         if (ofSchema.Count > 0 && found.Length == 0)
             host.Logger.DatabaseNotServed(module.Name, database);
@@ -228,8 +241,8 @@ internal sealed class RelayService(
     {
         switch (item)
         {
-            case RelayItem.Offered(var id, var message):
-                relay.Dispatcher.Start(id, message);
+            case RelayItem.Offered(var id, var token, var message):
+                relay.Dispatcher.Start(id, outboxes[token].Receivers[message.Destination], message);
                 break;
             case RelayItem.Overdue(var id):
                 relay.Dispatcher.Cancel(id, abandoned: false);
@@ -241,11 +254,16 @@ internal sealed class RelayService(
                 host.Logger.RelayEnded(error, schema);
                 break;
             case RelayItem.Logged(var level, var (name, text, fields)):
+                if (
+                    name == "relay.route_missing"
+                    && ExpectsNoRoute(Field(fields, "schema"), Field(fields, "destination"))
+                )
+                    break;
                 if (name is "relay.failed" or "relay.store_away")
-                    relay.Passwords.Request();
+                    passwords!.Request();
                 var (advised, json) = (
                     RelayHandle.CompleteAdvice(
-                        text + Advice(Field(fields, "code"), Field(fields, "schema"), relay),
+                        text + Advice(Field(fields, "code"), Field(fields, "schema")),
                         Field(fields, "schema")
                     ),
                     WithAdvice(fields)
@@ -254,6 +272,9 @@ internal sealed class RelayService(
                 break;
         }
     }
+
+    private bool ExpectsNoRoute(string? schema, string? destination) =>
+        outboxes.Exists(outbox => outbox.Planned.Schema == schema && outbox.ExpectsNoRoute(destination));
 
     private static string? Field(JsonElement fields, string name) =>
         fields.TryGetProperty(name, out var value) ? value.ToString() : null;
@@ -273,16 +294,13 @@ internal sealed class RelayService(
     }
 
     // The library does not know these options.
-    private static string Advice(string? code, string? schema, Started relay) =>
-        code switch
-        {
-            "STORE_UNAVAILABLE"
-                when relay.Relays.Values.Any(each =>
-                    each.Schema == schema && !relay.Passwords.Supplies(each.Url) && RelayPlan.LacksPassword(each.Url)
-                ) =>
-                ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay.",
-            _ => SettingAdvice(code) ?? "",
-        };
+    private string Advice(string? code, string? schema) =>
+        SettingAdvice(code)
+        ?? outboxes
+            .Where(outbox => outbox.Planned.Schema == schema)
+            .Select(outbox => passwords!.Advice(code, outbox.Planned.Url))
+            .Max()
+        ?? "";
 
     private static string? SettingAdvice(string? code) =>
         code switch
@@ -294,13 +312,5 @@ internal sealed class RelayService(
             _ => null,
         };
 
-    private sealed record Started(
-        RelayHandle Handle,
-        Dictionary<long, RelayArguments> Relays,
-        Dispatcher Dispatcher,
-        PasswordRefresh Passwords
-    )
-    {
-        public RelayHealth Health { get; } = new(Handle, Relays.Values);
-    }
+    private sealed record Started(RelayHandle Handle, Dispatcher Dispatcher, RelayHealth Health);
 }

@@ -21,9 +21,15 @@ internal static partial class Log
         203,
         LogLevel.Warning,
         "Module {Module} sends {MessageName} to {Destination}, but its database does not have that route, so new messages do not go there. "
-            + "If it was not removed on purpose, apply the pending migrations or call TrilhaOutbox.InstallAsync()."
+            + "If it was not removed on purpose, run {Command}."
     )]
-    public static partial void RouteRemoved(this ILogger logger, string module, string messageName, string destination);
+    public static partial void RouteRemoved(
+        this ILogger logger,
+        string module,
+        string messageName,
+        string destination,
+        string command
+    );
 
     [LoggerMessage(
         206,
@@ -95,4 +101,11 @@ internal static partial class Log
         Guid messageId,
         string module
     );
+
+    [LoggerMessage(
+        214,
+        LogLevel.Warning,
+        "{Handler} already gets {MessageName} at {Destination}, so its argument from is ignored. To start from the past, add a new handler at a new destination."
+    )]
+    public static partial void FromIgnored(this ILogger logger, string handler, string messageName, string destination);
 }

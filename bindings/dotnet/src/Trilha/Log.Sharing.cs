@@ -24,7 +24,7 @@ internal static partial class Log
         382,
         LogLevel.Warning,
         "This migration moves the module {Module} from the outbox {Former} to {Schema}, and leaves its messages and inbox rows behind. "
-            + "Deploy it only when no message from or to that module is undelivered or delayed, and stop every replica first."
+            + "If you renamed the module, remove this migration and call RenamedFrom. Otherwise deploy it only when no message from or to that module is undelivered or delayed, and stop every replica first."
     )]
     public static partial void MigrationChangesOutbox(this ILogger logger, string module, string former, string schema);
 

@@ -69,8 +69,6 @@ public class RoundTripTests
             foreach (var schema in new[] { "outbox_purchasing", "outbox_budget" })
                 options.Sources.Add(new(schema, app.Database.ConnectionString));
         });
-        // That search uses the application's pool, and could leave it a second, unprepared connection.
-        await app.UntilAsync(() => app.Logged("handlers that have moved has ended"));
         await app.Get<BudgetDb>().Save(new Reservation());
         await producer.SendAsync(new Approved("prepares the connection"));
         await app.DeliveredAsync();

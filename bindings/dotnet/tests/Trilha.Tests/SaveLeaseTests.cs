@@ -137,7 +137,6 @@ public sealed class SaveLeaseTests : IDisposable
             foreach (var schema in new[] { "outbox_purchasing", "outbox_budget" })
                 options.Sources.Add(new(schema, app.Database.ConnectionString));
         });
-        await app.UntilAsync(() => app.Logged("handlers that have moved has ended"));
         await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved(note)));
         return app;
     }

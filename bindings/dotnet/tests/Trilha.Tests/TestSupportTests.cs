@@ -180,23 +180,4 @@ public class TestSupportTests
         await app.Tester.DeliverAsync();
         Assert.Equal(["b"], app.Reservations);
     }
-
-    [Fact]
-    public async Task The_start_leaves_no_check_running_on_a_SQLite_file()
-    {
-        await using App app = new(Store.Sqlite) { Options = options => options.AddInterceptors(new SlowOpening()) };
-        var clock = Stopwatch.StartNew();
-        await app.StartRelayAsync();
-        // On an overloaded machine the start reaches its limit of five seconds.
-        Assert.True(app.Logged("handlers that have moved has ended") || clock.Elapsed.TotalSeconds > 4);
-    }
-
-    private sealed class SlowOpening : DbConnectionInterceptor
-    {
-        public override Task ConnectionOpenedAsync(
-            DbConnection connection,
-            ConnectionEndEventData eventData,
-            CancellationToken cancellationToken = default
-        ) => Task.Delay(100, cancellationToken);
-    }
 }

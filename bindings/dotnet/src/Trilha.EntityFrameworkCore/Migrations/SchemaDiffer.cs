@@ -15,17 +15,15 @@ internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink lin
     // Trilha's come first: an upgrade must not wait for its locks while the migration holds the application's.
     public IReadOnlyList<MigrationOperation> GetDifferences(IRelationalModel? source, IRelationalModel? target)
     {
+        // EF Core also asks for the migration that goes down.
         if (
             link.Module is not null
             && SchemaState.Of(source?.Model) is { } before
             && SchemaState.Of(target?.Model) is { } after
+            && before.Schema != after.Schema
+            && after.Schema == link.Module.Schema
         )
-        {
-            HandlerMove.WarnOfNewRoutes(link.Host, after.Schema, before.Routes, after.Routes);
-            // EF Core also asks for the migration that goes down.
-            if (before.Schema != after.Schema && after.Schema == link.Module.Schema)
-                link.Host.Logger.MigrationChangesOutbox(link.Module.Name, before.Schema, after.Schema);
-        }
+            link.Host.Logger.MigrationChangesOutbox(link.Module.Name, before.Schema, after.Schema);
         return [.. Compare(source, target), .. inner.GetDifferences(source, target)];
     }
 

@@ -42,7 +42,33 @@ internal sealed record RelayArguments(
     string? Credential,
     Retention? Retention,
     ErasureArguments? Erasures
+)
+{
+    public string? Build { get; init; }
+}
+
+internal sealed record DeclaredHandler(
+    string Role,
+    string Type,
+    string Name,
+    string? Place = null,
+    string? Formerly = null,
+    string? From = null
 );
+
+internal sealed record DeclareArguments(
+    string Url,
+    string Schema,
+    IReadOnlyList<DeclaredHandler> Handlers,
+    string Routes,
+    string FormerLine
+);
+
+internal sealed record HandlerPlacement(List<string> RunsAt, string? Move, string? Past);
+
+internal sealed record MissingRoute(string Type, string Destination);
+
+internal sealed record DeclareResult(List<HandlerPlacement> Handlers, List<MissingRoute> Missing, string? Build);
 
 internal sealed record HealthArguments(string Url, string Schema, string Part, string RetentionOption);
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
@@ -19,7 +20,7 @@ internal sealed record Failure(
 /// <summary>What the C library reports.</summary>
 internal abstract record RelayItem
 {
-    public sealed record Offered(ulong Id, MessageContext Message) : RelayItem;
+    public sealed record Offered(ulong Id, int Token, MessageContext Message) : RelayItem;
 
     /// <summary>The handler should stop, and its result still counts.</summary>
     public sealed record Overdue(ulong Id) : RelayItem;
@@ -35,7 +36,7 @@ internal abstract record RelayItem
 /// <summary>A trilha_async handle. A handler or a request may outlive it, so their calls do nothing once it is closed.</summary>
 internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(ownsHandle: true)
 {
-    private readonly List<string> schemas = []; // by token
+    private readonly ConcurrentDictionary<int, string> schemas = []; // by token
 
     public static RelayHandle Open()
     {
@@ -67,7 +68,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         {
             try
             {
-                closed.StartRelay(relay);
+                closed.StartRelay(relay, token: 0);
             }
             catch (TrilhaException error) when (error.Code == "ASYNC_CLOSED")
             {
@@ -77,12 +78,12 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     }
 
     /// <summary>Runs a job on an outbox, which needs no handle, and blocks.</summary>
-    public static JsonElement CallWithoutRelay(string job, object arguments)
+    public static TResult CallWithoutRelay<TResult>(string job, object arguments)
     {
         using RelayHandle none = new();
         try
         {
-            return none.Call<JsonElement>(job, arguments);
+            return none.Call<TResult>(job, arguments);
         }
         catch (Exception missing) when (missing is DllNotFoundException or BadImageFormatException)
         {
@@ -115,21 +116,21 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         Check(Native.trilha_password_set(connectionString, password, &error), &error);
     }
 
-    /// <summary>Call it before <see cref="Pump"/>.</summary>
-    public long StartRelay(RelayArguments arguments)
+    /// <summary>The relay's deliveries carry the token.</summary>
+    public long StartRelay(RelayArguments arguments, int token)
     {
+        schemas[token] = arguments.Schema;
         Native.Error error = default;
         Check(
             Native.trilha_async_start_relay(
                 this,
                 JsonSerializer.Serialize(arguments, JsonSerializerOptions.Web),
-                (ulong)schemas.Count,
+                (ulong)token,
                 out var id,
                 &error
             ),
             &error
         );
-        schemas.Add(arguments.Schema);
         return id;
     }
 
@@ -291,8 +292,9 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         return JsonSerializer.Deserialize<T>(text, JsonSerializerOptions.Web)!;
     }
 
-    private static MessageContext Copy(Native.Envelope* envelope, string schema)
+    private static MessageContext Copy(Native.AsyncItem* item, string schema)
     {
+        var envelope = item->envelope;
         var occurredAt = DateTimeOffset.Parse(envelope->occurred_at.ToString(), CultureInfo.InvariantCulture);
         var enqueuedAt = DateTimeOffset.UnixEpoch.AddTicks(envelope->enqueued_at_us * TimeSpan.TicksPerMicrosecond);
         return new()
@@ -318,6 +320,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
             Credential = envelope->credential.OrNull,
             Payload = envelope->payload.Bytes.ToArray(),
             Source = schema,
+            Elsewhere = Marshal.PtrToStringUTF8(item->elsewhere)?.Split('\n') ?? [],
         };
     }
 
@@ -326,7 +329,8 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         {
             Native.Kind.Delivery => new RelayItem.Offered(
                 item->delivery,
-                Copy(item->envelope, schemas[(int)item->token])
+                (int)item->token,
+                Copy(item, schemas[(int)item->token])
             ),
             Native.Kind.Overdue => new RelayItem.Overdue(item->delivery),
             Native.Kind.Abandoned => new RelayItem.Abandoned(item->delivery),

@@ -45,7 +45,7 @@ internal sealed class ConsoleJob(TrilhaHost host, OutboxJobs jobs, RelayService?
     public void Dispose() => calls.Dispose();
 
     private static ConsoleAnswer AnswerWithoutRelay(ConsoleRequest request) =>
-        RelayHandle.CallWithoutRelay(Job, request).Deserialize<ConsoleAnswer>(JsonSerializerOptions.Web)!;
+        RelayHandle.CallWithoutRelay<JsonElement>(Job, request).Deserialize<ConsoleAnswer>(JsonSerializerOptions.Web)!;
 
     // With the relay's handle, the overview also shows that relay's own failures.
     private ConsoleAnswer Answer(ConsoleRequest request)

@@ -57,7 +57,7 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
         try
         {
             return (
-                await RunBlocking(() => RelayHandle.CallWithoutRelay(job, all)).ConfigureAwait(false)
+                await RunBlocking(() => RelayHandle.CallWithoutRelay<JsonElement>(job, all)).ConfigureAwait(false)
             ).Deserialize<TResult>(Results)!;
         }
         finally

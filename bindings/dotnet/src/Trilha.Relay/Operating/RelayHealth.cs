@@ -1,7 +1,11 @@
 namespace Trilha;
 
 /// <summary>The findings about this process's relays, which are always current, and about their outboxes, which are sampled.</summary>
-internal sealed class RelayHealth(RelayHandle handle, IReadOnlyCollection<RelayArguments> relays)
+internal sealed class RelayHealth(
+    RelayHandle handle,
+    IReadOnlyCollection<RelayArguments> relays,
+    Func<string, string, bool> expectsNoRoute
+)
 {
     /// <summary>How long a probe waits for outdated results. It ends before the health check's limit of 5 s.</summary>
     public static readonly TimeSpan ProbePatience = TimeSpan.FromSeconds(4);
@@ -35,7 +39,12 @@ internal sealed class RelayHealth(RelayHandle handle, IReadOnlyCollection<RelayA
             .. await outboxes
                 .ReadAsync(relays.Select(relay => (relay.Url, relay.Schema)), patience)
                 .ConfigureAwait(false),
-            .. relays.SelectMany(relay => Check(handle, relay.Url, relay.Schema, "relay")),
+            .. relays
+                .SelectMany(relay => Check(handle, relay.Url, relay.Schema, "relay"))
+                // That finding begins with its destination.
+                .Where(finding =>
+                    finding.Kind != "no_route" || !expectsNoRoute(finding.Schema, finding.Text.Split(' ')[0])
+                ),
         ];
 
     private static IReadOnlyList<RelayFinding> Check(RelayHandle handle, string url, string schema, string part) =>

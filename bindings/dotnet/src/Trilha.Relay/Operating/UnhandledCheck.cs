@@ -73,6 +73,8 @@ internal sealed class UnhandledCheck(TrilhaHost host, OutboxJobs jobs, RelayServ
         var producers = host.Modules.Where(module => module.Schema == source.Schema).ToList();
         if (relay.HasWebhook(held.Destination) || source.Destinations?.Contains(held.Destination) == false)
             return false;
+        if (relay.MovedHandlersAt(source, held.Destination).Any(each => held.IsOf(each.Message)))
+            return false;
         var destination = host.Destinations.GetValueOrDefault(held.Destination);
         // The start has already warned of a route that the code declares and does not handle.
         if (
@@ -83,8 +85,7 @@ internal sealed class UnhandledCheck(TrilhaHost host, OutboxJobs jobs, RelayServ
         // A module that has lost its last handler is no destination any more.
         if (destination is null)
             return producers.Count > 0 && host.Modules.Any(module => module.Name == held.Destination);
-        return destination.Transport is null
-            && !destination.Subscriptions.SelectMany(each => each).Any(each => held.IsOf(each.Message));
+        return destination.Transport is null && !destination.AllSubscriptions.Any(each => held.IsOf(each.Message));
     }
 
     private void Report(RelaySource source, Held held)

@@ -58,7 +58,8 @@ internal sealed class Delivery(
 
     private ModuleDefinition Module => destination.Module;
 
-    private bool IsOrdered => Module.OrderedInbox && !context.IsRecorded && host.Recorder is not { KeepsRelay: false };
+    private bool IsOrdered =>
+        destination.IsOrdered && !context.IsRecorded && host.Recorder is not { KeepsRelay: false };
 
     /// <summary>Refuses a handler's write outside its transaction, which a retry would repeat.</summary>
     public static void RequireOwnTransaction(DbTransaction? used)
@@ -141,7 +142,7 @@ internal sealed class Delivery(
         using var logScope = host.Logger.BeginScope(
             new Dictionary<string, object> { ["MessageId"] = context.MessageId, ["TenantId"] = context.Tenant }
         );
-        var producer = host.Modules.FirstOrDefault(module => module.Name == context.Origin) ?? Module;
+        var producer = host.Modules.FirstOrDefault(module => module.StoredName == context.Origin) ?? Module;
         context.Json = producer.Json;
         context.DeclaredType = producer
             .Messages.Values.FirstOrDefault(message =>
@@ -309,7 +310,7 @@ internal sealed class Delivery(
                         {
                             outcome = record is null
                                 ? "new"
-                                : await AcceptAsync(record, destination.Name, IsOrdered).ConfigureAwait(false);
+                                : await AcceptAsync(record, destination.Consumer, IsOrdered).ConfigureAwait(false);
                             if (outcome == "new")
                                 await RunHandlersAsync(record).ConfigureAwait(false);
                         },
@@ -362,20 +363,22 @@ internal sealed class Delivery(
         return outcome;
     }
 
-    /// <summary>A handler that is moving away runs only if this delivery also gets the inbox row of its new destination.</summary>
+    /// <summary>A handler that yields to another destination runs only if this delivery also gets the inbox row there.</summary>
     private async Task<List<Subscription>> ClaimHandlersAsync(TransactionRecord? record)
     {
         var due = destination.HandlersOf(context).ToList();
-        if (due.TrueForAll(each => each.Handler.Destination == destination.Name))
+        if (due.TrueForAll(each => each.YieldsTo is null && each.Move is null))
             return due;
-        foreach (var other in due.Select(each => each.Handler.Destination).Except([destination.Name]).ToList())
+        due.RemoveAll(each => context.Elsewhere.Contains(each.Move));
+        foreach (var other in due.Select(each => each.YieldsTo).OfType<string>().Distinct().ToList())
         {
-            // The InMemory provider has no inbox, and no backlog either.
-            var runsThere = record is null
-                ? host.Modules.Any(module => module.Routes.Contains(new(context.Name, other)))
-                : await AcceptAsync(record, other, ordered: false).ConfigureAwait(false) != "new";
+            // A message from memory has the routes of today's code.
+            var runsThere =
+                record is null || context.IsRecorded
+                    ? host.Modules.Any(module => module.Routes.Contains(new(context.Name, other)))
+                    : await AcceptAsync(record, other, ordered: false).ConfigureAwait(false) != "new";
             if (runsThere)
-                due.RemoveAll(each => each.Handler.Destination == other);
+                due.RemoveAll(each => each.YieldsTo == other);
         }
         return due;
     }

@@ -4,7 +4,14 @@ using System.Text.Json;
 namespace Trilha;
 
 /// <summary>A handler with the stored name that it takes, and the options with which that message was written.</summary>
-internal sealed record Subscription(MessageDefinition Message, HandlerDefinition Handler, JsonSerializerOptions Json);
+internal sealed record Subscription(MessageDefinition Message, HandlerDefinition Handler, JsonSerializerOptions Json)
+{
+    /// <summary>The handler's move in an outbox, whose relay says where each message runs.</summary>
+    public string? Move { get; init; }
+
+    /// <summary>The handler's new destination, if no relay decides and it runs wherever a message arrives first.</summary>
+    public string? YieldsTo { get; init; }
+}
 
 /// <summary>A receiver in this process: handlers of one module that commit together, or one transport.</summary>
 internal sealed record Destination(
@@ -14,15 +21,22 @@ internal sealed record Destination(
     ILookup<string, Subscription> Subscriptions
 )
 {
+    /// <summary>Its name in the module's inbox.</summary>
+    public string Consumer { get; init; } = Name;
+
+    public bool IsOrdered { get; init; } = Module.OrderedInbox;
+
     public ConflictQueue Conflicts { get; } = new();
 
     /// <summary>By message name.</summary>
     public ConcurrentDictionary<string, HandlerHabit> Habits { get; } = new();
 
-    /// <summary>Whether it has only handlers that are moving here, and so needs no route yet.</summary>
-    public bool MayLackRoute =>
-        Transport is null
-        && Subscriptions.SelectMany(each => each).All(each => each.Handler.MovingFrom is { } from && from != Name);
+    public IEnumerable<Subscription> AllSubscriptions => Subscriptions.SelectMany(each => each);
+
+    public static ILookup<string, Subscription> ByMessage(IEnumerable<Subscription> subscriptions) =>
+        subscriptions
+            .DistinctBy(each => (each.Message.Name, each.Message.Major, each.Handler.Handler))
+            .ToLookup(each => each.Message.Name);
 
     public static Dictionary<string, Destination> AllOf(IReadOnlyList<ModuleDefinition> modules)
     {
@@ -31,12 +45,7 @@ internal sealed record Destination(
         {
             var subscriptions = module.Handlers.SelectMany(handler => Subscribe(modules, module, handler)).ToList();
             foreach (var name in module.Inboxes)
-                Add(
-                    name,
-                    module,
-                    null,
-                    CheckMoves(name, subscriptions.FindAll(each => each.Handler.RunsAt.Contains(name)))
-                );
+                Add(name, module, null, At(name, subscriptions));
             foreach (var (name, transport) in module.Transports)
                 Add(name, module, transport, []);
         }
@@ -44,14 +53,57 @@ internal sealed record Destination(
 
         void Add(string name, ModuleDefinition module, Type? transport, IEnumerable<Subscription> subscriptions)
         {
-            var once = subscriptions.DistinctBy(each => (each.Message.Name, each.Message.Major, each.Handler.Handler));
-            if (!all.TryAdd(name, new(name, module, transport, once.ToLookup(each => each.Message.Name))))
+            if (!all.TryAdd(name, new(name, module, transport, ByMessage(subscriptions))))
             {
+                if (
+                    module.Handlers.Concat(all[name].Module.Handlers).FirstOrDefault(each => each.MovingFrom == name) is
+                    { } moving
+                )
+                {
+                    throw new InvalidOperationException(
+                        $"{moving.Handler.Name} cannot move from \"{name}\", which is another module's or a transport. A handler commits with its own module's inbox. "
+                            + "Add it as a new handler under another class name, and retire the old one."
+                    );
+                }
                 throw new InvalidOperationException(
                     $"The destination \"{name}\" is declared twice. Call Transport or HandleAt for it in one module only, with a name that no module with handlers has."
                 );
             }
         }
+    }
+
+    /// <summary>Only a relay knows where a moving handler gets a message. For other senders, inbox rows keep it from running twice.</summary>
+    public Destination ForOtherSenders(IReadOnlyDictionary<string, Destination> all)
+    {
+        foreach (var moving in AllSubscriptions.Where(each => each.Handler.MovingFrom is not null))
+        {
+            // One inbox row stands for all of a destination's handlers of a message, so they can only arrive there together.
+            var (handler, name) = (moving.Handler, moving.Message.Name);
+            if (
+                all[handler.Destination]
+                    .Subscriptions[name]
+                    .FirstOrDefault(each =>
+                        each.Message.Major == moving.Message.Major
+                        && each.Handler.Destination == handler.Destination
+                        && each.Handler.MovingFrom != handler.MovingFrom
+                    ) is
+                { } other
+            )
+            {
+                throw new InvalidOperationException(
+                    $"{handler.Handler.Name} and {other.Handler.Handler.Name} handle {name} at \"{handler.Destination}\", and differ in movingFrom, which needs a relay. Give the moving one a destination of its own."
+                );
+            }
+        }
+        if (Module.FormerNames.Count == 0 || (Name != Module.Name && !Module.FormerNames.Contains(Name)))
+            return this;
+        return this with
+        {
+            Consumer = Module.StoredName,
+            Subscriptions = ByMessage(
+                AllSubscriptions.Select(each => each.YieldsTo == Module.Name ? each with { YieldsTo = null } : each)
+            ),
+        };
     }
 
     public bool Takes(string message) => Transport is not null || Subscriptions.Contains(message);
@@ -70,35 +122,33 @@ internal sealed record Destination(
         return string.Join(", ", types.Select(type => type.Name.Split('`')[0]));
     }
 
-    // One inbox row stands for all of a destination's handlers of a message, so they can only arrive there together.
-    private static List<Subscription> CheckMoves(string destination, List<Subscription> subscriptions)
+    private static IEnumerable<Subscription> At(string destination, List<Subscription> ofModule)
     {
-        foreach (
-            var handlers in subscriptions.GroupBy(each => (each.Message.Name, each.Message.Major), each => each.Handler)
+        var here = ofModule.FindAll(each => each.Handler.RunsAt.Contains(destination));
+        if (
+            here.GroupBy(
+                    each => (each.Message.Name, each.Message.Major, each.Handler.Handler),
+                    each => each.Handler.Destination
+                )
+                .FirstOrDefault(names => names.Distinct().Count() > 1) is
+            { } twice
         )
         {
-            if (
-                handlers.Where(each => each.Destination == destination).DistinctBy(each => each.MovingFrom).ToList()
-                is [var one, var other, ..]
-            )
-            {
-                throw new InvalidOperationException(
-                    $"{one.Handler.Name} and {other.Handler.Name} handle {handlers.Key.Name} at \"{destination}\", and differ in movingFrom. Give the moving one a destination of its own."
-                );
-            }
-            if (
-                handlers
-                    .GroupBy(each => each.Handler, each => each.Destination)
-                    .FirstOrDefault(names => names.Distinct().Count() > 1) is
-                { } twice
-            )
-            {
-                throw new InvalidOperationException(
-                    $"{twice.Key.Name} is moving from \"{destination}\", and is also declared there, so it would run twice. Keep only its HandleAt with movingFrom."
-                );
-            }
+            throw new InvalidOperationException(
+                $"{twice.Key.Handler.Name} is moving from \"{destination}\", and is also declared there, so it would run twice. Keep only its call with movingFrom."
+            );
         }
-        return subscriptions;
+        var own = here.Select(each => each.Handler).Where(each => each.Destination == destination).ToList();
+        if (own.Find(each => each.From is not null) is { } late && own.Find(each => each.From is null) is { } other)
+        {
+            throw new InvalidOperationException(
+                $"{late.Handler.Name} starts from the past, and shares \"{destination}\" with {other.Handler.Name}, which does not. "
+                    + "Give it a destination of its own with HandleAt. If it has already caught up, remove from."
+            );
+        }
+        return here.Select(each =>
+            each.Handler.Destination == destination ? each : each with { YieldsTo = each.Handler.Destination }
+        );
     }
 
     private static List<Subscription> Subscribe(
@@ -109,21 +159,35 @@ internal sealed record Destination(
     {
         if (handler.Named is { } named)
             return [new(named, handler, consumer.Json)];
-        var destination = handler.MovingFrom ?? handler.Destination;
+        var declared = modules
+            .Where(producer => producer.Messages.ContainsKey(handler.Message))
+            .Select(producer => (Producer: producer, Message: producer.Messages[handler.Message]))
+            .ToList();
+        var (type, destination) = (handler.Message.Name, handler.Destination);
+        if (
+            handler.IsRetired
+            && declared.Exists(each => each.Producer.Routes.Contains(new(each.Message.Name, destination)))
+        )
+        {
+            throw new InvalidOperationException(
+                $"{handler.Handler.Name} is retired, but {type} is still sent to \"{destination}\". Remove that Message call, and add a migration. "
+                    + "If another handler there needs the message, just delete this one."
+            );
+        }
         List<Subscription> routed =
         [
-            .. modules
-                .Where(producer =>
-                    producer.Messages.TryGetValue(handler.Message, out var message)
-                    && producer.Routes.Contains(new(message.Name, destination))
+            .. declared
+                .Where(each =>
+                    handler.IsRetired
+                    || handler.RunsAt.Any(name => each.Producer.Routes.Contains(new(each.Message.Name, name)))
                 )
-                .Select(producer => new Subscription(producer.Messages[handler.Message], handler, producer.Json)),
+                .Select(each => new Subscription(each.Message, handler, each.Producer.Json)),
         ];
         return routed.Count > 0
             ? routed
             : throw new InvalidOperationException(
-                $"{handler.Handler.Name} would never run, because no module sends {handler.Message.Name} to \"{destination}\". "
-                    + $"Add Message<{handler.Message.Name}>(name, to: \"{destination}\") to its producer. If another process produces it, pass its name to Handle."
+                $"{handler.Handler.Name} would never run, because no module sends {type} to \"{destination}\". "
+                    + $"Add Message<{type}>(name, to: \"{destination}\") to its producer. If no module of this process declares it, pass its name to Handle."
             );
     }
 }

@@ -15,7 +15,7 @@ public sealed class MessageContext
     /// <summary>The message's semantic version.</summary>
     public string Version { get; init; } = "1.0.0";
 
-    /// <summary>The module that produced it.</summary>
+    /// <summary>The module that produced it. A renamed module keeps its first name here.</summary>
     public string Origin { get; init; } = "";
 
     /// <summary>The module or transport that gets it.</summary>
@@ -94,6 +94,9 @@ public sealed class MessageContext
     internal Type? DeclaredType { get; set; }
     internal string Source { get; init; } = "";
     internal long PreviousSequence { get; init; }
+
+    /// <summary>The moves whose handlers get this message at another destination.</summary>
+    internal string[] Elsewhere { get; init; } = [];
 
     /// <summary>Whether it was read from memory, so that its sequence is not an outbox's.</summary>
     internal bool IsRecorded { get; init; }

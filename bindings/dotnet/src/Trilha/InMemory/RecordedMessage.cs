@@ -29,7 +29,7 @@ internal sealed record RecordedMessage(
             MessageId = id,
             Name = definition.Name,
             Version = definition.Version,
-            Origin = Module.Name,
+            Origin = Module.StoredName,
             Destination = destination,
             TenantId = headers.TenantId,
             CompanyId = headers.CompanyId,

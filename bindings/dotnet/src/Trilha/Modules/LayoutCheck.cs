@@ -94,7 +94,7 @@ internal sealed class LayoutCheck(TrilhaHost host, IEnumerable<string>? sources)
 
     private async Task CheckFormerOutboxAsync(Session session, ModuleDefinition module)
     {
-        var former = ModuleDefinition.DefaultSchema(module.Name);
+        var former = ModuleDefinition.DefaultSchema(module.StoredName);
         if (sources is null || sources.Concat(host.Modules.Select(each => each.Schema)).Contains(former))
             return;
         var prefix = session.Dialect.Prefix(former);

@@ -42,7 +42,13 @@ internal sealed record HandlerDefinition(
     Func<object, object, MessageContext, CancellationToken, Task> Invoke
 )
 {
-    /// <summary>The destinations whose deliveries run it.</summary>
+    /// <summary>It also gets the stored messages since then.</summary>
+    public DateTimeOffset? From { get; init; }
+
+    /// <summary>It has no route any more, and gets only what still waits.</summary>
+    public bool IsRetired { get; init; }
+
+    /// <summary>The destinations that its code names. An outbox may know of others.</summary>
     public IEnumerable<string> RunsAt => MovingFrom is null ? [Destination] : [MovingFrom, Destination];
 }
 
@@ -52,11 +58,17 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     private ProducerChecks? checks;
 
     public string Name { get; } = Names.Destination(module, nameof(module));
+
+    /// <summary>The names that it has had before, oldest first.</summary>
+    public List<string> FormerNames { get; } = [];
+
+    /// <summary>Its name in the default schema, in aggregate types and delay keys, and as the origin of messages.</summary>
+    public string StoredName => FormerNames is [var first, ..] ? first : Name;
     public Type ContextType => contextType;
     public IModuleDatabase Database => database;
     public string Schema
     {
-        get => field ??= Names.Schema(DefaultSchema(Name));
+        get => field ??= Names.Schema(DefaultSchema(StoredName));
         set;
     }
     public bool SharesSchema { get; set; }
@@ -94,7 +106,7 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public static string DefaultSchema(string module) => "outbox_" + module.Replace('-', '_');
 
     /// <summary>An entity's aggregate type, or a delay key, as the outbox stores it.</summary>
-    public string Qualify(string name) => SharesSchema ? $"{Name}.{name}" : name;
+    public string Qualify(string name) => SharesSchema ? $"{StoredName}.{name}" : name;
 
     /// <summary>Whether the object is a message, or is mapped to messages.</summary>
     public bool IsDurable(object raised) =>

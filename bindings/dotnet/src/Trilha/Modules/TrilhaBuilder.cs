@@ -82,26 +82,34 @@ public sealed class TrilhaBuilder<TContext>
     /// <summary>Handles a message in this module's transaction and inbox. Several handlers of one message run in order, and commit together; <see cref="HandleAt"/> separates them.</summary>
     /// <param name="name">The stored name; needed only if no module of this process declares the type.</param>
     /// <param name="version">With a name, the version whose major number this handler takes.</param>
-    public TrilhaBuilder<TContext> Handle<TMessage, THandler>(string? name = null, string version = "1.0.0")
+    /// <param name="movingFrom">The destination of this module at which the handler ran until now. It gets each message once and in order, also beside older replicas and after a rollback.</param>
+    /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
+    /// <param name="retired">The handler has no route any more, and gets only the messages that still wait. Delete it when none does.</param>
+    public TrilhaBuilder<TContext> Handle<TMessage, THandler>(
+        string? name = null,
+        string version = "1.0.0",
+        string? movingFrom = null,
+        DateTimeOffset? from = null,
+        bool retired = false
+    )
         where TMessage : notnull
-        where THandler : class, IMessageHandler<TMessage> => HandleAt<TMessage, THandler>(module.Name, name, version);
+        where THandler : class, IMessageHandler<TMessage> =>
+        HandleAt<TMessage, THandler>(module.Name, name, version, movingFrom, from, retired);
 
     /// <summary>Handles a message at a destination of its own, which commits, fails and retries apart from the module's other handlers. Route the message there with <see cref="Message"/>.</summary>
-    /// <remarks>
-    /// A relay reports a move with a step left out, if the producing module is in the same application and its outbox was upgraded to 0.7.0 before the
-    /// start. It does not check the databases of <c>Sources</c>, or notice a replica from before <c>movingFrom</c> that still runs when the route is
-    /// added. It takes a handler for new if the full name of its class has changed, if the last start lacked it, or if it last ran on an earlier release.
-    /// </remarks>
-    /// <param name="destination">A name that no other module uses. It is stored, so do not change it later.</param>
+    /// <param name="destination">A name that no other module uses. It is stored, so a change needs <paramref name="movingFrom"/>.</param>
     /// <param name="name">The stored name; needed only if no module of this process declares the type.</param>
     /// <param name="version">With a name, the version whose major number this handler takes.</param>
-    /// <param name="movingFrom">The destination at which the handler ran until now, usually the module's name. It then runs at whichever of the two gets a message first.
-    /// Deploy this to every replica before you add the route, and remove it once the messages from before the route are delivered.</param>
+    /// <param name="movingFrom">The destination of this module at which the handler ran until now. It gets each message once and in order, also beside older replicas and after a rollback.</param>
+    /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
+    /// <param name="retired">The handler has no route any more, and gets only the messages that still wait. Delete it when none does.</param>
     public TrilhaBuilder<TContext> HandleAt<TMessage, THandler>(
         string destination,
         string? name = null,
         string version = "1.0.0",
-        string? movingFrom = null
+        string? movingFrom = null,
+        DateTimeOffset? from = null,
+        bool retired = false
     )
         where TMessage : notnull
         where THandler : class, IMessageHandler<TMessage>
@@ -121,10 +129,30 @@ public sealed class TrilhaBuilder<TContext>
                 typeof(THandler),
                 named,
                 destination,
-                movingFrom,
+                movingFrom ?? (destination == module.Name ? module.FormerNames.LastOrDefault() : null),
                 (handler, message, context, token) => ((THandler)handler).HandleAsync((TMessage)message, context, token)
             )
+            {
+                From = from,
+                IsRetired = retired,
+            }
         );
+        return this;
+    }
+
+    /// <summary>Says that this module had another name, from which its handlers move. Keep the call: the module's outbox and its messages stay under the first name.</summary>
+    /// <param name="name">The former name. After several renames, call it for each, oldest first.</param>
+    public TrilhaBuilder<TContext> RenamedFrom(string name)
+    {
+        if (Names.Destination(name, nameof(name)) == module.Name)
+            throw new ArgumentException("RenamedFrom takes the module's previous name.", nameof(name));
+        var earlier = module.FormerNames.LastOrDefault();
+        module.FormerNames.Add(name);
+        for (var i = 0; i < module.Handlers.Count; i++)
+        {
+            if (module.Handlers[i].Destination == module.Name && module.Handlers[i].MovingFrom == earlier)
+                module.Handlers[i] = module.Handlers[i] with { MovingFrom = name };
+        }
         return this;
     }
 

@@ -88,10 +88,10 @@ internal sealed class TrilhaHost
             $"There is no module \"{name}\". AddTrilha has added: {string.Join(", ", Modules.Select(module => module.Name))}."
         );
 
-    /// <summary>The destination with handlers that a call of the application names.</summary>
+    /// <summary>The destination with handlers that a call of the application names, for messages that no relay of this process brings.</summary>
     public Destination Inbox(string name, string call) =>
         Destinations.GetValueOrDefault(name) is { Transport: null } destination
-            ? destination
+            ? destination.ForOtherSenders(Destinations)
             : throw new InvalidOperationException(
                 $"{call} needs handlers in the module \"{Module(name).Name}\". Call Handle in its AddTrilha."
             );

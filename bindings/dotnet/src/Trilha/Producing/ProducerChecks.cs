@@ -73,7 +73,12 @@ internal sealed class ProducerChecks(ModuleDefinition module)
             var isKnown = routes.TryGetValue(key, out var last) && last.State == state;
             routes[key] = new(state, Environment.TickCount64 + RouteIntervalMs);
             if (!isKnown && state == RouteState.Removed)
-                logger.RouteRemoved(module.Name, route.Message, route.Destination);
+                logger.RouteRemoved(
+                    module.Name,
+                    route.Message,
+                    route.Destination,
+                    ToolCommand.Of($"outbox route {route.Message} {route.Destination} --schema {module.Schema}")
+                );
         }
     }
 

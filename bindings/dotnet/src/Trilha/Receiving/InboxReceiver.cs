@@ -20,7 +20,7 @@ internal sealed class InboxReceiver(TrilhaHost host, Destination destination, st
     {
         var message = CloudEvent.Read(body, destination.Name, origin =>
             sourceSchema
-            ?? host.Modules.FirstOrDefault(module => module.Name == origin)?.Schema
+            ?? host.Modules.FirstOrDefault(module => module.StoredName == origin)?.Schema
             ?? ModuleDefinition.DefaultSchema(origin)
         );
         CloudEvent.CheckInboxKey(message, destination.Module.OrderedInbox);

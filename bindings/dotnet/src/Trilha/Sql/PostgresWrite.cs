@@ -104,13 +104,13 @@ internal sealed class PostgresWrite
     // Named and omitted arguments cost the server nearly as much as the message's row. The last one is occurred_at.
     private string ImmediateCall(List<string> values)
     {
-        values.Insert(OriginPosition, $"'{request.Module.Name}'");
+        values.Insert(OriginPosition, $"'{request.Module.StoredName}'");
         return $"{prefix}outbox_enqueue({string.Join(", ", values)}, NULL)";
     }
 
     private string DelayedCall(List<string> values)
     {
         var arguments = Dialect.DelayedColumns.Zip(values, (column, value) => $"{column.Name} => {value}");
-        return $"{prefix}outbox_enqueue_delayed(origin => '{request.Module.Name}', {string.Join(", ", arguments)})";
+        return $"{prefix}outbox_enqueue_delayed(origin => '{request.Module.StoredName}', {string.Join(", ", arguments)})";
     }
 }

@@ -159,7 +159,7 @@ internal sealed class SqliteDialect : Dialect
         await session
             .QueryAsync(
                 $"INSERT INTO {Prefix(module.Schema)}{view} (origin, {names}) SELECT @p0, {values} FROM json_each(@p1) ORDER BY key",
-                module.Name,
+                module.StoredName,
                 rows.ToJsonString()
             )
             .ConfigureAwait(false);

@@ -27,6 +27,7 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
 
     public TestDatabase Database => database;
     public string Settings { get; set; } = "";
+    public string BudgetName { get; init; } = "budget";
     public bool Retries { get; init; }
     public bool Pooled { get; init; }
     public Action<DbContextOptionsBuilder>? Options { get; set; }
@@ -82,8 +83,8 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
         services.AddTrilha<PurchasingDb>("purchasing", t =>
             Purchasing(
                 t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
-                    .Message<Approved>("order.approved", to: "budget")
-                    .Message<Announced>("order.announced", to: "budget")
+                    .Message<Approved>("order.approved", to: BudgetName)
+                    .Message<Announced>("order.announced", to: BudgetName)
                     .Message<Announced>("order.announced")
                     .Message<Exported>("order.exported", to: "erp")
                     .Transport<Scripted>("erp")
@@ -98,7 +99,7 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
         else
             services.AddDbContext<PurchasingDb>(Configure);
         services.AddDbContextFactory<BudgetDb>(Configure, ServiceLifetime.Scoped);
-        services.AddTrilha<BudgetDb>("budget", t =>
+        services.AddTrilha<BudgetDb>(BudgetName, t =>
             Budget(
                 t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
                     .Message<Reserved>("budget.reserved", to: "purchasing")
