@@ -116,7 +116,12 @@ internal sealed class OutboxRelay(
     }
 
     private static bool IsRefusal(TrilhaException error) =>
-        error.Code is "HANDLER_RENAMED" or "HANDLER_NAME_TAKEN" or "ARGUMENT_INVALID" or "DESTINATIONS_MAX";
+        error.Code
+            is "HANDLER_RENAMED"
+                or "HANDLER_NAME_TAKEN"
+                or "BACKFILL_REFUSED"
+                or "BACKFILL_FROM_INVALID"
+                or "DESTINATIONS_MAX";
 
     private static bool IsOutage(TrilhaException error) => error.IsTransient || error.Code == "STORE_UNAVAILABLE";
 

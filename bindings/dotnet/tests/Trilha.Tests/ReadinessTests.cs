@@ -55,6 +55,23 @@ public class ReadinessTests
         Assert.Single(app.Statuses);
     }
 
+    [Theory, EveryCase]
+    public async Task A_message_that_has_lost_all_its_routes_is_named_with_the_command(Store store)
+    {
+        await using App app = new(store);
+        ChangeRoute(app.Database, "remove", "order.exported");
+        var db = app.Db();
+        db.Enqueue(new Approved("a"), Key);
+        db.Enqueue(new Exported("b"), Key);
+        var error = await Assert.ThrowsAsync<TrilhaException>(() => db.SaveChangesAsync());
+        Assert.Equal("NO_ROUTE", error.Code);
+        Assert.Contains(
+            "dotnet trilha outbox route order.exported DESTINATION --schema outbox_purchasing",
+            error.Message
+        );
+        Assert.Empty(app.Messages);
+    }
+
     [Fact]
     public async Task A_login_that_only_produces_checks_its_routes()
     {

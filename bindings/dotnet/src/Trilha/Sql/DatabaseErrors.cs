@@ -63,6 +63,14 @@ internal static partial class DatabaseErrors
                     error
                 ),
                 "DATABASE_ERROR" or "STORE_CONTENTION" => null,
+                // The check of a module's routes raises the route that is missing.
+                "NO_ROUTE" when UnroutedType().Match(text) is { Success: true, Groups: var type } => RoutesRemoved(
+                    type[1].Success ? type[1].Value : null,
+                    OutboxCall().Match(command?.CommandText ?? "") is { Success: true, Groups: var call }
+                        ? call[1].Value
+                        : null,
+                    error
+                ),
                 "NO_ROUTE" => NoRoute(text, error),
                 "TRANSACTION_ABORTED" => new(
                     code,
@@ -78,6 +86,15 @@ internal static partial class DatabaseErrors
 
     public static TrilhaException NoRoute(string detail, Exception? cause = null) =>
         new("NO_ROUTE", $"The database has no route for a message ({detail}). {Migrate}", cause);
+
+    /// <summary>The outbox has refused an enqueue itself, so the type had routes, and has lost them all.</summary>
+    public static TrilhaException RoutesRemoved(string? type, string? schema, Exception? cause) =>
+        new(
+            "NO_ROUTE",
+            $"No route takes {type ?? "this message"}, because its routes were removed. If the code should still send it, add one again with "
+                + $"{ToolCommand.Of($"outbox route {type ?? "TYPE"} DESTINATION --schema {schema ?? "SCHEMA"}")}.",
+            cause
+        );
 
     /// <summary>Finds the refusal of a statement in an aborted transaction among an exception's causes.</summary>
     public static TrilhaException? FindAborted(Exception? error) =>
@@ -142,6 +159,9 @@ internal static partial class DatabaseErrors
 
     [GeneratedRegex(@"(\w+)""?\.(outbox|inbox)_")]
     private static partial Regex OutboxCall();
+
+    [GeneratedRegex(@"no route takes (?:the type (\S+):)?")]
+    private static partial Regex UnroutedType();
 
     [GeneratedRegex(@"no such table: core_\w*audit|core\.audit_")]
     private static partial Regex MissingTrail();

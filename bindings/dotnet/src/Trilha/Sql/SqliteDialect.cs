@@ -50,8 +50,18 @@ internal sealed class SqliteDialect : Dialect
         var (module, routes, immediate, delayed, audit) = request;
         var states =
             routes.Count == 0 ? [] : await RequireRoutesAsync(session, module.Schema, routes).ConfigureAwait(false);
-        await EnqueueAsync(session, module, "outbox_enqueue", MessageColumns, immediate).ConfigureAwait(false);
-        await EnqueueAsync(session, module, "outbox_enqueue_delayed", DelayedColumns, delayed).ConfigureAwait(false);
+        try
+        {
+            await EnqueueAsync(session, module, "outbox_enqueue", MessageColumns, immediate).ConfigureAwait(false);
+            await EnqueueAsync(session, module, "outbox_enqueue_delayed", DelayedColumns, delayed)
+                .ConfigureAwait(false);
+        }
+        catch (TrilhaException error) when (error.Code == "NO_ROUTE")
+        {
+            // A trigger's error cannot name the type.
+            var type = await FindUnroutedAsync(session, module, [.. immediate, .. delayed]).ConfigureAwait(false);
+            throw DatabaseErrors.RoutesRemoved(type, module.Schema, error.InnerException);
+        }
         if (audit.Count > 0)
         {
             await session
@@ -135,6 +145,23 @@ internal sealed class SqliteDialect : Dialect
         var states = await ReadRoutesAsync(session, schema, routes).ConfigureAwait(false);
         var missing = Array.IndexOf(states, RouteState.Missing);
         return missing < 0 ? states : throw DatabaseErrors.NoRoute($"{routes[missing]}");
+    }
+
+    private async Task<string?> FindUnroutedAsync(
+        Session session,
+        ModuleDefinition module,
+        List<OutgoingMessage> messages
+    )
+    {
+        var routes = module
+            .Routes.Where(route => messages.Exists(each => each.Definition.Name == route.Message))
+            .ToList();
+        var states = await ReadRoutesAsync(session, module.Schema, routes).ConfigureAwait(false);
+        return routes
+            .Zip(states)
+            .GroupBy(each => each.First.Message, each => each.Second)
+            .FirstOrDefault(ofType => !ofType.Contains(RouteState.Installed))
+            ?.Key;
     }
 
     // One statement for all messages, because compiling the view's trigger costs more than running it.
