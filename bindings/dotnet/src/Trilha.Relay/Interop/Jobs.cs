@@ -45,6 +45,9 @@ internal sealed record RelayArguments(
 )
 {
     public string? Build { get; init; }
+
+    /// <summary>An inbox needs a row for every message of its destination, or a resend would repeat it and an ordered inbox would see a gap.</summary>
+    public bool DeliversElsewhere { get; } = true;
 }
 
 internal sealed record DeclaredHandler(
