@@ -260,6 +260,11 @@ static void a_type_that_no_route_takes_is_refused(void **state) {
   CHECKED(trilha_producer_enqueue(&p, &m, &said, error));
   m.message_type = TRILHA_TEXT("notaria"); /* begins with "nota", not with "nota." */
   assert_refused(&p, &m, TRILHA_NOT_FOUND, "NO_ROUTE");
+  trilha_error unrouted = {0};
+  trilha_producer_run(&p, "SAVEPOINT named");
+  assert_int_equal(trilha_producer_enqueue(&p, &m, &said, &unrouted), TRILHA_NOT_FOUND);
+  assert_non_null(strstr(unrouted.text, "the type notaria: add one with outbox_route_add"));
+  trilha_producer_run(&p, "ROLLBACK TO named");
   trilha_producer_run(&p, "COMMIT");
   trilha_outbox_close(outbox);
   trilha_producer_close(&p);

@@ -15,7 +15,7 @@ SCHEMA = json.loads((program.ROOT / "docs/trilha.schema.json").read_text())["pro
 
 def test_a_new_setting_needs_a_decision_on_what_commands_inherit() -> None:
     destination = SCHEMA["destinations"]["items"]["properties"]
-    assert set(destination) == {"name", "types", "sources", "max_in_flight", "service", "webhook", "exec", "kafka", "log"}
+    assert set(destination) == {"name", "types", "formerly", "from", "sources", "max_in_flight", "service", "webhook", "exec", "kafka", "log"}
     assert set(destination["webhook"]["properties"]) == {
         "url", "secret_file", "secrets", "authorization", "headers", "allow_networks", "structured", "id_per_revision", "permanent_statuses",
         "ca_file", "client_certificate", "client_key", "proxy", "proxy_ca_file", "proxy_resolves"}
