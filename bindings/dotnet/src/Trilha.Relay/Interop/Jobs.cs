@@ -75,7 +75,16 @@ internal sealed record DeclareResult(List<HandlerPlacement> Handlers, List<Missi
 
 internal sealed record HealthArguments(string Url, string Schema, string Part, string RetentionOption);
 
-internal sealed record HealthResult(IReadOnlyList<RelayFinding> Findings);
+internal sealed record HealthFinding(
+    string Level,
+    string? Kind,
+    string? Code,
+    string Text,
+    string? Fix,
+    string? Destination
+);
+
+internal sealed record HealthResult(IReadOnlyList<HealthFinding> Findings);
 
 internal sealed record RevealedAnswer(string Destination, long? DurationMs, string? Body);
 

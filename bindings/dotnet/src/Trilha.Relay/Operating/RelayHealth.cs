@@ -4,7 +4,7 @@ namespace Trilha;
 internal sealed class RelayHealth(
     RelayHandle handle,
     IReadOnlyCollection<RelayArguments> relays,
-    Func<string, string, bool> expectsNoRoute
+    Func<string, string?, bool> expectsNoRoute
 )
 {
     /// <summary>How long a probe waits for outdated results. It ends before the health check's limit of 5 s.</summary>
@@ -13,7 +13,9 @@ internal sealed class RelayHealth(
     private readonly HealthSamples<(string Url, string Schema), RelayFinding> outboxes = SamplesOf<(
         string Url,
         string Schema
-    )>(outbox => OutboxJobs.RunBlocking(() => Check(handle, outbox.Url, outbox.Schema, "database")));
+    )>(outbox =>
+        OutboxJobs.RunBlocking(() => FindingsOf(Check(handle, outbox.Url, outbox.Schema, "database"), outbox.Schema))
+    );
 
     public static HealthSamples<TOutbox, RelayFinding> SamplesOf<TOutbox>(
         Func<TOutbox, Task<IReadOnlyList<RelayFinding>>> check
@@ -24,13 +26,15 @@ internal sealed class RelayHealth(
 
     public static IReadOnlyList<RelayFinding> FindingsOf(HealthResult result, string schema) =>
         [
-            .. result.Findings.Select(finding =>
-                finding with
-                {
-                    Schema = schema,
-                    Text = RelayHandle.CompleteAdvice(finding.Text),
-                }
-            ),
+            .. result.Findings.Select(finding => new RelayFinding(
+                schema,
+                finding.Level,
+                finding.Kind,
+                finding.Code,
+                finding is { Kind: "no_route" or "route_surplus", Fix.Length: > 0 }
+                    ? RelayHandle.CompleteAdvice($"{finding.Text}: `{finding.Fix}`", schema)
+                    : RelayHandle.CompleteAdvice(finding.Text)
+            )),
         ];
 
     /// <exception cref="ObjectDisposedException">The relay has stopped.</exception>
@@ -39,20 +43,19 @@ internal sealed class RelayHealth(
             .. await outboxes
                 .ReadAsync(relays.Select(relay => (relay.Url, relay.Schema)), patience)
                 .ConfigureAwait(false),
-            .. relays
-                .SelectMany(relay => Check(handle, relay.Url, relay.Schema, "relay"))
-                // That finding begins with its destination.
-                .Where(finding =>
-                    finding.Kind != "no_route" || !expectsNoRoute(finding.Schema, finding.Text.Split(' ')[0])
-                ),
+            .. relays.SelectMany(CheckRelay),
         ];
 
-    private static IReadOnlyList<RelayFinding> Check(RelayHandle handle, string url, string schema, string part) =>
-        FindingsOf(
-            handle.Call<HealthResult>(
-                "checkHealth",
-                new HealthArguments(url, schema, part, "AddTrilhaRelay(o => o.Purge())")
-            ),
-            schema
+    private static HealthResult Check(RelayHandle handle, string url, string schema, string part) =>
+        handle.Call<HealthResult>(
+            "checkHealth",
+            new HealthArguments(url, schema, part, "AddTrilhaRelay(o => o.Purge())")
         );
+
+    private IReadOnlyList<RelayFinding> CheckRelay(RelayArguments relay)
+    {
+        var findings = Check(handle, relay.Url, relay.Schema, "relay")
+            .Findings.Where(each => each.Kind != "no_route" || !expectsNoRoute(relay.Schema, each.Destination));
+        return FindingsOf(new([.. findings]), relay.Schema);
+    }
 }

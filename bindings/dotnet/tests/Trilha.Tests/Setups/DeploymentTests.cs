@@ -215,7 +215,9 @@ public class DeploymentTests
             Budget = t => t.HandleAt<Approved, Idle>("forecast"),
         };
         await app.StartRelayAsync();
-        await app.FindingAsync(finding => finding.Text.Contains("dotnet trilha outbox route order.approved forecast"));
+        var missing = Assert.Single(await app.Get<TrilhaRelay>().CheckHealthAsync(), each => each.Kind == "no_route");
+        Assert.Matches("`dotnet trilha outbox route .*order.approved forecast", missing.Text);
+        Assert.Single(missing.Text.Split("--schema outbox_purchasing").Skip(1));
         Assert.False(site.HasRoute("forecast"));
     }
 
