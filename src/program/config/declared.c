@@ -56,6 +56,15 @@ static trilha_status check_sources(const trilha_config *config, const trilha_con
                           d->name);
 }
 
+bool trilha_config_same_receiver(const trilha_config_destination *a, const trilha_config_destination *b) {
+  const char *const *word = trilha_node_words(a->transport, "command", NULL);
+  const char *const *other = trilha_node_words(b->transport, "command", NULL);
+  for (; *word != NULL && *other != NULL && strcmp(*word, *other) == 0; word++) other++;
+  const char *url = trilha_node_text(a->transport, "url"), *other_url = trilha_node_text(b->transport, "url");
+  return strcmp(a->transport->name, b->transport->name) == 0 && *word == NULL && *other == NULL &&
+         (url == NULL || other_url == NULL || strcmp(url, other_url) == 0);
+}
+
 static bool share_source(const trilha_config *config, const trilha_config_destination *a,
                          const trilha_config_destination *b) {
   for (const trilha_config_source *s = config->sources; s < config->sources + config->source_count; s++)
@@ -71,14 +80,20 @@ static const char *mistake_in_history(const trilha_config *config, const trilha_
     return "from must be start, or a time with its zone, such as 2026-03-01T00:00:00Z";
   if (d->formerly == NULL) return NULL;
   if (strcmp(d->formerly, d->name) == 0) return "formerly must be its previous name, and not its present one";
+  bool former_stays = false, has_rival = false;
   for (size_t i = 0; i < config->destination_count; i++) {
     const trilha_config_destination *other = &config->destinations[i];
     if (other == d || !share_source(config, d, other)) continue;
-    if (strcmp(other->name, d->formerly) == 0) return "formerly names a destination of the file: remove that entry";
-    if (other->formerly != NULL && strcmp(other->formerly, d->formerly) == 0)
-      return "another destination has the same formerly: keep it in one of them";
+    has_rival |= other->formerly != NULL && strcmp(other->formerly, d->formerly) == 0;
+    if (strcmp(other->name, d->formerly) != 0) continue;
+    former_stays = true;
+    if (other->type_count == 0) return "formerly names a destination of the file that has no types: remove that entry";
+    if (!trilha_config_same_receiver(d, other))
+      return "formerly names a destination of the file that has another receiver: give both the same URL or command "
+             "in this deployment, or remove the line";
   }
-  return NULL;
+  return has_rival && !former_stays ? "another destination has the same formerly: rename first, and move types later"
+                                    : NULL;
 }
 
 static trilha_status take_destinations(trilha_config *config, const trilha_config_node *list, trilha_error *err) {

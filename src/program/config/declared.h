@@ -39,6 +39,8 @@ bool trilha_config_is_order_key(const char *key);
 const trilha_config_destination *trilha_config_destinations(const trilha_config *config, size_t *ret_count);
 /* Whether the destination receives messages from this source. */
 bool trilha_config_destination_serves(const trilha_config_destination *destination, const trilha_config_source *source);
+/* Whether both have the same kind of transport, and the same URL or command. */
+bool trilha_config_same_receiver(const trilha_config_destination *a, const trilha_config_destination *b);
 const trilha_config_consumer *trilha_config_consumers(const trilha_config *config, size_t *ret_count);
 /* The source's entry in the file. */
 const trilha_config_node *trilha_config_source_node(const trilha_config *config, const trilha_config_source *source);

@@ -143,13 +143,48 @@ def test_a_rename_without_its_line_refuses_the_start_and_the_reload() -> None:
         assert "S3CRET" not in str(site.ask("SELECT place FROM {p}outbox_known_handler"))
 
 
+def move_a_type_and_roll_back(types_of_billing: list[str]) -> None:
+    with Fleet() as site:
+        before = ", ".join([site.hook("shop", "a, invoice.issued"), *(site.hook("billing", name) for name in types_of_billing)])
+
+        def after(line: str, path: str = "a") -> str:
+            return f"{site.hook('shop', 'a')}, {site.hook('billing', ', '.join([*types_of_billing, 'invoice.issued']), line, path)}"
+
+        def routed_to() -> list[str]:
+            return [name for pattern, name in site.routes() if pattern == "invoice.issued"]
+
+        old = site.deploy(before)
+        site.configure(after(""))
+        assert not old.reload() and "formerly: shop" in old.log("serve.reload_failed")[0]["error"]
+        with site.traffic():
+            new = site.deploy(after("formerly: shop, "))
+            site.await_heartbeats(new)
+            assert routed_to() == ["shop"] and old.stop() == 0
+            new.until(lambda: routed_to() == ["billing"])
+            site.configure(after("", path="b"))
+            assert not new.reload() and new.log("serve.reload_failed")[0]["code"] == "HANDLER_NAME_TAKEN"
+            back = site.deploy(before)
+            assert new.stop() == 0
+        site.send_round()
+        site.expect_each_once(back)
+        assert ("a", "shop") in site.routes() and not new.log("serve.part_failed") + back.log("serve.part_failed")
+
+
+def test_one_type_moves_to_a_new_destination_of_its_receiver() -> None:
+    move_a_type_and_roll_back([])
+
+
+def test_one_type_moves_to_a_destination_that_its_receiver_already_has() -> None:
+    move_a_type_and_roll_back(["b"])
+
+
 def test_another_destination_for_the_same_types_or_receiver_is_no_rename() -> None:
     with Fleet() as site:
         service = site.deploy(site.hook("erp", "a, b"))
         for destinations, routes in (
                 ([site.hook("erp", "a, b"), site.hook("twin", "a")], "a:erp a:twin b:erp"),
-                ([site.hook("erp", "a"), site.hook("twin", "a"), site.hook("split", "b")], "a:erp a:twin b:split"),
-                ([site.hook("erp", "a", path="moved"), site.hook("other", "b", path="other")], "a:erp a:twin b:other b:split")):
+                ([site.hook("erp", "a, b"), site.hook("twin", "a"), site.hook("more", "c")], "a:erp a:twin b:erp c:more"),
+                ([site.hook("erp", "a", path="moved"), site.hook("other", "b", path="other")], "a:erp a:twin b:other c:more")):
             site.configure(", ".join(destinations))
             assert service.reload(), service.log("serve.reload_failed")
             service.until(lambda routes=routes: [":".join(route) for route in site.routes()] == routes.split())
@@ -212,6 +247,7 @@ def test_config_check_refuses_a_former_name_or_a_start_that_cannot_work() -> Non
                 ("{name: a, types: [t], formerly: a, log: {}}", "its previous name"),
                 ("{name: a, types: [t], formerly: B, log: {}}", "lower-case"),
                 ("{name: a, types: [t], formerly: b, log: {}}, {name: b, log: {}}", "remove that entry"),
+                ("{name: a, types: [t], formerly: b, log: {}}, {name: b, types: [u], exec: {command: [cat]}}", "another receiver"),
                 ("{name: a, types: [t], formerly: c, log: {}}, {name: b, types: [u], formerly: c, log: {}}", "the same formerly"),
                 ("{name: a, types: [t], from: yesterday, log: {}}", "from must be start")):
             site.configure(destinations)

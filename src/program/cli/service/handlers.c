@@ -23,10 +23,19 @@ bool trilha_handlers_is_refusal(const trilha_error *error) {
 /* --- the items -------------------------------------------------------------------------------------------------- */
 
 typedef struct items {
+  const trilha_part *part;
   trilha_arena *arena;
   trilha_buffer list; /* of trilha_declared */
   bool lacks_memory;
 } items;
+
+static const trilha_config_destination *in_file(const trilha_part *part, trilha_text name) {
+  size_t count = 0;
+  const trilha_config_destination *first = trilha_config_destinations(part->config, &count);
+  for (const trilha_config_destination *d = first; d < first + count; d++)
+    if (trilha_text_is(name, d->name) && trilha_config_destination_serves(d, part->spec.source)) return d;
+  return NULL;
+}
 
 /* The transport and a digest of its receiver, such as "webhook 3fa2c1". */
 static trilha_text place_of(items *all, const trilha_config_destination *d) {
@@ -51,39 +60,56 @@ static void add_item(items *all, trilha_declared item) {
   trilha_buffer_append(&all->list, &item, sizeof item);
 }
 
-static void add_handlers(items *all, const trilha_config_destination *d) {
-  trilha_declared item = {.role = TRILHA_ROLE_HANDLER,
-                          .name = trilha_text_of(d->name),
-                          .place = place_of(all, d),
-                          .formerly = trilha_text_of(d->formerly),
-                          .from = trilha_text_of(d->from)};
-  for (size_t i = 0; i < d->type_count; i++) {
-    item.type_pattern = trilha_text_of(d->types[i]);
-    add_item(all, item);
-  }
-}
-
 static bool has_type(const trilha_config_destination *d, const char *type) {
-  for (size_t i = 0; i < d->type_count; i++)
+  for (size_t i = 0; d != NULL && i < d->type_count; i++)
     if (strcmp(d->types[i], type) == 0) return true;
   return false;
 }
 
-/* A destination that is still in the file was not renamed, even if it has handed a type over to `own`. */
-static void add_others(items *all, const trilha_part *part, const trilha_config_destination *own, bool has_handlers) {
+/* A former destination that is still in the file hands over only the types that it no longer lists. Without a place and
+ * `from`, another worker's mistake does not stop this one. */
+static void add_handlers(items *all, const trilha_config_destination *d, trilha_role role) {
+  const trilha_config_destination *former = in_file(all->part, trilha_text_of(d->formerly));
+  trilha_declared item = {.role = role, .name = trilha_text_of(d->name)};
+  if (role == TRILHA_ROLE_HANDLER) {
+    item.place = place_of(all, d);
+    item.from = trilha_text_of(d->from);
+  }
+  for (size_t i = 0; i < d->type_count; i++) {
+    item.type_pattern = trilha_text_of(d->types[i]);
+    item.formerly = trilha_text_of(has_type(former, d->types[i]) ? NULL : d->formerly);
+    add_item(all, item);
+  }
+}
+
+static void add_others(items *all, const trilha_config_destination *own, trilha_role role) {
   size_t count = 0;
-  const trilha_config_destination *first = trilha_config_destinations(part->config, &count);
-  for (const trilha_config_destination *d = first; d < first + count; d++) {
-    if (d == own || !trilha_config_destination_serves(d, part->spec.source)) continue;
-    for (size_t i = 0; i < own->type_count; i++) {
-      const bool has_it = has_type(d, own->types[i]);
-      const trilha_declared item = {.role = TRILHA_ROLE_OTHER,
-                                    .type_pattern = trilha_text_of(own->types[i]),
-                                    .name = trilha_text_of(d->name),
-                                    .formerly = trilha_text_of(has_it ? d->formerly : NULL)};
-      if (!has_handlers || !has_it) add_item(all, item);
+  const trilha_config_destination *first = trilha_config_destinations(all->part->config, &count);
+  for (const trilha_config_destination *d = first; d < first + count; d++)
+    if (d != own && trilha_config_destination_serves(d, all->part->spec.source)) add_handlers(all, d, role);
+}
+
+static trilha_declared *items_of(const items *all, size_t *ret_count) {
+  *ret_count = all->list.size / sizeof(trilha_declared);
+  return (trilha_declared *)(void *)all->list.data;
+}
+
+/* Each name of the file is delivered by its own worker, whatever type a message has. */
+static trilha_status check_receivers(const trilha_part *part, const trilha_declaration *declaration,
+                                     const trilha_declared_result *result, trilha_error *error) {
+  for (size_t i = 0; i < declaration->count; i++) {
+    const trilha_declared *item = &declaration->items[i];
+    const trilha_config_destination *own = in_file(part, item->name);
+    for (size_t k = 0; item->role == TRILHA_ROLE_HANDLER && k < result->placements[i].count; k++) {
+      const trilha_config_destination *other = in_file(part, result->placements[i].runs_at[k]);
+      if (other != NULL && (other->type_count == 0 || !trilha_config_same_receiver(own, other)))
+        return trilha_error_set(error, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
+                                "%s can still get %.*s under the name %s, so both need `types` and the same receiver. "
+                                "Give a new destination another name, or change the receiver an hour after the move",
+                                own->name, (int)item->type_pattern.size, item->type_pattern.data, other->name);
     }
   }
+  return TRILHA_OK;
 }
 
 static void log_ignored_start(const trilha_part *part, const trilha_declaration *declaration,
@@ -100,31 +126,25 @@ static void log_ignored_start(const trilha_part *part, const trilha_declaration 
   }
 }
 
-static trilha_status declare(const trilha_part *part, trilha_outbox *outbox, const items *all,
-                             trilha_declaration declaration, trilha_declared_result *ret_result, trilha_error *error) {
+static trilha_status declare(trilha_outbox *outbox, const items *all, trilha_declaration declaration,
+                             trilha_declared_result *ret_result, trilha_error *error) {
   if (all->lacks_memory || all->list.failed != TRILHA_OK) return trilha_error_no_memory(error);
-  declaration.items = (const trilha_declared *)(const void *)all->list.data;
-  declaration.count = all->list.size / sizeof(trilha_declared);
+  declaration.items = items_of(all, &declaration.count);
   declaration.former_line = "formerly: {}";
   const trilha_status status = trilha_outbox_declare(outbox, &declaration, all->arena, ret_result, error);
-  if (status == TRILHA_OK && !declaration.dry_run) log_ignored_start(part, &declaration, ret_result);
-  return status;
+  if (status != TRILHA_OK) return status;
+  if (!declaration.dry_run) log_ignored_start(all->part, &declaration, ret_result);
+  return check_receivers(all->part, &declaration, ret_result, error);
 }
 
 /* --- every destination of a source ------------------------------------------------------------------------------ */
 
 static trilha_status declare_source(const trilha_part *part, trilha_outbox *outbox, bool dry_run, trilha_arena *arena,
                                     trilha_declared_result *ret_result, trilha_error *error) {
-  size_t count = 0;
-  const trilha_config_destination *first = trilha_config_destinations(part->config, &count);
-  items all = {.arena = arena};
-  for (const trilha_config_destination *d = first; d < first + count; d++) {
-    if (!trilha_handlers_has_routes(d, part->spec.source)) continue;
-    add_handlers(&all, d);
-    add_others(&all, part, d, true);
-  }
+  items all = {.part = part, .arena = arena};
+  add_others(&all, NULL, TRILHA_ROLE_HANDLER);
   const trilha_declaration how = {.routes = TRILHA_ROUTES_CHANGE, .only_enqueues = true, .dry_run = dry_run};
-  const trilha_status status = declare(part, outbox, &all, how, ret_result, error);
+  const trilha_status status = declare(outbox, &all, how, ret_result, error);
   trilha_buffer_done(&all.list);
   return status;
 }
@@ -155,48 +175,75 @@ trilha_status trilha_handlers_add_routes(const trilha_part *part, trilha_outbox 
 
 /* --- one destination -------------------------------------------------------------------------------------------- */
 
-static void add_name(trilha_handlers_relay *relay, trilha_text name) {
+static bool serves(const trilha_handlers_relay *relay, trilha_text name) {
   for (size_t i = 0; i < relay->count; i++)
-    if (trilha_text_equal(relay->names[i], name)) return;
-  if (relay->count < TRILHA_OUTBOX_DESTINATIONS_MAX) relay->names[relay->count++] = name;
+    if (trilha_text_equal(relay->names[i], name)) return true;
+  return false;
 }
 
-/* The destination owns the routes of all the names in `relay`, to which this adds those that the outbox returns. */
-static trilha_status declare_names(const trilha_part *part, trilha_outbox *outbox,
-                                   const trilha_config_destination *destination, trilha_arena *arena,
-                                   trilha_handlers_relay *relay, trilha_error *error) {
-  items all = {.arena = arena};
-  add_handlers(&all, destination);
-  for (size_t i = 0; i < relay->count; i++)
-    add_item(&all, (trilha_declared){.role = TRILHA_ROLE_OWNER, .name = relay->names[i]});
-  add_others(&all, part, destination, false);
-  trilha_declared_result result = {0};
+/* The relay delivers that name, and owns its routes, unless another entry of the file does. */
+static void add_name(items *all, trilha_handlers_relay *relay, trilha_text name) {
+  if (serves(relay, name) || relay->count == TRILHA_OUTBOX_DESTINATIONS_MAX) return;
+  if (relay->count > 0 && in_file(all->part, name) != NULL) return;
+  relay->names[relay->count++] = name;
+  add_item(all, (trilha_declared){.role = TRILHA_ROLE_OWNER, .name = name});
+}
+
+/* Adds what only the outbox knows: the newer name of a destination whose file was rolled back, and the types of other
+ * entries that have moved from or to this one. Returns whether there was any. */
+static bool follow_moves(items *all, trilha_handlers_relay *relay, const trilha_declared_result *result) {
+  size_t count = 0, unused = 0;
+  bool has_changed = false;
+  (void)items_of(all, &count);
+  const size_t names = relay->count;
+  for (size_t i = 0; i < count; i++)
+    for (size_t k = 0; k < result->placements[i].count; k++) {
+      trilha_declared *item = &items_of(all, &unused)[i]; /* add_name() may move them */
+      const trilha_text name = result->placements[i].runs_at[k];
+      if (trilha_text_equal(item->name, relay->names[0])) {
+        add_name(all, relay, name);
+      } else if (item->role == TRILHA_ROLE_OTHER && trilha_text_equal(name, relay->names[0])) {
+        item->role = TRILHA_ROLE_HANDLER;
+        item->place = place_of(all, in_file(all->part, item->name));
+        has_changed = true;
+      }
+    }
+  return has_changed || relay->count > names;
+}
+
+static trilha_status declare_build(trilha_outbox *outbox, const items *all, bool dry_run,
+                                   trilha_declared_result *ret_result, trilha_error *error) {
   trilha_error own = {0};
-  trilha_status status =
-      declare(part, outbox, &all, (trilha_declaration){.routes = TRILHA_ROUTES_CHANGE}, &result, &own);
-  if (status == TRILHA_DENIED) /* the routes that exist are still delivered, and health names the others */
-    status = declare(part, outbox, &all, (trilha_declaration){.routes = TRILHA_ROUTES_KEEP}, &result, &own);
-  trilha_buffer_done(&all.list);
-  if (status != TRILHA_OK) return trilha_error_copy(error, &own);
-  relay->build = result.build;
-  relay->lacks_routes = result.missing_count > 0;
-  for (size_t i = 0; i < destination->type_count; i++)
-    for (size_t k = 0; k < result.placements[i].count; k++) add_name(relay, result.placements[i].runs_at[k]);
-  return TRILHA_OK;
+  trilha_declaration how = {.routes = TRILHA_ROUTES_CHANGE, .dry_run = dry_run};
+  trilha_status status = declare(outbox, all, how, ret_result, &own);
+  how.routes = TRILHA_ROUTES_KEEP; /* the routes that exist are still delivered, and health names the others */
+  if (status == TRILHA_DENIED) status = declare(outbox, all, how, ret_result, &own);
+  return status == TRILHA_OK ? status : trilha_error_copy(error, &own);
 }
 
 trilha_status trilha_handlers_declare(const trilha_part *part, trilha_outbox *outbox,
                                       const trilha_config_destination *destination, trilha_arena *arena,
                                       trilha_handlers_relay *ret_relay, trilha_error *error) {
-  *ret_relay = (trilha_handlers_relay){.names = {trilha_text_of(destination->name)}, .count = 1};
+  items all = {.part = part, .arena = arena};
+  *ret_relay = (trilha_handlers_relay){.count = 0};
+  add_handlers(&all, destination, TRILHA_ROLE_HANDLER);
+  add_others(&all, destination, TRILHA_ROLE_OTHER);
+  add_name(&all, ret_relay, trilha_text_of(destination->name));
   /* The former name may have messages of types that the file has dropped. A new outbox has never had it. */
   const trilha_outbox_options where = trilha_part_outbox(part);
   const trilha_text former = trilha_text_of(destination->formerly);
-  if (former.size > 0 && trilha_cli_check_destination(&where, former, NULL) == TRILHA_OK) add_name(ret_relay, former);
-  const size_t named = ret_relay->count;
-  const trilha_status status = declare_names(part, outbox, destination, arena, ret_relay, error);
-  /* A file that is rolled back learns the newer name only now, and must drop the types that were added there. */
-  return status == TRILHA_OK && ret_relay->count > named
-             ? declare_names(part, outbox, destination, arena, ret_relay, error)
-             : status;
+  if (former.size > 0 && trilha_cli_check_destination(&where, former, NULL) == TRILHA_OK)
+    add_name(&all, ret_relay, former);
+  /* A stored build keeps its routes for half a minute, so the first call stores none. */
+  trilha_declared_result result = {0};
+  trilha_status status = declare_build(outbox, &all, true, &result, error);
+  if (status == TRILHA_OK) (void)follow_moves(&all, ret_relay, &result);
+  for (bool repeats = status == TRILHA_OK; repeats;) {
+    status = declare_build(outbox, &all, false, &result, error);
+    repeats = status == TRILHA_OK && follow_moves(&all, ret_relay, &result); /* a step has begun in between */
+  }
+  trilha_buffer_done(&all.list);
+  ret_relay->build = result.build;
+  ret_relay->lacks_routes = result.missing_count > 0;
+  return status;
 }

@@ -48,6 +48,7 @@ typedef struct trilha_part_kind {
 typedef struct trilha_part_spec {
   const char *name, *detail;          /* the part is called KIND/name/detail; `detail` may be NULL */
   const trilha_config_node *settings; /* may be NULL */
+  const trilha_config_node *related;  /* counts like `settings`; may be NULL */
   const trilha_config_source *source; /* may be NULL; the part starts after this source's setup was tried */
   const void *item;                   /* for the kind's own use; must live as long as the configuration */
   int64_t interval_ms;                /* pause between two runs; 0: not periodic */

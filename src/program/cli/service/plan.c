@@ -159,6 +159,7 @@ static void mix_source(unsigned char digest[TRILHA_SHA256_SIZE], const trilha_pa
 static void take_digest(trilha_planned_part *planned) {
   const trilha_part *part = &planned->part;
   mix_node(planned->digest, part->spec.settings);
+  mix_node(planned->digest, part->spec.related);
   if (part->spec.source != NULL) mix_source(planned->digest, part);
   if (part->spec.source != NULL && part->spec.source->counts_attempts) mix(planned->digest, TRILHA_TEXT("attempts"));
   mix_node(planned->digest, trilha_config_section(part->config, "telemetry"));

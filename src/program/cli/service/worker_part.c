@@ -28,6 +28,17 @@ typedef struct worker {
   trilha_arena arena; /* of `serves` */
 } worker;
 
+/* Types can move between the destinations of one receiver, and both workers then declare them. */
+static const trilha_config_node *related_to(const trilha_config *config, const trilha_config_destination *own,
+                                            const trilha_config_source *source) {
+  size_t count = 0;
+  const trilha_config_destination *all = trilha_config_destinations(config, &count);
+  for (const trilha_config_destination *d = all; own->type_count > 0 && d < all + count; d++)
+    if (d != own && trilha_handlers_has_routes(d, source) && trilha_config_same_receiver(d, own))
+      return trilha_config_section(config, "destinations");
+  return NULL;
+}
+
 static trilha_status plan_workers(trilha_plan *plan, const trilha_config *config, trilha_error *error) {
   size_t source_count = 0, count = 0;
   const trilha_config_source *sources = trilha_config_outboxes(config, &source_count);
@@ -38,6 +49,7 @@ static trilha_status plan_workers(trilha_plan *plan, const trilha_config *config
       const trilha_part_spec spec = {.name = sources[s].name.data,
                                      .detail = all[i].name,
                                      .settings = all[i].node,
+                                     .related = related_to(config, &all[i], &sources[s]),
                                      .source = &sources[s],
                                      .item = &all[i]};
       if (trilha_config_destination_serves(&all[i], &sources[s])) status = trilha_plan_add(plan, &spec, error);
