@@ -41,6 +41,10 @@ foreach store : ['sqlite', 'partitioned']
   test('costs-sizing-' + store, python, args : [files('test_sizing.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],
     env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
 endforeach
+foreach store : ['sqlite', 'postgresql']
+  test('costs-transition-' + store, python, args : [files('test_transition.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],
+    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+endforeach
 test('costs-enqueue', python, args : [files('test_enqueue.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'], timeout : 300)
 test('costs-repairs-postgresql', python, args : [files('test_repairs.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],
   depends : exe_trilha, env : ['TRILHA_TEST_STORE=postgresql'], timeout : 300)

@@ -436,11 +436,34 @@ static void check_group(survey *s, const trilha_outbox_blocked_group *group) {
     report_failing(s, group, to);
 }
 
+static trilha_status note_found(void *user, const trilha_outbox_lane *lane) {
+  *(bool *)user = true;
+  return TRILHA_OK;
+}
+
+static bool waits_for_a_move(const trilha_doctor *d, trilha_text name) {
+  const trilha_outbox_lanes_filter filter = {
+      .destination = name, .error_code = TRILHA_TEXT("HANDLER_MOVING"), .limit = 1};
+  bool found = false;
+  return trilha_outbox_lanes(d->outbox, &filter, note_found, &found, NULL) == TRILHA_OK && found;
+}
+
 static void check_late(trilha_doctor *d, const destination *to) {
   const long long waited_s = trilha_doctor_age_s(to->head_at);
   if (to->is_explained || trilha_doctor_is_unserved(d, to->name) || waited_s < LATE_S) return;
   d->about = (trilha_finding_about){
       .kind = "backlog_late", .destination = to->name, .since = to->head_at, .count = to->sendable};
+  if (waits_for_a_move(d, to->name)) {
+    d->about.code = TRILHA_TEXT("HANDLER_MOVING");
+    trilha_doctor_fix(d, "outbox lanes");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "messages to %.*s wait for earlier ones at a moved handler's other destination "
+                         "(HANDLER_MOVING). They go on when those are delivered or discarded",
+                         "mensagens para %.*s esperam por anteriores no outro destino de um handler que mudou "
+                         "(HANDLER_MOVING). Elas seguem quando aquelas forem entregues ou descartadas",
+                         TEXT_ARGUMENTS(to->name));
+    return;
+  }
   fix_for(d, "outbox lanes");
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                        "the oldest message to %.*s has waited for %lld s. Speed up the destination. More workers help "
