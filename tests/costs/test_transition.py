@@ -42,11 +42,11 @@ def cost_with(count: int, analyzed: bool) -> int:
         return read
 
 
-def test_with_four_times_the_waiting_lanes_a_relay_reads_at_most_six_times_as_much() -> None:
+def test_with_four_times_the_waiting_lanes_a_relay_reads_at_most_five_times_as_much() -> None:
     for analyzed in (False, True):
         few, many = cost_with(FEW, analyzed), cost_with(4 * FEW, analyzed)
         print("#", few, many)
-        assert many <= 6 * few
+        assert many <= 5 * few
 
 
 def test_the_doctor_names_the_move_and_does_not_blame_the_new_destination() -> None:

@@ -24,6 +24,7 @@ WITH here AS MATERIALIZED (
     GROUP BY s.type_pattern, s.move
 ), other AS MATERIALIZED (
     SELECT DISTINCT s.destination FROM step s WHERE NOT s.is_here
+    LIMIT 63 -- all of them; with a larger estimate the planner scans every message for a Bloom filter
 ), placed AS MATERIALIZED (
     SELECT r.key AS run, g.aggregate_id, g.aggregate_sequence, g.message_type, v.move, v.destinations, v.is_shared,
         v.goes_on OR g.created_us < v.moved_us AS goes_on, (
