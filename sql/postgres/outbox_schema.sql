@@ -306,6 +306,9 @@ CREATE FUNCTION billing.outbox_counter_catch_up() RETURNS trigger
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_crashes_allowed(p_worker text) RETURNS integer
     LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_debts_follow() RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_declarations(p_settled_ms bigint) RETURNS TABLE(kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean, is_shared boolean, has_work boolean)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -972,6 +975,15 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_backfill_await(text[])', '', 'EXECUTE', ''),
     ('function', 'outbox_backfill_batch("billing".outbox_backfill, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_backfill_lane(smallint, text, bigint, bigint, timestamptz)', '', 'EXECUTE', ''),
+    ('table', 'outbox_debt', '', 'SELECT', ''),
+    ('table', 'outbox_ended_listener', '', 'SELECT', ''),
+    ('table', 'outbox_runs_at', '', 'SELECT', ''),
+    ('table', 'outbox_debt_due', '', 'SELECT', ''),
+    ('table', 'outbox_debt_absent', '', 'SELECT', ''),
+    ('table', 'outbox_debt_paid', '', 'SELECT', ''),
+    ('table', 'outbox_debt_obstacle', '', 'SELECT', ''),
+    ('function', 'outbox_debts_follow()', '', 'EXECUTE', ''),
+    ('function', 'outbox_transition_owe(jsonb)', 'relay', 'EXECUTE', ''),
     ('table', 'outbox_build', '', 'SELECT', ''),
     ('table', 'outbox_declared', '', 'SELECT', ''),
     ('table', 'outbox_move', '', 'SELECT', ''),
@@ -1685,7 +1697,14 @@ CREATE FUNCTION billing.outbox_trail(p_operation bigint, p_upkeep bigint, p_limi
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_custom_plan';
-CREATE FUNCTION billing.outbox_transition_rows(p_destination text, p_runs jsonb) RETURNS TABLE(run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean, message_type text, build text, handler text, move text, is_unaware boolean)
+CREATE FUNCTION billing.outbox_transition_owe(p_messages jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_transition_rows(p_destination text, p_runs jsonb) RETURNS TABLE(run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean, owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
@@ -1906,7 +1925,16 @@ CREATE TABLE billing.outbox_breaker_hold (
 CREATE TABLE billing.outbox_build (
     build text NOT NULL,
     changes_routes boolean NOT NULL,
-    starts_until timestamp with time zone
+    starts_until timestamp with time zone,
+    ended_at timestamp with time zone
+);
+CREATE TABLE billing.outbox_debt (
+    type_pattern text NOT NULL,
+    destination_name text NOT NULL,
+    shared_name text NOT NULL,
+    move text NOT NULL,
+    place text NOT NULL,
+    owed_until timestamp with time zone NOT NULL
 );
 CREATE TABLE billing.outbox_declared (
     build text NOT NULL,
@@ -1915,8 +1943,75 @@ CREATE TABLE billing.outbox_declared (
     place text NOT NULL,
     role text NOT NULL,
     move text,
+    label text,
     CONSTRAINT outbox_declared_role_known CHECK ((role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text, 'route'::text, 'owner'::text])))
 );
+CREATE VIEW billing.outbox_debt_absent AS
+ SELECT b.type_pattern,
+    b.destination_name,
+    b.shared_name,
+    b.move,
+    b.place,
+    b.owed_until
+   FROM billing.outbox_debt b
+  WHERE (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_declared d
+          WHERE ((d.type_pattern = b.type_pattern) AND ((d.move = b.move) OR ((d.move IS NULL) AND (d.name = b.shared_name) AND (d.place = b.place)))))));
+CREATE TABLE billing.outbox_ended_listener (
+    type_pattern text NOT NULL,
+    destination_name text NOT NULL,
+    build text NOT NULL,
+    place text NOT NULL,
+    is_retired boolean NOT NULL,
+    move text,
+    label text,
+    ended_at timestamp with time zone NOT NULL
+);
+CREATE TABLE billing.outbox_lane (
+    aggregate_id bigint NOT NULL,
+    destination smallint NOT NULL,
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    aggregate_type text NOT NULL COLLATE pg_catalog."C",
+    aggregate_key text NOT NULL COLLATE pg_catalog."C",
+    head_sequence bigint NOT NULL,
+    attempts integer DEFAULT 0 NOT NULL,
+    empty_polls integer DEFAULT 0 NOT NULL,
+    due_at timestamp with time zone NOT NULL,
+    state "char" DEFAULT 'R'::"char" NOT NULL,
+    lease_owner text,
+    lease_token bigint DEFAULT 0 NOT NULL,
+    error_code text,
+    error_text text,
+    failed_at timestamp with time zone,
+    failing_since timestamp with time zone,
+    spared boolean,
+    expired_leases integer,
+    accompanied_sequence bigint
+)
+WITH (fillfactor='80', autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000', autovacuum_vacuum_cost_delay='0');
+ALTER TABLE ONLY billing.outbox_lane ALTER COLUMN error_text SET STATISTICS 0;
+ALTER TABLE ONLY billing.outbox_lane REPLICA IDENTITY FULL;
+CREATE TABLE billing.outbox_message (
+    aggregate_id bigint NOT NULL,
+    aggregate_sequence bigint NOT NULL,
+    destinations bigint NOT NULL,
+    created_at timestamp with time zone NOT NULL,
+    message_id uuid NOT NULL,
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    company_id text,
+    aggregate_type text NOT NULL COLLATE pg_catalog."C",
+    aggregate_key text NOT NULL COLLATE pg_catalog."C",
+    message_type text NOT NULL,
+    version text NOT NULL,
+    origin text NOT NULL,
+    correlation_id uuid NOT NULL,
+    causation_id uuid,
+    traceparent text,
+    occurred_at timestamp with time zone NOT NULL,
+    payload text NOT NULL,
+    written_at timestamp with time zone
+);
+ALTER TABLE ONLY billing.outbox_message ALTER COLUMN payload SET STATISTICS 0;
 CREATE TABLE billing.outbox_move (
     type_pattern text NOT NULL,
     move text NOT NULL,
@@ -1926,6 +2021,101 @@ CREATE TABLE billing.outbox_move (
     shared boolean NOT NULL,
     since timestamp with time zone
 );
+CREATE VIEW billing.outbox_runs_at AS
+ SELECT DISTINCT d.build,
+    d.type_pattern,
+    COALESCE(m.destination_name, d.name) AS destination_name,
+    d.place,
+    d.role,
+    d.move,
+    d.label
+   FROM (billing.outbox_declared d
+     LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (m.since IS NOT NULL))))
+  WHERE (d.role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text]));
+CREATE VIEW billing.outbox_debt_due AS
+ WITH ended AS (
+         SELECT e.type_pattern,
+            e.destination_name,
+            e.build,
+            e.place,
+            e.is_retired,
+            e.move,
+            e.label,
+            e.ended_at,
+            count(*) OVER (PARTITION BY e.type_pattern, e.destination_name, e.build) AS handlers
+           FROM billing.outbox_ended_listener e
+        ), absent AS MATERIALIZED (
+         SELECT e.type_pattern,
+            e.destination_name,
+            e.build,
+            e.place,
+            e.is_retired,
+            e.move,
+            e.label,
+            e.ended_at,
+            e.handlers,
+            ((substr(e.destination_name, 1, 24) || '-'::text) || e.label) AS own_name
+           FROM ended e
+          WHERE ((NOT e.is_retired) AND (e.label IS NOT NULL) AND (EXISTS ( SELECT 1
+                   FROM billing.outbox_runs_at r
+                  WHERE ((r.type_pattern = e.type_pattern) AND (r.destination_name = e.destination_name)))) AND (NOT (EXISTS ( SELECT 1
+                   FROM billing.outbox_runs_at r
+                  WHERE ((r.type_pattern = e.type_pattern) AND (r.destination_name = e.destination_name) AND (NOT (EXISTS ( SELECT 1
+                           FROM ended o
+                          WHERE ((o.type_pattern = e.type_pattern) AND (o.destination_name = e.destination_name) AND (o.build = e.build) AND (o.place <> e.place) AND ((o.place = r.place) OR (o.move = r.move)))))))))) AND (NOT (EXISTS ( SELECT 1
+                   FROM ended o
+                  WHERE ((o.type_pattern = e.type_pattern) AND (o.destination_name = e.destination_name) AND (ROW(o.ended_at, o.build) > ROW(e.ended_at, e.build)) AND ((o.handlers >= e.handlers) OR (o.place = e.place)))))))
+        )
+ SELECT a.type_pattern,
+    a.own_name AS destination_name,
+    a.destination_name AS shared_name,
+    a.place,
+    a.ended_at AS owed_until,
+    COALESCE(( SELECT min(m.move) AS min
+           FROM billing.outbox_move m
+          WHERE ((m.type_pattern = a.type_pattern) AND ((m.move = a.move) OR ((a.move IS NULL) AND (m.destination_name = a.destination_name) AND (strpos((chr(10) || m.places), ((chr(10) || a.place) || chr(10))) > 0))))), ((a.own_name || '>'::text) || a.destination_name)) AS move
+   FROM absent a
+  WHERE (EXISTS ( SELECT 1
+           FROM ((billing.outbox_destination t
+             JOIN billing.outbox_lane l ON ((l.destination = t.destination)))
+             JOIN billing.outbox_message g ON (((g.aggregate_id = l.aggregate_id) AND (g.aggregate_sequence >= l.head_sequence))))
+          WHERE ((t.name = a.destination_name) AND (((g.destinations >> (t.destination)::integer) & (1)::bigint) = 1) AND (g.created_at <= a.ended_at) AND ((a.type_pattern = g.message_type) OR ((substr(a.type_pattern, length(a.type_pattern)) = '*'::text) AND ((substr(g.message_type, 1, (length(a.type_pattern) - 1)) || '*'::text) = a.type_pattern))))));
+CREATE VIEW billing.outbox_debt_obstacle AS
+ SELECT
+        CASE
+            WHEN (t.name IS NULL) THEN 'owed_unplaced'::text
+            ELSE 'owed'::text
+        END AS kind,
+    b.type_pattern,
+        CASE
+            WHEN (t.name IS NULL) THEN b.shared_name
+            ELSE t.name
+        END AS destination_name,
+    b.place
+   FROM (billing.outbox_debt b
+     LEFT JOIN billing.outbox_destination t ON ((t.name = b.destination_name)))
+  WHERE ((NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_declared d
+          WHERE ((d.type_pattern = b.type_pattern) AND (d.move = b.move))))) AND ((t.name IS NULL) OR (EXISTS ( SELECT 1
+           FROM billing.outbox_lane l
+          WHERE (l.destination = t.destination)))));
+CREATE VIEW billing.outbox_debt_paid AS
+ SELECT b.type_pattern,
+    b.destination_name
+   FROM billing.outbox_debt b
+  WHERE
+        CASE
+            WHEN (EXISTS ( SELECT 1
+               FROM billing.outbox_lane l
+              WHERE (l.destination = ( SELECT t.destination
+                       FROM billing.outbox_destination t
+                      WHERE (t.name = b.destination_name))))) THEN false
+            ELSE (NOT (EXISTS ( SELECT 1
+               FROM ((billing.outbox_destination t
+                 JOIN billing.outbox_lane l ON ((l.destination = t.destination)))
+                 JOIN billing.outbox_message g ON (((g.aggregate_id = l.aggregate_id) AND (g.aggregate_sequence >= l.head_sequence))))
+              WHERE ((t.name = b.shared_name) AND (((g.destinations >> (t.destination)::integer) & (1)::bigint) = 1) AND (g.created_at <= b.owed_until) AND ((b.type_pattern = g.message_type) OR ((substr(b.type_pattern, length(b.type_pattern)) = '*'::text) AND ((substr(g.message_type, 1, (length(b.type_pattern) - 1)) || '*'::text) = b.type_pattern)))))))
+        END;
 CREATE VIEW billing.outbox_move_current AS
  SELECT m.type_pattern,
     m.move,
@@ -1982,27 +2172,6 @@ CREATE TABLE billing.outbox_delivery (
     sequence_to bigint NOT NULL,
     delivered_at timestamp with time zone NOT NULL
 );
-CREATE TABLE billing.outbox_message (
-    aggregate_id bigint NOT NULL,
-    aggregate_sequence bigint NOT NULL,
-    destinations bigint NOT NULL,
-    created_at timestamp with time zone NOT NULL,
-    message_id uuid NOT NULL,
-    tenant_id text NOT NULL COLLATE pg_catalog."C",
-    company_id text,
-    aggregate_type text NOT NULL COLLATE pg_catalog."C",
-    aggregate_key text NOT NULL COLLATE pg_catalog."C",
-    message_type text NOT NULL,
-    version text NOT NULL,
-    origin text NOT NULL,
-    correlation_id uuid NOT NULL,
-    causation_id uuid,
-    traceparent text,
-    occurred_at timestamp with time zone NOT NULL,
-    payload text NOT NULL,
-    written_at timestamp with time zone
-);
-ALTER TABLE ONLY billing.outbox_message ALTER COLUMN payload SET STATISTICS 0;
 CREATE VIEW billing.outbox_delivered AS
  SELECT y.aggregate_id,
     y.destination,
@@ -2039,30 +2208,6 @@ CREATE VIEW billing.outbox_destination_undeclared AS
    FROM (billing.outbox_worker w
      JOIN billing.outbox_destination t ON ((t.name = ANY (string_to_array(w.destinations, ', '::text)))))
   WHERE (w.build IS NULL);
-CREATE TABLE billing.outbox_lane (
-    aggregate_id bigint NOT NULL,
-    destination smallint NOT NULL,
-    tenant_id text NOT NULL COLLATE pg_catalog."C",
-    aggregate_type text NOT NULL COLLATE pg_catalog."C",
-    aggregate_key text NOT NULL COLLATE pg_catalog."C",
-    head_sequence bigint NOT NULL,
-    attempts integer DEFAULT 0 NOT NULL,
-    empty_polls integer DEFAULT 0 NOT NULL,
-    due_at timestamp with time zone NOT NULL,
-    state "char" DEFAULT 'R'::"char" NOT NULL,
-    lease_owner text,
-    lease_token bigint DEFAULT 0 NOT NULL,
-    error_code text,
-    error_text text,
-    failed_at timestamp with time zone,
-    failing_since timestamp with time zone,
-    spared boolean,
-    expired_leases integer,
-    accompanied_sequence bigint
-)
-WITH (fillfactor='80', autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000', autovacuum_vacuum_cost_delay='0');
-ALTER TABLE ONLY billing.outbox_lane ALTER COLUMN error_text SET STATISTICS 0;
-ALTER TABLE ONLY billing.outbox_lane REPLICA IDENTITY FULL;
 CREATE TABLE billing.outbox_lost (
     destination smallint NOT NULL,
     aggregate_id bigint NOT NULL,
@@ -2609,6 +2754,12 @@ CREATE VIEW billing.outbox_transition_due AS
            FROM billing.outbox_declared d
           WHERE ((d.type_pattern = m.type_pattern) AND (d.move = m.move))))
 UNION
+ SELECT b.destination_name
+   FROM billing.outbox_debt b
+UNION
+ SELECT b.shared_name AS destination_name
+   FROM billing.outbox_debt b
+UNION
  SELECT c.destination_name
    FROM billing.outbox_handler_count c
   GROUP BY c.type_pattern, c.destination_name
@@ -2682,6 +2833,8 @@ ALTER TABLE ONLY billing.outbox_breaker
     ADD CONSTRAINT outbox_breaker_pkey PRIMARY KEY (destination);
 ALTER TABLE ONLY billing.outbox_build
     ADD CONSTRAINT outbox_build_pkey PRIMARY KEY (build);
+ALTER TABLE ONLY billing.outbox_debt
+    ADD CONSTRAINT outbox_debt_pkey PRIMARY KEY (type_pattern, destination_name);
 ALTER TABLE ONLY billing.outbox_declared
     ADD CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role);
 ALTER TABLE ONLY billing.outbox_deferred_counter
@@ -2696,6 +2849,8 @@ ALTER TABLE ONLY billing.outbox_destination
     ADD CONSTRAINT outbox_destination_pkey PRIMARY KEY (destination);
 ALTER TABLE ONLY billing.outbox_duty
     ADD CONSTRAINT outbox_duty_pkey PRIMARY KEY (role_name, duty);
+ALTER TABLE ONLY billing.outbox_ended_listener
+    ADD CONSTRAINT outbox_ended_listener_pkey PRIMARY KEY (type_pattern, destination_name, build, place);
 ALTER TABLE ONLY billing.outbox_former_destination
     ADD CONSTRAINT outbox_former_destination_pkey PRIMARY KEY (destination, retired_at);
 ALTER TABLE ONLY billing.outbox_handler

@@ -321,6 +321,7 @@ CREATE TABLE billing_outbox_build (
     build          TEXT NOT NULL,    -- a digest of its declarations
     changes_routes INTEGER NOT NULL, -- it asked for that, and its login may
     starts_us      INTEGER,          -- it needs no heartbeat before then
+    ended_us       INTEGER,          -- its last worker's end; the far future while it has one, and NULL before
     CONSTRAINT outbox_build_pkey PRIMARY KEY (build)
 ) STRICT, WITHOUT ROWID;
 
@@ -355,6 +356,95 @@ CREATE TRIGGER billing_outbox_conflict_renumbers INSTEAD OF UPDATE ON billing_ou
     WHERE destination = OLD.destination AND aggregate_id = OLD.aggregate_id AND state = 'X';
 END;
 
+CREATE TABLE billing_outbox_debt (
+    type_pattern     TEXT NOT NULL,
+    destination_name TEXT NOT NULL, -- the handler's own, which has no route
+    shared_name      TEXT NOT NULL,
+    move             TEXT NOT NULL,
+    place            TEXT NOT NULL,
+    until_us         INTEGER NOT NULL,
+    CONSTRAINT outbox_debt_pkey PRIMARY KEY (type_pattern, destination_name)
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_debt_absent AS
+SELECT b.*
+FROM billing_outbox_debt b
+WHERE NOT EXISTS (
+    SELECT 1
+    FROM billing_outbox_declared d
+    WHERE d.type_pattern = b.type_pattern
+        AND (d.move = b.move OR (d.move IS NULL AND d.name = b.shared_name AND d.place = b.place)));
+
+CREATE VIEW billing_outbox_debt_due AS
+WITH ended AS (
+    SELECT e.*, count(*) OVER (PARTITION BY e.type_pattern, e.destination_name, e.build) AS handlers
+    FROM billing_outbox_ended_listener e
+), absent AS MATERIALIZED (
+    SELECT e.*, substr(e.destination_name, 1, 24) || '-' || e.label AS own_name
+    FROM ended e
+    WHERE NOT e.is_retired AND e.label IS NOT NULL
+        AND EXISTS (
+            SELECT 1
+            FROM billing_outbox_runs_at r
+            WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name)
+        AND NOT EXISTS (
+            SELECT 1
+            FROM billing_outbox_runs_at r
+            WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name AND NOT EXISTS (
+                SELECT 1
+                FROM ended o
+                WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name AND o.build = e.build
+                    AND o.place <> e.place AND (o.place = r.place OR o.move = r.move)))
+        AND NOT EXISTS (
+            SELECT 1
+            FROM ended o
+            WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name
+                AND (o.ended_us, o.build) > (e.ended_us, e.build) AND (o.handlers >= e.handlers OR o.place = e.place))
+)
+SELECT a.type_pattern, a.own_name AS destination_name, a.destination_name AS shared_name, a.place,
+    a.ended_us AS until_us, coalesce(
+        (SELECT min(m.move)
+        FROM billing_outbox_move m
+        WHERE m.type_pattern = a.type_pattern AND (m.move = a.move OR (a.move IS NULL
+            AND m.destination_name = a.destination_name
+            AND instr(char(10) || m.places, char(10) || a.place || char(10)) > 0))),
+        a.own_name || '>' || a.destination_name) AS move
+FROM absent a
+WHERE EXISTS (
+        SELECT 1
+        FROM billing_outbox_destination t
+        CROSS JOIN billing_outbox_lane l ON l.destination = t.destination
+        CROSS JOIN billing_outbox_message g ON g.aggregate_id = l.aggregate_id AND g.aggregate_sequence >= l.head_sequence
+        WHERE t.name = a.destination_name AND (g.destinations >> t.destination) & 1 = 1 AND g.created_us <= a.ended_us
+            AND (a.type_pattern = g.message_type OR (substr(a.type_pattern, length(a.type_pattern)) = '*'
+                AND substr(g.message_type, 1, length(a.type_pattern) - 1) || '*' = a.type_pattern)));
+
+CREATE VIEW billing_outbox_debt_obstacle AS
+SELECT CASE WHEN t.name IS NULL THEN 'owed_unplaced' ELSE 'owed' END AS kind, b.type_pattern,
+    CASE WHEN t.name IS NULL THEN b.shared_name ELSE t.name END AS destination_name, b.place
+FROM billing_outbox_debt b
+LEFT JOIN billing_outbox_destination t ON t.name = b.destination_name
+WHERE NOT EXISTS (SELECT 1 FROM billing_outbox_declared d WHERE d.type_pattern = b.type_pattern AND d.move = b.move)
+    AND (t.name IS NULL OR EXISTS (SELECT 1 FROM billing_outbox_lane l WHERE l.destination = t.destination));
+
+CREATE VIEW billing_outbox_debt_paid AS
+SELECT b.type_pattern, b.destination_name
+FROM billing_outbox_debt b
+WHERE CASE
+    WHEN EXISTS (
+        SELECT 1
+        FROM billing_outbox_lane l
+        WHERE l.destination = (SELECT t.destination FROM billing_outbox_destination t WHERE t.name = b.destination_name))
+    THEN false
+    ELSE NOT EXISTS (
+        SELECT 1
+        FROM billing_outbox_destination t
+        CROSS JOIN billing_outbox_lane l ON l.destination = t.destination
+        CROSS JOIN billing_outbox_message g ON g.aggregate_id = l.aggregate_id AND g.aggregate_sequence >= l.head_sequence
+        WHERE t.name = b.shared_name AND (g.destinations >> t.destination) & 1 = 1 AND g.created_us <= b.until_us
+            AND (b.type_pattern = g.message_type OR (substr(b.type_pattern, length(b.type_pattern)) = '*'
+                AND substr(g.message_type, 1, length(b.type_pattern) - 1) || '*' = b.type_pattern))) END;
+
 CREATE TABLE billing_outbox_declared (
     build        TEXT NOT NULL,
     type_pattern TEXT NOT NULL,
@@ -362,6 +452,7 @@ CREATE TABLE billing_outbox_declared (
     place        TEXT NOT NULL,
     role         TEXT NOT NULL,
     move         TEXT,          -- the handler's rows of outbox_move, while it runs at several destinations
+    label        TEXT,          -- ends the name of a destination of the handler's own
     CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role),
     CONSTRAINT outbox_declared_role_known CHECK (role IN ('handler', 'listener', 'retired', 'route', 'owner'))
 ) STRICT, WITHOUT ROWID;
@@ -506,6 +597,18 @@ WHERE NOT EXISTS (SELECT 1 FROM billing_outbox_route r WHERE r.destination = d.d
         AND o.destination = d.destination AND m.aggregate_id = o.aggregate_id AND m.aggregate_sequence = o.aggregate_sequence)
     AND NOT EXISTS (SELECT 1 FROM billing_outbox_delayed m WHERE (m.destinations >> d.destination) & 1 = 1)
     AND NOT EXISTS (SELECT 1 FROM billing_outbox_message m WHERE (m.destinations >> d.destination) & 1 = 1);
+
+CREATE TABLE billing_outbox_ended_listener (
+    type_pattern     TEXT NOT NULL,
+    destination_name TEXT NOT NULL,
+    build            TEXT NOT NULL,
+    place            TEXT NOT NULL,
+    is_retired       INTEGER NOT NULL,
+    move             TEXT,
+    label            TEXT,
+    ended_us         INTEGER NOT NULL,
+    CONSTRAINT outbox_ended_listener_pkey PRIMARY KEY (type_pattern, destination_name, build, place)
+) STRICT, WITHOUT ROWID;
 
 CREATE VIEW billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id, message_id,
     company_id, causation_id, traceparent, occurred_at) AS
@@ -948,9 +1051,14 @@ BEGIN SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused'); END;
 
 CREATE TRIGGER billing_outbox_message_only_withdrawn BEFORE UPDATE OF destinations ON billing_outbox_message
 WHEN NEW.destinations & ~OLD.destinations & ~(
-    SELECT coalesce(sum(1 << h.destination), 0) FROM billing_outbox_backfill_held h WHERE h.state = 'reading') <> 0
-OR OLD.destinations & ~NEW.destinations & ~(SELECT coalesce(sum(1 << o.destination), 0)
-    FROM billing_outbox_operation o WHERE o.aggregate_id = OLD.aggregate_id AND o.aggregate_sequence = OLD.aggregate_sequence
+    SELECT coalesce(sum(1 << h.destination), 0) FROM billing_outbox_backfill_held h WHERE h.state = 'reading') & ~(
+    SELECT coalesce(sum(1 << t.destination), 0)
+    FROM billing_outbox_destination t
+    WHERE t.name IN (SELECT b.destination_name FROM billing_outbox_debt b)) <> 0
+OR OLD.destinations & ~NEW.destinations & ~(
+    SELECT coalesce(sum(1 << o.destination), 0)
+    FROM billing_outbox_operation o
+    WHERE o.aggregate_id = OLD.aggregate_id AND o.aggregate_sequence = OLD.aggregate_sequence
         AND o.action = 'trilha.outbox-message.discarded') <> 0 BEGIN
     SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused');
 END;
@@ -1498,6 +1606,10 @@ SELECT o.build, o.kind, o.type_pattern, o.destination_name, o.former_name
 FROM billing_outbox_move_obstacle o
 WHERE o.kind IS NOT NULL
 UNION ALL
+SELECT b.build, o.kind, o.type_pattern, o.destination_name, o.place
+FROM billing_outbox_debt_obstacle o
+CROSS JOIN billing_outbox_build b
+UNION ALL
 SELECT o.build, 'surplus', o.type_pattern, o.destination_name, NULL
 FROM billing_outbox_route_surplus o;
 
@@ -1541,6 +1653,13 @@ CREATE VIEW billing_outbox_route_wanted AS
 SELECT d.build, d.type_pattern, d.destination_name
 FROM billing_outbox_declared_at d
 WHERE d.role IN ('handler', 'route');
+
+CREATE VIEW billing_outbox_runs_at AS
+SELECT DISTINCT d.build, d.type_pattern, coalesce(m.destination_name, d.name) AS destination_name, d.place, d.role,
+    d.move, d.label
+FROM billing_outbox_declared d
+LEFT JOIN billing_outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move AND m.since_us IS NOT NULL
+WHERE d.role IN ('handler', 'listener', 'retired');
 
 CREATE TABLE billing_outbox_service_change (
     id          INTEGER NOT NULL PRIMARY KEY,
@@ -1691,6 +1810,10 @@ SELECT m.destination_name
 FROM billing_outbox_move m
 WHERE EXISTS (SELECT 1 FROM billing_outbox_declared d WHERE d.type_pattern = m.type_pattern AND d.move = m.move)
 UNION
+SELECT b.destination_name FROM billing_outbox_debt b
+UNION
+SELECT b.shared_name FROM billing_outbox_debt b
+UNION
 SELECT c.destination_name
 FROM billing_outbox_handler_count c
 GROUP BY c.type_pattern, c.destination_name
@@ -1740,6 +1863,12 @@ CREATE TABLE billing_outbox_worker (
     drain_reason TEXT,
     holds        TEXT NOT NULL DEFAULT '{}' -- JSON: of each destination why its lanes are left alone, '' when they are not
 , tenant_quota INTEGER, quota_per_thread INTEGER, hung_calls TEXT, has_ledger INTEGER, build TEXT) STRICT, WITHOUT ROWID;
+
+CREATE TRIGGER billing_outbox_worker_ended AFTER DELETE ON billing_outbox_worker WHEN OLD.build <> '' BEGIN
+    UPDATE billing_outbox_build
+    SET ended_us = CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000 + 999
+    WHERE build = OLD.build AND NOT EXISTS (SELECT 1 FROM billing_outbox_worker w WHERE w.build = OLD.build);
+END;
 
 CREATE VIEW billing_producer_outbox AS
 SELECT m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_id, m.message_type, d.name AS destination,

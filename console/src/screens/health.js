@@ -14,7 +14,14 @@ const LANE_STATUS = new Map([
   ['no_handler', 'Failed'],
   ['topic_failing', 'Failed'],
 ]);
-const ABOUT_WORKERS = new Set(['no_worker', 'destination_paused', 'no_route', 'move_waiting', 'route_surplus']);
+const ABOUT_WORKERS = new Set([
+  'no_worker',
+  'destination_paused',
+  'no_route',
+  'move_waiting',
+  'route_surplus',
+  'handler_absent',
+]);
 /** The commands that the finding's link or an operator's button stands for. */
 const DONE_ON_A_SCREEN =
   /trilha (retry|dlq|inbox conflicts|consumers list|outbox (lanes|show|routes|retry|probe|resume))\b/;

@@ -5,6 +5,7 @@ CREATE TABLE {{p}}outbox_build (
     build          text NOT NULL,    -- a digest of its declarations
     changes_routes boolean NOT NULL, -- it asked for that, and its login may
     starts_until   timestamptz,      -- it needs no heartbeat before then
+    ended_at       timestamptz,      -- its last worker's end; the far future while it has one, and NULL before
     CONSTRAINT outbox_build_pkey PRIMARY KEY (build)
 );
 
@@ -15,6 +16,7 @@ CREATE TABLE {{p}}outbox_declared (
     place        text NOT NULL,
     role         text NOT NULL,
     move         text,          -- the handler's rows of outbox_move, while it runs at several destinations
+    label        text,          -- ends the name of a destination of the handler's own
     CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role),
     CONSTRAINT outbox_declared_role_known CHECK (role IN ('handler', 'listener', 'retired', 'route', 'owner'))
 );
@@ -29,6 +31,18 @@ CREATE TABLE {{p}}outbox_move (
     shared           boolean NOT NULL, -- the destination has other handlers of the type
     since            timestamptz,      -- NULL: an older build still runs the handler at the previous step
     CONSTRAINT outbox_move_pkey PRIMARY KEY (type_pattern, move, step, destination_name)
+);
+
+-- A handler's build has ended, and the other handlers of its destination go on. It is owed the messages that waited
+-- then. The row stays until they are finished at both destinations. src/outbox/relay/transition.c has the rules.
+CREATE TABLE {{p}}outbox_debt (
+    type_pattern     text NOT NULL,
+    destination_name text NOT NULL, -- the handler's own, which has no route
+    shared_name      text NOT NULL,
+    move             text NOT NULL,
+    place            text NOT NULL,
+    owed_until       timestamptz NOT NULL,
+    CONSTRAINT outbox_debt_pkey PRIMARY KEY (type_pattern, destination_name)
 );
 
 -- Every handler that was ever declared. It tells a renamed handler from a new one, and both from a rollback.
@@ -170,6 +184,10 @@ CREATE VIEW {{p}}outbox_transition_due AS
 SELECT m.destination_name
 FROM {{p}}outbox_move m
 WHERE EXISTS (SELECT 1 FROM {{p}}outbox_declared d WHERE d.type_pattern = m.type_pattern AND d.move = m.move)
+UNION
+SELECT b.destination_name FROM {{p}}outbox_debt b
+UNION
+SELECT b.shared_name FROM {{p}}outbox_debt b
 UNION
 SELECT c.destination_name
 FROM {{p}}outbox_handler_count c

@@ -1332,7 +1332,60 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_declarations.sql ee2da49ee62cb920cdfbba15d34a148bcbbab1bb77ec20452219b2b03c64524d
+-- source: outbox/outbox_debts_follow.sql 1bc5b40f28db4866deb1e82e8cda5a1aa7ecbd721400f82ae3b8a190ce677379
+
+-- Part of outbox_follow_builds: records what the ended listeners are owed, and forgets the debts that are paid.
+-- A debt adds two steps to its handler's move: the handler's own destination, and from now on the current one again. So
+-- the handler runs at its own destination exactly for the messages that get that bit.
+CREATE OR REPLACE FUNCTION {{p}}outbox_debts_follow() RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    due record;
+    latest record;
+BEGIN
+    IF EXISTS (SELECT FROM {{p}}outbox_ended_listener) THEN
+        FOR due IN SELECT * FROM {{p}}outbox_debt_due LOOP
+            INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, owed_until)
+            VALUES (due.type_pattern, due.destination_name, due.shared_name, due.move, due.place, due.owed_until)
+            ON CONFLICT (type_pattern, destination_name) DO UPDATE
+            SET move = excluded.move, owed_until = excluded.owed_until;
+            SELECT coalesce(max(c.step), -1) AS step, coalesce(max(c.destination_name), due.shared_name) AS name,
+                bool_or(m.shared) IS TRUE AS shared
+            INTO latest
+            FROM {{p}}outbox_move_current c
+            JOIN {{p}}outbox_move m USING (type_pattern, move, destination_name)
+            WHERE c.type_pattern = due.type_pattern AND c.move = due.move;
+            INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since)
+            VALUES (due.type_pattern, due.move, latest.step + 1, due.destination_name, '', false, 'epoch'),
+                (due.type_pattern, due.move, latest.step + 2, latest.name, due.place || chr(10),
+                    latest.shared OR latest.name = due.shared_name,
+                    greatest(clock_timestamp(), due.owed_until + interval '1 microsecond'));
+        END LOOP;
+        DELETE FROM {{p}}outbox_ended_listener e
+        WHERE (e.type_pattern, e.destination_name) IN (
+                SELECT r.type_pattern, r.destination_name FROM {{p}}outbox_runs_at r)
+            OR NOT EXISTS (
+                SELECT
+                FROM {{p}}outbox_lane l
+                WHERE l.destination = (
+                    SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = e.destination_name));
+    END IF;
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_debt) THEN RETURN; END IF;
+    DELETE FROM {{p}}outbox_debt b WHERE (b.type_pattern, b.destination_name) IN (TABLE {{p}}outbox_debt_paid);
+    FOR due IN
+        SELECT * FROM {{p}}outbox_debt b WHERE b.destination_name NOT IN (SELECT t.name FROM {{p}}outbox_destination t)
+    LOOP
+        BEGIN
+            PERFORM {{p}}outbox_route_add(due.type_pattern, due.destination_name);
+            PERFORM {{p}}outbox_route_delete(due.type_pattern, due.destination_name);
+            DELETE FROM {{p}}outbox_route_history h WHERE h.destination_name = due.destination_name;
+        EXCEPTION WHEN SQLSTATE 'TL001' THEN -- no number is free, so the messages wait at the shared destination
+        END;
+    END LOOP;
+END
+$$;
+
+-- source: outbox/outbox_declarations.sql 34961af13429ff58484de108a0c74069f0406948231470e4ab590a08ec2b8a10
 
 -- What a starting process compares its handlers with; declarations.sql in sql/postgres/queries describes the rows.
 -- No locks. Reads the lanes of a move's destinations, until one is older than the move.
@@ -1352,6 +1405,9 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
     UNION ALL
     SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, false, false
     FROM {{p}}outbox_known_handler k
+    UNION ALL
+    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false
+    FROM {{p}}outbox_debt b
     UNION ALL
     SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
         last.settled_at > now() OR EXISTS (
@@ -1383,7 +1439,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_declare_build.sql ef2b13851aef09da98d671bfcfe35ba607efe6c0fb16b1812e458e6be2a2430c
+-- source: outbox/outbox_declare_build.sql 2e26624dd4d7b360c91bfcd13ebe6a9a8fc82e5795e5a0bf48f2fe7403750e91
 
 -- The part of outbox_declare that changes no route. Locks outbox_destination, like every change of routes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declare_build(p_build text, p_declaration jsonb, p_steps bigint,
@@ -1395,9 +1451,10 @@ BEGIN
     INSERT INTO {{p}}outbox_build AS b (build, changes_routes, starts_until)
     VALUES (p_build, false, clock_timestamp() + p_start_ms * interval '1 ms')
     ON CONFLICT (build) DO UPDATE SET starts_until = excluded.starts_until;
-    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move)
-    SELECT p_build, d.type, d.name, d.place, d.role, d.move
-    FROM jsonb_to_recordset(p_declaration -> 'declared') d (type text, name text, place text, role text, move text)
+    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move, label)
+    SELECT p_build, d.type, d.name, d.place, d.role, d.move, d.label
+    FROM jsonb_to_recordset(p_declaration -> 'declared')
+        d (type text, name text, place text, role text, move text, label text)
     ON CONFLICT DO NOTHING;
     -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
     UPDATE {{p}}outbox_declared d
@@ -1611,7 +1668,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_follow_builds.sql 46adcbc0a502a5d851c4c12b8d82b62b8246f7c983dc38317deed589754b449f
+-- source: outbox/outbox_follow_builds.sql 1a4fcd9e08f886d170b4dbce6a70a5383b389fa5983e71481118cf87b1b84c1e
 
 -- Forgets the builds that have ended, begins the moves that waited for them, and removes the routes that they kept.
 -- Locks outbox_destination. Without p_waits it does nothing while a migration holds that lock.
@@ -1635,7 +1692,16 @@ BEGIN
     WITH gone AS (
         DELETE FROM {{p}}outbox_build b
         WHERE b.build IN (SELECT {{p}}outbox_builds_gone(p_steady))
-        RETURNING b.build)
+        RETURNING b.build, b.ended_at
+    ), remembered AS (
+        INSERT INTO {{p}}outbox_ended_listener (type_pattern, destination_name, build, place, is_retired, move, label,
+            ended_at)
+        SELECT r.type_pattern, r.destination_name, r.build, r.place, r.role = 'retired', r.move, r.label,
+            least(g.ended_at, statement_timestamp())
+        FROM gone g
+        JOIN {{p}}outbox_runs_at r ON r.build = g.build
+        WHERE g.ended_at IS NOT NULL AND r.role <> 'handler'
+        ON CONFLICT DO NOTHING)
     DELETE FROM {{p}}outbox_declared d WHERE d.build IN (SELECT g.build FROM gone g);
     IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
         DELETE FROM {{p}}outbox_move m
@@ -1659,6 +1725,7 @@ BEGIN
             PERFORM {{p}}outbox_route_add(due.type_pattern, due.destination_name);
         END LOOP;
     END IF;
+    PERFORM {{p}}outbox_debts_follow();
     PERFORM {{p}}outbox_route_delete(r.type_pattern, r.destination_name)
     FROM (SELECT DISTINCT d.type_pattern, d.destination_name FROM {{p}}outbox_route_due d) r;
     WITH wanted AS (SELECT t.destination_name FROM {{p}}outbox_transition_due t),
@@ -2318,7 +2385,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_route_obstacles.sql 9a3cb83caa6ec68cb57bbd173a98361686d623d4903ee1a2fd996e35cb1149fe
+-- source: outbox/outbox_route_obstacles.sql 43a5882290e405aec2bc6a15bb185b2cbbe58daf1555584a330b8c5968397ba7
 
 -- What keeps the routes from following each build until an operator acts. No locks. Reads the declarations.
 CREATE OR REPLACE FUNCTION {{p}}outbox_route_obstacles()
@@ -2337,6 +2404,12 @@ BEGIN
         FROM {{p}}outbox_move_obstacle o
         JOIN {{p}}outbox_worker w ON w.build = o.build AND w.expected_by > statement_timestamp()
         WHERE o.kind IS NOT NULL;
+    END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_debt) THEN
+        RETURN QUERY
+        SELECT w.worker, o.kind, o.type_pattern, o.destination_name, o.place
+        FROM {{p}}outbox_debt_obstacle o
+        JOIN {{p}}outbox_worker w ON w.build <> '' AND w.expected_by > statement_timestamp();
     END IF;
     IF EXISTS (SELECT FROM {{p}}outbox_build b WHERE NOT b.changes_routes) THEN
         RETURN QUERY
@@ -2858,7 +2931,79 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_transition_rows.sql adb3a9b6099bcb7e7aad3ed49d84fa8e55b1e83948e25daa2f1cbe55f0b8d1b4
+-- source: outbox/outbox_transition_owe.sql 7c80ac7ddf9c9bd2dd295b440f605cfdbe3b59f8d814452eb10ac0d499a23157
+
+-- Gives messages the destinations of the absent handlers to which they are owed. transition.sql in sql/postgres/queries
+-- describes the argument. Locks their aggregates. It waits briefly for the first, and leaves out any other that a
+-- producer holds, so it cannot deadlock with one. Indexes: the primary keys and outbox_operation_discarded.
+CREATE OR REPLACE FUNCTION {{p}}outbox_transition_owe(p_messages jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    x record;
+    a record;
+    is_first boolean := true;
+BEGIN
+    FOR x IN
+        SELECT m.aggregate_id, t.destination, 1::bigint << t.destination AS mask, min(m.tenant_id) AS tenant_id,
+            min(m.aggregate_type) AS aggregate_type, min(m.aggregate_key) AS aggregate_key,
+            min(m.aggregate_sequence) AS head, array_agg(m.aggregate_sequence) AS sequences
+        FROM jsonb_array_elements(p_messages) o (entry)
+        CROSS JOIN LATERAL (
+            SELECT g.aggregate_id, g.aggregate_sequence, g.tenant_id, g.aggregate_type, g.aggregate_key, g.message_type
+            FROM {{p}}outbox_message g
+            WHERE g.aggregate_id = (o.entry ->> 0)::bigint AND g.aggregate_sequence = (o.entry ->> 1)::bigint
+            OFFSET 0) m
+        JOIN {{p}}outbox_destination t ON ((o.entry ->> 2)::bigint >> t.destination) & 1 = 1
+        JOIN {{p}}outbox_debt b ON b.destination_name = t.name
+            AND {{p}}outbox_pattern_takes(b.type_pattern, m.message_type)
+        GROUP BY m.aggregate_id, t.destination
+        ORDER BY m.aggregate_id, t.destination
+    LOOP
+        IF is_first THEN
+            PERFORM {{p}}outbox_aggregate_try_lock(x.tenant_id, x.aggregate_type, x.aggregate_key, '30ms');
+            is_first := false;
+        END IF;
+        SELECT g.lane_keys, g.awake & x.mask <> 0 AS has_lane
+        INTO a
+        FROM {{p}}outbox_aggregate g
+        WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type AND g.aggregate_key = x.aggregate_key
+        FOR NO KEY UPDATE SKIP LOCKED;
+        CONTINUE WHEN NOT FOUND;
+        IF a.lane_keys THEN
+            INSERT INTO {{p}}outbox_lane_key (aggregate_id, destination)
+            VALUES (x.aggregate_id, x.destination)
+            ON CONFLICT DO NOTHING;
+            a.has_lane := NOT FOUND;
+        ELSIF NOT a.has_lane THEN
+            UPDATE {{p}}outbox_aggregate g
+            SET awake = g.awake | x.mask
+            WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type
+                AND g.aggregate_key = x.aggregate_key;
+        END IF;
+        IF NOT a.has_lane THEN
+            -- After a resend at the shared destination, the handler may be further than this message.
+            INSERT INTO {{p}}outbox_lane (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key,
+                head_sequence)
+            VALUES (x.destination, x.tenant_id, clock_timestamp(), x.aggregate_id, x.aggregate_type, x.aggregate_key,
+                greatest(x.head,
+                    (SELECT max(y.sequence_to) + 1
+                    FROM {{p}}outbox_delivery y
+                    WHERE y.aggregate_id = x.aggregate_id AND y.destination = x.destination),
+                    (SELECT max(o.aggregate_sequence) + 1
+                    FROM {{p}}outbox_operation o
+                    WHERE o.aggregate_id = x.aggregate_id AND o.destination = x.destination
+                        AND o.action = 'trilha.outbox-message.discarded')));
+        END IF;
+        UPDATE {{p}}outbox_message m
+        SET destinations = m.destinations | x.mask
+        WHERE m.aggregate_id = x.aggregate_id AND m.aggregate_sequence = ANY (x.sequences)
+            AND m.destinations & x.mask = 0;
+    END LOOP;
+END
+$$;
+
+-- source: outbox/outbox_transition_rows.sql 14c57e6d499245264a4d88f4dc6df996d659e0ea9654f399c28d8bf797025f9c
 
 -- Where the handlers get the messages that a relay has read. src/outbox/relay/transition.c has the rules, and
 -- transition.sql in sql/postgres/queries describes the arguments and rows.
@@ -2866,7 +3011,7 @@ $$;
 -- Indexes: the primary keys of messages and deliveries, and one entry of outbox_aggregate for each run.
 CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_runs jsonb)
     RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
-        message_type text, build text, handler text, move text, is_unaware boolean)
+        owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
     SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
@@ -2874,11 +3019,20 @@ DECLARE
     here constant smallint := {{p}}outbox_destination_number(p_destination);
 BEGIN
     LOCK TABLE {{p}}outbox_move IN ROW SHARE MODE;
-    RETURN QUERY WITH step AS MATERIALIZED (
+    RETURN QUERY WITH debt AS MATERIALIZED (
+        SELECT b.type_pattern, b.move, b.destination_name, b.owed_until, own.destination, shared.destination AS shared,
+            (b.type_pattern, b.move) IN (SELECT a.type_pattern, a.move FROM {{p}}outbox_debt_absent a) AS is_absent
+        FROM {{p}}outbox_debt b
+        JOIN {{p}}outbox_destination shared ON shared.name = b.shared_name
+        LEFT JOIN {{p}}outbox_destination own ON own.name = b.destination_name
+    ), step AS MATERIALIZED (
         SELECT s.type_pattern, s.move, s.step, s.since, s.shared, s.places, t.destination
         FROM {{p}}outbox_move s
         JOIN {{p}}outbox_destination t ON t.name = s.destination_name
-        WHERE (s.type_pattern, s.move) IN (SELECT d.type_pattern, d.move FROM {{p}}outbox_declared d)
+        WHERE (s.type_pattern, s.move) IN (
+                SELECT d.type_pattern, d.move FROM {{p}}outbox_declared d
+                UNION
+                SELECT b.type_pattern, b.move FROM debt b)
             AND (s.type_pattern, s.move) IN (
                 SELECT n.type_pattern, n.move FROM {{p}}outbox_move n WHERE n.destination_name = p_destination)
     ), moving AS MATERIALIZED (
@@ -2888,13 +3042,16 @@ BEGIN
             bool_or(s.destination = here AND s.since IS NOT NULL) AS has_begun,
             max(s.step) FILTER (WHERE s.destination = here) < max(s.step) AS goes_on, max(s.since) AS moved_at,
             max(s.step) FILTER (WHERE s.destination = here AND s.since IS NOT NULL)
-                IS NOT DISTINCT FROM max(s.step) FILTER (WHERE s.since IS NOT NULL) AS is_current
+                IS NOT DISTINCT FROM max(s.step) FILTER (WHERE s.since IS NOT NULL) AS is_current,
+            (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b) AS is_owed,
+            (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b WHERE b.is_absent) AS is_absent
         FROM step s
         GROUP BY s.type_pattern, s.move
     ), other AS MATERIALIZED (
         SELECT DISTINCT s.destination FROM step s WHERE s.destination <> here
     ), placed AS MATERIALIZED (
         SELECT r.run - 1 AS run, a.aggregate_id, a.lanes, g.aggregate_sequence, g.message_type, v.move, v.destinations,
+            v.type_pattern, g.destinations AS routed_to, g.created_at,
             v.is_shared, v.goes_on OR g.created_at < v.moved_at AS goes_on, here = (
                 SELECT s.destination
                 FROM step s
@@ -2920,10 +3077,12 @@ BEGIN
     ), judged AS (
         -- No index finds an aggregate's lane, so its deliveries and discards tell where its head is.
         SELECT p.run, p.aggregate_sequence,
-            string_agg(p.move, chr(10)) FILTER (WHERE NOT p.runs_here) AS elsewhere,
-            bool_or(p.runs_here AND p.goes_on) IS TRUE AS is_awaited,
+            string_agg(CASE WHEN p.runs_here THEN k.given_to ELSE concat_ws(chr(10), p.move, k.given_to) END, chr(10))
+                FILTER (WHERE p.runs_here IS NOT NULL) AS elsewhere,
+            bool_or((p.runs_here AND p.goes_on) OR k.given_to IS NOT NULL) IS TRUE AS is_awaited,
+            coalesce(bit_or(k.owed_to), 0) AS owed_to,
             bool_or(NOT p.runs_here AND NOT p.is_shared) IS TRUE AS is_vacated,
-            bool_or(EXISTS (
+            bool_or(k.waits IS TRUE OR EXISTS (
                 SELECT
                 FROM (SELECT o.destination FROM other o WHERE (p.lanes >> o.destination) & 1 = 1 OFFSET 0) o
                 CROSS JOIN LATERAL (
@@ -2941,7 +3100,7 @@ BEGIN
                 WHERE EXISTS (
                         SELECT
                         FROM moving v
-                        WHERE {{p}}outbox_pattern_takes(v.type_pattern, e.message_type)
+                        WHERE NOT v.is_absent AND {{p}}outbox_pattern_takes(v.type_pattern, e.message_type)
                             AND (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1))
                             AND o.destination = (
                                 SELECT s.destination
@@ -2959,19 +3118,42 @@ BEGIN
                             AND x.destination = o.destination AND x.action = 'trilha.outbox-message.discarded'
                         OFFSET 0))) AS waits
         FROM placed p
+        CROSS JOIN LATERAL (
+            SELECT string_agg(b.destination_name, chr(10))
+                    FILTER (WHERE here IN (b.shared, b.destination) AND (p.routed_to >> b.destination) & 1 = 1)
+                    AS given_to,
+                max(1::bigint << b.destination) FILTER (WHERE b.is_due) AS owed_to,
+                bool_or((b.is_due AND b.destination IS NULL) OR (b.destination = here AND (p.lanes >> b.shared) & 1 = 1
+                    AND p.aggregate_sequence > coalesce((
+                        SELECT y.sequence_to
+                        FROM {{p}}outbox_delivery y
+                        WHERE y.aggregate_id = p.aggregate_id AND y.destination = b.shared
+                        ORDER BY y.sequence_from DESC
+                        LIMIT 1), 0)
+                    AND NOT EXISTS (
+                        SELECT
+                        FROM {{p}}outbox_operation x
+                        WHERE x.aggregate_id = p.aggregate_id AND x.aggregate_sequence = p.aggregate_sequence
+                            AND x.destination = b.shared AND x.action = 'trilha.outbox-message.discarded'
+                        OFFSET 0))) AS waits
+            FROM (
+                SELECT o.*, o.shared = here AND o.is_absent AND p.runs_here AND p.created_at <= o.owed_until AS is_due
+                FROM debt o
+                WHERE o.type_pattern = p.type_pattern AND o.move = p.move) b) k
         GROUP BY p.run, p.aggregate_sequence
     )
-    SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated,
+    SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, j.owed_to,
         NULL::text, NULL::text, NULL::text, NULL::text, false
     FROM judged j
-    WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited
+    WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited OR j.owed_to <> 0
     UNION ALL
-    SELECT NULL, NULL, NULL, false, false, false,
+    SELECT NULL, NULL, NULL, false, false, false, 0,
         t.message_type, d.build, coalesce(v.move, chr(10) || d.place), v.move, d.move IS NULL AND v.move IS NOT NULL
     FROM (SELECT DISTINCT p.message_type FROM placed p) t
     JOIN {{p}}outbox_declared d ON {{p}}outbox_pattern_takes(d.type_pattern, t.message_type)
     LEFT JOIN moving v ON v.type_pattern = d.type_pattern AND (v.move = d.move OR (
-        d.move IS NULL AND v.has_begun AND NOT v.is_current AND strpos(v.places, chr(10) || d.place || chr(10)) > 0))
+        d.move IS NULL AND v.has_begun AND (v.is_owed OR NOT v.is_current)
+        AND strpos(v.places, chr(10) || d.place || chr(10)) > 0))
     WHERE d.role IN ('handler', 'listener', 'retired')
         AND (d.name = p_destination OR (v.move = d.move AND v.has_begun));
 END
@@ -3011,16 +3193,20 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_withdrawal_check.sql 1db707134bd540a9b303fd5c7742c251efa0f55d369ace0abe77dc5a2b359866
+-- source: outbox/outbox_withdrawal_check.sql 5d5e4850efe28390dc5314aac169f4c9b1211e1618aa83c0a439935da5ccc35b
 
--- Trigger that lets a message lose only the destinations for which it was discarded, and gain only that of a backfill.
+-- Trigger that lets a message lose only the destinations for which it was discarded, and gain only that of a backfill
+-- or a debt.
 CREATE OR REPLACE FUNCTION {{p}}outbox_withdrawal_check() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     IF OLD.destinations & ~NEW.destinations = 0 AND EXISTS (
             SELECT
-            FROM {{p}}outbox_backfill b
+            FROM (
+                SELECT k.destination_name FROM {{p}}outbox_backfill k WHERE k.state = 'reading'
+                UNION ALL
+                SELECT k.destination_name FROM {{p}}outbox_debt k) b
             JOIN {{p}}outbox_destination d ON d.name = b.destination_name
-            WHERE b.state = 'reading' AND NEW.destinations & ~OLD.destinations = 1::bigint << d.destination) THEN
+            WHERE NEW.destinations & ~OLD.destinations = 1::bigint << d.destination) THEN
         RETURN NEW;
     END IF;
     IF NEW.destinations & ~OLD.destinations <> 0 OR OLD.destinations & ~NEW.destinations & ~(SELECT coalesce(bit_or(1::bigint << o.destination), 0)
@@ -3059,7 +3245,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_worker_build.sql acf6f4e55545c30bd43105c2323d744fa74a30f2102c7b1ab38b9195e55f1919
+-- source: outbox/outbox_worker_build.sql a2ab7609a0c8ff99627fb165ece508626b141bf1b109da7efd6f5df5fadfaa30
 
 -- Part of a heartbeat: records the worker's build. Returns 2 if that build must be declared again, 1 if
 -- outbox_follow_builds has work, and otherwise 0. Writes only at a worker's first heartbeat.
@@ -3069,7 +3255,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_worker_build(p_worker text, p_build text,
 BEGIN
     UPDATE {{p}}outbox_worker w SET build = p_build WHERE w.worker = p_worker AND w.build IS NULL;
     IF FOUND AND p_build <> '' THEN
-        UPDATE {{p}}outbox_build b SET starts_until = NULL WHERE b.build = p_build;
+        UPDATE {{p}}outbox_build b SET starts_until = NULL, ended_at = 'infinity' WHERE b.build = p_build;
     END IF;
     IF p_build <> '' AND NOT EXISTS (SELECT FROM {{p}}outbox_build b WHERE b.build = p_build) THEN RETURN 2; END IF;
     IF EXISTS (SELECT FROM {{p}}outbox_builds_gone(p_steady)) OR EXISTS (
@@ -3086,8 +3272,26 @@ BEGIN
             SELECT FROM {{p}}outbox_declared d WHERE d.role IN ('retired', 'owner') OR d.move IS NOT NULL) THEN
         IF EXISTS (SELECT FROM {{p}}outbox_route_due) THEN RETURN 1; END IF;
     END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_debt) THEN
+        IF EXISTS (SELECT FROM {{p}}outbox_debt_paid) THEN RETURN 1; END IF;
+    END IF;
     RETURN 0;
 END
+$$;
+
+-- source: outbox/outbox_worker_end.sql bf424f3a76a59dfd5fc0d94a87dec0e6efb11975945898834e5ccefe75e49e66
+
+-- A worker has come to its end, and tells what it has done since its last beat.
+CREATE OR REPLACE FUNCTION {{p}}outbox_worker_end(p_worker text, p_sent bigint, p_failed bigint, p_dead_letters bigint, p_fenced bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE {{p}}outbox_total t SET sent = t.sent + p_sent, failed = t.failed + p_failed, dead_letters = t.dead_letters + p_dead_letters,
+        fenced = t.fenced + p_fenced WHERE t.id = 1 AND p_sent + p_failed + p_dead_letters + p_fenced > 0;
+    WITH ended AS (DELETE FROM {{p}}outbox_worker w WHERE w.worker = p_worker RETURNING w.build)
+    UPDATE {{p}}outbox_build b
+    SET ended_at = clock_timestamp()
+    FROM ended e
+    WHERE b.build = e.build
+        AND NOT EXISTS (SELECT FROM {{p}}outbox_worker w WHERE w.build = e.build AND w.worker <> p_worker)
 $$;
 
 -- source: outbox/outbox_worker_set_ledger.sql be5464778b320358920bfc07d1de117d5708aa588c9765a30198e5869159c573

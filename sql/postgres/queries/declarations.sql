@@ -7,6 +7,7 @@
 -- row: is_active bool, is_shared bool, has_work bool
 -- A route that the outbox has had: is_active if it is installed, and else has_work if its destination has lanes.
 -- A known handler: is_active if it is the latest of its type and name.
+-- A debt: the shared destination, the handler's place and its move.
 -- A step of a move: is_active if it has begun, and has_work until its destination has passed the time settled_ms after
 -- the move. Its place lists the handler's places.
 SELECT f.kind, f.type_pattern, f.name, f.place, f.move, f.step, f.is_active::int::int8, f.is_shared::int::int8,

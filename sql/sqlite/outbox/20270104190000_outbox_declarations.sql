@@ -5,6 +5,7 @@ CREATE TABLE {{p}}outbox_build (
     build          TEXT NOT NULL,    -- a digest of its declarations
     changes_routes INTEGER NOT NULL, -- it asked for that, and its login may
     starts_us      INTEGER,          -- it needs no heartbeat before then
+    ended_us       INTEGER,          -- its last worker's end; the far future while it has one, and NULL before
     CONSTRAINT outbox_build_pkey PRIMARY KEY (build)
 ) STRICT, WITHOUT ROWID;
 
@@ -15,6 +16,7 @@ CREATE TABLE {{p}}outbox_declared (
     place        TEXT NOT NULL,
     role         TEXT NOT NULL,
     move         TEXT,          -- the handler's rows of outbox_move, while it runs at several destinations
+    label        TEXT,          -- ends the name of a destination of the handler's own
     CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role),
     CONSTRAINT outbox_declared_role_known CHECK (role IN ('handler', 'listener', 'retired', 'route', 'owner'))
 ) STRICT, WITHOUT ROWID;
@@ -29,6 +31,18 @@ CREATE TABLE {{p}}outbox_move (
     shared           INTEGER NOT NULL, -- the destination has other handlers of the type
     since_us         INTEGER,          -- NULL: an older build still runs the handler at the previous step
     CONSTRAINT outbox_move_pkey PRIMARY KEY (type_pattern, move, step, destination_name)
+) STRICT, WITHOUT ROWID;
+
+-- A handler's build has ended, and the other handlers of its destination go on. It is owed the messages that waited
+-- then. The row stays until they are finished at both destinations. src/outbox/relay/transition.c has the rules.
+CREATE TABLE {{p}}outbox_debt (
+    type_pattern     TEXT NOT NULL,
+    destination_name TEXT NOT NULL, -- the handler's own, which has no route
+    shared_name      TEXT NOT NULL,
+    move             TEXT NOT NULL,
+    place            TEXT NOT NULL,
+    until_us         INTEGER NOT NULL,
+    CONSTRAINT outbox_debt_pkey PRIMARY KEY (type_pattern, destination_name)
 ) STRICT, WITHOUT ROWID;
 
 -- Every handler that was ever declared. It tells a renamed handler from a new one, and both from a rollback.
@@ -170,6 +184,10 @@ CREATE VIEW {{p}}outbox_transition_due AS
 SELECT m.destination_name
 FROM {{p}}outbox_move m
 WHERE EXISTS (SELECT 1 FROM {{p}}outbox_declared d WHERE d.type_pattern = m.type_pattern AND d.move = m.move)
+UNION
+SELECT b.destination_name FROM {{p}}outbox_debt b
+UNION
+SELECT b.shared_name FROM {{p}}outbox_debt b
 UNION
 SELECT c.destination_name
 FROM {{p}}outbox_handler_count c

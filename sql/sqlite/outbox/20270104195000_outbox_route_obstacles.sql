@@ -79,5 +79,9 @@ SELECT o.build, o.kind, o.type_pattern, o.destination_name, o.former_name
 FROM {{p}}outbox_move_obstacle o
 WHERE o.kind IS NOT NULL
 UNION ALL
+SELECT b.build, o.kind, o.type_pattern, o.destination_name, o.place
+FROM {{p}}outbox_debt_obstacle o
+CROSS JOIN {{p}}outbox_build b
+UNION ALL
 SELECT o.build, 'surplus', o.type_pattern, o.destination_name, NULL
 FROM {{p}}outbox_route_surplus o;

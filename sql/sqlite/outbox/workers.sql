@@ -62,7 +62,7 @@ UPDATE {{p}}outbox_worker SET build = ?2 WHERE worker = ?1;
 
 -- name: build_started
 -- ?2 build.
-UPDATE {{p}}outbox_build SET starts_us = NULL WHERE build = ?2;
+UPDATE {{p}}outbox_build SET starts_us = NULL, ended_us = 9223372036854775807 WHERE build = ?2;
 
 -- name: builds_work
 -- ?1 the worker's build, ?2 whether its heartbeats are steady, ?3 now_us. Returns a trilha_builds_work, and whether
@@ -77,5 +77,6 @@ SELECT CASE
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE ?2 AND w.build IS NULL AND w.expected_us <= ?3) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_move_due) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_route_due) THEN 1
+    WHEN EXISTS (SELECT 1 FROM {{p}}outbox_debt_paid) THEN 1
     ELSE 0 END,
     EXISTS (SELECT 1 FROM {{p}}outbox_backfill k WHERE k.state <> 'ended');

@@ -14,6 +14,9 @@ UNION ALL
 SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, 0, 0
 FROM {{p}}outbox_known_handler k
 UNION ALL
+SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, 0, 0, 0
+FROM {{p}}outbox_debt b
+UNION ALL
 SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since_us IS NOT NULL, m.shared,
     last.settled_us > ?20 OR EXISTS (
         SELECT 1
@@ -34,9 +37,9 @@ SELECT ?3 IS NULL OR ?3 = (SELECT count(m.since_us) FROM {{p}}outbox_move m WHER
 INSERT INTO {{p}}outbox_build (build, changes_routes, starts_us)
 VALUES (?1, json_extract(?2, '$.routes') = 'change', ?20 + ?4 * 1000)
 ON CONFLICT (build) DO UPDATE SET starts_us = excluded.starts_us;
-INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move)
+INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move, label)
 SELECT ?1, json_extract(d.value, '$.type'), json_extract(d.value, '$.name'), json_extract(d.value, '$.place'),
-    json_extract(d.value, '$.role'), json_extract(d.value, '$.move')
+    json_extract(d.value, '$.role'), json_extract(d.value, '$.move'), json_extract(d.value, '$.label')
 FROM json_each(?2, '$.declared') d
 WHERE true
 ON CONFLICT DO NOTHING;
@@ -108,6 +111,13 @@ DELETE FROM {{p}}outbox_route_history WHERE type_pattern = char(1);
 -- name: follow_builds
 -- Under the write lock, on the same tables.
 UPDATE {{p}}outbox_worker SET build = '' WHERE ?1 AND build IS NULL AND expected_us <= ?20;
+INSERT INTO {{p}}outbox_ended_listener (type_pattern, destination_name, build, place, is_retired, move, label, ended_us)
+SELECT r.type_pattern, r.destination_name, r.build, r.place, r.role = 'retired', r.move, r.label, min(b.ended_us, ?20)
+FROM {{p}}outbox_build b
+JOIN {{p}}outbox_runs_at r ON r.build = b.build
+WHERE b.ended_us IS NOT NULL AND r.role <> 'handler' AND coalesce(b.starts_us, 0) <= ?20
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND (NOT ?1 OR w.expected_us > ?20))
+ON CONFLICT DO NOTHING;
 DELETE FROM {{p}}outbox_build AS b
 WHERE coalesce(b.starts_us, 0) <= ?20
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND (NOT ?1 OR w.expected_us > ?20));
@@ -126,6 +136,40 @@ UPDATE {{p}}outbox_move
 SET since_us = ?20 + 1
 WHERE (type_pattern, move, step, destination_name) IN (
     SELECT d.type_pattern, d.move, d.step, d.destination_name FROM {{p}}outbox_move_due d);
+INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, until_us)
+SELECT d.type_pattern, d.destination_name, d.shared_name, d.move, d.place, d.until_us
+FROM {{p}}outbox_debt_due d
+WHERE true
+ON CONFLICT (type_pattern, destination_name) DO UPDATE SET move = excluded.move, until_us = excluded.until_us;
+INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since_us)
+SELECT d.type_pattern, d.move, coalesce(c.step, -1) + 2 * d.number - s.is_own,
+    iif(s.is_own, d.destination_name, coalesce(c.destination_name, d.shared_name)),
+    iif(s.is_own, '', d.place || char(10)),
+    NOT s.is_own AND (m.shared IS NOT 0 OR c.destination_name = d.shared_name), iif(s.is_own, 0, ?20 + 1)
+FROM (SELECT o.*, row_number() OVER (PARTITION BY o.type_pattern, o.move) AS number FROM {{p}}outbox_debt_due o) d
+CROSS JOIN (SELECT 0 AS is_own UNION ALL SELECT 1) s
+LEFT JOIN {{p}}outbox_move_current c ON c.type_pattern = d.type_pattern AND c.move = d.move
+LEFT JOIN {{p}}outbox_move m
+    ON (m.type_pattern, m.move, m.step, m.destination_name) = (c.type_pattern, c.move, c.step, c.destination_name);
+DELETE FROM {{p}}outbox_ended_listener AS e
+WHERE (e.type_pattern, e.destination_name) IN (SELECT r.type_pattern, r.destination_name FROM {{p}}outbox_runs_at r)
+    OR NOT EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_lane l
+        WHERE l.destination = (SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = e.destination_name));
+DELETE FROM {{p}}outbox_debt
+WHERE (type_pattern, destination_name) IN (SELECT p.type_pattern, p.destination_name FROM {{p}}outbox_debt_paid p);
+-- A destination is made with a route that no type can have, and only while a number is free.
+INSERT INTO {{p}}outbox_route_add (type_pattern, destination_name)
+SELECT char(1), b.destination_name
+FROM (
+    SELECT o.destination_name, row_number() OVER () + (SELECT count(*) FROM {{p}}outbox_destination) - 63 AS lacking
+    FROM {{p}}outbox_debt o
+    WHERE o.destination_name NOT IN (SELECT t.name FROM {{p}}outbox_destination t)
+    GROUP BY o.destination_name) b
+WHERE CASE WHEN b.lacking <= 0 THEN 1 ELSE b.lacking <= (SELECT count(*) FROM {{p}}outbox_destination_unused) END;
+DELETE FROM {{p}}outbox_route WHERE type_pattern = char(1);
+DELETE FROM {{p}}outbox_route_history WHERE type_pattern = char(1);
 DELETE FROM {{p}}outbox_route
 WHERE (type_pattern, destination) IN (SELECT d.type_pattern, d.destination FROM {{p}}outbox_route_due d);
 DELETE FROM {{p}}outbox_transition

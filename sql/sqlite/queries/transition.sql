@@ -4,11 +4,21 @@
 -- Indexes: the primary keys of messages and lanes.
 WITH here AS MATERIALIZED (
     SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = ?1
+), debt AS MATERIALIZED (
+    SELECT b.type_pattern, b.move, b.destination_name, b.until_us, own.destination, shared.destination AS shared,
+        b.destination_name = ?1 AS is_to_here, b.shared_name = ?1 AS is_from_here,
+        (b.type_pattern, b.move) IN (SELECT a.type_pattern, a.move FROM {{p}}outbox_debt_absent a) AS is_absent
+    FROM {{p}}outbox_debt b
+    JOIN {{p}}outbox_destination shared ON shared.name = b.shared_name
+    LEFT JOIN {{p}}outbox_destination own ON own.name = b.destination_name
 ), step AS MATERIALIZED (
     SELECT s.type_pattern, s.move, s.step, s.since_us, s.shared, s.places, t.destination, t.name = ?1 AS is_here
     FROM {{p}}outbox_move s
     JOIN {{p}}outbox_destination t ON t.name = s.destination_name
-    WHERE (s.type_pattern, s.move) IN (SELECT d.type_pattern, d.move FROM {{p}}outbox_declared d)
+    WHERE (s.type_pattern, s.move) IN (
+            SELECT d.type_pattern, d.move FROM {{p}}outbox_declared d
+            UNION
+            SELECT b.type_pattern, b.move FROM debt b)
         AND (s.type_pattern, s.move) IN (
             SELECT n.type_pattern, n.move FROM {{p}}outbox_move n WHERE n.destination_name = ?1)
 ), moving AS MATERIALIZED (
@@ -19,7 +29,9 @@ WITH here AS MATERIALIZED (
         max(s.is_here AND s.since_us IS NOT NULL) AS has_begun,
         max(s.step) FILTER (WHERE s.is_here) < max(s.step) AS goes_on, max(s.since_us) AS moved_us,
         max(s.step) FILTER (WHERE s.is_here AND s.since_us IS NOT NULL)
-            IS max(s.step) FILTER (WHERE s.since_us IS NOT NULL) AS is_current
+            IS max(s.step) FILTER (WHERE s.since_us IS NOT NULL) AS is_current,
+        (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b) AS is_owed,
+        (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b WHERE b.is_absent) AS is_absent
     FROM step s
     GROUP BY s.type_pattern, s.move
 ), other AS MATERIALIZED (
@@ -27,6 +39,7 @@ WITH here AS MATERIALIZED (
     LIMIT 63 -- all of them; with a larger estimate the planner scans every message for a Bloom filter
 ), placed AS MATERIALIZED (
     SELECT r.key AS run, g.aggregate_id, g.aggregate_sequence, g.message_type, v.move, v.destinations, v.is_shared,
+        v.type_pattern, g.destinations AS routed_to, g.created_us,
         v.goes_on OR g.created_us < v.moved_us AS goes_on, (
             SELECT c.is_here
             FROM (
@@ -42,12 +55,30 @@ WITH here AS MATERIALIZED (
         AND g.aggregate_sequence BETWEEN json_extract(r.value, '$[1]') AND json_extract(r.value, '$[2]')
         AND (g.destinations >> here.destination) & 1 = 1
     LEFT JOIN moving v ON v.type_pattern = g.message_type OR v.prefix = substr(g.message_type, 1, length(v.prefix))
+), indebted AS MATERIALIZED (
+    SELECT p.run, p.aggregate_sequence, p.move,
+        group_concat(b.destination_name, char(10))
+            FILTER (WHERE (b.is_from_here OR b.is_to_here) AND (p.routed_to >> b.destination) & 1 = 1) AS given_to,
+        max(1 << b.destination)
+            FILTER (WHERE b.is_from_here AND b.is_absent AND p.runs_here AND p.created_us <= b.until_us) AS owed_to,
+        max((b.is_from_here AND b.is_absent AND p.runs_here AND p.created_us <= b.until_us AND b.destination IS NULL)
+            OR (b.is_to_here AND EXISTS (
+                SELECT 1
+                FROM {{p}}outbox_lane l
+                WHERE l.destination = b.shared AND l.aggregate_id = p.aggregate_id
+                    AND l.head_sequence <= p.aggregate_sequence))) AS waits,
+        p.type_pattern
+    FROM debt b
+    CROSS JOIN placed p ON p.type_pattern = b.type_pattern AND p.move = b.move
+    GROUP BY p.run, p.aggregate_sequence, p.type_pattern, p.move
 ), judged AS (
     SELECT p.run, p.aggregate_sequence,
-        group_concat(p.move, char(10)) FILTER (WHERE NOT p.runs_here) AS elsewhere,
-        max(p.runs_here AND p.goes_on) AS is_awaited,
+        group_concat(iif(p.runs_here, k.given_to, p.move || coalesce(char(10) || k.given_to, '')), char(10))
+            FILTER (WHERE p.runs_here IS NOT NULL) AS elsewhere,
+        max((p.runs_here AND p.goes_on) OR k.given_to IS NOT NULL) AS is_awaited,
+        coalesce(sum(DISTINCT k.owed_to), 0) AS owed_to,
         max(NOT p.runs_here AND NOT p.is_shared) AS is_vacated,
-        max(EXISTS (
+        max(k.waits IS TRUE OR EXISTS (
             SELECT 1
             FROM other o
             CROSS JOIN {{p}}outbox_lane l ON l.destination = o.destination AND l.aggregate_id = p.aggregate_id
@@ -56,7 +87,7 @@ WITH here AS MATERIALIZED (
                 AND (e.destinations >> o.destination) & 1 = 1
             CROSS JOIN moving v
                 ON v.type_pattern = e.message_type OR v.prefix = substr(e.message_type, 1, length(v.prefix))
-            WHERE (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1))
+            WHERE NOT v.is_absent AND (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1))
                 AND o.destination = (
                     SELECT c.destination
                     FROM (
@@ -67,21 +98,54 @@ WITH here AS MATERIALIZED (
                     ORDER BY c.rank DESC, c.destination
                     LIMIT 1))) AS waits
     FROM placed p
+    LEFT JOIN indebted k USING (run, aggregate_sequence, type_pattern, move)
     GROUP BY p.run, p.aggregate_sequence
 )
-SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, NULL, NULL, NULL, NULL, 0
+SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, j.owed_to,
+    NULL, NULL, NULL, NULL, 0
 FROM judged j
-WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited
+WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited OR j.owed_to <> 0
 UNION ALL
-SELECT NULL, NULL, NULL, 0, 0, 0,
+SELECT NULL, NULL, NULL, 0, 0, 0, 0,
     t.message_type, d.build, coalesce(v.move, char(10) || d.place), v.move, d.move IS NULL AND v.move IS NOT NULL
 FROM (SELECT DISTINCT p.message_type FROM placed p) t
 JOIN {{p}}outbox_declared d ON d.type_pattern = t.message_type OR (substr(d.type_pattern, -1) = '*'
     AND substr(t.message_type, 1, length(d.type_pattern) - 1) || '*' = d.type_pattern)
 LEFT JOIN moving v ON v.type_pattern = d.type_pattern AND (v.move = d.move OR (
-    d.move IS NULL AND v.has_begun AND NOT v.is_current AND instr(v.places, char(10) || d.place || char(10)) > 0))
+    d.move IS NULL AND v.has_begun AND (v.is_owed OR NOT v.is_current)
+    AND instr(v.places, char(10) || d.place || char(10)) > 0))
 WHERE d.role IN ('handler', 'listener', 'retired') AND (d.name = ?1 OR (v.move = d.move AND v.has_begun))
-ORDER BY 7, 8, 9;
+ORDER BY 8, 9, 10;
+
+-- name: transition_owe
+-- Needs the write transaction. Indexes: the primary keys and outbox_operation_discarded.
+-- Freed pages must keep no copy of a payload, which a later erasure would miss.
+PRAGMA secure_delete = ON;
+CREATE TEMP TABLE trilha_owed AS
+SELECT m.rowid AS message, m.aggregate_id, m.aggregate_sequence, m.tenant_id, t.destination
+FROM json_each(?1) o
+CROSS JOIN {{p}}outbox_message m
+    ON m.aggregate_id = json_extract(o.value, '$[0]') AND m.aggregate_sequence = json_extract(o.value, '$[1]')
+CROSS JOIN {{p}}outbox_destination t ON (json_extract(o.value, '$[2]') >> t.destination) & 1 = 1
+WHERE t.name IN (SELECT b.destination_name FROM {{p}}outbox_debt b);
+UPDATE {{p}}outbox_message AS m
+SET destinations = m.destinations | o.mask
+FROM (SELECT k.message, sum(DISTINCT 1 << k.destination) AS mask FROM temp.trilha_owed k GROUP BY k.message) o
+WHERE m.rowid = o.message;
+INSERT INTO {{p}}outbox_lane (destination, aggregate_id, tenant_id, due_us, head_sequence)
+SELECT o.destination, o.aggregate_id, o.tenant_id, ?20, max(min(o.aggregate_sequence),
+    (SELECT coalesce(max(y.sequence_to), 0) + 1
+    FROM {{p}}outbox_delivery y
+    WHERE y.aggregate_id = o.aggregate_id AND y.destination = o.destination),
+    (SELECT coalesce(max(x.aggregate_sequence), 0) + 1
+    FROM {{p}}outbox_operation x
+    WHERE x.aggregate_id = o.aggregate_id AND x.destination = o.destination
+        AND x.action = 'trilha.outbox-message.discarded'))
+FROM temp.trilha_owed o
+WHERE true
+GROUP BY o.destination, o.aggregate_id
+ON CONFLICT DO NOTHING;
+DROP TABLE temp.trilha_owed;
 
 -- name: transition_wake
 -- Index: the primary key of lanes.

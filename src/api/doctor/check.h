@@ -173,7 +173,8 @@ void trilha_doctor_hosted_relay(trilha_doctor *d, const trilha_doctor_applicatio
 void trilha_doctor_unhandled(trilha_doctor *d, trilha_text tenant);
 
 /* routes.c. It adds to the check of an outbox's workers. */
-void trilha_doctor_route_obstacles(trilha_doctor *d);
+/* It lists in `owed` the destinations whose lack of a worker it has explained. */
+void trilha_doctor_route_obstacles(trilha_doctor *d, trilha_buffer *owed);
 /* Whether a running worker declares this handler, so that a fault of its route is among those obstacles. */
 bool trilha_doctor_is_declared_live(trilha_doctor *d, const char *name, const char *type);
 

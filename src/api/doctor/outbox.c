@@ -293,6 +293,7 @@ static void note_unsigned(trilha_doctor *d, const trilha_doctor_destination *dec
 void trilha_doctor_workers(trilha_doctor *d) {
   const trilha_doctor_outbox *where = d->where;
   staffing s = {.d = d};
+  TRILHA_BUFFER_SCOPED owed = {0};
   trilha_buffer_clear(&d->unserved);
   trilha_buffer_clear(&d->hung);
   trilha_error error = {0};
@@ -301,8 +302,9 @@ void trilha_doctor_workers(trilha_doctor *d) {
   if (status == TRILHA_OK) status = trilha_doctor_each_standing(d, check_served, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) status = trilha_inspect_stalls(d->outbox, keep_stall, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) trilha_doctor_hung_workers(d);
-  if (status == TRILHA_OK && s.has_route_obstacle) trilha_doctor_route_obstacles(d);
-  for (size_t i = 0; i < s.stuck_count; i++) report_stuck(&s, &s.stuck[i]);
+  if (status == TRILHA_OK && s.has_route_obstacle) trilha_doctor_route_obstacles(d, &owed);
+  for (size_t i = 0; i < s.stuck_count; i++)
+    if (!lists(&owed, trilha_text_of(s.stuck[i].name))) report_stuck(&s, &s.stuck[i]);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (size_t i = 0; status == TRILHA_OK && i < where->destination_count; i++)
     check_routed(&s, &where->destinations[i]);

@@ -7,6 +7,7 @@ typedef struct obstacles {
   trilha_doctor *d;
   size_t count;
   bool lacks_route;
+  trilha_buffer *owed;
 } obstacles;
 
 static void fix_by_route(trilha_doctor *d, const trilha_route_obstacle *o, const char *subcommand) {
@@ -58,6 +59,37 @@ static void report_move(trilha_doctor *d, const trilha_route_obstacle *o) {
                        TEXT_ARGUMENTS(o->former), TEXT_ARGUMENTS(o->destination));
 }
 
+/* The command cannot be undone, so it is not the finding's fix. */
+static void report_owed(trilha_doctor *d, const trilha_route_obstacle *o) {
+  TRILHA_BUFFER_SCOPED command = {0};
+  trilha_buffer_add_string(&command, "trilha outbox discard --destination");
+  trilha_doctor_add_word(&command, o->destination);
+  trilha_buffer_add_string(&command, " --all-of-type");
+  trilha_doctor_add_word(&command, o->type_pattern);
+  trilha_buffer_add_string(&command, " --reason retired --yes");
+  d->about.kind = "handler_absent";
+  trilha_doctor_fix(d, "outbox lanes");
+  trilha_doctor_fix_option(d, "destination", o->destination);
+  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                       "messages of %.*s wait for %.*s, whose last process has ended. Deploy or restart a build with "
+                       "that handler. If it is gone for good, run `%s`",
+                       "mensagens de %.*s esperam por %.*s, cujo último processo terminou. Implante ou reinicie uma "
+                       "versão com esse handler. Se ele foi removido de vez, execute `%s`",
+                       TEXT_ARGUMENTS(o->type_pattern), TEXT_ARGUMENTS(o->former), trilha_buffer_text(&command).data);
+}
+
+static void report_unplaced(trilha_doctor *d, const trilha_route_obstacle *o) {
+  d->about.kind = "handler_absent";
+  trilha_doctor_fix(d, "outbox routes");
+  trilha_doctor_report(
+      d, TRILHA_FINDING_PROBLEM,
+      "messages of %.*s wait for %.*s, whose last process has ended. They hold up %.*s, because the "
+      "outbox has no free destination. Deploy that handler again, or free one and restart a process",
+      "mensagens de %.*s esperam por %.*s, cujo último processo terminou. Elas retêm %.*s, pois o "
+      "outbox não tem destino livre. Implante esse handler de novo, ou libere um e reinicie um processo",
+      TEXT_ARGUMENTS(o->type_pattern), TEXT_ARGUMENTS(o->former), TEXT_ARGUMENTS(o->destination));
+}
+
 static void report_surplus(trilha_doctor *d, const trilha_route_obstacle *o) {
   d->about.kind = "route_surplus";
   fix_by_route(d, o, "outbox route --remove");
@@ -77,12 +109,25 @@ static trilha_status report(void *user, const trilha_route_obstacle *o) {
   all->lacks_route |= is_missing;
   if (all->count++ >= OBSTACLES_NAMED || (o->kind == TRILHA_ROUTE_SURPLUS && all->lacks_route)) return TRILHA_OK;
   all->d->about = (trilha_finding_about){.destination = o->destination};
-  (is_missing ? report_missing : o->kind == TRILHA_ROUTE_SURPLUS ? report_surplus : report_move)(all->d, o);
+  switch (o->kind) {
+    case TRILHA_ROUTE_OWED:
+      trilha_buffer_add_format(all->owed, "%.*s, ", TEXT_ARGUMENTS(o->destination));
+      report_owed(all->d, o);
+      break;
+    case TRILHA_ROUTE_OWED_UNPLACED:
+      report_unplaced(all->d, o);
+      break;
+    case TRILHA_ROUTE_SURPLUS:
+      report_surplus(all->d, o);
+      break;
+    default:
+      (is_missing ? report_missing : report_move)(all->d, o);
+  }
   return TRILHA_OK;
 }
 
-void trilha_doctor_route_obstacles(trilha_doctor *d) {
-  obstacles all = {.d = d};
+void trilha_doctor_route_obstacles(trilha_doctor *d, trilha_buffer *owed) {
+  obstacles all = {.d = d, .owed = owed};
   trilha_error error = {0};
   if (trilha_inspect_route_obstacles(d->outbox, report, &all, &error) != TRILHA_OK)
     trilha_doctor_report_error(d, &error);

@@ -142,8 +142,8 @@ typedef struct obstacle_list {
 } obstacle_list;
 
 static trilha_status visit_obstacle(void *user, const trilha_sql_route_obstacles_row *row, trilha_error *err) {
-  static const char *const kinds[] = {"missing",       "removed",        "move_paused",
-                                      "move_unrouted", "move_ungranted", "surplus"};
+  static const char *const kinds[] = {"missing",        "removed", "move_paused",   "move_unrouted",
+                                      "move_ungranted", "owed",    "owed_unplaced", "surplus"};
   const obstacle_list *list = user;
   for (trilha_route_obstacle_kind kind = 0; kind <= TRILHA_ROUTE_SURPLUS; kind++)
     if (trilha_text_is(row->kind, kinds[kind]))

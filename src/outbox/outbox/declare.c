@@ -7,6 +7,7 @@
 #include "store/operator.h"
 
 enum { START_MS = 30000, TRIES_MAX = 8 };
+enum { LABEL_WORDS_MAX = 31 }; /* bytes; with its digest, after 24 of the shared name, it fits a destination's 63 */
 
 const char *const trilha_role_names[TRILHA_ROLE_COUNT] = {"handler", "listener", "retired", "route", "owner", "other"};
 const char *const trilha_route_policy_names[TRILHA_ROUTES_COUNT] = {"change", "restore", "keep"};
@@ -112,10 +113,32 @@ static void handler_members(trilha_buffer *out, const trilha_declared *item, tri
   trilha_json_put_text(out, "place", or_empty(item->place));
 }
 
+/* Ends the name of a destination of the listener's own: Shop.SendMail gives "send-mail-" and a digest. */
+static void put_label(trilha_buffer *out, const trilha_declared *item) {
+  TRILHA_BUFFER_SCOPED whole = {0}, label = {0};
+  bool was_lower = false;
+  for (const char *c = item->place.data; c < item->place.data + item->place.size && *c != '`'; c++) {
+    const bool is_upper = *c >= 'A' && *c <= 'Z', is_lower = (*c >= 'a' && *c <= 'z') || (*c >= '0' && *c <= '9');
+    if (*c == '.' || *c == '+') trilha_buffer_clear(&label);
+    if (is_upper && was_lower && label.size < LABEL_WORDS_MAX - 1) trilha_buffer_add_char(&label, '-');
+    if ((is_upper || is_lower) && label.size < LABEL_WORDS_MAX)
+      trilha_buffer_add_char(&label, (char)(is_upper ? *c - 'A' + 'a' : *c));
+    was_lower = is_lower;
+  }
+  unsigned char digest[TRILHA_SHA256_SIZE];
+  trilha_buffer_add_format(&whole, "%.*s %.*s", (int)item->name.size, item->name.data, (int)item->place.size,
+                           item->place.data);
+  trilha_sha256(trilha_buffer_text(&whole), digest);
+  trilha_buffer_add_format(&label, "-%02x%02x%02x", digest[0], digest[1], digest[2]);
+  if (whole.failed != TRILHA_OK || label.failed != TRILHA_OK) out->failed = TRILHA_NO_MEMORY;
+  trilha_json_put_text(out, "label", trilha_buffer_text(&label));
+}
+
 static void declared_members(trilha_buffer *out, const trilha_declared *item, trilha_text name, trilha_text move) {
   handler_members(out, item, name);
   trilha_json_put_string(out, "role", trilha_role_names[item->role]);
   trilha_json_put_text(out, "move", move);
+  if (item->role == TRILHA_ROLE_LISTENER && item->place.size > 0) put_label(out, item);
 }
 
 static void step_members(trilha_buffer *out, const trilha_move *move, const trilha_move_step *step) {

@@ -31,11 +31,18 @@ typedef struct trilha_move {
   trilha_move_step *steps; /* the first has always begun */
 } trilha_move;
 
+/* The handler of a move is owed messages of a destination that it shares. */
+typedef struct trilha_debt {
+  struct trilha_debt *next;
+  trilha_text type_pattern, shared_name, move;
+} trilha_debt;
+
 typedef struct trilha_handler_history {
   trilha_arena *arena;
   trilha_past_route *routes;
   trilha_known_handler *known;
   trilha_move *moves;
+  trilha_debt *debts;
   int64_t begun_steps; /* without each move's first */
 } trilha_handler_history;
 

@@ -27,6 +27,13 @@ static trilha_status add_row(void *user, const trilha_sql_declarations_row *borr
   trilha_sql_declarations_row row = *borrowed;
   if (!trilha_sql_declarations_keep(&row, h->arena)) return trilha_error_no_memory(err);
   if (trilha_text_is(row.kind, "step")) return add_step(h, &row, err);
+  if (trilha_text_is(row.kind, "debt")) {
+    trilha_debt *debt = trilha_arena_alloc(h->arena, sizeof *debt);
+    if (debt == NULL) return trilha_error_no_memory(err);
+    *debt = (trilha_debt){h->debts, row.type_pattern, row.name, row.move};
+    h->debts = debt;
+    return TRILHA_OK;
+  }
   if (trilha_text_is(row.kind, "known")) {
     trilha_known_handler *known = trilha_arena_alloc(h->arena, sizeof *known);
     if (known == NULL) return trilha_error_no_memory(err);

@@ -122,6 +122,39 @@ static trilha_move *move_by_name(const matching *m, const trilha_declared *item)
              : move;
 }
 
+/* --- debts -------------------------------------------------------------------------------------------------------- */
+
+/* The one move that is owed messages of the item's destination, and that no item has claimed; else NULL. */
+static trilha_move *unclaimed_debt(const matching *m, const trilha_declared *item) {
+  trilha_move *found = NULL;
+  for (trilha_move *move = m->history->moves; move != NULL; move = move->next) {
+    bool is_unclaimed = false;
+    for (const trilha_debt *debt = m->history->debts; debt != NULL; debt = debt->next)
+      is_unclaimed |= trilha_text_equal(debt->move, move->id) &&
+                      trilha_text_equal(debt->type_pattern, move->type_pattern) &&
+                      handles_at(item, move->type_pattern, debt->shared_name);
+    for (size_t i = 0; i < m->declaration->count; i++) is_unclaimed &= m->moves[i] != move;
+    if (is_unclaimed && found != NULL) return NULL;
+    if (is_unclaimed) found = move;
+  }
+  return found;
+}
+
+/* An absent handler returns under another class name, if the item is the only new one and all the others are there. */
+static trilha_move *move_by_debt(const matching *m, const trilha_declared *item) {
+  trilha_move *move = item->role == TRILHA_ROLE_LISTENER ? unclaimed_debt(m, item) : NULL;
+  if (move == NULL) return NULL;
+  size_t others = 0;
+  for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
+    others += k->is_latest && known_at(k, item->type_pattern, item->name) && !has_place(move, k->place);
+  for (const trilha_declared *other = m->items; other < m->end; other++) {
+    if (!handles_at(other, item->type_pattern, item->name)) continue;
+    const trilha_known_handler *known = known_as(m, other, other->name);
+    if ((known != NULL && known->is_latest) == (other == item)) return NULL;
+  }
+  return count_declared(m, item->type_pattern, item->name) > others ? move : NULL;
+}
+
 /* --- former names ------------------------------------------------------------------------------------------------- */
 
 /* The name under which the item's place last got its type; absent if there is none. */
@@ -341,6 +374,8 @@ trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, t
     const trilha_text former = trilha_role_handles(m.items[i].role) ? former_name(&m, &m.items[i]) : (trilha_text){0};
     if (former.size > 0) status = follow_former_name(&m, &m.items[i], former);
   }
+  for (size_t i = 0; i < count; i++)
+    if (ret_moves[i] == NULL) ret_moves[i] = move_by_debt(&m, &m.items[i]);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     if (!trilha_role_is_run(m.items[i].role)) continue;
     status = refuse_taken_name(&m, &m.items[i]);

@@ -13,6 +13,11 @@
  *
  * Whole. A message is offered to the other processes while a live build has more handlers for it.
  *
+ * Owed. When the last such build has ended, the handler that the others lack is owed the messages that waited then
+ * (outbox_debt). Before such a message is sent, it gets a destination of that handler's own, which is a step of its
+ * move. No message waits for an absent handler. At its own destination a message waits until the shared one has
+ * finished it: only the host there can tell whether the handler took part in a commit that was never settled.
+ *
  * A waiting lane pauses. Whoever settles its predecessor wakes it, and its own worker asks again after storing the
  * pause. Each looks after its commit, so one of them sees the other. The pause covers a worker that ends in between. */
 #include "base/error.h"
@@ -51,7 +56,8 @@ typedef struct handler {
 
 typedef struct reading {
   trilha_relay_group *group;
-  handler *handlers; /* of all live builds */
+  handler *handlers;   /* of all live builds */
+  trilha_buffer *owed; /* the messages that lack an absent handler's destination */
 } reading;
 
 static trilha_status keep_handler(reading *r, const trilha_sql_transition_row *row, trilha_error *err) {
@@ -72,9 +78,11 @@ static trilha_status keep_row(void *user, const trilha_sql_transition_row *row, 
   trilha_sending *lane = &r->group->lanes[row->run];
   trilha_sql_transition_row kept = *row;
   if (!trilha_sql_transition_keep(&kept, &r->group->arena)) return trilha_error_no_memory(err);
+  if (row->owed_to != 0) add_run(r->owed, lane, row->sequence, row->owed_to);
+  const bool waits = row->waits || row->owed_to != 0;
   for (size_t at = 0; at < lane->count; at++)
     if (lane->messages[at].aggregate_sequence == row->sequence)
-      lane->placements[at] = (trilha_relay_placement){.action = row->waits ? TRILHA_ACTION_WAIT : TRILHA_ACTION_SEND,
+      lane->placements[at] = (trilha_relay_placement){.action = waits ? TRILHA_ACTION_WAIT : TRILHA_ACTION_SEND,
                                                       .elsewhere = kept.elsewhere,
                                                       .is_awaited = row->is_awaited,
                                                       .is_vacated = row->is_vacated};
@@ -123,8 +131,8 @@ static trilha_relay_action decide(const trilha_relay_round *round, const trilha_
   return t.is_unaware || (t.own > 0 && t.own_here < t.most_here) ? TRILHA_ACTION_OFFER : TRILHA_ACTION_SEND;
 }
 
-trilha_status trilha_relay_place(trilha_relay_round *round, trilha_relay_group *group, trilha_error *err) {
-  if (!group->in_transition) return TRILHA_OK;
+static trilha_status place(trilha_relay_round *round, trilha_relay_group *group, trilha_buffer *owed,
+                           trilha_error *err) {
   TRILHA_BUFFER_SCOPED runs = {0};
   for (trilha_sending *lane = group->lanes; lane < group->lanes + group->count; lane++) {
     add_run(&runs, lane, lane->lease->head_sequence,
@@ -134,7 +142,7 @@ trilha_status trilha_relay_place(trilha_relay_round *round, trilha_relay_group *
     if (lane->placements == NULL) return trilha_error_no_memory(err);
     memset(lane->placements, 0, lane->count * sizeof *lane->placements);
   }
-  reading r = {.group = group};
+  reading r = {.group = group, .owed = owed};
   const trilha_status status = ask(round, &runs, keep_row, &r, err);
   for (trilha_sending *lane = group->lanes; status == TRILHA_OK && lane < group->lanes + group->count; lane++)
     for (size_t at = 0; at < lane->count; at++) {
@@ -143,6 +151,20 @@ trilha_status trilha_relay_place(trilha_relay_round *round, trilha_relay_group *
       p->action = decide(round, p, count_handlers(r.handlers, round->worker->relay->build_id, type, p->elsewhere));
     }
   return status;
+}
+
+/* A message that still lacks a destination, because a producer holds its aggregate, waits and is woken at once. */
+trilha_status trilha_relay_place(trilha_relay_round *round, trilha_relay_group *group, trilha_error *err) {
+  if (!group->in_transition) return TRILHA_OK;
+  TRILHA_BUFFER_SCOPED owed = {0};
+  trilha_status status = place(round, group, &owed, err);
+  if (status != TRILHA_OK || owed.size == 0) return status;
+  trilha_buffer_add_char(&owed, ']');
+  const trilha_sql_transition_owe_params params = {.messages = trilha_buffer_text(&owed)};
+  status = trilha_buffer_check(&owed, err);
+  if (status == TRILHA_OK)
+    status = trilha_statement_on_outbox(round->worker->store, trilha_sql_transition_owe(&params), err);
+  return status == TRILHA_OK ? place(round, group, &owed, err) : status;
 }
 
 trilha_text trilha_sending_elsewhere(const trilha_sending *sending) {

@@ -17,6 +17,9 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
     SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, false, false
     FROM {{p}}outbox_known_handler k
     UNION ALL
+    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false
+    FROM {{p}}outbox_debt b
+    UNION ALL
     SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
         last.settled_at > now() OR EXISTS (
             SELECT

@@ -8,9 +8,10 @@ BEGIN
     INSERT INTO {{p}}outbox_build AS b (build, changes_routes, starts_until)
     VALUES (p_build, false, clock_timestamp() + p_start_ms * interval '1 ms')
     ON CONFLICT (build) DO UPDATE SET starts_until = excluded.starts_until;
-    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move)
-    SELECT p_build, d.type, d.name, d.place, d.role, d.move
-    FROM jsonb_to_recordset(p_declaration -> 'declared') d (type text, name text, place text, role text, move text)
+    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move, label)
+    SELECT p_build, d.type, d.name, d.place, d.role, d.move, d.label
+    FROM jsonb_to_recordset(p_declaration -> 'declared')
+        d (type text, name text, place text, role text, move text, label text)
     ON CONFLICT DO NOTHING;
     -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
     UPDATE {{p}}outbox_declared d

@@ -20,7 +20,16 @@ BEGIN
     WITH gone AS (
         DELETE FROM {{p}}outbox_build b
         WHERE b.build IN (SELECT {{p}}outbox_builds_gone(p_steady))
-        RETURNING b.build)
+        RETURNING b.build, b.ended_at
+    ), remembered AS (
+        INSERT INTO {{p}}outbox_ended_listener (type_pattern, destination_name, build, place, is_retired, move, label,
+            ended_at)
+        SELECT r.type_pattern, r.destination_name, r.build, r.place, r.role = 'retired', r.move, r.label,
+            least(g.ended_at, statement_timestamp())
+        FROM gone g
+        JOIN {{p}}outbox_runs_at r ON r.build = g.build
+        WHERE g.ended_at IS NOT NULL AND r.role <> 'handler'
+        ON CONFLICT DO NOTHING)
     DELETE FROM {{p}}outbox_declared d WHERE d.build IN (SELECT g.build FROM gone g);
     IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
         DELETE FROM {{p}}outbox_move m
@@ -44,6 +53,7 @@ BEGIN
             PERFORM {{p}}outbox_route_add(due.type_pattern, due.destination_name);
         END LOOP;
     END IF;
+    PERFORM {{p}}outbox_debts_follow();
     PERFORM {{p}}outbox_route_delete(r.type_pattern, r.destination_name)
     FROM (SELECT DISTINCT d.type_pattern, d.destination_name FROM {{p}}outbox_route_due d) r;
     WITH wanted AS (SELECT t.destination_name FROM {{p}}outbox_transition_due t),

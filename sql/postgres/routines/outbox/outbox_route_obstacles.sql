@@ -16,6 +16,12 @@ BEGIN
         JOIN {{p}}outbox_worker w ON w.build = o.build AND w.expected_by > statement_timestamp()
         WHERE o.kind IS NOT NULL;
     END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_debt) THEN
+        RETURN QUERY
+        SELECT w.worker, o.kind, o.type_pattern, o.destination_name, o.place
+        FROM {{p}}outbox_debt_obstacle o
+        JOIN {{p}}outbox_worker w ON w.build <> '' AND w.expected_by > statement_timestamp();
+    END IF;
     IF EXISTS (SELECT FROM {{p}}outbox_build b WHERE NOT b.changes_routes) THEN
         RETURN QUERY
         SELECT w.worker, 'surplus', o.type_pattern, o.destination_name, NULL::text

@@ -4,7 +4,7 @@
 -- Indexes: the primary keys of messages and deliveries, and one entry of outbox_aggregate for each run.
 CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_runs jsonb)
     RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
-        message_type text, build text, handler text, move text, is_unaware boolean)
+        owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
     SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
@@ -12,11 +12,20 @@ DECLARE
     here constant smallint := {{p}}outbox_destination_number(p_destination);
 BEGIN
     LOCK TABLE {{p}}outbox_move IN ROW SHARE MODE;
-    RETURN QUERY WITH step AS MATERIALIZED (
+    RETURN QUERY WITH debt AS MATERIALIZED (
+        SELECT b.type_pattern, b.move, b.destination_name, b.owed_until, own.destination, shared.destination AS shared,
+            (b.type_pattern, b.move) IN (SELECT a.type_pattern, a.move FROM {{p}}outbox_debt_absent a) AS is_absent
+        FROM {{p}}outbox_debt b
+        JOIN {{p}}outbox_destination shared ON shared.name = b.shared_name
+        LEFT JOIN {{p}}outbox_destination own ON own.name = b.destination_name
+    ), step AS MATERIALIZED (
         SELECT s.type_pattern, s.move, s.step, s.since, s.shared, s.places, t.destination
         FROM {{p}}outbox_move s
         JOIN {{p}}outbox_destination t ON t.name = s.destination_name
-        WHERE (s.type_pattern, s.move) IN (SELECT d.type_pattern, d.move FROM {{p}}outbox_declared d)
+        WHERE (s.type_pattern, s.move) IN (
+                SELECT d.type_pattern, d.move FROM {{p}}outbox_declared d
+                UNION
+                SELECT b.type_pattern, b.move FROM debt b)
             AND (s.type_pattern, s.move) IN (
                 SELECT n.type_pattern, n.move FROM {{p}}outbox_move n WHERE n.destination_name = p_destination)
     ), moving AS MATERIALIZED (
@@ -26,13 +35,16 @@ BEGIN
             bool_or(s.destination = here AND s.since IS NOT NULL) AS has_begun,
             max(s.step) FILTER (WHERE s.destination = here) < max(s.step) AS goes_on, max(s.since) AS moved_at,
             max(s.step) FILTER (WHERE s.destination = here AND s.since IS NOT NULL)
-                IS NOT DISTINCT FROM max(s.step) FILTER (WHERE s.since IS NOT NULL) AS is_current
+                IS NOT DISTINCT FROM max(s.step) FILTER (WHERE s.since IS NOT NULL) AS is_current,
+            (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b) AS is_owed,
+            (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b WHERE b.is_absent) AS is_absent
         FROM step s
         GROUP BY s.type_pattern, s.move
     ), other AS MATERIALIZED (
         SELECT DISTINCT s.destination FROM step s WHERE s.destination <> here
     ), placed AS MATERIALIZED (
         SELECT r.run - 1 AS run, a.aggregate_id, a.lanes, g.aggregate_sequence, g.message_type, v.move, v.destinations,
+            v.type_pattern, g.destinations AS routed_to, g.created_at,
             v.is_shared, v.goes_on OR g.created_at < v.moved_at AS goes_on, here = (
                 SELECT s.destination
                 FROM step s
@@ -58,10 +70,12 @@ BEGIN
     ), judged AS (
         -- No index finds an aggregate's lane, so its deliveries and discards tell where its head is.
         SELECT p.run, p.aggregate_sequence,
-            string_agg(p.move, chr(10)) FILTER (WHERE NOT p.runs_here) AS elsewhere,
-            bool_or(p.runs_here AND p.goes_on) IS TRUE AS is_awaited,
+            string_agg(CASE WHEN p.runs_here THEN k.given_to ELSE concat_ws(chr(10), p.move, k.given_to) END, chr(10))
+                FILTER (WHERE p.runs_here IS NOT NULL) AS elsewhere,
+            bool_or((p.runs_here AND p.goes_on) OR k.given_to IS NOT NULL) IS TRUE AS is_awaited,
+            coalesce(bit_or(k.owed_to), 0) AS owed_to,
             bool_or(NOT p.runs_here AND NOT p.is_shared) IS TRUE AS is_vacated,
-            bool_or(EXISTS (
+            bool_or(k.waits IS TRUE OR EXISTS (
                 SELECT
                 FROM (SELECT o.destination FROM other o WHERE (p.lanes >> o.destination) & 1 = 1 OFFSET 0) o
                 CROSS JOIN LATERAL (
@@ -79,7 +93,7 @@ BEGIN
                 WHERE EXISTS (
                         SELECT
                         FROM moving v
-                        WHERE {{p}}outbox_pattern_takes(v.type_pattern, e.message_type)
+                        WHERE NOT v.is_absent AND {{p}}outbox_pattern_takes(v.type_pattern, e.message_type)
                             AND (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1))
                             AND o.destination = (
                                 SELECT s.destination
@@ -97,19 +111,42 @@ BEGIN
                             AND x.destination = o.destination AND x.action = 'trilha.outbox-message.discarded'
                         OFFSET 0))) AS waits
         FROM placed p
+        CROSS JOIN LATERAL (
+            SELECT string_agg(b.destination_name, chr(10))
+                    FILTER (WHERE here IN (b.shared, b.destination) AND (p.routed_to >> b.destination) & 1 = 1)
+                    AS given_to,
+                max(1::bigint << b.destination) FILTER (WHERE b.is_due) AS owed_to,
+                bool_or((b.is_due AND b.destination IS NULL) OR (b.destination = here AND (p.lanes >> b.shared) & 1 = 1
+                    AND p.aggregate_sequence > coalesce((
+                        SELECT y.sequence_to
+                        FROM {{p}}outbox_delivery y
+                        WHERE y.aggregate_id = p.aggregate_id AND y.destination = b.shared
+                        ORDER BY y.sequence_from DESC
+                        LIMIT 1), 0)
+                    AND NOT EXISTS (
+                        SELECT
+                        FROM {{p}}outbox_operation x
+                        WHERE x.aggregate_id = p.aggregate_id AND x.aggregate_sequence = p.aggregate_sequence
+                            AND x.destination = b.shared AND x.action = 'trilha.outbox-message.discarded'
+                        OFFSET 0))) AS waits
+            FROM (
+                SELECT o.*, o.shared = here AND o.is_absent AND p.runs_here AND p.created_at <= o.owed_until AS is_due
+                FROM debt o
+                WHERE o.type_pattern = p.type_pattern AND o.move = p.move) b) k
         GROUP BY p.run, p.aggregate_sequence
     )
-    SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated,
+    SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, j.owed_to,
         NULL::text, NULL::text, NULL::text, NULL::text, false
     FROM judged j
-    WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited
+    WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited OR j.owed_to <> 0
     UNION ALL
-    SELECT NULL, NULL, NULL, false, false, false,
+    SELECT NULL, NULL, NULL, false, false, false, 0,
         t.message_type, d.build, coalesce(v.move, chr(10) || d.place), v.move, d.move IS NULL AND v.move IS NOT NULL
     FROM (SELECT DISTINCT p.message_type FROM placed p) t
     JOIN {{p}}outbox_declared d ON {{p}}outbox_pattern_takes(d.type_pattern, t.message_type)
     LEFT JOIN moving v ON v.type_pattern = d.type_pattern AND (v.move = d.move OR (
-        d.move IS NULL AND v.has_begun AND NOT v.is_current AND strpos(v.places, chr(10) || d.place || chr(10)) > 0))
+        d.move IS NULL AND v.has_begun AND (v.is_owed OR NOT v.is_current)
+        AND strpos(v.places, chr(10) || d.place || chr(10)) > 0))
     WHERE d.role IN ('handler', 'listener', 'retired')
         AND (d.name = p_destination OR (v.move = d.move AND v.has_begun));
 END

@@ -1,11 +1,15 @@
--- Trigger that lets a message lose only the destinations for which it was discarded, and gain only that of a backfill.
+-- Trigger that lets a message lose only the destinations for which it was discarded, and gain only that of a backfill
+-- or a debt.
 CREATE OR REPLACE FUNCTION {{p}}outbox_withdrawal_check() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     IF OLD.destinations & ~NEW.destinations = 0 AND EXISTS (
             SELECT
-            FROM {{p}}outbox_backfill b
+            FROM (
+                SELECT k.destination_name FROM {{p}}outbox_backfill k WHERE k.state = 'reading'
+                UNION ALL
+                SELECT k.destination_name FROM {{p}}outbox_debt k) b
             JOIN {{p}}outbox_destination d ON d.name = b.destination_name
-            WHERE b.state = 'reading' AND NEW.destinations & ~OLD.destinations = 1::bigint << d.destination) THEN
+            WHERE NEW.destinations & ~OLD.destinations = 1::bigint << d.destination) THEN
         RETURN NEW;
     END IF;
     IF NEW.destinations & ~OLD.destinations <> 0 OR OLD.destinations & ~NEW.destinations & ~(SELECT coalesce(bit_or(1::bigint << o.destination), 0)

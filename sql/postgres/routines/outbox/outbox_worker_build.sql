@@ -6,7 +6,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_worker_build(p_worker text, p_build text,
 BEGIN
     UPDATE {{p}}outbox_worker w SET build = p_build WHERE w.worker = p_worker AND w.build IS NULL;
     IF FOUND AND p_build <> '' THEN
-        UPDATE {{p}}outbox_build b SET starts_until = NULL WHERE b.build = p_build;
+        UPDATE {{p}}outbox_build b SET starts_until = NULL, ended_at = 'infinity' WHERE b.build = p_build;
     END IF;
     IF p_build <> '' AND NOT EXISTS (SELECT FROM {{p}}outbox_build b WHERE b.build = p_build) THEN RETURN 2; END IF;
     IF EXISTS (SELECT FROM {{p}}outbox_builds_gone(p_steady)) OR EXISTS (
@@ -22,6 +22,9 @@ BEGIN
     IF EXISTS (SELECT FROM {{p}}outbox_route_history h WHERE h.unwanted) OR EXISTS (
             SELECT FROM {{p}}outbox_declared d WHERE d.role IN ('retired', 'owner') OR d.move IS NOT NULL) THEN
         IF EXISTS (SELECT FROM {{p}}outbox_route_due) THEN RETURN 1; END IF;
+    END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_debt) THEN
+        IF EXISTS (SELECT FROM {{p}}outbox_debt_paid) THEN RETURN 1; END IF;
     END IF;
     RETURN 0;
 END

@@ -311,6 +311,8 @@ internal sealed class Delivery(
                             outcome = record is null
                                 ? "new"
                                 : await AcceptAsync(record, destination.Consumer, IsOrdered).ConfigureAwait(false);
+                            if (record is not null && context.Elsewhere.Length > 0 && outcome is ("new" or "duplicate"))
+                                await RecordDebtsAsync(record, outcome == "new").ConfigureAwait(false);
                             if (outcome == "new")
                                 await RunHandlersAsync(record).ConfigureAwait(false);
                         },
@@ -361,6 +363,27 @@ internal sealed class Delivery(
             .ConfigureAwait(false);
         record.Wrote(state, null, []);
         return outcome;
+    }
+
+    /// <summary>
+    /// A message that is owed to an absent handler also goes to a destination of that handler's own. The commit that leaves the handler out says so in a row.
+    /// A duplicate without that row was committed with the handler, and so gets the inbox row of that destination.
+    /// </summary>
+    private async Task RecordDebtsAsync(TransactionRecord record, bool isNew)
+    {
+        // A guest's row does not stand for the handlers of the destination's own module.
+        if (destination.Consumer != destination.Name)
+            return;
+        foreach (
+            var own in context.Elsewhere.Where(each =>
+                each != destination.Name && !each.Contains('>', StringComparison.Ordinal)
+            )
+        )
+        {
+            var isFirst = await AcceptAsync(record, $"{own}:owed", ordered: false).ConfigureAwait(false) == "new";
+            if (isFirst && !isNew)
+                await AcceptAsync(record, own, ordered: false).ConfigureAwait(false);
+        }
     }
 
     /// <summary>A handler that yields to another destination runs only if this delivery also gets the inbox row there.</summary>

@@ -108,7 +108,9 @@ internal sealed record Destination(
 
     public bool Takes(string message) => Transport is not null || Subscriptions.Contains(message);
 
-    public bool Takes(MessageContext message) => Transport is not null || HandlersOf(message).Any();
+    /// <summary>An outbox does not know versions, so it also owes a handler those that it does not take.</summary>
+    public bool Takes(MessageContext message) =>
+        Transport is not null || HandlersOf(message).Any() || message.Elsewhere.Contains(Name);
 
     public IEnumerable<Subscription> HandlersOf(MessageContext message) =>
         Subscriptions[message.Name].Where(each => each.Message.Major == MessageDefinition.MajorOf(message.Version));

@@ -95,7 +95,7 @@ public sealed class MessageContext
     internal string Source { get; init; } = "";
     internal long PreviousSequence { get; init; }
 
-    /// <summary>The moves whose handlers get this message at another destination.</summary>
+    /// <summary>The moves whose handlers get this message at another destination, and the destinations of the handlers to which it is owed. Only a move has a '&gt;'.</summary>
     internal string[] Elsewhere { get; init; } = [];
 
     /// <summary>Whether it was read from memory, so that its sequence is not an outbox's.</summary>

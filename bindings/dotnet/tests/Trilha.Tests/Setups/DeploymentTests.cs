@@ -25,6 +25,48 @@ public class DeploymentTests
     }
 
     [Theory, EveryCase]
+    public async Task A_second_handler_that_failed_and_was_rolled_back_gets_its_messages_when_it_returns(
+        Store store,
+        bool ordered
+    )
+    {
+        await using Site site = new(store) { IsOrdered = ordered };
+        var old = await site.StartAsync(t => t);
+        site.Bug.IsPresent = true;
+        var updated = await site.StartAsync(t => t.Handle<Approved, Forecast>());
+        await site.SendAsync(updated, 7);
+        await updated.UntilAsync(() => updated.Logged("The forecast has a bug."));
+        await updated.Host.StopAsync();
+        await old.UntilAsync(() => old.Reservations.Count == 7);
+        await old.FindingAsync(finding =>
+            finding.Kind == "handler_absent"
+            && finding.Text.Contains("Forecast")
+            && finding.Text.Contains("dotnet trilha outbox discard --destination budget-forecast-")
+        );
+        Assert.DoesNotContain(await old.Get<TrilhaRelay>().CheckHealthAsync(), finding => finding.Kind == "no_worker");
+
+        site.Bug.IsPresent = false;
+        await site.SendAsync(await site.StartAsync(t => t.Handle<Approved, Prediction>()), 6);
+        await site.AssertHandledOnceAsync();
+    }
+
+    [Theory, EveryCase]
+    public async Task A_rolled_back_handler_does_not_repeat_a_commit_that_was_never_settled(Store store, bool ordered)
+    {
+        await using Site site = new(store) { IsOrdered = ordered };
+        var updated = await site.StartAsync(t => t.Handle<Approved, Forecast>().Use<LosesItsAnswer>());
+        await site.SendAsync(updated, 7);
+        await updated.UntilAsync(() => site.Handled.Count == 3);
+        await updated.Host.StopAsync();
+
+        var old = await site.StartAsync(t => t);
+        await old.UntilAsync(() => old.Reservations.Count(note => char.IsDigit(note[0])) == 7);
+        Assert.Equal(3, site.Handled.Count);
+        await site.SendAsync(await site.StartAsync(t => t.Handle<Approved, Forecast>()), 3);
+        await site.AssertHandledOnceAsync();
+    }
+
+    [Theory, EveryCase]
     public async Task A_handler_moves_in_one_deployment_and_survives_a_rollback(Store store, Move move, bool ordered)
     {
         var (from, to) = move switch
@@ -394,6 +436,16 @@ public class DeploymentTests
     }
 
     private sealed class Prediction(BudgetDb db, Bug bug) : Forecast(db, bug);
+
+    /// <summary>The handlers commit, and the outbox never learns of it, as after a kill.</summary>
+    private sealed class LosesItsAnswer : IMessageMiddleware
+    {
+        public async Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken)
+        {
+            await next();
+            throw new InvalidOperationException("The answer is lost.");
+        }
+    }
 
     private sealed class Idle : IMessageHandler<Approved>
     {
