@@ -176,12 +176,21 @@ static void write_steps(const plan *p, trilha_buffer *out) {
   trilha_json_close_array(out);
 }
 
+static bool is_known(const plan *p, const trilha_declared *item) {
+  const trilha_known_handler *k = p->history.known;
+  while (k != NULL &&
+         !(trilha_text_equal(k->name, item->name) && trilha_text_equal(k->type_pattern, item->type_pattern)))
+    k = k->next;
+  return k != NULL;
+}
+
 /* A name becomes known once its step has begun. So a deployment that is given up leaves nothing behind. */
 static void write_known(const plan *p, trilha_buffer *out) {
   trilha_json_open_array(out, "known");
   for (size_t i = 0; i < p->declaration->count; i++) {
     const trilha_declared *item = &p->declaration->items[i];
     if (!trilha_role_is_run(item->role) || item->place.size == 0) continue;
+    if (item->role == TRILHA_ROLE_RETIRED && !is_known(p, item)) continue;
     if (p->moves[i] == NULL || trilha_move_step_named(p->moves[i], item->name)->has_begun)
       TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->name);
   }

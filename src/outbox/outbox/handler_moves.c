@@ -157,7 +157,7 @@ static trilha_move *move_by_debt(const matching *m, const trilha_declared *item)
 
 /* --- former names ------------------------------------------------------------------------------------------------- */
 
-/* The name under which the item's place last got its type; absent if there is none. */
+/* The name under which the item's place last got its type; absent if there is none. Of several, one that is gone. */
 static trilha_text predecessor(const matching *m, const trilha_declared *item) {
   if (item->place.size == 0 || was_declared(m, item, item->name)) return (trilha_text){0};
   for (const trilha_move *move = m->history->moves; move != NULL; move = move->next) {
@@ -166,11 +166,23 @@ static trilha_text predecessor(const matching *m, const trilha_declared *item) {
         !trilha_text_equal(name, item->name) && gets_or_has_messages(m, item->type_pattern, name))
       return name;
   }
+  trilha_text found = {0};
   for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
     if (k->is_latest && trilha_text_equal(k->place, item->place) &&
-        trilha_text_equal(k->type_pattern, item->type_pattern) && gets_or_has_messages(m, k->type_pattern, k->name))
-      return k->name;
-  return (trilha_text){0};
+        trilha_text_equal(k->type_pattern, item->type_pattern) && gets_or_has_messages(m, k->type_pattern, k->name) &&
+        (found.size == 0 || count_declared(m, k->type_pattern, k->name) == 0))
+      found = k->name;
+  return found;
+}
+
+/* Release 0.7.0 stored no places, so the only new handler of a type succeeds the one that it ran and that retires. */
+static bool succeeds_unknown(const matching *m, const trilha_declared *item, const trilha_declared *retired) {
+  if (item->role != TRILHA_ROLE_HANDLER || item->place.size == 0) return false;
+  for (const trilha_declared *other = m->items; other < m->end; other++)
+    if (other != item && other != retired && trilha_text_equal(other->type_pattern, item->type_pattern) &&
+        (other->role == TRILHA_ROLE_RETIRED) == trilha_route_is_installed(m->history, other->type_pattern, other->name))
+      return false;
+  return item->from.data == NULL && count_known(m, retired->type_pattern, retired->name) == 0;
 }
 
 /* Retiring a name while its place gets a new one is a move too, unless the routes have been swapped already. */
@@ -182,7 +194,7 @@ static trilha_text retired_predecessor(const matching *m, const trilha_declared 
     const trilha_move *move = m->moves[other - m->items];
     const trilha_text at = move != NULL ? trilha_move_current(move)->name : other->name;
     const bool has_place_of = item->place.size > 0 && trilha_text_equal(other->place, item->place);
-    if ((has_place_of || trilha_text_equal(at, before)) &&
+    if ((has_place_of || trilha_text_equal(at, before) || succeeds_unknown(m, item, other)) &&
         trilha_route_is_installed(m->history, item->type_pattern, at) &&
         !trilha_route_is_installed(m->history, item->type_pattern, item->name))
       return other->name;

@@ -269,6 +269,8 @@ static void a_new_place_or_a_second_name_needs_no_line(void **state) {
   start(&w, "2", BUILD(ITEM(HANDLER, "a", "B.on", )));
   start(&w, "3", BUILD(ITEM(HANDLER, "a", "B.on", ), ITEM(HANDLER, "b", "B.on", )));
   assert_true(routes_are(&w, "a b"));
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "a", "B.on", ), ITEM(HANDLER, "c", "B.on", )), "HANDLER_RENAMED", "'b'"));
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "B.on", ), ITEM(HANDLER, "c", "B.on", )), "HANDLER_RENAMED", "'a'"));
   assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "B.on", FORMERLY("a"))), "HANDLER_NAME_TAKEN", "retire 'a'"));
   assert_true(refuses(&w, BUILD(ITEM(HANDLER, "c", "B.on", FORMERLY("a")), ITEM(HANDLER, "a", "C.on", )),
                       "HANDLER_NAME_TAKEN", "C.on"));
@@ -286,6 +288,24 @@ static void retiring_a_name_while_its_place_gets_another_is_a_move(void **state)
   assert_true(routes_are(&w, "a"));
   stop(&w, "old");
   beat(&w, "new", &newer, false);
+  assert_true(routes_are(&w, "b"));
+  end(&w);
+}
+
+static void the_only_new_handler_succeeds_a_retired_one_whose_place_was_never_stored(void **state) {
+  world w = begin(state);
+  CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("a"), &err));
+  const trilha_declared_result plain = start(&w, "old", &(trilha_declaration){0});
+  trilha_producer_run(&w.p, "UPDATE {p}outbox_worker SET build = NULL");
+  const trilha_declaration *newer = BUILD(ITEM(RETIRED, "a", "A.on", ), ITEM(HANDLER, "b", "B.on", ));
+  for (int deployment = 0; deployment < 2; deployment++) {
+    start(&w, "new", newer);
+    assert_true(routes_are(&w, "a"));
+    stop(&w, "new");
+    beat(&w, "plain", &plain, false);
+  }
+  stop(&w, "old");
+  assert_true(trilha_text_is(start(&w, "new", newer).placements[1].first_name, "a"));
   assert_true(routes_are(&w, "b"));
   end(&w);
 }
@@ -391,6 +411,7 @@ int main(void) {
       TEST(a_handler_can_move_back),
       TEST(a_new_place_or_a_second_name_needs_no_line),
       TEST(retiring_a_name_while_its_place_gets_another_is_a_move),
+      TEST(the_only_new_handler_succeeds_a_retired_one_whose_place_was_never_stored),
       TEST(a_process_that_only_enqueues_adds_the_current_route_and_removes_none),
       TEST(a_migration_waits_for_live_builds_and_an_operator_does_not),
       TEST(one_of_a_destinations_handlers_moves_and_the_others_stay),
