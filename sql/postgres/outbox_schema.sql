@@ -1707,6 +1707,8 @@ CREATE FUNCTION billing.outbox_transition_owe(p_messages jsonb) RETURNS void
 CREATE FUNCTION billing.outbox_transition_rows(p_destination text, p_runs jsonb) RETURNS TABLE(run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean, owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_transition_wake(p_aggregates bigint[]) RETURNS bigint

@@ -21,9 +21,10 @@ def add_followers(app: Database, count: int) -> None:
     at, epoch, far = ("_us", "0", "200000000000000000") if app.is_sqlite else ("_at", "timestamptz 'epoch'", "'9000-01-01'")
     uuid = "printf('02000000-0000-7000-8000-%012d', aggregate_id)" if app.is_sqlite else "gen_random_uuid()"
     names = "" if app.is_sqlite else ", aggregate_type, aggregate_key"
-    app.sql(f"INSERT INTO {{p}}outbox_build VALUES ('new', false, {far})",
+    app.sql(f"INSERT INTO {{p}}outbox_build (build, changes_routes, starts{'_us' if app.is_sqlite else '_until'}) VALUES ('new', false, {far})",
             "INSERT INTO {p}outbox_declared (build, type_pattern, name, place, role, move) VALUES ('new', '*', 'books', 'Bill', 'handler', 'm')",
-            f"INSERT INTO {{p}}outbox_move VALUES ('*', 'm', 0, 'erp', '', false, {epoch}), ('*', 'm', 1, 'books', '', false, {epoch})",
+            f"INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since{'_us' if app.is_sqlite else ''})"
+            f" VALUES ('*', 'm', 0, 'erp', '', false, {epoch}), ('*', 'm', 1, 'books', '', false, {epoch})",
             "INSERT INTO {p}outbox_transition VALUES ('erp'), ('books')",
             f"INSERT INTO {{p}}outbox_message SELECT aggregate_id, 8, 2, created{at}, {uuid}, tenant_id, NULL, aggregate_type, aggregate_key, message_type,"
             f" version, origin, correlation_id, NULL, NULL, occurred{at}, payload, NULL FROM {{p}}outbox_message WHERE aggregate_sequence = 1",

@@ -3003,7 +3003,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_transition_rows.sql 14c57e6d499245264a4d88f4dc6df996d659e0ea9654f399c28d8bf797025f9c
+-- source: outbox/outbox_transition_rows.sql e7f8a4b537e37ff35f4e1db2dcb1203f76a86e0e6db276f19e824dfc7cd70cfd
 
 -- Where the handlers get the messages that a relay has read. src/outbox/relay/transition.c has the rules, and
 -- transition.sql in sql/postgres/queries describes the arguments and rows.
@@ -3013,7 +3013,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_run
     RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
         owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+    SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
 DECLARE
     here constant smallint := {{p}}outbox_destination_number(p_destination);

@@ -71,7 +71,7 @@ WITH here AS MATERIALIZED (
     FROM debt b
     CROSS JOIN placed p ON p.type_pattern = b.type_pattern AND p.move = b.move
     GROUP BY p.run, p.aggregate_sequence, p.type_pattern, p.move
-), judged AS (
+), judged AS MATERIALIZED (
     SELECT p.run, p.aggregate_sequence,
         group_concat(iif(p.runs_here, k.given_to, p.move || coalesce(char(10) || k.given_to, '')), char(10))
             FILTER (WHERE p.runs_here IS NOT NULL) AS elsewhere,

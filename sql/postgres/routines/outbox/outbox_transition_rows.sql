@@ -6,7 +6,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_run
     RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
         owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+    SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
 DECLARE
     here constant smallint := {{p}}outbox_destination_number(p_destination);
