@@ -1,7 +1,8 @@
 // Handlers that are renamed, moved, retired and added beside other releases. tests/deploy generates such histories.
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
-import { openBus } from 'trilha';
+import { DeliveryError, openBus } from 'trilha';
 import { EventBusModule } from 'trilha/nestjs';
 import {
   Inbox,
@@ -12,7 +13,7 @@ import {
   OutboxModule,
 } from 'trilha/outbox/nestjs';
 import { testBusOptions, waitForOutbox } from 'trilha/testing';
-import { PATIENCE_MS, gate, onPostgres, range, until } from './fixture.js';
+import { PATIENCE_MS, gate, onPostgres, range, sql, until } from './fixture.js';
 import { type Method, openOutbox } from './releases.js';
 
 const BILLING: Method = ['Billing', 'placed', 'billing'];
@@ -50,6 +51,28 @@ test('a rename beside an old replica, its restart and a rollback handle each mes
   await start([['Billing', 'placed', 'invoicing']]);
   await order();
   assert.deepEqual([await routes(), logged], ['placed invoicing', []]);
+});
+
+test("a renamed handler gets the waiting messages first, and keeps its inbox and each order's sequence", async (t) => {
+  const { start, delivered, hooks, query, routes } = await openOutbox(t);
+  const web = await start([BILLING, ['Billing', 'paid', 'billing']], WEB);
+  await web.enqueue('placed', '1');
+  let isHeld = true;
+  hooks.before = (call) => {
+    if (isHeld && call === 'Billing placed 1') throw new DeliveryError('not yet', { outcome: 'given back' });
+  };
+  const app = await start([INVOICING, ['Billing', 'paid', 'invoicing', { formerly: 'billing' }]]);
+  assert.equal(await routes(), 'paid invoicing, placed invoicing');
+  await app.enqueue('paid', '1');
+  await app.enqueue('paid', '2');
+  await until(async () => (await query('SELECT consumer FROM {p}inbox_message')).length > 0);
+  isHeld = false;
+  assert.deepEqual(await delivered(), ['Billing paid 2', 'Billing placed 1', 'Billing paid 1']);
+  const consumers = await query('SELECT DISTINCT consumer FROM {p}inbox_message');
+  assert.deepEqual(
+    consumers.map(({ consumer }) => consumer),
+    ['billing'],
+  );
 });
 
 test('one method moves to a name that exists, and the others stay', async (t) => {
@@ -249,6 +272,35 @@ test('with install: false, a start before the outbox exists is down, and declare
   assert.equal((await query('SELECT place FROM {p}outbox_declared'))[0].place, 'Billing.handle');
 });
 
+test('with install: false, the command for a new handler starts it from the past', async (t) => {
+  const { start, run, delivered, calls } = await openOutbox(t);
+  await (await start([BILLING])).enqueue('placed', '1');
+  await delivered();
+  const next = await start([BILLING, ['Search', 'placed', 'search', { from: 'start' }]], { install: false });
+  await run((await next.health()).message ?? '');
+  await until(() => calls.length > 0);
+  assert.deepEqual(await delivered(), ['Search placed 1']);
+});
+
+if (onPostgres)
+  test('with install: false, the logins of a worker and of a web process need only their duties', async (t) => {
+    const { start, store, run, delivered, named } = await openOutbox(t);
+    await (await start([BILLING], WEB)).stop();
+    async function login(duties: string[]): Promise<string> {
+      const username = `node_${randomBytes(8).toString('hex')}`;
+      const password = randomBytes(16).toString('hex');
+      await sql(store, `CREATE ROLE ${username} LOGIN PASSWORD '${password}'`);
+      for (const duty of duties) await run(`\`trilha outbox grant ${username} --duty ${duty} --schema outbox\``);
+      return Object.assign(new URL(store), { username, password }).href;
+    }
+    const options = { install: false, store: await login(['producer', 'consumer', 'relay', 'reader']) };
+    const worker = await start([BILLING], options);
+    const web = await start([BILLING, MAIL], { ...WEB, install: false, store: await login(['producer']) });
+    await web.enqueue('placed', '1');
+    assert.deepEqual([await delivered(), (await worker.health()).status], [['Billing placed 1'], 'up']);
+    assert.match(named('outbox.route_missing').join(), /route 'placed' mail/);
+  });
+
 test('NO_ROUTE and health name the type in a web process that starts before its worker', async (t) => {
   const { start } = await openOutbox(t);
   const web = await start([], WEB);
@@ -271,13 +323,23 @@ test('NO_ROUTE and health name the type in a web process that starts before its 
 });
 
 test('tests on a shared database are not refused, and neither hold up nor hide a rename', async (t) => {
-  const { start, store, routes } = await openOutbox(t);
-  await (await start([BILLING])).stop();
-  for (const method of [BILLING, ['Billing', 'paid', 'mock'], ['Billing', 'paid', 'fake']] as Method[])
-    await (await start([method], testBusOptions({ store }))).stop();
+  const { start, store, routes, calls } = await openOutbox(t);
+  const partial: Method[] = [
+    BILLING,
+    ['Billing', 'paid', 'mock'],
+    ['Billing', 'paid', 'search', { from: 'start' }],
+    ['Search', 'placed', 'search', { from: 'start' }],
+  ];
+  for (const [index, method] of [BILLING, ...partial].entries()) {
+    const app = await start([method], index === 0 ? {} : testBusOptions({ store }));
+    await app.enqueue(method[1], String(index));
+    await waitForOutbox(app.bus, PATIENCE_MS);
+    await app.stop();
+    assert.ok(calls.includes(`${method[0]} ${method[1]} ${index}`));
+  }
   await assert.rejects(start([['Billing', 'placed', 'invoicing']]), { code: 'HANDLER_RENAMED' });
   await start([INVOICING]);
-  assert.equal(await routes(), 'paid fake, paid mock, placed invoicing');
+  assert.equal(await routes(), 'paid mock, paid search, placed invoicing, placed search');
 });
 
 test('a test of a release that renames a handler gets the messages that earlier tests left', async (t) => {
@@ -322,4 +384,47 @@ test('a destination of register() is renamed with its pattern and its inbox', as
   await renamed.stop();
   await (await release('mail')).enqueue('paid', '2');
   assert.deepEqual([await delivered(), await routes(), logged], [['2'], 'p* post', []]);
+});
+
+test('a new handler starts from the first message or from a time, once, and no other runs again', async (t) => {
+  const { start, calls, delivered, named } = await openOutbox(t);
+  const old = await start([BILLING, ['Billing', 'paid', 'billing']]);
+  await old.enqueue('placed', '1');
+  await delivered();
+  const from = new Date(Date.now() + 1);
+  await until(() => Date.now() > from.getTime());
+  await old.enqueue('paid', '1');
+  await delivered();
+  const methods: Method[] = [
+    BILLING,
+    ['Billing', 'paid', 'billing'],
+    ...(['placed', 'paid'] as const).flatMap((type): Method[] => [
+      ['Search', type, 'search', { from: 'start' }],
+      ['Report', type, 'report', { from }],
+    ]),
+  ];
+  await start(methods, WEB);
+  const next = await start(methods);
+  await waitForOutbox(next.bus, PATIENCE_MS);
+  assert.equal(calls.length, 3);
+  const all = await delivered();
+  assert.deepEqual(
+    all.filter((call) => call !== 'Report paid 1'),
+    ['Search placed 1', 'Search paid 1'],
+  );
+  await next.stop();
+  await (await start(methods)).enqueue('paid', '2');
+  assert.deepEqual((await delivered()).sort(), ['Billing paid 2', 'Report paid 2', 'Search paid 2']);
+  assert.deepEqual(named('outbox.from_ignored'), []);
+});
+
+test('from is refused for a name that has other methods, and named where it comes too late', async (t) => {
+  const { start, delivered, named } = await openOutbox(t);
+  const old = await start([BILLING]);
+  await old.enqueue('placed', '1');
+  await delivered();
+  const late = start([BILLING, ['Receipts', 'paid', 'billing', { from: 'start' }]]);
+  await assert.rejects(late, { code: 'BACKFILL_REFUSED' });
+  await start([['Billing', 'placed', 'billing', { from: 'start' }]]);
+  assert.match(named('outbox.from_ignored').join(), /^'billing' already gets messages, so from is ignored/);
 });

@@ -10,12 +10,13 @@ import type { OutboxEnvelope } from 'trilha';
 import { Inbox, Outbox, transaction } from 'trilha/outbox';
 import { waitForOutbox } from 'trilha/testing';
 import { PACKAGE, PATIENCE_MS, freshBus, onPostgres, until } from './fixture.js';
+import { openOutbox } from './releases.js';
 
 const schema = 'shop';
 const message = { message_type: 'a', aggregate_type: 'o', aggregate_key: 'k', payload: { n: 1 } };
 
-/** The migrations up to the last mark but one, and a route from `a` to `mail`. */
-function previousRelease(): string {
+/** The migrations up to the last mark but one, and a route from `type` to `mail`. */
+function previousRelease(type = 'a'): string {
   const folder = join(PACKAGE, '../../sql', onPostgres ? 'postgres' : 'sqlite', 'outbox');
   const files = readdirSync(folder)
     .filter((name) => /^\d+_/.test(name))
@@ -29,11 +30,11 @@ function previousRelease(): string {
   const [book, route] = onPostgres
     ? [
         'CREATE SCHEMA shop; CREATE TABLE {{p}}outbox_migration (name text PRIMARY KEY, checksum text, applied_at timestamptz DEFAULT now())',
-        "SELECT {{p}}outbox_route_add('a', 'mail')",
+        `SELECT {{p}}outbox_route_add('${type}', 'mail')`,
       ]
     : [
         'CREATE TABLE {{p}}outbox_migration (name TEXT PRIMARY KEY, checksum TEXT, applied_us INTEGER)',
-        "INSERT INTO {{p}}outbox_route_add VALUES ('a', 'mail')",
+        `INSERT INTO {{p}}outbox_route_add VALUES ('${type}', 'mail')`,
       ];
   return ['BEGIN', book, ...migrations, route, 'COMMIT']
     .join(';\n')
@@ -82,6 +83,21 @@ for (const restart of [true, false])
     await until(async () => (await bus.health(PATIENCE_MS)).status === 'up');
     assert.deepEqual(seen, [1]);
   });
+
+test('with install: false, a module enqueues and is down until the migration, and then delivers', async (t) => {
+  const { start, db, calls, run, named } = await openOutbox(t);
+  const tables = previousRelease('placed');
+  await (db instanceof Pool ? db.query(tables) : (db as Database.Database).exec(tables));
+  const app = await start([['Mail', 'placed', 'mail']], { schema, install: false });
+  await app.enqueue('placed', '1');
+  await until(() => named('relay.outbox_outdated').length > 0);
+  const { status, message } = await app.health();
+  assert.deepEqual([status, calls], ['down', []]);
+  assert.match(message as string, /OUTBOX_OUTDATED/);
+  await run('`npx trilha outbox install --schema shop`');
+  await until(async () => calls.length > 0 && (await app.health()).status === 'up');
+  assert.deepEqual([calls, named('handler.error')], [['Mail placed 1'], []]);
+});
 
 test('a single run and a repair are refused before the migration', async (t) => {
   const { bus } = await openOutdated(t);

@@ -1,5 +1,4 @@
 // Several releases of one NestJS application on one outbox. Their replicas run in the test's process.
-/* eslint-disable @typescript-eslint/no-unused-vars -- a method must declare its tx */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import type { TestContext } from 'node:test';
@@ -114,7 +113,10 @@ export async function openOutbox(t: TestContext) {
   async function run(text: string): Promise<void> {
     const [, command] = /`(?:npx )?trilha ([^`]*)`/.exec(text) ?? assert.fail(`no command in: ${text}`);
     const env = { PATH: process.env.PATH, TRILHA_STORE: store };
-    await promisify(execFile)('sh', ['-c', `"$0" ${command}`, PROGRAM], { env });
+    const words = [...command.matchAll(/'([^']*)'|\S+/g)].map(
+      ([word, quoted]) => quoted ?? (word.includes('TRILHA_STORE') ? store : word),
+    );
+    await promisify(execFile)(PROGRAM, words, { env });
   }
 
   return {

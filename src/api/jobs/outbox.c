@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "jobs/jobs_internal.h"
+#include "trilha/backfill.h"
 #include "trilha/breaker.h"
 #include "trilha/delayed.h"
 #include "trilha/inspect.h"
@@ -107,10 +108,17 @@ static trilha_status add_destination(void *out, const trilha_outbox_standing *st
   return TRILHA_OK;
 }
 
-/* A delayed message that is due may go to any destination. It is counted first, because it moves into a lane. */
+static trilha_status add_backfilling(void *out, const trilha_outbox_backfill *backfill) {
+  if (backfill->state != TRILHA_BACKFILL_ENDED && backfill->state != TRILHA_BACKFILL_UNROUTED)
+    trilha_json_put_item(out, backfill->destination);
+  return TRILHA_OK;
+}
+
+/* Backfills and due delayed messages are read first, because they move into lanes. The latter may go anywhere. */
 static trilha_status list_busy(trilha_outbox *outbox, trilha_buffer *out, trilha_error *error) {
   trilha_delayed_counts delayed = {0};
-  const trilha_status status = trilha_outbox_delayed_count(outbox, &delayed, error);
+  trilha_status status = trilha_outbox_backfills(outbox, add_backfilling, out, error);
+  if (status == TRILHA_OK) status = trilha_outbox_delayed_count(outbox, &delayed, error);
   return status == TRILHA_OK
              ? trilha_outbox_status(outbox, delayed.late_us > 0 ? add_destination : add_busy, out, error)
              : status;

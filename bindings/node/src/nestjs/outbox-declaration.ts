@@ -1,6 +1,6 @@
 // Declares the handlers and routes of one OutboxModule: before the providers' hooks, and again when its relay starts.
 import { TrilhaError } from '../foundation/errors.js';
-import { clearInterval, setInterval, sleep, within } from '../foundation/timers.js';
+import { clearInterval, now, setInterval, sleep, within } from '../foundation/timers.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { type DeclarationResult, declareHandlers } from '../relay/declaration.js';
@@ -16,6 +16,8 @@ import { type RelayItem, destinationsOf, withPlacedHandlers } from './placement.
 export const OUTBOX_WAIT_MS = 2000;
 /** Without a relay, a declaration lasts 30 s. */
 const RENEW_MS = 10_000;
+/** A process can outlive a failed start, and must not hold up other releases for ever. */
+const RENEW_MAX_MS = 10 * 60_000;
 const RETRY_MS = 1000;
 
 /** @internal */
@@ -57,9 +59,16 @@ export class OutboxDeclaration {
     this.#items = this.#settings.inTest ? items.map((item) => ({ ...item, place: undefined })) : items;
   }
 
-  #declare(onlyEnqueues: boolean): Promise<DeclarationResult> {
-    const routes = this.#settings.installs ? 'change' : 'keep';
-    return declareHandlers(this.#session, this.#location, this.#items, { routes, onlyEnqueues });
+  async #declare(onlyEnqueues: boolean): Promise<DeclarationResult> {
+    const mode = { routes: this.#settings.installs ? 'change' : 'keep', onlyEnqueues } as const;
+    try {
+      return await declareHandlers(this.#session, this.#location, this.#items, mode);
+    } catch (error) {
+      if (!this.#settings.inTest || (error as TrilhaError).code !== 'BACKFILL_REFUSED') throw error;
+      // An earlier test has used the name with only some of its methods.
+      const items = this.#items.map((item) => ({ ...item, from: undefined }));
+      return await declareHandlers(this.#session, this.#location, items, mode);
+    }
   }
 
   /** Rejects only with a refusal. */
@@ -98,8 +107,9 @@ export class OutboxDeclaration {
 
   /** Otherwise another release could remove a route while a slow hook enqueues. */
   #renewUntilStart(onlyEnqueues: boolean): void {
+    const deadline = now() + RENEW_MAX_MS;
     const renew = (): void => {
-      if (this.#session.closing) return clearInterval(this.#renewals);
+      if (this.#session.closing || now() > deadline) return clearInterval(this.#renewals);
       this.#renewing ??= this.#declare(onlyEnqueues)
         .catch(() => undefined)
         .finally(() => (this.#renewing = undefined));

@@ -261,7 +261,8 @@ export class RunningRelay extends RunningWorker implements Relay {
 
   /** Its destinations that have unfinished messages, apart from those behind a dead letter. */
   async busyDestinations(): Promise<string[]> {
-    return (await this.#list('busy')).filter((destination) => this.#destinations.includes(destination));
+    const busy = await this.#list('busy');
+    return this.#destinations.filter((destination) => busy.includes(destination));
   }
 
   /** The same for all relays of one outbox. */
