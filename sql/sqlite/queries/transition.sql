@@ -34,6 +34,15 @@ WITH here AS MATERIALIZED (
         (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b WHERE b.is_absent) AS is_absent
     FROM step s
     GROUP BY s.type_pattern, s.move
+), sibling AS MATERIALIZED (
+    SELECT DISTINCT v.type_pattern, v.move, v.is_current, c.type_pattern AS own_pattern, t.destination,
+        iif(substr(c.type_pattern, -1) = '*', substr(c.type_pattern, 1, length(c.type_pattern) - 1), NULL) AS prefix,
+        c.name = ?1 AS is_here
+    FROM moving v
+    CROSS JOIN {{p}}outbox_declared d ON d.type_pattern = v.type_pattern AND d.move = v.move
+    CROSS JOIN {{p}}outbox_declared c ON c.build = d.build AND c.name = d.name AND c.type_pattern <> d.type_pattern
+    CROSS JOIN {{p}}outbox_destination t ON t.name = c.name
+    WHERE NOT v.is_owed AND c.move IS NULL AND c.role IN ('handler', 'listener', 'retired')
 ), other AS MATERIALIZED (
     SELECT DISTINCT s.destination FROM step s WHERE NOT s.is_here
     LIMIT 63 -- all of them; with a larger estimate the planner scans every message for a Bloom filter
@@ -75,10 +84,25 @@ WITH here AS MATERIALIZED (
     SELECT p.run, p.aggregate_sequence,
         group_concat(iif(p.runs_here, k.given_to, p.move || coalesce(char(10) || k.given_to, '')), char(10))
             FILTER (WHERE p.runs_here IS NOT NULL) AS elsewhere,
-        max((p.runs_here AND p.goes_on) OR k.given_to IS NOT NULL) AS is_awaited,
+        max((p.runs_here AND p.goes_on) OR k.given_to IS NOT NULL OR EXISTS (
+            SELECT 1
+            FROM sibling b
+            WHERE iif(b.is_here,
+                NOT b.is_current
+                    AND (b.own_pattern = p.message_type OR b.prefix = substr(p.message_type, 1, length(b.prefix))),
+                p.runs_here AND b.type_pattern = p.type_pattern AND b.move = p.move))) AS is_awaited,
         coalesce(sum(DISTINCT k.owed_to), 0) AS owed_to,
         max(NOT p.runs_here AND NOT p.is_shared) AS is_vacated,
         max(k.waits IS TRUE OR EXISTS (
+            SELECT 1
+            FROM sibling b
+            CROSS JOIN {{p}}outbox_lane l ON l.destination = b.destination AND l.aggregate_id = p.aggregate_id
+            CROSS JOIN {{p}}outbox_message e ON e.aggregate_id = l.aggregate_id
+                AND e.aggregate_sequence >= l.head_sequence AND e.aggregate_sequence < p.aggregate_sequence
+                AND (e.destinations >> b.destination) & 1 = 1
+            WHERE p.runs_here AND NOT b.is_here AND b.type_pattern = p.type_pattern AND b.move = p.move
+                AND (b.own_pattern = e.message_type OR b.prefix = substr(e.message_type, 1, length(b.prefix)))
+        ) OR EXISTS (
             SELECT 1
             FROM other o
             CROSS JOIN {{p}}outbox_lane l ON l.destination = o.destination AND l.aggregate_id = p.aggregate_id
@@ -87,7 +111,12 @@ WITH here AS MATERIALIZED (
                 AND (e.destinations >> o.destination) & 1 = 1
             CROSS JOIN moving v
                 ON v.type_pattern = e.message_type OR v.prefix = substr(e.message_type, 1, length(v.prefix))
-            WHERE NOT v.is_absent AND (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1))
+            WHERE NOT v.is_absent AND (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1)
+                    OR EXISTS (
+                        SELECT 1
+                        FROM sibling b
+                        WHERE b.is_here AND b.type_pattern = v.type_pattern AND b.move = v.move AND (
+                            b.own_pattern = p.message_type OR b.prefix = substr(p.message_type, 1, length(b.prefix)))))
                 AND o.destination = (
                     SELECT c.destination
                     FROM (

@@ -9,7 +9,8 @@
  *
  * In order. A message waits while an earlier one of its aggregate is unfinished at another step, and is due there to a
  * handler that has come to this destination. It also waits if its own handler moves between the same two destinations,
- * in either direction. Every wait is for an earlier message, so waits form no cycle.
+ * in either direction. A type without a move is a *sibling* of the moved types that a live build declares under the
+ * same name, and each waits for the other. Every wait is for an earlier message, so waits form no cycle.
  *
  * Whole. A message is offered to the other processes while a live build has more handlers for it.
  *

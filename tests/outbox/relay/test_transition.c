@@ -345,6 +345,31 @@ static void a_destination_that_is_renamed_keeps_the_order_across_its_types(void 
   assert_int_equal(strlen(deliver(w, b, "b")), strlen("b:k2 b:z2 "));
 }
 
+static void a_type_that_is_added_with_a_rename_keeps_the_order_beside_the_old_build(void **state) {
+  world *w = *state;
+  (void)DECLARE(w, HANDLER(PLACED, "a", "Billing"));
+  const build *b = DECLARE(w, MOVED(PLACED, "b", "Billing", "a"), HANDLER(PAID, "b", "Billing"));
+  enqueue(w, PLACED, "k");
+  enqueue(w, PAID, "k");
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, b, "b"), "");
+  assert_string_equal(deliver(w, b, "a"), "a:k1 ");
+  assert_string_equal(deliver(w, b, "ab"), "b:k2 a:k3 ");
+}
+
+static void a_type_that_is_added_after_a_reverted_rename_keeps_the_order(void **state) {
+  world *w = *state;
+  end_build(w, DECLARE(w, HANDLER(PLACED, "a", "Billing")), NULL);
+  end_build(w, DECLARE(w, MOVED(PLACED, "b", "Billing", "a")), NULL);
+  const build *b = DECLARE(w, HANDLER(PLACED, "a", "Billing"), HANDLER(PAID, "a", "Billing"));
+  enqueue(w, PLACED, "k");
+  enqueue(w, PAID, "k");
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, b, "a"), "");
+  assert_string_equal(deliver(w, b, "b"), "b:k1 ");
+  assert_string_equal(deliver(w, b, "ba"), "a:k2 b:k3 ");
+}
+
 static void a_pattern_moves_with_all_of_its_types(void **state) {
   world *w = *state;
   build *old = DECLARE(w, HANDLER("order.*", "a", "Billing"));
@@ -870,6 +895,8 @@ int main(void) {
       TEST(discarding_the_predecessor_ends_the_wait),
       TEST(a_predecessor_that_ends_before_the_pause_is_stored_is_not_missed),
       TEST(a_destination_that_is_renamed_keeps_the_order_across_its_types),
+      TEST(a_type_that_is_added_with_a_rename_keeps_the_order_beside_the_old_build),
+      TEST(a_type_that_is_added_after_a_reverted_rename_keeps_the_order),
       TEST(a_pattern_moves_with_all_of_its_types),
       TEST(a_chain_of_moves_that_returns_to_its_start_keeps_the_order),
       TEST(a_rolled_back_build_follows_the_move),

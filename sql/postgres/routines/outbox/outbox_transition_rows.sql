@@ -40,6 +40,13 @@ BEGIN
             (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b WHERE b.is_absent) AS is_absent
         FROM step s
         GROUP BY s.type_pattern, s.move
+    ), sibling AS MATERIALIZED (
+        SELECT DISTINCT v.type_pattern, v.move, v.is_current, c.type_pattern AS own_pattern, t.destination
+        FROM moving v
+        JOIN {{p}}outbox_declared d ON d.type_pattern = v.type_pattern AND d.move = v.move
+        JOIN {{p}}outbox_declared c ON c.build = d.build AND c.name = d.name AND c.type_pattern <> d.type_pattern
+        JOIN {{p}}outbox_destination t ON t.name = c.name
+        WHERE NOT v.is_owed AND c.move IS NULL AND c.role IN ('handler', 'listener', 'retired')
     ), other AS MATERIALIZED (
         SELECT DISTINCT s.destination FROM step s WHERE s.destination <> here
     ), placed AS MATERIALIZED (
@@ -72,7 +79,13 @@ BEGIN
         SELECT p.run, p.aggregate_sequence,
             string_agg(CASE WHEN p.runs_here THEN k.given_to ELSE concat_ws(chr(10), p.move, k.given_to) END, chr(10))
                 FILTER (WHERE p.runs_here IS NOT NULL) AS elsewhere,
-            bool_or((p.runs_here AND p.goes_on) OR k.given_to IS NOT NULL) IS TRUE AS is_awaited,
+            bool_or((p.runs_here AND p.goes_on) OR k.given_to IS NOT NULL OR EXISTS (
+                SELECT
+                FROM sibling b
+                WHERE CASE WHEN b.destination = here
+                    THEN NOT b.is_current AND {{p}}outbox_pattern_takes(b.own_pattern, p.message_type)
+                    ELSE p.runs_here AND b.type_pattern = p.type_pattern AND b.move = p.move END)) IS TRUE
+                AS is_awaited,
             coalesce(bit_or(k.owed_to), 0) AS owed_to,
             bool_or(NOT p.runs_here AND NOT p.is_shared) IS TRUE AS is_vacated,
             bool_or(k.waits IS TRUE OR EXISTS (
@@ -90,11 +103,22 @@ BEGIN
                             ORDER BY y.sequence_from DESC
                             LIMIT 1), 0)
                     OFFSET 0) e
-                WHERE EXISTS (
+                WHERE (EXISTS (
+                        SELECT
+                        FROM sibling b
+                        WHERE p.runs_here AND b.type_pattern = p.type_pattern AND b.move = p.move
+                            AND b.destination = o.destination
+                            AND {{p}}outbox_pattern_takes(b.own_pattern, e.message_type)
+                        OFFSET 0)
+                    OR EXISTS (
                         SELECT
                         FROM moving v
                         WHERE NOT v.is_absent AND {{p}}outbox_pattern_takes(v.type_pattern, e.message_type)
-                            AND (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1))
+                            AND (v.is_current OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1) OR EXISTS (
+                                SELECT
+                                FROM sibling b
+                                WHERE b.type_pattern = v.type_pattern AND b.move = v.move AND b.destination = here
+                                    AND {{p}}outbox_pattern_takes(b.own_pattern, p.message_type)))
                             AND o.destination = (
                                 SELECT s.destination
                                 FROM step s
@@ -103,7 +127,7 @@ BEGIN
                                 ORDER BY CASE WHEN s.since <= e.created_at THEN s.step ELSE -1 - s.step END DESC,
                                     s.destination
                                 LIMIT 1)
-                        OFFSET 0)
+                        OFFSET 0))
                     AND NOT EXISTS (
                         SELECT
                         FROM {{p}}outbox_operation x
