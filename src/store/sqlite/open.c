@@ -187,10 +187,13 @@ trilha_status trilha_sqlite_create_file(trilha_sqlite_store *s, trilha_error *er
   return trilha_sqlite_sync_folder(s->path, err);
 }
 
+/* The VFS refuses a second host by its locks, which a mount can keep local. */
 static void warn_of_network(const trilha_sqlite_store *s) {
   if (trilha_os_volume_of(s->path) == TRILHA_OS_NETWORK)
     trilha_emit(&s->diagnostics, TRILHA_WARNING, "sqlite.network_filesystem",
-                "the database is on a network file system: only processes of one host may use it", NULL);
+                "the database is on a network file system: use it from one host. A second one is refused only if the "
+                "mount shares its locks, so leave out nolock, local_lock and nobrl",
+                NULL);
 }
 
 trilha_status trilha_sqlite_lock_file(trilha_sqlite_store *s, trilha_writers_lock **ret_lock, trilha_error *err) {

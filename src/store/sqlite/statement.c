@@ -189,10 +189,12 @@ trilha_status trilha_sqlite_fail(trilha_sqlite_connection *c, int rc, trilha_err
   if (extended_code(c, rc) == TRILHA_SQLITE_FOREIGN_WAL)
     status = fail_of_foreign_wal(c, err);
   else if (extended_code(c, rc) == TRILHA_SQLITE_SECOND_NAME)
-    status = trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_SECOND_NAME",
-                              "the database is already open with another WAL, and two would lose commits; open it by "
-                              "one name, without hard links, and in a container mount its folder instead of the file. "
-                              "If its -shm file was removed, stop every program that uses it");
+    status =
+        trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_SECOND_NAME",
+                         "the database is already open with another WAL, and two would lose commits; open it by "
+                         "one name, without hard links, and in a container mount its folder instead of the file. "
+                         "On a network file system, use it from one host. If its -shm file was removed, stop every "
+                         "program that uses it");
   else if (extended_code(c, rc) == TRILHA_SQLITE_FILES_REPLACED)
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_REPLACED",
                               "the database or its -wal or -shm file was removed or replaced while it was open; stop "

@@ -10,3 +10,5 @@ foreach name : ['faults', 'log', 'migrations', 'no_loss', 'open', 'plans', 'repl
 endforeach
 test('store-sqlite-files', python, args : [files('test_files.py'), exe_trilha], protocol : 'tap', suite : 'store', depends : exe_trilha,
   env : ['TRILHA_TEST_STORE=sqlite'], timeout : 300)
+test('store-sqlite-hosts', python, args : [files('test_hosts.py'), exe_trilha, os_faults], protocol : 'tap', suite : ['store', 'plain'],
+  env : ['TRILHA_TEST_STORE=sqlite'], timeout : 120)

@@ -133,7 +133,8 @@ static const explained explanations[] = {
     {"STORE_SCHEMA_DIFFERS", "as tabelas existentes não são as esperadas", {REMEDY_COMPARE}},
     {"STORE_ALTERED", "as proteções do armazenamento foram alteradas", {NULL, NULL}},
     {"STORE_SECOND_NAME",
-     "o arquivo do armazenamento já está aberto com outro nome; monte a pasta, não o arquivo",
+     "o arquivo do armazenamento já está aberto com outro nome ou em outra máquina; monte a pasta, não o arquivo, e em "
+     "uma só máquina",
      {NULL, NULL}},
     {"STORE_REPLACED", "o arquivo do armazenamento foi trocado por outro", {NULL, NULL}},
     {"BACKUP_EXISTS", "o destino já existe; escolha outro nome ou use --overwrite", {NULL, NULL}},

@@ -5,6 +5,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "os/os.h"
 #include "store/sqlite/vfs/vfs.h"
 
 enum {
@@ -71,10 +73,15 @@ int trilha_vfs_admit(trilha_vfs_database *d) {
 
 /* --- the index that a connection uses ---------------------------------------------------------------------- */
 
-static off_t name_byte(trilha_vfs_identity shm) {
+/* The index is shared memory, so on a network file system each host has its own. Elsewhere the boot id is left out,
+ * because some containers invent one. */
+static off_t name_byte(const trilha_vfs_database *d) {
   const uint64_t golden = UINT64_C(0x9e3779b97f4a7c15);
-  return FIRST_NAME_BYTE +
-         (off_t)((((uint64_t)shm.device * golden + (uint64_t)shm.inode) * golden) >> (64 - NAME_BITS));
+  uint64_t hash = ((uint64_t)d->shm_identity.device * golden + (uint64_t)d->shm_identity.inode) * golden;
+  char boot_id[37] = "";
+  if (trilha_os_volume_of(d->path) == TRILHA_OS_NETWORK) trilha_clock_boot_id(boot_id);
+  for (const char *c = boot_id; *c != '\0'; c++) hash = (hash + (unsigned char)*c) * golden;
+  return FIRST_NAME_BYTE + (off_t)(hash >> (64 - NAME_BITS));
 }
 
 static bool is_taken(const trilha_vfs_database *d, off_t from, off_t to) {
@@ -84,7 +91,7 @@ static bool is_taken(const trilha_vfs_database *d, off_t from, off_t to) {
 /* The first lock's check passes once any program uses this name's index, such as the application beside Trilha in a
  * second container. */
 int trilha_vfs_claim_index(const trilha_vfs_database *d) {
-  const off_t own = name_byte(d->shm_identity);
+  const off_t own = name_byte(d);
   const int rc = trilha_vfs_lock_range(d->lock_fd, F_RDLCK, own, 1);
   if (rc != SQLITE_OK) return rc;
   if (!is_taken(d, FIRST_NAME_BYTE, own) && !is_taken(d, own + 1, (off_t)FIRST_NAME_BYTE + NAME_BYTES))
