@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "base/diagnostics.h"
 #include "base/error.h"
 #include "registry/applied.h"
 #include "registry/plan.h"
@@ -54,18 +53,6 @@ static trilha_status attempt(trilha_registry *registry, trilha_registry_plan *pl
   return status;
 }
 
-static void warn_of_weaker_erasure(trilha_registry *registry, const trilha_registry_plan *plan) {
-  for (size_t i = 0; i < plan->count; i++) {
-    const trilha_type_version *v = &plan->versions[i];
-    if (!trilha_registry_plan_find(plan, v->tipo, v->versao)->weakens_erasure) continue;
-    trilha_fields fields = {0};
-    trilha_fields_text(&fields, "tipo", v->tipo);
-    trilha_fields_text(&fields, "versao", v->versao);
-    trilha_emit(&registry->diagnostics, TRILHA_WARNING, "registry.erasure_weakened",
-                "the new version weakens the erasure or expiry of a field; see `trilha registry check`", &fields);
-  }
-}
-
 /* Two versions that each pass against the stored ones may not pass against each other, and a write of a row would undo
  * a change of its status or description. So a plan is only written to the registry that it was made for. */
 static trilha_status make_change(trilha_registry *registry, trilha_registry_plan *plan, const change *c,
@@ -79,7 +66,6 @@ static trilha_status make_change(trilha_registry *registry, trilha_registry_plan
     const trilha_status status = attempt(registry, &fresh, c, &raced, &failure);
     if (status == TRILHA_OK) {
       plan->revision = fresh.revision;
-      warn_of_weaker_erasure(registry, &fresh);
       return status;
     }
     if (!raced || n == TRILHA_REGISTRY_APPLY_ATTEMPTS) return trilha_error_copy(err, &failure);

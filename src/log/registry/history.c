@@ -177,7 +177,8 @@ trilha_status trilha_type_history_has_subject(trilha_registry_plan *plan, const 
 
 typedef struct comparison {
   bool passes;
-  bool refuses, warns; /* if the type requires compatibility */
+  bool refuses; /* if the type requires compatibility */
+  bool weakens; /* the erasure or expiry of a stored version */
 } comparison;
 
 static void begin_comparison(trilha_buffer *out, trilha_text versao, trilha_compatibility result) {
@@ -225,7 +226,7 @@ static trilha_status compare(const review *older, const trilha_loaded_version *n
   /* An application that registers its whole history in a new database changes nothing about stored events. */
   const bool weakens = unerased != 0 && older->known->stored != NULL;
   *ret_result = (comparison){
-      .passes = !fails && unerased == 0, .refuses = fails || (weakens && renames_subject), .warns = weakens};
+      .passes = !fails && unerased == 0, .refuses = fails || (weakens && renames_subject), .weakens = weakens};
   return trilha_buffer_check(out, err);
 }
 
@@ -267,8 +268,14 @@ static trilha_status link_chain(trilha_registry_plan *plan, review *last, trilha
 typedef struct outcome {
   bool required;       /* this version or an earlier one asks for compatibility */
   trilha_text against; /* the first version that it is not compatible with, or absent */
-  bool weakens_erasure;
 } outcome;
+
+/* A new version's erasure and expiry must match only this one, since the stored ones may have weakened each other. */
+static const review *last_stored_before(const review *v) {
+  const review *r = v->previous;
+  while (r != NULL && r->known->stored == NULL) r = r->previous;
+  return r;
+}
 
 /* Appends the comparisons, in the order of registration. `loaded` need not be the stored schema of `v`. */
 static trilha_status compare_all(trilha_registry_plan *plan, review *v, const trilha_loaded_version *loaded,
@@ -280,6 +287,7 @@ static trilha_status compare_all(trilha_registry_plan *plan, review *v, const tr
   *ret_outcome =
       (outcome){.required = loaded->options.require_compatible || (continued && v->previous->chain_requires)};
   if (only_failures && chain_rank == v->major_rank && v->earlier_end == v->rank + 1) return status;
+  const review *last_stored = last_stored_before(v);
   for (const trilha_known_version *k = v->known->type->first; k != NULL && status == TRILHA_OK; k = k->next) {
     review *older = k->review;
     if (older == v || k->schema.data == NULL || older->rank < v->major_rank || older->rank >= v->earlier_end) continue;
@@ -293,22 +301,32 @@ static trilha_status compare_all(trilha_registry_plan *plan, review *v, const tr
     status = compare(older, loaded, out, &result, err);
     if (only_failures && result.passes) out->size = size;
     ret_outcome->required |= older->loaded->options.require_compatible;
-    ret_outcome->weakens_erasure |= result.warns;
-    if (result.refuses && ret_outcome->against.data == NULL) ret_outcome->against = k->versao;
+    const bool refuses = result.refuses || (result.weakens && older == last_stored);
+    if (refuses && ret_outcome->against.data == NULL) ret_outcome->against = k->versao;
     release(older);
   }
   return status;
 }
 
+static trilha_status refuse_if_required(const outcome *found, trilha_error *err) {
+  if (!found->required || found->against.data == NULL) return TRILHA_OK;
+  return trilha_error_set(
+      err, TRILHA_INVALID, "EVENT_TYPE_INCOMPATIBLE",
+      "the type requires compatibility, and against %.*s this version is breaking, undecided, makes a "
+      "field readable or weakens its erasure or expiry; see `trilha registry check`, or register a new major version",
+      (int)found->against.size, found->against.data);
+}
+
 trilha_status trilha_type_history_write(trilha_registry_plan *plan, const trilha_type_version *v,
                                         const trilha_loaded_version *loaded, bool only_failures, trilha_buffer *out,
-                                        trilha_error *err) {
+                                        trilha_error *ret_refusal, trilha_error *err) {
   review *r = review_of(plan, v);
   if (r == NULL) return trilha_error_no_memory(err);
   outcome found = {0};
   trilha_buffer_add_string(out, ",\"comparisons\":[");
   const trilha_status status = compare_all(plan, r, loaded, only_failures, out, &found, err);
   trilha_buffer_add_format(out, "],\"compatibility_required\":%s", found.required ? "true" : "false");
+  (void)!refuse_if_required(&found, ret_refusal);
   return status;
 }
 
@@ -322,11 +340,5 @@ trilha_status trilha_type_history_enforce(trilha_registry_plan *plan, const tril
   if (status == TRILHA_OK && !r->usable) return trilha_error_no_memory(err); /* the caller has just compiled it */
   if (status == TRILHA_OK) status = compare_all(plan, r, r->loaded, true, &unused, &found, err);
   release(r);
-  r->known->weakens_erasure = found.required && found.weakens_erasure;
-  if (status != TRILHA_OK || !found.required || found.against.data == NULL) return status;
-  return trilha_error_set(
-      err, TRILHA_INVALID, "EVENT_TYPE_INCOMPATIBLE",
-      "the type requires compatibility, and against %.*s this version is breaking, undecided, makes a "
-      "field readable or changes a categoria or forma; see `trilha registry check`, or register a new major version",
-      (int)found.against.size, found.against.data);
+  return status == TRILHA_OK ? refuse_if_required(&found, err) : status;
 }

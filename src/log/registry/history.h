@@ -18,10 +18,11 @@ trilha_status trilha_loaded_version_init(trilha_registry_plan *plan, trilha_text
 void trilha_loaded_version_done(trilha_loaded_version *loaded);
 
 /* Appends the JSON members "comparisons" and "compatibility_required". `v` is one of the plan's versions, and `loaded`
- * its schema. Returns OK or NO_MEMORY. */
+ * its schema. Returns OK or NO_MEMORY.
+ * Sets *ret_refusal if trilha_type_history_enforce() would fail. */
 trilha_status trilha_type_history_write(trilha_registry_plan *plan, const trilha_type_version *v,
                                         const trilha_loaded_version *loaded, bool only_failures, trilha_buffer *out,
-                                        trilha_error *err) TRILHA_MUST_USE;
+                                        trilha_error *ret_refusal, trilha_error *err) TRILHA_MUST_USE;
 /* Returns INVALID, code EVENT_TYPE_INCOMPATIBLE, if the type requires compatibility and the new version lacks it. */
 trilha_status trilha_type_history_enforce(trilha_registry_plan *plan, const trilha_type_version *v,
                                           trilha_error *err) TRILHA_MUST_USE;

@@ -14,7 +14,6 @@ typedef struct trilha_known_version {
   const trilha_type_row *stored;
   const trilha_type_version *given; /* the first mention in the call, or NULL */
   struct trilha_version_review *review;
-  bool weakens_erasure; /* set by trilha_type_history_enforce(), if the type requires compatibility */
 } trilha_known_version;
 
 typedef struct trilha_type_history {

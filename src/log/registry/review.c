@@ -12,9 +12,10 @@ static void add_member(trilha_buffer *out, const char *prefix, trilha_text text)
   trilha_json_write_string(out, trilha_utf8_valid(text.data, text.size) && text.data != NULL ? text : TRILHA_TEXT(""));
 }
 
-static void add_refusal(const trilha_explanation *explanation, trilha_buffer *out) {
+static void add_refusal(const trilha_explanation *explanation, const trilha_error *incompatible, trilha_buffer *out) {
   trilha_error refusal = {0};
   if (trilha_registry_refuse_hazards(explanation, &refusal) == TRILHA_NO_MEMORY) out->failed = TRILHA_NO_MEMORY;
+  if (refusal.status == TRILHA_OK) refusal = *incompatible;
   if (refusal.status == TRILHA_INVALID) add_member(out, ",\"refusal\":", trilha_text_of(refusal.text));
 }
 
@@ -36,8 +37,9 @@ static trilha_status review_one(trilha_registry_plan *plan, const trilha_type_ve
   trilha_buffer_add_format(out, ",\"registered\":%s,", stored == NULL ? "false" : "true");
   if (status == TRILHA_OK && compare) {
     trilha_explanation_write_warnings(out, &r.explanation);
-    if (stored == NULL && plan->has_store) add_refusal(&r.explanation, out);
-    status = trilha_type_history_write(plan, v, &r, mode == TRILHA_REVIEW_CHECK_NEW, out, err);
+    trilha_error incompatible = {0};
+    status = trilha_type_history_write(plan, v, &r, mode == TRILHA_REVIEW_CHECK_NEW, out, &incompatible, err);
+    if (stored == NULL && plan->has_store) add_refusal(&r.explanation, &incompatible, out);
   } else if (status == TRILHA_OK) {
     trilha_explanation_write(out, &r.explanation);
     if (sample.data != NULL) trilha_buffer_add_string(out, ",\"sample\":");

@@ -116,13 +116,24 @@ def test_a_version_that_weakens_erasure_or_expiry_is_flagged():
         changes({"who": rule("/who", categoria="guest"), "text": rule("/who", categoria="guest")})
         assert "EVENT_TYPE_INCOMPATIBLE" in log.run("registry", "apply", "--json", "t-1.1.0.json", status=3).out
 
-        # Without --strict, the other changes are warnings.
-        changes({"text": rule("/other", **named)}, validade_selados="180d", hash_por_titular=None)
-        assert "weakens erasure" in log.run("registry", "check", "t-1.1.0.json").err
-        log.run("registry", "apply", "--strict", "t-1.1.0.json", status=3)
-        warnings = log.run("registry", "apply", "t-1.1.0.json").err
-        assert "registry.erasure_weakened" in warnings and "/text expires later" in warnings, warnings
-        assert "expires after 180d" in log.run("registry", "explain", "t", "1.1.0").out
+        # A type that requires compatibility needs a new major version for each of the other changes.
+        for new_fields, new_options in (({"text": rule("/other", **named)}, {}), ({}, {"validade_selados": None}), ({}, {"hash_por_titular": None})):
+            changes(new_fields, **new_options)
+            assert "would be refused" in log.run("registry", "check", "t-1.1.0.json", status=3).err
+            assert "new major version" in log.run("registry", "apply", "t-1.1.0.json", status=3).out
+        longer = {**options, "validade_selados": "180d"}
+        log.run("registry", "apply", type_file(log, "t", fields, "1.1.0", options), type_file(log, "t", fields, "1.2.0", longer), status=3)
+        log.run("registry", "apply", type_file(log, "t", fields, "2.0.0", longer))
+        assert "expires after 180d" in log.run("registry", "explain", "t", "2.0.0").out
+
+        # Any other type gets warnings. It can require compatibility later, despite its weaker version.
+        lenient = {**options, "compatibilidade": "avisar"}
+        log.run("registry", "apply", type_file(log, "u", fields, options=lenient))
+        weaker = type_file(log, "u", fields, "1.1.0", {**lenient, "validade_selados": "180d"})
+        assert "weakens erasure" in log.run("registry", "check", weaker).err
+        log.run("registry", "apply", "--strict", weaker, status=3)
+        assert "/text expires later" in log.run("registry", "apply", weaker).err
+        log.run("registry", "apply", type_file(log, "u", fields, "1.2.0", longer))
 
 
 # --- what is stored ---
