@@ -112,7 +112,7 @@ test("the repair is named after TypeORM dropped the outbox's tables", async (t) 
   await shop.bus.installOutbox({ schema: 'shop' });
 });
 
-test('a Prisma client whose engine is out of reach has each missing protection named once', async (t) => {
+test('a Prisma client whose engine is out of reach is refused, and stores nothing', async (t) => {
   const shop = await Shop.open(t, 'sqlite');
   const hidden = (client: object): object =>
     new Proxy(
@@ -128,10 +128,21 @@ test('a Prisma client whose engine is out of reach has each missing protection n
     );
   const db = shop.prisma();
   for (let i = 0; i < 2; i++) {
-    await transaction(hidden(db), ignore);
-    await db.$transaction((tx) => shop.outbox.enqueue(hidden(tx), message('k')));
+    await assert.rejects(
+      transaction(hidden(db), () => assert.fail('it ran')),
+      /lacks request\(\).* without a wrapper/,
+    );
+    await assert.rejects(
+      db.$transaction(async (tx) => {
+        await tx.$executeRaw`INSERT INTO effect (note) VALUES ('k')`;
+        await shop.outbox.enqueue(hidden(tx), message('k'));
+      }),
+      /cannot check the commit .* without a wrapper/,
+    );
   }
-  assert.deepEqual(shop.logged, ['client.unprotected', 'client.unprotected']);
+  await shop.has('k', 0, 0);
+  await transaction(db, (tx) => shop.outbox.enqueue(tx, message('k')));
+  await shop.has('k', 0, 1);
 });
 
 const rowSecurity = (db: PrismaClient, applies = (): boolean => true) => ({

@@ -98,6 +98,28 @@ test('a write around a transaction of Drizzle without pg is refused, unless it i
   await shop.has('around', 0, 0);
 });
 
+test("Drizzle's own transaction on Postgres.js does not commit after a caught failure", async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const db = drizzle({ client: postgres(shop.url) });
+  shop.atEnd(() => db.$client.end());
+  const write = (on) => on.execute("INSERT INTO effect (note) VALUES ('half')");
+  const ambient = (tx: object) => ({ tx, withTransaction: () => assert.fail('it began another') });
+  const inbox = new Inbox({}, INBOX);
+  for (const failing of [
+    (tx: object) => shop.outbox.enqueue(tx, message('half', 'unrouted')),
+    (tx: object) => transaction(ambient(tx), (joined) => write(joined).then(undo)),
+    (tx: object) => inbox.accept(tx, received('half'), () => write(tx).then(undo)),
+  ])
+    await assert.rejects(db.transaction((tx) => write(tx).then(() => failing(tx).catch(ignore))));
+  await shop.has('half', 0, 0);
+  await db.transaction(async (tx) => {
+    await tx.transaction((nested) => shop.outbox.enqueue(nested, message('half', 'unrouted'))).catch(ignore);
+    await transaction(ambient(tx), write);
+  });
+  await shop.has('half', 1, 0);
+  assert.deepEqual(shop.logged, []);
+});
+
 test('Slonik is not taken for pg, and works through a query function', async (t) => {
   const shop = await Shop.open(t, 'postgresql');
   const pool = await createPool(shop.url);

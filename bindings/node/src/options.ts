@@ -66,7 +66,10 @@ export const ARCHIVE_OPTIONS: OptionNames<ArchiveOptions> = {
 };
 
 export interface BusOptions {
-  /** 'sqlite:PATH' or 'postgresql://…'. Default: 'sqlite:trilha.db'. A member that is present but undefined is refused. */
+  /**
+   * 'sqlite:PATH' or 'postgresql://…'. Default: 'sqlite:trilha.db', but with NODE_ENV=production an event log needs it.
+   * A member that is present but undefined is refused.
+   */
   store?: string;
   /**
    * The PostgreSQL password, or a function that returns the current one. It also serves outboxes with the store's user,
@@ -223,6 +226,10 @@ export function openArguments(options: BusOptions): object {
       throw invalidArgument(`${name} needs the event log: remove it, or eventLog: false`);
   if (options.password && !('store' in options))
     throw invalidArgument('password needs store: give the connection string of its login');
+  if (!options.store && options.eventLog !== false && process.env.NODE_ENV === 'production')
+    throw invalidArgument(
+      "store is missing or empty, and with NODE_ENV=production it has no default, because a container loses its working directory: give 'postgresql://…', or 'sqlite:PATH' on a lasting disk. To keep the default file, give 'sqlite:trilha.db'",
+    );
   if (Object.hasOwn(options, 'store') && !options.store) {
     throw invalidArgument(
       "store is undefined or empty: set the variable that it comes from, or leave the option out to use 'sqlite:trilha.db'",

@@ -15,7 +15,7 @@ import { PATIENCE_MS, TYPES, freshBus, gate, publish, range, settled, until } fr
 
 const named = (logged: Diagnostic[], name: string) => logged.filter((each) => each.name === name);
 
-test('an undefined store is refused, and the default one gets a warning in production', async (t) => {
+test('an undefined store is refused, and so is a missing one in production', async (t) => {
   const [folder, previous, environment] = [mkdtempSync(join(tmpdir(), 'trilha-')), process.cwd(), process.env.NODE_ENV];
   process.chdir(folder);
   t.after(() => {
@@ -28,12 +28,14 @@ test('an undefined store is refused, and the default one gets a warning in produ
   for (const store of [undefined, null as never, ''])
     for (const eventLog of [true, false])
       await assert.rejects(openBus({ store, eventLog, migrate: true }), /store is undefined or empty/);
-  assert.ok(!existsSync('trilha.db'));
   process.env.NODE_ENV = 'production';
-  const logged: Diagnostic[] = [];
-  await (await openBus({ migrate: true, logger: (each) => logged.push(each) })).close();
-  assert.equal(named(logged, 'bus.store_default').length, 1);
-  assert.ok(existsSync('trilha.db'));
+  await assert.rejects(openBus({ migrate: true }), /NODE_ENV=production .* give 'sqlite:trilha.db'/);
+  await (await openBus({ eventLog: false })).close();
+  assert.ok(!existsSync('trilha.db'));
+  delete process.env.NODE_ENV;
+  await (await openBus({ migrate: true })).close();
+  process.env.NODE_ENV = 'production';
+  await (await openBus({ store: 'sqlite:trilha.db' })).close();
 });
 
 test('an unknown member and an undefined url are refused, and an unregistered type is logged once', async (t) => {

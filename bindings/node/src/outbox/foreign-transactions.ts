@@ -1,5 +1,6 @@
 // Keeps a transaction that an ORM began from reporting a commit after one of Trilha's statements has failed.
-import { type HostFault, reportToAll } from '../health/host-faults.js';
+import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
+import type { HostFault } from '../health/host-faults.js';
 import {
   type Connection,
   type PrismaEngine,
@@ -19,7 +20,7 @@ export const COMMIT_UNGUARDED: HostFault = {
   level: 'warn',
   name: 'client.unprotected',
   message:
-    "Trilha cannot check the commit of this client's own transaction, so an enqueue that is caught or not awaited can lose writes: use transaction(), or a supported version",
+    "a transaction() failed inside this client's own transaction, whose commit Trilha cannot check. If you catch that error, half of the work can commit: let it roll back, or begin the outermost transaction with transaction()",
 };
 
 type PrismaWatches = Map<string | undefined, { watch: Watch; connection: Connection }>;
@@ -93,8 +94,16 @@ const TYPEORM_SUBSCRIBER = {
 /** @internal */
 export function guardTypeOrmCommits(tx: object): void {
   const subscribers = dataSourceOf(tx)?.subscribers;
-  if (!Array.isArray(subscribers)) reportToAll(COMMIT_UNGUARDED);
-  else if (!subscribers.includes(TYPEORM_SUBSCRIBER)) subscribers.push(TYPEORM_SUBSCRIBER);
+  if (subscribers?.includes(TYPEORM_SUBSCRIBER) === false) subscribers.push(TYPEORM_SUBSCRIBER);
+}
+
+/** @internal For an own transaction of Prisma or TypeORM that lacks what its guard needs. */
+export function refusalOfUnguarded(tx: object, { library, prisma }: Connection): TrilhaError | undefined {
+  const lacksHook = library === 'prisma' ? !prisma : library === 'typeorm' && !dataSourceOf(tx)?.subscribers;
+  if (!lacksHook) return undefined;
+  return invalidArgument(
+    'Trilha cannot check the commit of this transaction, so it could lose writes: pass the tx of a supported version of Prisma or TypeORM, without a wrapper',
+  );
 }
 
 /** @internal Protects the transactions that the application begins itself on this client. */
@@ -113,5 +122,7 @@ export function guardForeign(tx: object, { client }: Connection): void {
 /** @internal Whether the commit of this transaction fails after one of Trilha's statements has. */
 export function commitIsChecked({ key, library, client, dialect }: Connection): boolean {
   if (watches.has(key) || library === 'prisma' || library === 'typeorm') return true;
+  // Postgres.js rolls back by itself after any failed statement.
+  if (typeof client === 'function' && 'savepoint' in client) return true;
   return dialect === 'sqlite' || (client as Shapes | undefined)?.connectionParameters !== undefined;
 }

@@ -1,16 +1,15 @@
 // Runs Trilha's statements in the application's transaction, whoever began it.
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { reportToAll } from '../health/host-faults.js';
 import { ambientTransaction, rootOf } from './ambient.js';
 import { type Connection, type Row, connectionOf, isQueryFunction, sharesConnection } from './database.js';
 import { type Call, inDialect } from './dialects.js';
 import {
-  COMMIT_UNGUARDED,
   commitIsChecked,
   enlistInPrisma,
   guardForeign,
   guardTypeOrmCommits,
   queues,
+  refusalOfUnguarded,
 } from './foreign-transactions.js';
 import { failAbortedCommit } from './pg-guard.js';
 import { refuseSplitting } from './prisma-extensions.js';
@@ -53,6 +52,8 @@ export function transactionOf(given: object): object {
 export function statement(what: string, tx: object, sql: Statement, call: Call | Promise<Call>): Promise<Row> {
   const connection = connectionOf(tx);
   const watch = watches.get(connection.key);
+  const unguarded = watch === undefined ? refusalOfUnguarded(tx, connection) : undefined;
+  if (unguarded !== undefined) [sql, call] = [ABORT, { values: [], refusal: unguarded }];
   if (watch?.standby && sql.standby) watch.standby.function = sql.standby;
   const run = (current: Connection, ready: Call): Promise<Row> =>
     inDialect(what, current, async (dialect) => {
@@ -81,7 +82,6 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
   guardForeign(tx, connection);
   if (connection.prisma !== undefined)
     return enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
-  if (connection.library === 'prisma') reportToAll(COMMIT_UNGUARDED);
   const runsNow = 'values' in call && queues.get(connection.key)?.pending === undefined;
   if (connection.library === 'typeorm') guardTypeOrmCommits(tx);
   else if (runsNow) return step();

@@ -4,8 +4,7 @@
 // and vanish in its rollback. No library has a hook for that, so their methods are wrapped: a caller outside the
 // transaction's asynchronous context waits for its end, and a write that cannot wait is refused.
 import { createRequire } from 'node:module';
-import { TrilhaError } from '../foundation/errors.js';
-import { reportToAll } from '../health/host-faults.js';
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { now, sleep } from '../foundation/timers.js';
 import { type Shapes, dataSourceOf, isSynchronous, libraryOf } from './database.js';
 import { partsAround } from './guest.js';
@@ -22,9 +21,9 @@ type Method = (this: object, ...values: unknown[]) => unknown;
 
 function wrap(owner: object, name: string, around: Around): void {
   if (wrapMethod(owner, name, around)) return;
-  const message =
-    "this SQLite client lacks a method that Trilha relies on, so other requests' writes can join a transaction() and be lost in its rollback: use a supported version, or make all writes in transaction()";
-  reportToAll({ level: 'warn', name: 'client.unprotected', message });
+  throw invalidArgument(
+    `this SQLite client lacks ${name}(), so other requests' writes could join a transaction() and be lost in its rollback: pass the client of a supported version, without a wrapper`,
+  );
 }
 
 /** The gates of the clients that are in a transaction(). */
@@ -156,6 +155,9 @@ const unguardedExec = new WeakMap<object, (sql: string) => unknown>();
 /** It wraps the driver's class of statements, because an application prepares them before its first transaction. */
 function guardSynchronous(client: object, gate: Gate): void {
   const connection = client as Required<Shapes>;
+  const statements = Object.getPrototypeOf(connection.prepare('SELECT 1')) as object;
+  if (!guardedClasses.has(statements)) for (const name of ['run', 'get', 'all']) wrap(statements, name, withoutJoining);
+  guardedClasses.add(statements);
   const exec = connection.exec.bind(connection);
   unguardedExec.set(connection, exec);
   gate.setReadOnly = (on) => exec(`PRAGMA query_only = ${on}`);
@@ -165,10 +167,6 @@ function guardSynchronous(client: object, gate: Gate): void {
     noteWrite(gate);
     return call();
   });
-  const statements = Object.getPrototypeOf(connection.prepare('SELECT 1')) as object;
-  if (guardedClasses.has(statements)) return;
-  guardedClasses.add(statements);
-  for (const name of ['run', 'get', 'all']) wrap(statements, name, withoutJoining);
 }
 
 /** @internal Returns a synchronous connection for `tx`, which refuses statements after the end of `scope`. */
@@ -231,8 +229,8 @@ function gateOf(db: Shapes, file: string): Gate {
   const guarded = <T extends object>(owner: T, guard: (owner: T, gate: Gate) => void): Gate => {
     let gate = gates.get(owner);
     if (gate === undefined) {
-      gates.set(owner, (gate = new Gate(file, owner)));
-      guard(owner, gate);
+      guard(owner, (gate = new Gate(file, owner)));
+      gates.set(owner, gate);
     }
     return gate;
   };

@@ -253,8 +253,6 @@ export class Session implements Acknowledger {
     const isPending = (token: number): boolean => session.#publishing.get(token) !== undefined;
     if (file !== undefined && session.hasLog)
       session.#writeLock = new WriteLockGuard(file, isPending, session.warnOnce.bind(session));
-    if (session.hasLog && options.store === undefined && process.env.NODE_ENV === 'production')
-      session.warnOnce('bus.store_default', 'no store is given, so events go to trilha.db in the working directory');
     try {
       session.setHandlerTimeout(undefined, session.handlerTimeoutMs);
       if (options.archive) await session.job('configureArchive', options.archive);
