@@ -80,20 +80,18 @@ static const char *mistake_in_history(const trilha_config *config, const trilha_
     return "from must be start, or a time with its zone, such as 2026-03-01T00:00:00Z";
   if (d->formerly == NULL) return NULL;
   if (strcmp(d->formerly, d->name) == 0) return "formerly must be its previous name, and not its present one";
-  bool former_stays = false, has_rival = false;
   for (size_t i = 0; i < config->destination_count; i++) {
     const trilha_config_destination *other = &config->destinations[i];
     if (other == d || !share_source(config, d, other)) continue;
-    has_rival |= other->formerly != NULL && strcmp(other->formerly, d->formerly) == 0;
+    if (other->formerly != NULL && strcmp(other->formerly, d->formerly) == 0 && !trilha_config_same_receiver(d, other))
+      return "a destination with another receiver has the same formerly: keep the line in one of them";
     if (strcmp(other->name, d->formerly) != 0) continue;
-    former_stays = true;
     if (other->type_count == 0) return "formerly names a destination of the file that has no types: remove that entry";
     if (!trilha_config_same_receiver(d, other))
       return "formerly names a destination of the file that has another receiver: give both the same URL or command "
              "in this deployment, or remove the line";
   }
-  return has_rival && !former_stays ? "another destination has the same formerly: rename first, and move types later"
-                                    : NULL;
+  return NULL;
 }
 
 static trilha_status take_destinations(trilha_config *config, const trilha_config_node *list, trilha_error *err) {

@@ -178,6 +178,21 @@ def test_one_type_moves_to_a_destination_that_its_receiver_already_has() -> None
     move_a_type_and_roll_back(["b"])
 
 
+def test_a_destination_is_split_into_two_new_ones() -> None:
+    with Fleet() as site:
+        before = site.hook("shop", "a, invoice.issued")
+        old = site.deploy(before)
+        with site.traffic():
+            new = site.deploy(f"{site.hook('stock', 'a', 'formerly: shop, ')}, {site.hook('billing', 'invoice.issued', 'formerly: shop, ')}")
+            site.await_heartbeats(new)
+            assert old.stop() == 0
+            new.until(lambda: site.routes() == [("a", "stock"), ("invoice.issued", "billing")])
+            back = site.deploy(before)
+            assert new.stop() == 0
+        site.send_round()
+        site.expect_each_once(back)
+
+
 def test_another_destination_for_the_same_types_or_receiver_is_no_rename() -> None:
     with Fleet() as site:
         service = site.deploy(site.hook("erp", "a, b"))
@@ -248,7 +263,7 @@ def test_config_check_refuses_a_former_name_or_a_start_that_cannot_work() -> Non
                 ("{name: a, types: [t], formerly: B, log: {}}", "lower-case"),
                 ("{name: a, types: [t], formerly: b, log: {}}, {name: b, log: {}}", "remove that entry"),
                 ("{name: a, types: [t], formerly: b, log: {}}, {name: b, types: [u], exec: {command: [cat]}}", "another receiver"),
-                ("{name: a, types: [t], formerly: c, log: {}}, {name: b, types: [u], formerly: c, log: {}}", "the same formerly"),
+                ("{name: a, types: [t], formerly: c, log: {}}, {name: b, types: [u], formerly: c, kafka: {}}", "the same formerly"),
                 ("{name: a, types: [t], from: yesterday, log: {}}", "from must be start")):
             site.configure(destinations)
             outcome = site.folder.run("config", "check")

@@ -196,7 +196,7 @@ static bool follow_moves(items *all, trilha_handlers_relay *relay, const trilha_
   bool has_changed = false;
   (void)items_of(all, &count);
   const size_t names = relay->count;
-  for (size_t i = 0; i < count; i++)
+  for (size_t i = 0; result->placements != NULL && i < count; i++)
     for (size_t k = 0; k < result->placements[i].count; k++) {
       trilha_declared *item = &items_of(all, &unused)[i]; /* add_name() may move them */
       const trilha_text name = result->placements[i].runs_at[k];
