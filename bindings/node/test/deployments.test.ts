@@ -160,6 +160,22 @@ for (const options of [{}, { consumer: 'billing', sharedConsumer: true }])
     assert.deepEqual(await delivered(), ['Billing placed 3']);
   });
 
+test('retiring a name for a new one is a rename also if no release has declared the places', async (t) => {
+  const { start, query, routes, routesBecome, delivered } = await openOutbox(t);
+  const old = await start([BILLING]);
+  await query('DELETE FROM {p}outbox_known_handler');
+  const renamed = await start([
+    ['Former', 'placed', 'billing', { retired: true }],
+    ['Billing', 'placed', 'invoicing'],
+  ]);
+  await renamed.enqueue('placed', '1');
+  assert.deepEqual([(await delivered()).length, await routes()], [1, 'placed billing']);
+  await old.stop();
+  await routesBecome('placed invoicing');
+  await renamed.enqueue('placed', '2');
+  assert.deepEqual(await delivered(), ['Billing placed 2']);
+});
+
 test('after a rollback, the two commands of the manual give up a new method', async (t) => {
   const { start, run, delivered } = await openOutbox(t);
   await (await start([BILLING, ['Receipts', 'paid', 'billing']])).stop();
