@@ -67,6 +67,53 @@ public class DeploymentTests
     }
 
     [Theory, EveryCase]
+    public async Task The_command_in_health_discards_what_a_rolled_back_handler_is_owed(Store store)
+    {
+        await using Site site = new(store);
+        site.Bug.IsPresent = true;
+        var updated = await site.StartAsync(t => t.Handle<Approved, Forecast>());
+        await site.SendAsync(updated, 7);
+        await updated.Host.StopAsync();
+        var old = await site.StartAsync(t => t);
+        await old.UntilAsync(() => old.Reservations.Count == 7);
+        var text = "";
+        await old.FindingAsync(finding => finding.Kind == "handler_absent" && (text = finding.Text) != "");
+
+        Assert.Contains("--schema outbox_purchasing", text);
+        var words = text.Split('`')[1]
+            .Split(' ')
+            .SkipWhile(word => word != "outbox")
+            .TakeWhile(word => word != "--store");
+        TestDatabase.Run(
+            $"{TestDatabase.Folder("Build")}/trilha",
+            [.. words, "--store", site.Database.ConnectionString]
+        );
+        await old.UntilAsync(() => site.Database.Query("SELECT 1 FROM outbox_purchasing.outbox_transition").Count == 0);
+        Assert.DoesNotContain(await old.Get<TrilhaRelay>().CheckHealthAsync(), finding =>
+            finding.Kind is "handler_absent" or "no_worker"
+        );
+        Assert.Empty(site.Handled);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_rolled_back_handler_of_another_version_passes_what_it_does_not_take(Store store, bool ordered)
+    {
+        await using Site site = new(store) { IsOrdered = ordered };
+        site.Bug.IsPresent = true;
+        var updated = await StartUpdatedAsync();
+        await site.SendAsync(updated, 4);
+        await updated.Host.StopAsync();
+        var old = await site.StartAsync(t => t.Handle<Approved, Forecast>());
+        site.Bug.IsPresent = false;
+        await old.FindingAsync(finding => finding.Kind == "handler_absent");
+        await site.SendAsync(await StartUpdatedAsync(), 3);
+        await site.AssertHandledOnceAsync();
+
+        Task<App> StartUpdatedAsync() =>
+            site.StartAsync(t => t.Handle<Approved, Forecast>().Handle<Approved, Idle>("order.approved", "2.0.0"));
+    }
+
+    [Theory, EveryCase]
     public async Task A_handler_moves_in_one_deployment_and_survives_a_rollback(Store store, Move move, bool ordered)
     {
         var (from, to) = move switch

@@ -1,0 +1,234 @@
+/* relay: what is owed to a handler whose build has ended, while its destination's other handlers go on. */
+#include "relay/builds.h"
+#include "trilha/inspect.h"
+
+#define BILLING LISTENER("a", "Billing")
+#define MAIL    LISTENER("a", "Shop.SendMail")
+
+/* Its relay runs and ends without a delivery. */
+static void run_and_end(world *w, build *b, const build *survivor) {
+  assert_string_equal(deliver(w, b, "z"), "");
+  end_build(w, b, survivor);
+}
+
+static build *start_without_mail(world *w) {
+  add_route(w, "a");
+  CHECKED(trilha_outbox_route_add(w->outbox, TRILHA_TEXT("unused"), TRILHA_TEXT("z"), error));
+  return DECLARE(w, BILLING);
+}
+
+/* k1 and k2 waited when the build with Mail ended. */
+static const build *roll_back_with_backlog(world *w) {
+  const build *old = start_without_mail(w);
+  build *b = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  enqueue(w, PLACED, "k");
+  run_and_end(w, b, old);
+  return old;
+}
+
+static trilha_status keep_owed(void *user, const trilha_route_obstacle *obstacle) {
+  if (obstacle->kind == TRILHA_ROUTE_OWED || obstacle->kind == TRILHA_ROUTE_OWED_UNPLACED)
+    trilha_buffer_add_format(user, "%.*s at %.*s", (int)obstacle->former.size, obstacle->former.data,
+                             (int)obstacle->destination.size, obstacle->destination.data);
+  return TRILHA_OK;
+}
+
+static void await_owed_finding(world *w, const build *b, const char *expected) {
+  const process p = start(w, b, "z");
+  WAIT_UNTIL(count(w, "outbox_worker WHERE build <> ''") == 1);
+  TRILHA_BUFFER_SCOPED found = {0};
+  CHECKED(trilha_inspect_route_obstacles(w->outbox, keep_owed, &found, error));
+  assert_string_equal(trilha_buffer_text(&found).data, expected);
+  stop(p);
+  keep_builds(w);
+}
+
+static void a_returning_handler_gets_what_waited_at_its_end_before_newer_messages(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[owed] a:k3 ");
+  await_owed_finding(w, old, "Shop.SendMail at " OWN_NAME);
+
+  const build *again = DECLARE(w, BILLING, MAIL);
+  assert_non_null(strstr(again->text.data, "\"name\":\"" OWN_NAME "\""));
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, again, "a"), "");
+  assert_one_waits(w);
+  assert_string_equal(deliver(w, again, "o"), "o:k1 o:k2 ");
+  assert_string_equal(deliver(w, again, "a"), "a:k4 ");
+  assert_int_equal(count(w, "outbox_debt"), 0);
+}
+
+static void a_handler_that_returns_before_its_messages_are_sent_gets_them_with_the_others(void **state) {
+  world *w = *state;
+  roll_back_with_backlog(w);
+  assert_string_equal(deliver(w, DECLARE(w, BILLING, MAIL), "ao"), "a:k1 a:k2 ");
+}
+
+static void an_owed_message_waits_until_the_shared_destination_has_finished_it(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  w->refused = "a:k2";
+  w->refusal = TRILHA_INVALID;
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] ");
+  w->refused = NULL;
+  const build *again = DECLARE(w, BILLING, MAIL);
+  assert_string_equal(deliver(w, again, "o"), "o:k1 ");
+  assert_one_waits(w);
+  trilha_producer_run(&w->producer, trilha_test_store_is_postgres()
+                                        ? "UPDATE {p}outbox_lane SET state = 'R', due_at = now() WHERE attempts > 0"
+                                        : "UPDATE {p}outbox_lane SET state = 'R', due_us = 0 WHERE attempts > 0");
+  assert_string_equal(deliver(w, again, "a"), "a:k2[owed] ");
+  assert_string_equal(deliver(w, again, "o"), "o:k2 ");
+}
+
+static void a_second_rollback_adds_to_the_debt(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[owed] a:k3 ");
+  build *again = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, again, old);
+  assert_string_equal(deliver(w, old, "a"), "a:k4[owed] ");
+  assert_string_equal(deliver(w, DECLARE(w, BILLING, MAIL), "ao"), "o:k1 o:k2 o:k4 ");
+}
+
+static void a_debt_follows_a_renamed_class_and_never_a_renamed_neighbour(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[owed] ");
+  assert_null(strstr(DECLARE(w, LISTENER("a", "Invoices"))->text.data, OWN_NAME));
+  const build *again = DECLARE(w, LISTENER("a", "Invoices"), LISTENER("a", "Letters"));
+  assert_non_null(strstr(again->text.data, "\"place\":\"Letters\",\"role\":\"listener\",\"move\":\"" OWN_NAME));
+  assert_string_equal(deliver(w, again, "o"), "o:k1 o:k2 ");
+}
+
+static void a_build_that_was_taken_for_ended_neither_repeats_nor_overtakes_what_it_is_owed(void **state) {
+  world *w = *state;
+  const build *old = start_without_mail(w);
+  build *b = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, b, old);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] ");
+  enqueue(w, PLACED, "k");
+  b->is_live = true;
+  assert_string_equal(deliver(w, b, "a"), "");
+  assert_one_waits(w);
+  await_owed_finding(w, b, "Shop.SendMail at " OWN_NAME);
+  const build *restarted = DECLARE(w, BILLING, MAIL);
+  assert_string_equal(deliver(w, restarted, "o"), "o:k1 ");
+  assert_string_equal(deliver(w, restarted, "a"), "a:k2 ");
+}
+
+static void a_build_that_starts_after_the_handlers_end_owes_it_too(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  build *b = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, b, DECLARE(w, HANDLER(PAID, "z", "Unrelated")));
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, DECLARE(w, BILLING), "a"), "a:k1[owed] a:k2 ");
+  assert_int_equal(count(w, "outbox_ended_listener"), 0);
+}
+
+static void a_handler_that_has_moved_is_owed_what_waited_at_its_former_destination(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  build *added = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  add_route(w, "b");
+  build *moved = DECLARE(w, BILLING, MOVED_LISTENER("b", "Shop.SendMail", "a"));
+  run_and_end(w, added, moved);
+  enqueue(w, PLACED, "k");
+  const build *old = DECLARE(w, BILLING);
+  run_and_end(w, moved, old);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[a>b] ");
+  const build *again = DECLARE(w, BILLING, MOVED_LISTENER("b", "Shop.SendMail", "a"));
+  assert_string_equal(deliver(w, again, "b"), "");
+  assert_one_waits(w);
+  assert_int_equal(count(w, "outbox_lane"), 2);
+}
+
+static void nothing_is_owed_for_later_messages_a_retired_handler_a_failed_start_or_a_rename(void **state) {
+  world *w = *state;
+  const build *old = start_without_mail(w);
+  build *b = DECLARE(w, BILLING, MAIL);
+  assert_string_equal(deliver(w, b, "a"), "");
+  enqueue(w, PLACED, "k");
+  end_build(w, b, old);
+  run_and_end(w, DECLARE(w, BILLING, ITEM(RETIRED, PLACED, "a", "Shop.SendMail", )), old);
+  end_build(w, DECLARE(w, BILLING, LISTENER("a", "Failed")), old);
+  run_and_end(w, DECLARE(w, LISTENER("a", "Invoices")), old);
+  assert_int_equal(count(w, "outbox_debt") + count(w, "outbox_move") + count(w, "outbox_transition"), 0);
+  assert_int_equal(count(w, "outbox_destination WHERE name LIKE 'a-%'"), 0);
+}
+
+static void discarding_the_owed_messages_ends_the_debt(void **state) {
+  world *w = *state;
+  const build *old = start_without_mail(w);
+  build *b = DECLARE(w, BILLING, MAIL);
+  const trilha_enqueued owed = enqueue(w, PLACED, "k");
+  run_and_end(w, b, old);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] ");
+  const trilha_outbox_operation discard = operation_on(&owed, OWN_NAME);
+  CHECKED(trilha_outbox_discard(w->outbox, &discard, NULL, error));
+  await_owed_finding(w, old, "");
+  assert_string_equal(deliver(w, old, "a"), "");
+  assert_int_equal(count(w, "outbox_debt") + count(w, "outbox_transition"), 0);
+}
+
+static void without_a_free_destination_the_owed_messages_wait_where_they_are(void **state) {
+  world *w = *state;
+  const build *old = start_without_mail(w);
+  for (int64_t i = count(w, "outbox_destination"); i < TRILHA_OUTBOX_DESTINATIONS_MAX; i++) {
+    char name[16];
+    (void)snprintf(name, sizeof name, "other-%d", (int)i);
+    CHECKED(trilha_outbox_route_add(w->outbox, TRILHA_TEXT("unused"), trilha_text_of(name), error));
+  }
+  CHECKED(trilha_outbox_route_add(w->outbox, TRILHA_TEXT("unused"), TRILHA_TEXT("everything"), error));
+  build *b = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, b, old);
+  assert_string_equal(deliver(w, old, "a"), "");
+  await_owed_finding(w, old, "Shop.SendMail at a");
+  const process p = start(w, DECLARE(w, BILLING, MAIL), "a");
+  WAIT_UNTIL(count(w, "outbox_lane") == 0);
+  stop(p);
+  assert_string_equal(trilha_buffer_text(&w->calls).data, "a:k1 ");
+}
+
+static void a_producer_that_holds_the_aggregate_only_delays_an_owed_message(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  trilha_producer other = trilha_producer_open(w->fixture, false);
+  trilha_producer_run(&other, "BEGIN");
+  enqueue_in(&other, PLACED, "k");
+  const process p = start(w, old, "a");
+  WAIT_UNTIL(count(w, "outbox_lane WHERE error_code = 'HANDLER_MOVING'") == 1);
+  trilha_producer_run(&other, "COMMIT");
+  WAIT_UNTIL(count(w, "outbox_lane WHERE head_sequence = 1 AND lease_token = 0") == 1 && count(w, "outbox_lane") == 1);
+  stop(p);
+  trilha_producer_close(&other);
+  assert_string_equal(trilha_buffer_text(&w->calls).data, "a:k1[owed] a:k2[owed] a:k3 ");
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      TEST(a_returning_handler_gets_what_waited_at_its_end_before_newer_messages),
+      TEST(a_handler_that_returns_before_its_messages_are_sent_gets_them_with_the_others),
+      TEST(an_owed_message_waits_until_the_shared_destination_has_finished_it),
+      TEST(a_second_rollback_adds_to_the_debt),
+      TEST(a_debt_follows_a_renamed_class_and_never_a_renamed_neighbour),
+      TEST(a_build_that_was_taken_for_ended_neither_repeats_nor_overtakes_what_it_is_owed),
+      TEST(a_build_that_starts_after_the_handlers_end_owes_it_too),
+      TEST(a_handler_that_has_moved_is_owed_what_waited_at_its_former_destination),
+      TEST(nothing_is_owed_for_later_messages_a_retired_handler_a_failed_start_or_a_rename),
+      TEST(discarding_the_owed_messages_ends_the_debt),
+      TEST(without_a_free_destination_the_owed_messages_wait_where_they_are),
+      ON_POSTGRES(TEST(a_producer_that_holds_the_aggregate_only_delays_an_owed_message)),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
