@@ -152,7 +152,7 @@ CREATE TABLE billing.outbox_backfill (
     stepped_at timestamp with time zone,
     CONSTRAINT outbox_backfill_state_known CHECK ((state = ANY (ARRAY['requested'::text, 'waiting'::text, 'reading'::text, 'ended'::text])))
 );
-CREATE FUNCTION billing.outbox_backfill_batch(INOUT b billing.outbox_backfill, p_limit bigint) RETURNS billing.outbox_backfill
+CREATE FUNCTION billing.outbox_backfill_batch(p_destination text, p_limit bigint) RETURNS billing.outbox_backfill
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -973,7 +973,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_backfill_hold(text)', '', 'EXECUTE', ''),
     ('function', 'outbox_backfill_forget()', '', 'EXECUTE', ''),
     ('function', 'outbox_backfill_await(text[])', '', 'EXECUTE', ''),
-    ('function', 'outbox_backfill_batch("billing".outbox_backfill, bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_backfill_batch(text, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_backfill_lane(smallint, text, bigint, bigint, timestamptz)', '', 'EXECUTE', ''),
     ('table', 'outbox_debt', '', 'SELECT', ''),
     ('table', 'outbox_ended_listener', '', 'SELECT', ''),

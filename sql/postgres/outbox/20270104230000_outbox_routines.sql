@@ -251,22 +251,25 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_backfill_batch.sql 79e2f87a499c0ac2ea1afdff940d6b2ee1801d2bfe09182b9cf2d572b9d7e665
+-- source: outbox/outbox_backfill_batch.sql fe4c1636fd91c5a2290997b9646b65bb8fd0917299eaa9b6ced94dfea47f910e
 
 -- Reads a backfill's next p_limit messages, and adds its destination to those of its types. Returns the new state.
 -- Locks their aggregates. It waits briefly for the first, and ends before any other that a producer holds, so it
 -- cannot deadlock with one. Indexes: the primary keys, outbox_operation_discarded and outbox_lane_due.
-CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_batch(INOUT b {{p}}outbox_backfill, p_limit bigint)
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_batch(p_destination text, p_limit bigint)
+    RETURNS {{p}}outbox_backfill
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
     SET enable_hashjoin = off SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
-    d constant smallint := (SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = b.destination_name);
+    b {{p}}outbox_backfill;
+    d constant smallint := (SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = p_destination);
     mask constant bigint := 1::bigint << d;
     x record;
     a record;
     is_first boolean := true;
     is_in_order boolean;
 BEGIN
+    SELECT o.* INTO b FROM {{p}}outbox_backfill o WHERE o.destination_name = p_destination;
     FOR x IN
         SELECT p.aggregate_id, min(p.tenant_id) AS tenant_id, min(p.aggregate_type) AS aggregate_type,
             min(p.aggregate_key) AS aggregate_key, max(p.aggregate_sequence) AS last_sequence,
@@ -293,7 +296,7 @@ BEGIN
         IF x.sequences IS NOT NULL THEN
             IF is_first AND NOT {{p}}outbox_aggregate_try_lock(x.tenant_id, x.aggregate_type, x.aggregate_key, '30ms')
             THEN
-                RETURN;
+                RETURN b;
             END IF;
             is_first := false;
             SELECT g.lane_keys, g.awake & mask <> 0 AS has_lane,
@@ -304,7 +307,7 @@ BEGIN
             WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type
                 AND g.aggregate_key = x.aggregate_key
             FOR NO KEY UPDATE OF g SKIP LOCKED;
-            IF NOT FOUND THEN RETURN; END IF;
+            IF NOT FOUND THEN RETURN b; END IF;
             IF a.lane_keys THEN
                 a.has_lane := EXISTS (
                     SELECT FROM {{p}}outbox_lane_key k WHERE k.aggregate_id = x.aggregate_id AND k.destination = d);
@@ -349,6 +352,7 @@ BEGIN
         b.after_sequence := x.last_sequence;
     END LOOP;
     IF NOT FOUND THEN b.state := 'ended'; END IF;
+    RETURN b;
 END
 $$;
 
@@ -535,7 +539,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_backfill_step.sql 2b6b0e9e8ea9439fe1170b83d679467f419df17c8f67d00b84f789f0071831ef
+-- source: outbox/outbox_backfill_step.sql 1f517e15c933e1fb879b2beda54c55f6c9fb761b456bcc64a609a7b4d1e529d6
 
 -- Takes the oldest running backfill one step on, unless another worker did a step within p_takeover_ms.
 -- No row: none is running. Locks the backfill's row, and then as outbox_backfill_batch or outbox_backfill_hold does.
@@ -565,7 +569,7 @@ BEGIN
     END IF;
     b := was;
     IF b.state = 'reading' THEN
-        b := {{p}}outbox_backfill_batch(b, p_limit);
+        b := {{p}}outbox_backfill_batch(target, p_limit);
     ELSE
         b.awaited := {{p}}outbox_backfill_await(CASE WHEN b.state = 'waiting' THEN b.awaited END);
         b.state := CASE WHEN b.awaited = '{}' THEN 'reading' ELSE 'waiting' END;
@@ -2374,7 +2378,7 @@ $$;
 
 -- source: outbox/outbox_route_delete.sql 76a1ab280b762a6c40d3a6c3cf3c755d49476ab430ce5ec00b14b4a16e475211
 
--- Removes a route at once, as an operator does. False: there was no such route.
+-- Removes a route at once. False: there was no such route.
 CREATE OR REPLACE FUNCTION {{p}}outbox_route_delete(p_pattern text, p_destination text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN

@@ -1,17 +1,20 @@
 -- Reads a backfill's next p_limit messages, and adds its destination to those of its types. Returns the new state.
 -- Locks their aggregates. It waits briefly for the first, and ends before any other that a producer holds, so it
 -- cannot deadlock with one. Indexes: the primary keys, outbox_operation_discarded and outbox_lane_due.
-CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_batch(INOUT b {{p}}outbox_backfill, p_limit bigint)
+CREATE OR REPLACE FUNCTION {{p}}outbox_backfill_batch(p_destination text, p_limit bigint)
+    RETURNS {{p}}outbox_backfill
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
     SET enable_hashjoin = off SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 DECLARE
-    d constant smallint := (SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = b.destination_name);
+    b {{p}}outbox_backfill;
+    d constant smallint := (SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = p_destination);
     mask constant bigint := 1::bigint << d;
     x record;
     a record;
     is_first boolean := true;
     is_in_order boolean;
 BEGIN
+    SELECT o.* INTO b FROM {{p}}outbox_backfill o WHERE o.destination_name = p_destination;
     FOR x IN
         SELECT p.aggregate_id, min(p.tenant_id) AS tenant_id, min(p.aggregate_type) AS aggregate_type,
             min(p.aggregate_key) AS aggregate_key, max(p.aggregate_sequence) AS last_sequence,
@@ -38,7 +41,7 @@ BEGIN
         IF x.sequences IS NOT NULL THEN
             IF is_first AND NOT {{p}}outbox_aggregate_try_lock(x.tenant_id, x.aggregate_type, x.aggregate_key, '30ms')
             THEN
-                RETURN;
+                RETURN b;
             END IF;
             is_first := false;
             SELECT g.lane_keys, g.awake & mask <> 0 AS has_lane,
@@ -49,7 +52,7 @@ BEGIN
             WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type
                 AND g.aggregate_key = x.aggregate_key
             FOR NO KEY UPDATE OF g SKIP LOCKED;
-            IF NOT FOUND THEN RETURN; END IF;
+            IF NOT FOUND THEN RETURN b; END IF;
             IF a.lane_keys THEN
                 a.has_lane := EXISTS (
                     SELECT FROM {{p}}outbox_lane_key k WHERE k.aggregate_id = x.aggregate_id AND k.destination = d);
@@ -94,5 +97,6 @@ BEGIN
         b.after_sequence := x.last_sequence;
     END LOOP;
     IF NOT FOUND THEN b.state := 'ended'; END IF;
+    RETURN b;
 END
 $$;

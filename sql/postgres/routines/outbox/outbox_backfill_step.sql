@@ -26,7 +26,7 @@ BEGIN
     END IF;
     b := was;
     IF b.state = 'reading' THEN
-        b := {{p}}outbox_backfill_batch(b, p_limit);
+        b := {{p}}outbox_backfill_batch(target, p_limit);
     ELSE
         b.awaited := {{p}}outbox_backfill_await(CASE WHEN b.state = 'waiting' THEN b.awaited END);
         b.state := CASE WHEN b.awaited = '{}' THEN 'reading' ELSE 'waiting' END;

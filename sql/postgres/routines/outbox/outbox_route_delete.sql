@@ -1,4 +1,4 @@
--- Removes a route at once, as an operator does. False: there was no such route.
+-- Removes a route at once. False: there was no such route.
 CREATE OR REPLACE FUNCTION {{p}}outbox_route_delete(p_pattern text, p_destination text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN

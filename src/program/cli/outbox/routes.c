@@ -32,7 +32,8 @@ static trilha_status route(trilha_cli *cli, const trilha_cli_args *args, trilha_
     trilha_cli_tell(cli, SAY_ROUTE_ADDED, pattern, destination);
   trilha_cli_puts(&cli->out, "\n");
   removed_route removed = {cli, destination};
-  return remove ? trilha_outbox_status(outbox, warn_of_lanes, &removed, error) : TRILHA_OK;
+  const bool counts_lanes = remove && trilha_outbox_check_schema(outbox, NULL) == TRILHA_OK;
+  return counts_lanes ? trilha_outbox_status(outbox, warn_of_lanes, &removed, error) : TRILHA_OK;
 }
 
 static int trilha_cli_run_outbox_route(trilha_cli *cli, const trilha_cli_args *args) {
