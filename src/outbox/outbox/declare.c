@@ -26,7 +26,7 @@ static trilha_status check_item(const trilha_declared *item, trilha_error *err) 
   if (status == TRILHA_OK && item->formerly.data != NULL) status = trilha_outbox_check_destination(item->formerly, err);
   if (status == TRILHA_OK && item->role != TRILHA_ROLE_OWNER)
     status = trilha_outbox_check_pattern(item->type_pattern, err);
-  if (status == TRILHA_OK && trilha_text_equal(item->formerly, item->name))
+  if (status == TRILHA_OK && item->formerly.data != NULL && trilha_text_equal(item->formerly, item->name))
     return trilha_error_set(err, TRILHA_INVALID, "DESTINATION_INVALID",
                             "'%.*s' names itself as its former name: give the name that it had before",
                             (int)item->name.size, item->name.data);
@@ -73,7 +73,8 @@ static bool has_successor(const plan *p, size_t index) {
 static trilha_status place(plan *p, size_t index, trilha_error *err) {
   const trilha_declared *item = &p->declaration->items[index];
   const trilha_move *move = p->moves[index];
-  const trilha_move_step *steps = move == NULL || has_successor(p, index) ? NULL : move->steps;
+  const trilha_move_step *first = move != NULL ? move->steps : NULL;
+  const trilha_move_step *steps = has_successor(p, index) ? NULL : first;
   size_t most = 1, count = 0;
   for (const trilha_move_step *step = steps; step != NULL; step = step->next) most++;
   trilha_text *names = trilha_arena_array(p->history.arena, most, sizeof *names);
@@ -85,7 +86,7 @@ static trilha_status place(plan *p, size_t index, trilha_error *err) {
     for (size_t i = 0; i < count; i++) is_new &= !trilha_text_equal(names[i], step->name);
     if (is_new) names[count++] = step->name;
   }
-  p->result->placements[index] = (trilha_placement){names, count, move != NULL ? move->steps->name : item->name,
+  p->result->placements[index] = (trilha_placement){names, count, first != NULL ? first->name : item->name,
                                                     move != NULL && !over ? move->id : (trilha_text){0}};
   return TRILHA_OK;
 }
