@@ -31,14 +31,18 @@ static trilha_status keep_step(void *user, const trilha_sql_backfill_step_row *r
 /* The pause is as long as the step, so that the locks are free half of the time. */
 static void pace(trilha_backfill_step *step, int64_t took_ms) {
   step->pause_ms = step->is_others ? OTHERS_MS : step->advanced ? took_ms : BLOCKED_MS;
+  if (took_ms < step->least_ms) step->least_ms = took_ms;
   if (!step->advanced) return;
-  if (took_ms > STEP_MS && step->batch > BATCH_MIN) step->batch /= 2;
-  if (took_ms < STEP_MS / 2 && step->batch < BATCH_MAX) step->batch *= 2;
+  const int64_t work_ms = took_ms - step->least_ms;
+  if (work_ms > STEP_MS && step->batch > BATCH_MIN) step->batch /= 2;
+  if (work_ms < STEP_MS / 2 && step->batch < BATCH_MAX) step->batch *= 2;
 }
 
 trilha_status trilha_backfill_take_step(trilha_outbox_store *store, trilha_text worker, trilha_backfill_step *step,
                                         trilha_error *err) {
-  *step = (trilha_backfill_step){.batch = step->batch == 0 ? BATCH_MIN : step->batch};
+  const bool is_first = step->batch == 0;
+  *step = (trilha_backfill_step){.batch = is_first ? BATCH_MIN : step->batch,
+                                 .least_ms = is_first ? INT64_MAX : step->least_ms};
   const trilha_sql_backfill_step_params params = {.worker = worker, .limit = step->batch, .takeover_ms = TAKEOVER_MS};
   const int64_t begun_ns = trilha_clock_monotonic_ns();
   const trilha_status status =

@@ -22,6 +22,7 @@ typedef struct trilha_backfill_step {
   bool is_others;   /* another process is doing the steps */
   int64_t pause_ms; /* before the next step */
   int64_t batch;    /* messages of the next step; 0 at first */
+  int64_t least_ms; /* of its steps: the round trip and the commit, which no smaller batch shortens */
 } trilha_backfill_step;
 
 /* Does one step of the oldest running backfill. Pass the previous step again. */

@@ -87,7 +87,7 @@ trilha_status trilha_declared_routes_check(trilha_outbox *outbox, const trilha_d
   if (result->missing == NULL || result->surplus == NULL) return trilha_error_no_memory(err);
   for (size_t i = 0; i < declaration->count; i++) {
     const trilha_route_name wanted = {declaration->items[i].type_pattern, wanted_at(&c, i)};
-    if (wanted.destination.data != NULL && !reaches(&c, wanted)) result->missing[result->missing_count++] = wanted;
+    if (wanted.destination.size > 0 && !reaches(&c, wanted)) result->missing[result->missing_count++] = wanted;
   }
   for (const trilha_past_route *r = history->routes; r != NULL; r = r->next)
     if (declaration->routes == TRILHA_ROUTES_KEEP && r->is_installed && is_surplus(&c, r))
