@@ -980,6 +980,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_runs_at', '', 'SELECT', ''),
     ('table', 'outbox_debt_due', '', 'SELECT', ''),
     ('table', 'outbox_debt_absent', '', 'SELECT', ''),
+    ('table', 'outbox_build_heir', '', 'SELECT', ''),
     ('table', 'outbox_debt_paid', '', 'SELECT', ''),
     ('table', 'outbox_debt_obstacle', '', 'SELECT', ''),
     ('function', 'outbox_debts_follow()', '', 'EXECUTE', ''),
@@ -1704,7 +1705,7 @@ CREATE FUNCTION billing.outbox_transition_owe(p_messages jsonb) RETURNS void
     SET enable_bitmapscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_transition_rows(p_destination text, p_runs jsonb) RETURNS TABLE(run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean, owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean)
+CREATE FUNCTION billing.outbox_transition_rows(p_destination text, p_runs jsonb) RETURNS TABLE(run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean, owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean, ran_until bigint)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -1930,14 +1931,6 @@ CREATE TABLE billing.outbox_build (
     starts_until timestamp with time zone,
     ended_at timestamp with time zone
 );
-CREATE TABLE billing.outbox_debt (
-    type_pattern text NOT NULL,
-    destination_name text NOT NULL,
-    shared_name text NOT NULL,
-    move text NOT NULL,
-    place text NOT NULL,
-    owed_until timestamp with time zone NOT NULL
-);
 CREATE TABLE billing.outbox_declared (
     build text NOT NULL,
     type_pattern text NOT NULL,
@@ -1947,6 +1940,55 @@ CREATE TABLE billing.outbox_declared (
     move text,
     label text,
     CONSTRAINT outbox_declared_role_known CHECK ((role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text, 'route'::text, 'owner'::text])))
+);
+CREATE TABLE billing.outbox_ended_listener (
+    type_pattern text NOT NULL,
+    destination_name text NOT NULL,
+    build text NOT NULL,
+    place text NOT NULL,
+    is_retired boolean NOT NULL,
+    move text,
+    label text,
+    ended_at timestamp with time zone NOT NULL
+);
+CREATE TABLE billing.outbox_move (
+    type_pattern text NOT NULL,
+    move text NOT NULL,
+    step bigint NOT NULL,
+    destination_name text NOT NULL,
+    places text NOT NULL,
+    shared boolean NOT NULL,
+    since timestamp with time zone
+);
+CREATE VIEW billing.outbox_runs_at AS
+ SELECT DISTINCT d.build,
+    d.type_pattern,
+    COALESCE(m.destination_name, d.name) AS destination_name,
+    d.place,
+    d.role,
+    d.move,
+    d.label
+   FROM (billing.outbox_declared d
+     LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (m.since IS NOT NULL))))
+  WHERE (d.role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text]));
+CREATE VIEW billing.outbox_build_heir AS
+ SELECT r.build,
+    max(e.ended_at) AS ended_at
+   FROM (billing.outbox_ended_listener e
+     JOIN billing.outbox_runs_at r USING (type_pattern, destination_name, place))
+  WHERE ((NOT e.is_retired) AND (EXISTS ( SELECT 1
+           FROM billing.outbox_runs_at o
+          WHERE ((o.type_pattern = e.type_pattern) AND (o.destination_name = e.destination_name))
+          GROUP BY o.build
+         HAVING (count(*) FILTER (WHERE (o.place = e.place)) = 0))))
+  GROUP BY r.build;
+CREATE TABLE billing.outbox_debt (
+    type_pattern text NOT NULL,
+    destination_name text NOT NULL,
+    shared_name text NOT NULL,
+    move text NOT NULL,
+    place text NOT NULL,
+    owed_until timestamp with time zone NOT NULL
 );
 CREATE VIEW billing.outbox_debt_absent AS
  SELECT b.type_pattern,
@@ -1959,16 +2001,6 @@ CREATE VIEW billing.outbox_debt_absent AS
   WHERE (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_declared d
           WHERE ((d.type_pattern = b.type_pattern) AND ((d.move = b.move) OR ((d.move IS NULL) AND (d.name = b.shared_name) AND (d.place = b.place)))))));
-CREATE TABLE billing.outbox_ended_listener (
-    type_pattern text NOT NULL,
-    destination_name text NOT NULL,
-    build text NOT NULL,
-    place text NOT NULL,
-    is_retired boolean NOT NULL,
-    move text,
-    label text,
-    ended_at timestamp with time zone NOT NULL
-);
 CREATE TABLE billing.outbox_lane (
     aggregate_id bigint NOT NULL,
     destination smallint NOT NULL,
@@ -2014,26 +2046,6 @@ CREATE TABLE billing.outbox_message (
     written_at timestamp with time zone
 );
 ALTER TABLE ONLY billing.outbox_message ALTER COLUMN payload SET STATISTICS 0;
-CREATE TABLE billing.outbox_move (
-    type_pattern text NOT NULL,
-    move text NOT NULL,
-    step bigint NOT NULL,
-    destination_name text NOT NULL,
-    places text NOT NULL,
-    shared boolean NOT NULL,
-    since timestamp with time zone
-);
-CREATE VIEW billing.outbox_runs_at AS
- SELECT DISTINCT d.build,
-    d.type_pattern,
-    COALESCE(m.destination_name, d.name) AS destination_name,
-    d.place,
-    d.role,
-    d.move,
-    d.label
-   FROM (billing.outbox_declared d
-     LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (m.since IS NOT NULL))))
-  WHERE (d.role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text]));
 CREATE VIEW billing.outbox_debt_due AS
  WITH ended AS (
          SELECT e.type_pattern,

@@ -1336,7 +1336,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_debts_follow.sql 1bc5b40f28db4866deb1e82e8cda5a1aa7ecbd721400f82ae3b8a190ce677379
+-- source: outbox/outbox_debts_follow.sql d0b5b3df9b4c277eb28aec2322dc7ca356e6efe16437ce62b4ceee512ea96177
 
 -- Part of outbox_follow_builds: records what the ended listeners are owed, and forgets the debts that are paid.
 -- A debt adds two steps to its handler's move: the handler's own destination, and from now on the current one again. So
@@ -1365,6 +1365,11 @@ BEGIN
                     latest.shared OR latest.name = due.shared_name,
                     greatest(clock_timestamp(), due.owed_until + interval '1 microsecond'));
         END LOOP;
+        -- A starting build takes over the backlog of a handler that others lack, and passes it on if its start fails.
+        UPDATE {{p}}outbox_build b
+        SET ended_at = h.ended_at
+        FROM {{p}}outbox_build_heir h
+        WHERE b.build = h.build AND (b.ended_at >= h.ended_at) IS NOT TRUE;
         DELETE FROM {{p}}outbox_ended_listener e
         WHERE (e.type_pattern, e.destination_name) IN (
                 SELECT r.type_pattern, r.destination_name FROM {{p}}outbox_runs_at r)
@@ -3007,7 +3012,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_transition_rows.sql f65e2b3474f5e9338e218b2407db22fc5d5edab494dc3fb3631904c7166ffced
+-- source: outbox/outbox_transition_rows.sql 5ad4a2f76f9f4c26324baa46e2b957354bcadaedadf4d31a0baed8e150ea05e6
 
 -- Where the handlers get the messages that a relay has read. src/outbox/relay/transition.c has the rules, and
 -- transition.sql in sql/postgres/queries describes the arguments and rows.
@@ -3015,7 +3020,8 @@ $$;
 -- Indexes: the primary keys of messages and deliveries, and one entry of outbox_aggregate for each run.
 CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_runs jsonb)
     RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
-        owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean)
+        owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean,
+        ran_until bigint)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
     SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
@@ -3171,12 +3177,16 @@ BEGIN
         GROUP BY p.run, p.aggregate_sequence
     )
     SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, j.owed_to,
-        NULL::text, NULL::text, NULL::text, NULL::text, false
+        NULL::text, NULL::text, NULL::text, NULL::text, false, 0::bigint
     FROM judged j
     WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited OR j.owed_to <> 0
     UNION ALL
     SELECT NULL, NULL, NULL, false, false, false, 0,
-        t.message_type, d.build, coalesce(v.move, chr(10) || d.place), v.move, d.move IS NULL AND v.move IS NOT NULL
+        t.message_type, d.build, coalesce(v.move, chr(10) || d.place), v.move, d.move IS NULL AND v.move IS NOT NULL,
+        coalesce({{p}}outbox_to_us(greatest(
+            (SELECT max(w.expected_by) FROM {{p}}outbox_worker w WHERE w.build = d.build),
+            (SELECT b.ended_at FROM {{p}}outbox_build b WHERE b.build = d.build AND isfinite(b.ended_at)),
+            (SELECT max(b.owed_until) FROM debt b WHERE b.type_pattern = d.type_pattern))), 0)
     FROM (SELECT DISTINCT p.message_type FROM placed p) t
     JOIN {{p}}outbox_declared d ON {{p}}outbox_pattern_takes(d.type_pattern, t.message_type)
     LEFT JOIN moving v ON v.type_pattern = d.type_pattern AND (v.move = d.move OR (

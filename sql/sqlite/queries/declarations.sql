@@ -151,6 +151,10 @@ CROSS JOIN (SELECT 0 AS is_own UNION ALL SELECT 1) s
 LEFT JOIN {{p}}outbox_move_current c ON c.type_pattern = d.type_pattern AND c.move = d.move
 LEFT JOIN {{p}}outbox_move m
     ON (m.type_pattern, m.move, m.step, m.destination_name) = (c.type_pattern, c.move, c.step, c.destination_name);
+UPDATE {{p}}outbox_build AS b
+SET ended_us = h.ended_us
+FROM {{p}}outbox_build_heir h
+WHERE b.build = h.build AND coalesce(b.ended_us, 0) < h.ended_us;
 DELETE FROM {{p}}outbox_ended_listener AS e
 WHERE (e.type_pattern, e.destination_name) IN (SELECT r.type_pattern, r.destination_name FROM {{p}}outbox_runs_at r)
     OR NOT EXISTS (

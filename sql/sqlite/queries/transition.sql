@@ -131,12 +131,17 @@ WITH here AS MATERIALIZED (
     GROUP BY p.run, p.aggregate_sequence
 )
 SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, j.owed_to,
-    NULL, NULL, NULL, NULL, 0
+    NULL, NULL, NULL, NULL, 0, 0
 FROM judged j
 WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited OR j.owed_to <> 0
 UNION ALL
 SELECT NULL, NULL, NULL, 0, 0, 0, 0,
-    t.message_type, d.build, coalesce(v.move, char(10) || d.place), v.move, d.move IS NULL AND v.move IS NOT NULL
+    t.message_type, d.build, coalesce(v.move, char(10) || d.place), v.move, d.move IS NULL AND v.move IS NOT NULL,
+    max((SELECT coalesce(max(w.expected_us), 0) FROM {{p}}outbox_worker w WHERE w.build = d.build),
+        (SELECT coalesce(max(b.ended_us), 0)
+        FROM {{p}}outbox_build b
+        WHERE b.build = d.build AND b.ended_us < 9223372036854775807),
+        (SELECT coalesce(max(b.until_us), 0) FROM debt b WHERE b.type_pattern = d.type_pattern))
 FROM (SELECT DISTINCT p.message_type FROM placed p) t
 JOIN {{p}}outbox_declared d ON d.type_pattern = t.message_type OR (substr(d.type_pattern, -1) = '*'
     AND substr(t.message_type, 1, length(d.type_pattern) - 1) || '*' = d.type_pattern)

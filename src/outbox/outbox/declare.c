@@ -6,7 +6,7 @@
 #include "outbox/declare_internal.h"
 #include "store/operator.h"
 
-enum { START_MS = 30000, TRIES_MAX = 8 };
+enum { TRIES_MAX = 8 };
 enum { LABEL_WORDS_MAX = 31 }; /* bytes; with its digest, after 24 of the shared name, it fits a destination's 63 */
 
 const char *const trilha_role_names[TRILHA_ROLE_COUNT] = {"handler", "listener", "retired", "route", "owner", "other"};
@@ -223,7 +223,7 @@ static trilha_status store_build(trilha_outbox *outbox, const plan *p, bool *ret
                                             .declaration = p->result->build,
                                             .steps = p->history.begun_steps,
                                             .has_steps = true,
-                                            .start_ms = START_MS};
+                                            .start_ms = TRILHA_BUILD_START_MS};
   return trilha_statement_on_outbox(outbox->store, trilha_sql_declare(&params, require_stored, ret_is_stale), err);
 }
 

@@ -12,7 +12,8 @@
  * in either direction. A type without a move is a *sibling* of the moved types that a live build declares under the
  * same name, and each waits for the other. Every wait is for an earlier message, so waits form no cycle.
  *
- * Whole. A message is offered to the other processes while a live build has more handlers for it.
+ * Whole. A message is offered to the other processes while a live build has more handlers for it. A build that
+ * keeps failing at its start stays live. So a message from after its last worker waits only for the time of one start.
  *
  * Owed. When the last such build has ended, the handler that the others lack is owed the messages that waited then
  * (outbox_debt). Before such a message is sent, it gets a destination of that handler's own, which is a step of its
@@ -103,10 +104,19 @@ static bool lists(trilha_text moves, trilha_text move) {
 typedef struct tally {
   size_t own, own_here; /* in this relay's build, and those of them that are not elsewhere */
   size_t most_here;     /* in any live build */
+  size_t most_awaited;  /* in any build for which the message still waits */
   bool is_unaware;      /* this build would run one that is elsewhere */
 } tally;
 
-static tally count_handlers(const handler *handlers, const char *own_build, trilha_text type, trilha_text elsewhere) {
+/* By the database's clock. */
+static int64_t age_ms_of(const trilha_sending *lane, size_t at) {
+  const int64_t now_us = lane->lease->until_us - trilha_deadline_left_ms(lane->lease_end, INT32_MAX) * 1000;
+  return (now_us - lane->messages[at].created_at_us) / 1000;
+}
+
+static tally count_handlers(const handler *handlers, const char *own_build, const trilha_sending *lane, size_t at) {
+  const trilha_text type = lane->messages[at].message_type, elsewhere = lane->placements[at].elsewhere;
+  const bool awaits_starts = age_ms_of(lane, at) < TRILHA_BUILD_START_MS;
   tally t = {0};
   trilha_text build = {0};
   size_t of_build = 0;
@@ -116,6 +126,8 @@ static tally count_handlers(const handler *handlers, const char *own_build, tril
     of_build = (trilha_text_equal(h->row.build, build) ? of_build : 0) + is_here;
     build = h->row.build;
     if (of_build > t.most_here) t.most_here = of_build;
+    if (of_build > t.most_awaited && (awaits_starts || lane->messages[at].created_at_us <= h->row.ran_until_us))
+      t.most_awaited = of_build;
     if (!trilha_text_is(build, own_build)) continue;
     t.own++;
     t.own_here += is_here;
@@ -129,7 +141,8 @@ static trilha_relay_action decide(const trilha_relay_round *round, const trilha_
   const bool is_empty = t.most_here == 0 && (t.own > 0 || p->is_vacated);
   if (is_empty && !(round->in_process && round->worker->relay->delivers_elsewhere)) return TRILHA_ACTION_SKIP;
   if (p->action == TRILHA_ACTION_WAIT) return TRILHA_ACTION_WAIT;
-  return t.is_unaware || (t.own > 0 && t.own_here < t.most_here) ? TRILHA_ACTION_OFFER : TRILHA_ACTION_SEND;
+  const size_t needed = t.own_here > 0 ? t.most_awaited : t.most_here;
+  return t.is_unaware || (t.own > 0 && t.own_here < needed) ? TRILHA_ACTION_OFFER : TRILHA_ACTION_SEND;
 }
 
 static trilha_status place(trilha_relay_round *round, trilha_relay_group *group, trilha_buffer *owed,
@@ -148,8 +161,7 @@ static trilha_status place(trilha_relay_round *round, trilha_relay_group *group,
   for (trilha_sending *lane = group->lanes; status == TRILHA_OK && lane < group->lanes + group->count; lane++)
     for (size_t at = 0; at < lane->count; at++) {
       trilha_relay_placement *p = &lane->placements[at];
-      const trilha_text type = lane->messages[at].message_type;
-      p->action = decide(round, p, count_handlers(r.handlers, round->worker->relay->build_id, type, p->elsewhere));
+      p->action = decide(round, p, count_handlers(r.handlers, round->worker->relay->build_id, lane, at));
     }
   return status;
 }
@@ -176,8 +188,7 @@ trilha_text trilha_sending_elsewhere(const trilha_sending *sending) {
 
 /* The message's age, so that the pauses double. */
 int64_t trilha_relay_moving_pause_ms(const trilha_sending *lane) {
-  const int64_t now_us = lane->lease->until_us - trilha_deadline_left_ms(lane->lease_end, INT32_MAX) * 1000;
-  const int64_t age_ms = (now_us - lane->messages[lane->at].created_at_us) / 1000;
+  const int64_t age_ms = age_ms_of(lane, lane->at);
   if (age_ms < PAUSE_MS_MIN) return PAUSE_MS_MIN;
   return age_ms < TRILHA_RELAY_DEFER_MS_MAX ? age_ms : TRILHA_RELAY_DEFER_MS_MAX;
 }

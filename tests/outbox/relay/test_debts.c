@@ -166,6 +166,69 @@ static void nothing_is_owed_for_later_messages_a_retired_handler_a_failed_start_
   assert_int_equal(count(w, "outbox_destination WHERE name LIKE 'a-%'"), 0);
 }
 
+/* What has happened so far is a minute longer ago, and every lane is due. */
+static void pass_a_minute(const world *w) {
+  static const char *const statements[][2] = {
+      {"DROP TRIGGER IF EXISTS {p}outbox_message_no_update",
+       "DROP TRIGGER IF EXISTS outbox_message_never_changed ON {p}outbox_message"},
+      {"UPDATE {p}outbox_message SET created_us = created_us - 60000000",
+       "UPDATE {p}outbox_message SET created_at = created_at - interval '1 minute'"},
+      {"UPDATE {p}outbox_build SET ended_us = ended_us - 60000000 WHERE ended_us < 9223372036854775807",
+       "UPDATE {p}outbox_build SET ended_at = ended_at - interval '1 minute'"},
+      {"UPDATE {p}outbox_debt SET until_us = until_us - 60000000",
+       "UPDATE {p}outbox_debt SET owed_until = owed_until - interval '1 minute'"},
+      {"UPDATE {p}outbox_lane SET due_us = 0, failed_us = NULL",
+       "UPDATE {p}outbox_lane SET due_at = now(), failed_at = NULL"}};
+  for (size_t i = 0; i < sizeof statements / sizeof *statements; i++)
+    trilha_producer_run(&w->producer, statements[i][trilha_test_store_is_postgres()]);
+}
+
+static void a_build_that_keeps_failing_at_its_start_only_delays_the_other_handlers(void **state) {
+  world *w = *state;
+  const build *old = start_without_mail(w);
+  DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, old, "a"), "");
+  pass_a_minute(w);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, old, "a"), "a:k1 ");
+}
+
+static void a_build_that_cannot_start_again_keeps_only_what_waited_at_its_end(void **state) {
+  world *w = *state;
+  const build *old = start_without_mail(w);
+  const build *b = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, b, "z"), "");
+  enqueue(w, PLACED, "m");
+  pass_a_minute(w);
+  assert_string_equal(deliver(w, old, "a"), "a:m1 ");
+}
+
+static void a_returning_build_that_cannot_start_keeps_only_what_it_is_owed(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "m");
+  pass_a_minute(w);
+  assert_string_equal(deliver(w, old, "a"), "a:m1 ");
+}
+
+static void a_successor_that_fails_at_its_start_leaves_the_handler_its_backlog(void **state) {
+  world *w = *state;
+  const build *old = start_without_mail(w);
+  build *first = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, first, "z"), "");
+  build *second = DECLARE(w, BILLING, MAIL, HANDLER(PAID, "z", "Unrelated"));
+  end_build(w, first, old);
+  pass_a_minute(w);
+  assert_string_equal(deliver(w, old, "a"), "");
+  end_build(w, second, old);
+  pass_a_minute(w);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] ");
+}
+
 static void discarding_the_owed_messages_ends_the_debt(void **state) {
   world *w = *state;
   const build *old = start_without_mail(w);
@@ -226,6 +289,10 @@ int main(void) {
       TEST(a_build_that_starts_after_the_handlers_end_owes_it_too),
       TEST(a_handler_that_has_moved_is_owed_what_waited_at_its_former_destination),
       TEST(nothing_is_owed_for_later_messages_a_retired_handler_a_failed_start_or_a_rename),
+      TEST(a_build_that_keeps_failing_at_its_start_only_delays_the_other_handlers),
+      TEST(a_build_that_cannot_start_again_keeps_only_what_waited_at_its_end),
+      TEST(a_returning_build_that_cannot_start_keeps_only_what_it_is_owed),
+      TEST(a_successor_that_fails_at_its_start_leaves_the_handler_its_backlog),
       TEST(discarding_the_owed_messages_ends_the_debt),
       TEST(without_a_free_destination_the_owed_messages_wait_where_they_are),
       ON_POSTGRES(TEST(a_producer_that_holds_the_aggregate_only_delays_an_owed_message)),

@@ -25,6 +25,11 @@ BEGIN
                     latest.shared OR latest.name = due.shared_name,
                     greatest(clock_timestamp(), due.owed_until + interval '1 microsecond'));
         END LOOP;
+        -- A starting build takes over the backlog of a handler that others lack, and passes it on if its start fails.
+        UPDATE {{p}}outbox_build b
+        SET ended_at = h.ended_at
+        FROM {{p}}outbox_build_heir h
+        WHERE b.build = h.build AND (b.ended_at >= h.ended_at) IS NOT TRUE;
         DELETE FROM {{p}}outbox_ended_listener e
         WHERE (e.type_pattern, e.destination_name) IN (
                 SELECT r.type_pattern, r.destination_name FROM {{p}}outbox_runs_at r)
