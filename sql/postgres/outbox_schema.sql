@@ -1887,6 +1887,11 @@ CREATE TABLE billing.outbox_route (
     destination smallint NOT NULL,
     CONSTRAINT outbox_route_pattern_form CHECK (((type_pattern ~ '^[^*]{0,255}[*]?$'::text) AND (type_pattern <> ''::text)))
 );
+CREATE TABLE billing.outbox_route_history (
+    type_pattern text NOT NULL,
+    destination_name text NOT NULL,
+    unwanted boolean DEFAULT false NOT NULL
+);
 CREATE VIEW billing.outbox_backfill_unrouted AS
  SELECT t.destination_name,
     t.type_pattern
@@ -1894,7 +1899,12 @@ CREATE VIEW billing.outbox_backfill_unrouted AS
   WHERE ((t.since IS NOT NULL) AND (NOT (EXISTS ( SELECT 1
            FROM (billing.outbox_route r
              JOIN billing.outbox_destination d ON ((d.destination = r.destination)))
-          WHERE ((d.name = t.destination_name) AND ((r.type_pattern = t.type_pattern) OR (("right"(r.type_pattern, 1) = '*'::text) AND starts_with(t.type_pattern, "left"(r.type_pattern, '-1'::integer)))))))));
+          WHERE ((d.name = t.destination_name) AND ((r.type_pattern = t.type_pattern) OR (("right"(r.type_pattern, 1) = '*'::text) AND starts_with(t.type_pattern, "left"(r.type_pattern, '-1'::integer)))))))) AND ((NOT (EXISTS ( SELECT 1
+           FROM (billing.outbox_route r
+             JOIN billing.outbox_destination d ON ((d.destination = r.destination)))
+          WHERE (d.name = t.destination_name)))) OR (EXISTS ( SELECT 1
+           FROM billing.outbox_route_history h
+          WHERE ((h.type_pattern = t.type_pattern) OR (("right"(h.type_pattern, 1) = '*'::text) AND starts_with(t.type_pattern, "left"(h.type_pattern, '-1'::integer))) OR (("right"(t.type_pattern, 1) = '*'::text) AND starts_with(h.type_pattern, "left"(t.type_pattern, '-1'::integer))))))));
 CREATE VIEW billing.outbox_backfill_running AS
  SELECT b.destination_name,
     b.requested_at
@@ -2647,11 +2657,6 @@ CREATE TABLE billing.outbox_revision (
     CONSTRAINT outbox_revision_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
 ALTER TABLE ONLY billing.outbox_revision ALTER COLUMN payload SET STATISTICS 0;
-CREATE TABLE billing.outbox_route_history (
-    type_pattern text NOT NULL,
-    destination_name text NOT NULL,
-    unwanted boolean DEFAULT false NOT NULL
-);
 CREATE VIEW billing.outbox_route_wanted AS
  SELECT d.build,
     d.type_pattern,

@@ -276,7 +276,18 @@ WHERE t.since_us IS NOT NULL AND NOT EXISTS (
     FROM billing_outbox_route r
     JOIN billing_outbox_destination d ON d.destination = r.destination
     WHERE d.name = t.destination_name AND (r.type_pattern = t.type_pattern
-        OR (substr(r.type_pattern, -1) = '*' AND instr(t.type_pattern, rtrim(r.type_pattern, '*')) = 1)));
+        OR (substr(r.type_pattern, -1) = '*' AND instr(t.type_pattern, rtrim(r.type_pattern, '*')) = 1)))
+    AND (NOT EXISTS (
+            SELECT 1
+            FROM billing_outbox_route r
+            JOIN billing_outbox_destination d ON d.destination = r.destination
+            WHERE d.name = t.destination_name)
+        OR EXISTS (
+            SELECT 1
+            FROM billing_outbox_route_history h
+            WHERE h.type_pattern = t.type_pattern
+                OR (substr(h.type_pattern, -1) = '*' AND instr(t.type_pattern, rtrim(h.type_pattern, '*')) = 1)
+                OR (substr(t.type_pattern, -1) = '*' AND instr(h.type_pattern, rtrim(t.type_pattern, '*')) = 1)));
 
 CREATE TABLE billing_outbox_breaker (
     destination      INTEGER NOT NULL PRIMARY KEY,

@@ -26,6 +26,8 @@ CREATE TABLE {{p}}outbox_backfill_type (
     CONSTRAINT outbox_backfill_type_pkey PRIMARY KEY (destination_name, type_pattern)
 );
 
+-- The types that lack their route. A host declares a destination's types to every outbox that it reads. So once the
+-- destination has a route, a type that this outbox has never routed does not count: it has no stored messages.
 CREATE VIEW {{p}}outbox_backfill_unrouted AS
 SELECT t.destination_name, t.type_pattern
 FROM {{p}}outbox_backfill_type t
@@ -34,7 +36,18 @@ WHERE t.since IS NOT NULL AND NOT EXISTS (
     FROM {{p}}outbox_route r
     JOIN {{p}}outbox_destination d ON d.destination = r.destination
     WHERE d.name = t.destination_name AND (r.type_pattern = t.type_pattern
-        OR (right(r.type_pattern, 1) = '*' AND starts_with(t.type_pattern, left(r.type_pattern, -1)))));
+        OR (right(r.type_pattern, 1) = '*' AND starts_with(t.type_pattern, left(r.type_pattern, -1)))))
+    AND (NOT EXISTS (
+            SELECT 1
+            FROM {{p}}outbox_route r
+            JOIN {{p}}outbox_destination d ON d.destination = r.destination
+            WHERE d.name = t.destination_name)
+        OR EXISTS (
+            SELECT 1
+            FROM {{p}}outbox_route_history h
+            WHERE h.type_pattern = t.type_pattern
+                OR (right(h.type_pattern, 1) = '*' AND starts_with(t.type_pattern, left(h.type_pattern, -1)))
+                OR (right(t.type_pattern, 1) = '*' AND starts_with(h.type_pattern, left(t.type_pattern, -1)))));
 
 -- A backfill begins only with all of its routes, so a relay cannot give a destination a type that the owner has not.
 CREATE VIEW {{p}}outbox_backfill_running AS

@@ -25,6 +25,8 @@ CREATE TABLE {{p}}outbox_backfill_type (
     CONSTRAINT outbox_backfill_type_pkey PRIMARY KEY (destination_name, type_pattern)
 ) STRICT, WITHOUT ROWID;
 
+-- The types that lack their route. A host declares a destination's types to every outbox that it reads. So once the
+-- destination has a route, a type that this outbox has never routed does not count: it has no stored messages.
 CREATE VIEW {{p}}outbox_backfill_unrouted AS
 SELECT t.destination_name, t.type_pattern
 FROM {{p}}outbox_backfill_type t
@@ -33,7 +35,18 @@ WHERE t.since_us IS NOT NULL AND NOT EXISTS (
     FROM {{p}}outbox_route r
     JOIN {{p}}outbox_destination d ON d.destination = r.destination
     WHERE d.name = t.destination_name AND (r.type_pattern = t.type_pattern
-        OR (substr(r.type_pattern, -1) = '*' AND instr(t.type_pattern, rtrim(r.type_pattern, '*')) = 1)));
+        OR (substr(r.type_pattern, -1) = '*' AND instr(t.type_pattern, rtrim(r.type_pattern, '*')) = 1)))
+    AND (NOT EXISTS (
+            SELECT 1
+            FROM {{p}}outbox_route r
+            JOIN {{p}}outbox_destination d ON d.destination = r.destination
+            WHERE d.name = t.destination_name)
+        OR EXISTS (
+            SELECT 1
+            FROM {{p}}outbox_route_history h
+            WHERE h.type_pattern = t.type_pattern
+                OR (substr(h.type_pattern, -1) = '*' AND instr(t.type_pattern, rtrim(h.type_pattern, '*')) = 1)
+                OR (substr(t.type_pattern, -1) = '*' AND instr(h.type_pattern, rtrim(t.type_pattern, '*')) = 1)));
 
 CREATE VIEW {{p}}outbox_backfill_running AS
 SELECT b.destination_name, b.requested_us

@@ -9,6 +9,8 @@
 #include "store/backfill.h"
 #include "store/operator.h"
 
+enum { CLOCK_SKEW_US = 60000000 };
+
 /* What a destination has behind it, for one type. */
 typedef enum history {
   HISTORY_NONE,      /* nothing was sent to it */
@@ -39,6 +41,10 @@ trilha_status trilha_backfill_read_from(trilha_text from, int64_t *ret_us, trilh
   if (!trilha_text_is(from, "start") && !trilha_timestamp_parse(from, ret_us))
     return trilha_error_set(err, TRILHA_USAGE, "BACKFILL_FROM_INVALID",
                             "from must be 'start', or an ISO-8601 time with Z or an offset");
+  if (*ret_us > trilha_clock_wall_us() + CLOCK_SKEW_US)
+    return trilha_error_set(err, TRILHA_USAGE, "BACKFILL_FROM_INVALID",
+                            "from is in the future, but a route takes every message from now on: give an earlier time, "
+                            "or let the handler skip the messages before that one");
   if (*ret_us < 0) *ret_us = 0;
   return TRILHA_OK;
 }

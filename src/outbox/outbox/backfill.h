@@ -4,7 +4,7 @@
 
 #include "outbox/declare.h"
 
-/* USAGE (BACKFILL_FROM_INVALID) unless `from` is "start" or an ISO-8601 time. */
+/* USAGE (BACKFILL_FROM_INVALID) unless `from` is "start" or an ISO-8601 time that is not in the future. */
 trilha_status trilha_backfill_read_from(trilha_text from, int64_t *ret_us, trilha_error *err) TRILHA_MUST_USE;
 
 /* Requests a backfill for each new handler that has `from`, and sets `past` in its placement. Call it before the routes

@@ -187,6 +187,27 @@ static void a_route_that_comes_after_the_handler_finds_its_lanes_held(void **sta
   end(&w);
 }
 
+/* A host declares a destination's handlers to each outbox that it reads, whichever of them has their types. */
+static void a_type_of_another_outbox_does_not_hold_the_destination(void **state) {
+  world w = begin(state);
+  route(&w, "paid", "everything");
+  route(&w, "note.*", "everything");
+  trilha_producer_run(&w.p, "DELETE FROM {p}outbox_route WHERE type_pattern = '*'");
+  trilha_producer_run(&w.p, "DELETE FROM {p}outbox_route_history WHERE type_pattern = '*'");
+  enqueue(&w.p, "a", "note.new", 1);
+  enqueue(&w.p, "a", "paid", 1);
+  const trilha_declaration two_outboxes = {ITEMS(SEARCH, ITEM("note.new", "search", "Search.note", FROM_START),
+                                                 ITEM("shipped", "search", "Search.ship", FROM_START)),
+                                           .routes = TRILHA_ROUTES_RESTORE};
+  route(&w, "paid", "search");
+  assert_int_equal(declare(&w, &two_outboxes), TRILHA_PAST_STARTED);
+  assert_int_equal(progress(&w).state, TRILHA_BACKFILL_UNROUTED);
+  route(&w, "note.new", "search");
+  assert_sends(&w, "search", "a:1/0 a:2/1 ");
+  assert_int_equal(declare(&w, &two_outboxes), TRILHA_PAST_NONE);
+  end(&w);
+}
+
 static void a_request_without_a_route_or_a_live_build_is_forgotten(void **state) {
   world w = begin(state);
   route(&w, "other", "search");
@@ -274,6 +295,8 @@ static void a_shared_destination_or_a_bad_time_is_refused_before_any_change(void
   world w = begin(state);
   assert_refused(&w, BUILD(SEARCH, ITEM("paid", "search", "Mail.on")), "BACKFILL_REFUSED");
   assert_refused(&w, BUILD(ITEM("paid", "search", "Search.on", .from = TRILHA_TEXT("2027-01-01T00:00:00"))),
+                 "BACKFILL_FROM_INVALID");
+  assert_refused(&w, BUILD(ITEM("paid", "search", "Search.on", .from = TRILHA_TEXT("2999-01-01T00:00:00Z"))),
                  "BACKFILL_FROM_INVALID");
   route(&w, "other", "search");
   enqueue(&w.p, "a", "other", 1);
@@ -506,6 +529,7 @@ int main(void) {
       TEST(a_new_handler_gets_the_stored_messages_of_its_types_first_and_no_other_runs_again),
       TEST(a_route_that_came_before_the_handler_changes_nothing),
       TEST(a_route_that_comes_after_the_handler_finds_its_lanes_held),
+      TEST(a_type_of_another_outbox_does_not_hold_the_destination),
       TEST(a_request_without_a_route_or_a_live_build_is_forgotten),
       TEST(a_time_selects_by_enqueue_and_a_second_pattern_joins_before_the_first_delivery),
       TEST(it_never_repeats_after_a_return_or_a_rename),
