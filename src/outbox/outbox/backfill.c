@@ -192,8 +192,10 @@ trilha_status trilha_backfill_declare(trilha_outbox *outbox, const trilha_declar
   for (size_t i = 0; i < declaration->count; i++) {
     const trilha_declared *item = &declaration->items[i];
     if (!obeys_from(item) || has_moved(item, &placements[i])) continue;
-    const trilha_status status = decide(outbox, declaration, item, &types, &placements[i].past, err);
-    if (status != TRILHA_OK) return status;
+    trilha_error own = {0};
+    const trilha_status status = decide(outbox, declaration, item, &types, &placements[i].past, &own);
+    if (status == TRILHA_DENIED && declaration->only_enqueues) return TRILHA_OK; /* it can add no route either */
+    if (status != TRILHA_OK) return trilha_error_copy(err, &own);
     any |= placements[i].past != TRILHA_PAST_NONE;
   }
   return any && !declaration->dry_run ? request(outbox, &types, false, accept_row, NULL, err) : TRILHA_OK;

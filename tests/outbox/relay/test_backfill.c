@@ -415,7 +415,7 @@ static void transactions_that_knew_the_earlier_routes_are_waited_for(void **stat
   end(&w);
 }
 
-static void the_duty_relay_is_enough_and_adds_no_route(void **state) {
+static void a_producer_ignores_it_and_the_duty_relay_is_enough_and_adds_no_route(void **state) {
   world w = begin(state), limited = w;
   trilha_fixture login = *w.f;
   char role[64], sql[192];
@@ -426,11 +426,15 @@ static void the_duty_relay_is_enough_and_adds_no_route(void **state) {
   trilha_producer_text(&w.p, "SELECT 'backfill_' || left(current_database(), 50)", role, sizeof role);
   (void)snprintf(sql, sizeof sql, "CREATE ROLE %s LOGIN PASSWORD 'pw'", role);
   trilha_producer_run(&w.p, sql);
-  CHECKED(trilha_producer_grant(w.f, role, "relay", error));
+  CHECKED(trilha_producer_grant(w.f, role, "producer", error));
   const char *rest = strstr(w.f->url, "://") + 3, *at = strchr(rest, '@');
   (void)snprintf(login.url, sizeof login.url, "postgresql://%s:pw@%s", role, at == NULL ? rest : at + 1);
   limited.f = &login;
   limited.outbox = trilha_producer_outbox(&login);
+  assert_int_equal(declare(&limited, &(trilha_declaration){ITEMS(SEARCH), .only_enqueues = true}), TRILHA_PAST_NONE);
+  (void)snprintf(sql, sizeof sql, "DROP OWNED BY %s", role);
+  trilha_producer_run(&w.p, sql);
+  CHECKED(trilha_producer_grant(w.f, role, "relay", error));
   assert_int_equal(trilha_outbox_route_add_from(limited.outbox, TRILHA_TEXT("*"), TRILHA_TEXT("search"),
                                                 TRILHA_TEXT("start"), &is_new, &err),
                    TRILHA_DENIED);
@@ -542,7 +546,7 @@ int main(void) {
       TEST(a_resume_does_not_end_the_hold_and_the_end_keeps_a_pause),
       TEST(outside_a_backfill_a_message_gains_no_destination),
       ON_POSTGRES(TEST(transactions_that_knew_the_earlier_routes_are_waited_for)),
-      ON_POSTGRES(TEST(the_duty_relay_is_enough_and_adds_no_route)),
+      ON_POSTGRES(TEST(a_producer_ignores_it_and_the_duty_relay_is_enough_and_adds_no_route)),
       TEST(two_relays_do_it_once_under_traffic_and_log_both_ends),
       TEST(relays_send_nothing_until_they_have_taken_over_from_a_process_that_died),
   };
