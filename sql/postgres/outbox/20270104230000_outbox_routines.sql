@@ -1394,42 +1394,12 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_declarations.sql 34961af13429ff58484de108a0c74069f0406948231470e4ab590a08ec2b8a10
+-- source: outbox/outbox_pattern_takes.sql 7f4eeaeea53f290e51e08ce927c46e1d1f3017ffbefe5ddbc2e5ccac9825d090
 
--- What a starting process compares its handlers with; declarations.sql in sql/postgres/queries describes the rows.
--- No locks. Reads the lanes of a move's destinations, until one is older than the move.
-CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
-    RETURNS TABLE (kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean,
-        is_shared boolean, has_work boolean)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
-    SELECT 'route', coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
-        '', 0, r.type_pattern IS NOT NULL, false,
-        r.type_pattern IS NULL AND EXISTS (
-            SELECT
-            FROM {{p}}outbox_lane l
-            WHERE l.destination = (
-                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name))
-    FROM {{p}}outbox_route_named r
-    FULL JOIN {{p}}outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination_name
-    UNION ALL
-    SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, false, false
-    FROM {{p}}outbox_known_handler k
-    UNION ALL
-    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false
-    FROM {{p}}outbox_debt b
-    UNION ALL
-    SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
-        last.settled_at > now() OR EXISTS (
-            SELECT
-            FROM {{p}}outbox_destination t
-            JOIN {{p}}outbox_lane l ON l.destination = t.destination
-            JOIN {{p}}outbox_message g ON g.aggregate_id = l.aggregate_id AND g.aggregate_sequence = l.head_sequence
-            WHERE t.name = m.destination_name AND g.created_at < last.settled_at)
-    FROM {{p}}outbox_move m
-    CROSS JOIN LATERAL (
-        SELECT max(n.since) + p_settled_ms * interval '1 ms' AS settled_at
-        FROM {{p}}outbox_move n
-        WHERE n.type_pattern = m.type_pattern AND n.move = m.move) last
+-- Whether a route's pattern takes the type. The planner inlines it. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_pattern_takes(p_pattern text, p_type text) RETURNS boolean
+    LANGUAGE sql IMMUTABLE AS $$
+    SELECT p_pattern = p_type OR (right(p_pattern, 1) = '*' AND starts_with(p_type, left(p_pattern, -1)))
 $$;
 
 -- source: outbox/outbox_declare.sql 0959490ae0cde1d76ac31fa9b3d903a515e09fe3cca9dd76f0e9fb5f3a2c84ac
@@ -1448,7 +1418,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_declare_build.sql 2e26624dd4d7b360c91bfcd13ebe6a9a8fc82e5795e5a0bf48f2fe7403750e91
+-- source: outbox/outbox_declare_build.sql c69b079771d89dccc450149e5b7469f32b33b0943db7caf6ef7090d4c932706c
 
 -- The part of outbox_declare that changes no route. Locks outbox_destination, like every change of routes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declare_build(p_build text, p_declaration jsonb, p_steps bigint,
@@ -1491,6 +1461,10 @@ BEGIN
     SELECT l.type, l.name, l.place, true
     FROM latest l
     ON CONFLICT (type_pattern, name, place) DO UPDATE SET is_latest = true WHERE NOT k.is_latest;
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
+    SELECT k.type, k.name, k.place, false
+    FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text)
+    ON CONFLICT DO NOTHING;
     RETURN true;
 END
 $$;
@@ -2124,14 +2098,6 @@ BEGIN
     PERFORM {{p}}outbox_operate(p_message, p_destination, p_discard, p_user, p_reason, p_reconciliation, p_override,
         NULL);
 END
-$$;
-
--- source: outbox/outbox_pattern_takes.sql 7f4eeaeea53f290e51e08ce927c46e1d1f3017ffbefe5ddbc2e5ccac9825d090
-
--- Whether a route's pattern takes the type. The planner inlines it. The caller has set the search path.
-CREATE OR REPLACE FUNCTION {{p}}outbox_pattern_takes(p_pattern text, p_type text) RETURNS boolean
-    LANGUAGE sql IMMUTABLE AS $$
-    SELECT p_pattern = p_type OR (right(p_pattern, 1) = '*' AND starts_with(p_type, left(p_pattern, -1)))
 $$;
 
 -- source: outbox/outbox_purge_due_messages.sql 6981d3a959d8e7b5e0218ec3d6ae6095e37bb1740fd60530b91938bf80182dc0
@@ -3734,6 +3700,58 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_states(p_tenant text, p_limit bigi
     LEFT JOIN total t ON t.destination = x.destination AND t.tenant_id = x.tenant_id
     LEFT JOIN shared s ON s.destination = x.destination AND s.tenant_id = x.tenant_id
     ORDER BY x.paused_at, x.opened_at, x.tenant_id, x.destination
+$$;
+
+-- source: outbox/outbox_declarations.sql 0bdefd9312da2de3625060d8441bfde35d8f013c632dd9595c040284f646d017
+
+-- What a starting process compares its handlers with; declarations.sql in sql/postgres/queries describes the rows.
+-- No locks. Reads the lanes of a move's destinations, until one is older than the move, and then a former one's backlog.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
+    RETURNS TABLE (kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean,
+        is_shared boolean, has_work boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT 'route', coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
+        '', 0, r.type_pattern IS NOT NULL,
+        EXISTS (SELECT FROM {{p}}outbox_handler s WHERE s.destination = r.destination),
+        r.type_pattern IS NULL AND EXISTS (
+            SELECT
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = (
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name))
+    FROM {{p}}outbox_route_named r
+    FULL JOIN {{p}}outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination_name
+    UNION ALL
+    SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, false, false
+    FROM {{p}}outbox_known_handler k
+    UNION ALL
+    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false
+    FROM {{p}}outbox_debt b
+    UNION ALL
+    SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
+        last.settled_at > now() OR EXISTS (
+            SELECT
+            FROM {{p}}outbox_destination t
+            JOIN {{p}}outbox_lane l ON l.destination = t.destination
+            JOIN {{p}}outbox_message g ON g.aggregate_id = l.aggregate_id AND g.aggregate_sequence = l.head_sequence
+            WHERE t.name = m.destination_name AND g.created_at < last.settled_at)
+        OR (NOT m.shared AND m.since IS NOT NULL AND m.destination_name <> last.destination_name AND EXISTS (
+            SELECT
+            FROM {{p}}outbox_lane l
+            CROSS JOIN LATERAL (
+                SELECT
+                FROM {{p}}outbox_message g
+                WHERE g.aggregate_id = l.aggregate_id AND g.aggregate_sequence >= l.head_sequence
+                    AND (g.destinations >> l.destination) & 1 = 1
+                    AND {{p}}outbox_pattern_takes(m.type_pattern, g.message_type)
+                LIMIT 1) g
+            WHERE l.destination = (
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = m.destination_name)))
+    FROM {{p}}outbox_move m
+    CROSS JOIN LATERAL (
+        SELECT max(n.since) + p_settled_ms * interval '1 ms' AS settled_at,
+            (array_agg(n.destination_name ORDER BY n.step DESC))[1] AS destination_name
+        FROM {{p}}outbox_move n
+        WHERE n.type_pattern = m.type_pattern AND n.move = m.move AND n.since IS NOT NULL) last
 $$;
 
 -- source: outbox/outbox_only_refused.sql 2aef3c04b03a2816ca37b2e76f1b9a3f01659ecb5f8983ca3603ecd315091154

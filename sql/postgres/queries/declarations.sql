@@ -6,10 +6,12 @@
 -- row: kind text, type_pattern text, name text, place text, move text, step int,
 -- row: is_active bool, is_shared bool, has_work bool
 -- A route that the outbox has had: is_active if it is installed, and else has_work if its destination has lanes.
+-- Here is_shared means that a relay has run for its destination.
 -- A known handler: is_active if it is the latest of its type and name.
 -- A debt: the shared destination, the handler's place and its move.
 -- A step of a move: is_active if it has begun, and has_work until its destination has passed the time settled_ms after
--- the move. Its place lists the handler's places.
+-- the move. A destination that the handler has left also has_work while a message of its type waits there.
+-- Its place lists the handler's places.
 SELECT f.kind, f.type_pattern, f.name, f.place, f.move, f.step, f.is_active::int::int8, f.is_shared::int::int8,
     f.has_work::int::int8
 FROM {{p}}outbox_declarations($1::int8) f

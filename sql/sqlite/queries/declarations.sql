@@ -1,8 +1,9 @@
 -- What the running processes declare. The PostgreSQL routines of the same names give the reasons.
 
 -- name: declarations
--- No locks. Reads the lanes of a move's destinations by their primary key, until one is older than the move.
-SELECT 'route', h.type_pattern, h.destination_name, '', '', 0, r.type_pattern IS NOT NULL, 0,
+-- No locks. Reads the lanes of a move's destinations and their waiting messages by their primary keys.
+SELECT 'route', h.type_pattern, h.destination_name, '', '', 0, r.type_pattern IS NOT NULL,
+    EXISTS (SELECT 1 FROM {{p}}outbox_handler s WHERE s.destination = r.destination),
     r.type_pattern IS NULL AND EXISTS (
         SELECT 1
         FROM {{p}}outbox_destination t
@@ -24,6 +25,21 @@ SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.s
         CROSS JOIN {{p}}outbox_lane l ON l.destination = t.destination
         CROSS JOIN {{p}}outbox_message g ON g.aggregate_id = l.aggregate_id AND g.aggregate_sequence = l.head_sequence
         WHERE t.name = m.destination_name AND g.created_us < last.settled_us)
+    OR (NOT m.shared AND m.since_us IS NOT NULL AND m.destination_name NOT IN (
+            SELECT c.destination_name
+            FROM {{p}}outbox_move_current c
+            WHERE c.type_pattern = m.type_pattern AND c.move = m.move)
+        AND EXISTS (
+            SELECT 1
+            FROM {{p}}outbox_destination t
+            CROSS JOIN {{p}}outbox_lane l ON l.destination = t.destination
+            WHERE t.name = m.destination_name AND EXISTS (
+                SELECT 1
+                FROM {{p}}outbox_message g
+                WHERE g.aggregate_id = l.aggregate_id AND g.aggregate_sequence >= l.head_sequence
+                    AND (g.destinations >> l.destination) & 1 = 1
+                    AND (m.type_pattern = g.message_type OR (substr(m.type_pattern, -1) = '*'
+                        AND substr(g.message_type, 1, length(m.type_pattern) - 1) || '*' = m.type_pattern)))))
 FROM {{p}}outbox_move m
 JOIN (
     SELECT n.type_pattern, n.move, max(n.since_us) + ?1 * 1000 AS settled_us
@@ -67,6 +83,11 @@ SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_ex
 FROM json_each(?2, '$.known') k
 WHERE true
 ON CONFLICT (type_pattern, name, place) DO UPDATE SET is_latest = 1;
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
+SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_extract(k.value, '$.place'), 0
+FROM json_each(?2, '$.former') k
+WHERE true
+ON CONFLICT DO NOTHING;
 -- A restored route stays unwanted, so it does not go through the view.
 INSERT INTO {{p}}outbox_route (type_pattern, destination)
 SELECT w.type_pattern, t.destination

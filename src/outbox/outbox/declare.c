@@ -198,6 +198,18 @@ static void write_known(const plan *p, trilha_buffer *out) {
   trilha_json_close_array(out);
 }
 
+/* The former names that this outbox has never had. They tell a rollback from a rename without its line. */
+static void write_former(const plan *p, trilha_buffer *out) {
+  trilha_json_open_array(out, "former");
+  for (size_t i = 0; i < p->declaration->count; i++) {
+    const trilha_declared *item = &p->declaration->items[i];
+    if (item->role == TRILHA_ROLE_HANDLER && item->formerly.size > 0 && item->place.size > 0 &&
+        trilha_past_route_of(&p->history, item->type_pattern, item->formerly) == NULL)
+      TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->formerly);
+  }
+  trilha_json_close_array(out);
+}
+
 static trilha_status require_stored(void *user, const trilha_sql_declare_row *row, trilha_error *err) {
   *(bool *)user = !row->is_stored;
   if (row->is_stored) return TRILHA_OK;
@@ -215,6 +227,7 @@ static trilha_status store_build(trilha_outbox *outbox, const plan *p, bool *ret
   trilha_json_put_string(&out, "build", id);
   write_steps(p, &out);
   write_known(p, &out);
+  write_former(p, &out);
   trilha_json_close(&out);
   const char *kept = out.failed == TRILHA_OK ? trilha_arena_copy(p->history.arena, trilha_buffer_text(&out)) : NULL;
   if (kept == NULL) return trilha_error_no_memory(err);

@@ -10,6 +10,7 @@ typedef struct trilha_past_route {
   struct trilha_past_route *next;
   trilha_text type_pattern, name;
   bool is_installed, has_lanes;
+  bool was_served; /* a relay has run for its destination */
 } trilha_past_route;
 
 typedef struct trilha_known_handler {

@@ -43,7 +43,7 @@ static trilha_status add_row(void *user, const trilha_sql_declarations_row *borr
   }
   trilha_past_route *route = trilha_arena_alloc(h->arena, sizeof *route);
   if (route == NULL) return trilha_error_no_memory(err);
-  *route = (trilha_past_route){h->routes, row.type_pattern, row.name, row.is_active, row.has_work};
+  *route = (trilha_past_route){h->routes, row.type_pattern, row.name, row.is_active, row.has_work, row.is_shared};
   h->routes = route;
   return TRILHA_OK;
 }

@@ -202,6 +202,20 @@ static trilha_text retired_predecessor(const matching *m, const trilha_declared 
   return (trilha_text){0};
 }
 
+/* An outbox that is newer than a rename knows the former name only from its line. A rollback then moves the handler. */
+static trilha_text rolled_back_from(const matching *m, const trilha_declared *item) {
+  const trilha_text type = item->type_pattern;
+  if (!is_alone(item) || count_known(m, type, item->name) > 0) return (trilha_text){0};
+  for (const trilha_known_handler *line = m->history->known; line != NULL; line = line->next) {
+    if (!known_at(line, type, item->name)) continue;
+    for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
+      if (k->is_latest && trilha_text_equal(k->place, line->place) && trilha_text_equal(k->type_pattern, type) &&
+          gets_or_has_messages(m, type, k->name) && count_declared(m, type, k->name) == 0)
+        return k->name;
+  }
+  return (trilha_text){0};
+}
+
 /* One line renames a destination for all the types that come along. */
 static trilha_text former_name(const matching *m, const trilha_declared *item) {
   if (item->formerly.size > 0) return item->formerly;
@@ -213,7 +227,8 @@ static trilha_text former_name(const matching *m, const trilha_declared *item) {
                       count_known(m, item->type_pattern, item->name) == 0;
     if (left || trilha_text_equal(predecessor(m, item), other->formerly)) return other->formerly;
   }
-  return retired_predecessor(m, item);
+  const trilha_text retired = retired_predecessor(m, item);
+  return retired.size > 0 ? retired : rolled_back_from(m, item);
 }
 
 /* --- new moves ---------------------------------------------------------------------------------------------------- */
@@ -274,12 +289,14 @@ static trilha_status begin_move(const matching *m, const trilha_declared *item, 
   return status;
 }
 
+static bool overlap(trilha_text pattern, trilha_text other) {
+  return trilha_pattern_covers(pattern, other) || trilha_pattern_covers(other, pattern);
+}
+
 /* A move keeps its type pattern. With two patterns, their common types would reach both names. */
 static trilha_status refuse_other_pattern(const matching *m, const trilha_declared *item, trilha_text former) {
   for (const trilha_past_route *r = m->history->routes; item->role != TRILHA_ROLE_OTHER && r != NULL; r = r->next)
-    if (r->is_installed && trilha_text_equal(r->name, former) &&
-        (trilha_pattern_covers(r->type_pattern, item->type_pattern) ||
-         trilha_pattern_covers(item->type_pattern, r->type_pattern)))
+    if (r->is_installed && trilha_text_equal(r->name, former) && overlap(r->type_pattern, item->type_pattern))
       return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_RENAMED",
                               "'%.*s' has the type %.*s, and its former name '%.*s' has %.*s. Give both the same type "
                               "in one deployment, and change the name in another",
@@ -322,9 +339,31 @@ static bool has_moved_from(const matching *m, const trilha_declared *item, trilh
   return false;
 }
 
+/* Whether the name has been getting the type, under release 0.7.0 or in another application with such a place. */
+static bool is_established(const matching *m, const trilha_declared *item) {
+  const trilha_past_route *route = trilha_past_route_of(m->history, item->type_pattern, item->name);
+  return is_alone(item) && route != NULL && route->is_installed && route->was_served;
+}
+
+/* The item's place may have got its types under a name that the build lacks, by a wider or narrower pattern. */
+static trilha_status refuse_unnamed_pattern(const matching *m, const trilha_declared *item) {
+  if (item->place.size == 0 || was_declared(m, item, item->name)) return TRILHA_OK;
+  for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next) {
+    bool has_left = k->is_latest && trilha_text_equal(k->place, item->place) &&
+                    overlap(k->type_pattern, item->type_pattern) &&
+                    trilha_route_is_installed(m->history, k->type_pattern, k->name);
+    for (const trilha_declared *other = m->items; has_left && other < m->end; other++)
+      has_left = !trilha_role_handles(other->role) || !trilha_text_equal(other->name, k->name) ||
+                 !overlap(other->type_pattern, item->type_pattern);
+    if (has_left) return refuse_other_pattern(m, item, k->name);
+  }
+  return TRILHA_OK;
+}
+
 static trilha_status refuse_unnamed_rename(const matching *m, const trilha_declared *item) {
   const trilha_text type = item->type_pattern, former = predecessor(m, item);
-  if (former.size == 0 || item->role == TRILHA_ROLE_RETIRED) return TRILHA_OK;
+  if (item->role == TRILHA_ROLE_RETIRED || is_established(m, item)) return TRILHA_OK;
+  if (former.size == 0) return item->role == TRILHA_ROLE_HANDLER ? refuse_unnamed_pattern(m, item) : TRILHA_OK;
   if (has_moved_from(m, item, former, item->place)) return TRILHA_OK;
   size_t expected = 0;
   for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
@@ -337,7 +376,8 @@ static trilha_status refuse_unnamed_rename(const matching *m, const trilha_decla
   const char *gap = strstr(line, "{}");
   return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_RENAMED",
                           "%.*s got %.*s as '%.*s', and is now '%.*s'. It would miss the waiting messages, or get new "
-                          "ones twice. Name its former name: %.*s%.*s%s",
+                          "ones twice. If that was another application's handler, give this one's class another name. "
+                          "Otherwise name its former name: %.*s%.*s%s",
                           SHOWN(item->place), SHOWN(type), SHOWN(former), SHOWN(item->name),
                           (int)(gap != NULL ? (size_t)(gap - line) : strlen(line)), line, SHOWN(former),
                           gap != NULL ? gap + 2 : "");
@@ -356,6 +396,12 @@ static trilha_status refuse_taken_name(const matching *m, const trilha_declared 
       return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
                               "%.*s cannot get %.*s as '%.*s', which is a former name of '%.*s': give it another name",
                               SHOWN(label(other)), SHOWN(item->type_pattern), SHOWN(other->name), SHOWN(item->name));
+    if (own != NULL && item->role == TRILHA_ROLE_HANDLER && m->moves[other - m->items] == move &&
+        taken->number == own->number)
+      return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
+                              "'%.*s' and '%.*s' both succeed the same handler of %.*s, and only one can: remove the "
+                              "former name from the other, which is a new handler",
+                              SHOWN(item->name), SHOWN(other->name), SHOWN(item->type_pattern));
   }
   return TRILHA_OK;
 }

@@ -394,6 +394,75 @@ static void a_rename_with_another_pattern_is_refused(void **state) {
   assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))), "HANDLER_RENAMED", "has p*"));
   assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("b"))), "DESTINATION_INVALID", "itself"));
   assert_true(runs_at(start(&w, "1", BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("never")))).placements, "b"));
+  trilha_declared wider = ITEM(HANDLER, "c", "A.on", );
+  wider.type_pattern = TRILHA_TEXT("*");
+  assert_true(refuses(&w, BUILD(wider), "HANDLER_RENAMED", "'b' has paid"));
+  wider.name = TRILHA_TEXT("b");
+  start(&w, "2", BUILD(wider));
+  end(&w);
+}
+
+static void two_handlers_cannot_both_succeed_one(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  assert_true(refuses(&w, BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a")), ITEM(HANDLER, "c", "C.on", FORMERLY("a"))),
+                      "HANDLER_NAME_TAKEN", "only one"));
+  start(&w, "2", BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a")), ITEM(HANDLER, "c", "C.on", )));
+  assert_true(routes_are(&w, "a c"));
+  end(&w);
+}
+
+static void another_application_may_have_a_class_of_the_same_name(void **state) {
+  world w = begin(state);
+  const trilha_declaration *other = BUILD(ITEM(HANDLER, "b", "A.on", ));
+  const trilha_handler_declaration served = {
+      .destination = TRILHA_TEXT("b"), .guarantee = TRILHA_TEXT("durable"), .worker = TRILHA_TEXT("of 0.7.0")};
+  start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("b"), &err));
+  assert_true(refuses(&w, other, "HANDLER_RENAMED", "another application"));
+  CHECK(w.outbox->store->op->handler_declare(w.outbox->store, &served, &err));
+  assert_true(runs_at(start(&w, "2", other).placements, "b"));
+  assert_true(routes_are(&w, "a b"));
+  end(&w);
+}
+
+static void an_outbox_that_is_newer_than_a_rename_allows_its_rollback(void **state) {
+  world w = begin(state);
+  const trilha_declaration *older = BUILD(ITEM(HANDLER, "a", "A.on", ));
+  const trilha_declaration *newer = BUILD(ITEM(HANDLER, "b", "A.on", FORMERLY("a")));
+  const trilha_declared_result first = start(&w, "new", newer);
+  assert_true(runs_at(first.placements, "b"));
+  declare(&w, older);
+  let_starts_expire(&w);
+  beat(&w, "new", &first, false);
+  const trilha_declared_result back = start(&w, "back", older);
+  assert_true(runs_at(back.placements, "a b") && trilha_text_is(back.placements->first_name, "b"));
+  assert_true(routes_are(&w, "b"));
+  stop(&w, "new");
+  beat(&w, "back", &back, false);
+  assert_true(routes_are(&w, "a"));
+  stop(&w, "back");
+  assert_true(runs_at(start(&w, "again", newer).placements, "b a"));
+  assert_true(routes_are(&w, "b"));
+  end(&w);
+}
+
+static void a_former_name_is_served_while_a_route_that_went_late_has_left_messages(void **state) {
+  world w = begin(state);
+  const trilha_declaration newer = {ITEMS(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))), .routes = TRILHA_ROUTES_KEEP};
+  trilha_message message = trilha_producer_message("acme", "1");
+  trilha_enqueued enqueued;
+  message.message_type = TRILHA_TEXT("paid");
+  start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
+  stop(&w, "1");
+  CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("b"), &err));
+  start(&w, "2", &newer);
+  let_moves_settle(&w);
+  trilha_producer_run(&w.p, w.p.pg != NULL ? "BEGIN" : "BEGIN IMMEDIATE");
+  CHECK(trilha_producer_enqueue(&w.p, &message, &enqueued, &err));
+  trilha_producer_run(&w.p, "COMMIT");
+  CHECK(trilha_outbox_route_remove(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("a"), &err));
+  assert_true(runs_at(declare(&w, &newer).placements, "b a"));
   end(&w);
 }
 
@@ -417,6 +486,10 @@ int main(void) {
       TEST(one_of_a_destinations_handlers_moves_and_the_others_stay),
       TEST(without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do),
       TEST(a_rename_with_another_pattern_is_refused),
+      TEST(two_handlers_cannot_both_succeed_one),
+      TEST(another_application_may_have_a_class_of_the_same_name),
+      TEST(an_outbox_that_is_newer_than_a_rename_allows_its_rollback),
+      TEST(a_former_name_is_served_while_a_route_that_went_late_has_left_messages),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,6 +39,10 @@ BEGIN
     SELECT l.type, l.name, l.place, true
     FROM latest l
     ON CONFLICT (type_pattern, name, place) DO UPDATE SET is_latest = true WHERE NOT k.is_latest;
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
+    SELECT k.type, k.name, k.place, false
+    FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text)
+    ON CONFLICT DO NOTHING;
     RETURN true;
 END
 $$;
