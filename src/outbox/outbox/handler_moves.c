@@ -339,10 +339,19 @@ static bool has_moved_from(const matching *m, const trilha_declared *item, trilh
   return false;
 }
 
+/* Whether the item only reads another application's outbox, which knows none of its destination's handlers yet. */
+static bool is_unknown_reader(const matching *m, const trilha_declared *item) {
+  for (const trilha_declared *other = m->items; other < m->end; other++)
+    if (other->role == TRILHA_ROLE_ROUTE) return false;
+  const trilha_known_handler *k = m->history->known;
+  while (k != NULL && !trilha_text_equal(k->name, item->name)) k = k->next;
+  return k == NULL;
+}
+
 /* Whether the name has been getting the type, under release 0.7.0 or in another application with such a place. */
 static bool is_established(const matching *m, const trilha_declared *item) {
   const trilha_past_route *route = trilha_past_route_of(m->history, item->type_pattern, item->name);
-  return is_alone(item) && route != NULL && route->is_installed && route->was_served;
+  return route != NULL && route->is_installed && route->was_served && (is_alone(item) || is_unknown_reader(m, item));
 }
 
 /* The item's place may have got its types under a name that the build lacks, by a wider or narrower pattern. */

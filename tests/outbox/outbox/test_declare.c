@@ -426,6 +426,24 @@ static void another_application_may_have_a_class_of_the_same_name(void **state) 
   end(&w);
 }
 
+/* Neither application has the producer's routes, so neither can name the other's destination. */
+static void two_readers_of_an_outbox_may_have_the_same_listener(void **state) {
+  world w = begin(state);
+  const trilha_declaration *other = BUILD(ITEM(LISTENER, "b", "Index", ));
+  const trilha_handler_declaration served = {
+      .destination = TRILHA_TEXT("b"), .guarantee = TRILHA_TEXT("durable"), .worker = TRILHA_TEXT("of 0.7.0")};
+  CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("a"), &err));
+  CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("b"), &err));
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "Index", ), ITEM(LISTENER, "a", "Mail", )));
+  assert_true(refuses(&w, other, "HANDLER_RENAMED", "another application"));
+  CHECK(w.outbox->store->op->handler_declare(w.outbox->store, &served, &err));
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "b", "Index", ), ITEM(ROUTE, "b", "", )), "HANDLER_RENAMED", "Index"));
+  assert_true(runs_at(start(&w, "2", other).placements, "b"));
+  assert_true(
+      refuses(&w, BUILD(ITEM(LISTENER, "b", "Index", ), ITEM(LISTENER, "b", "Mail", )), "HANDLER_RENAMED", "Mail"));
+  end(&w);
+}
+
 static void an_outbox_that_is_newer_than_a_rename_allows_its_rollback(void **state) {
   world w = begin(state);
   const trilha_declaration *older = BUILD(ITEM(HANDLER, "a", "A.on", ));
@@ -488,6 +506,7 @@ int main(void) {
       TEST(a_rename_with_another_pattern_is_refused),
       TEST(two_handlers_cannot_both_succeed_one),
       TEST(another_application_may_have_a_class_of_the_same_name),
+      TEST(two_readers_of_an_outbox_may_have_the_same_listener),
       TEST(an_outbox_that_is_newer_than_a_rename_allows_its_rollback),
       TEST(a_former_name_is_served_while_a_route_that_went_late_has_left_messages),
   };
