@@ -999,7 +999,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_route_due', '', 'SELECT', ''),
     ('table', 'outbox_move_due', '', 'SELECT', ''),
     ('table', 'outbox_transition_due', '', 'SELECT', ''),
-    ('function', 'outbox_declarations(bigint)', 'producer,relay,operator', 'EXECUTE', ''),
+    ('function', 'outbox_declarations(bigint)', 'producer,relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_declare(text, jsonb, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_declare_build(text, jsonb, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_build(text, text, boolean)', 'relay', 'EXECUTE', ''),

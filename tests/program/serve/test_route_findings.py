@@ -103,5 +103,17 @@ def test_a_login_that_may_not_change_routes_delivers_and_health_names_each_step(
         assert instance.stop() == 0
 
 
+@ON_POSTGRES
+def test_an_instance_without_workers_needs_only_to_read_the_routes() -> None:
+    with Clinic() as site, login(site) as (name, url):
+        site.configure(site.erp())
+        assert site.start().stop() == 0
+        site.run("outbox", "grant", name, "--duty", "reader", *SOURCE)
+        site.folder.write("own.yaml", (site.folder.path / "trilha.yaml").read_text().replace(site.url, url)
+                          .replace("migrate: true", "event_log: false").replace(", access: {keys: [dev.pem.pub]}", ""))
+        instance = site.start("--config", "own.yaml", "--only", "setup")
+        assert instance.stop() == 0 and not instance.log("serve.part_failed"), instance.log("serve.part_failed")
+
+
 if __name__ == "__main__":
     tap.run(globals())

@@ -54,7 +54,10 @@ static trilha_status declare_skipped(const trilha_part *part, trilha_outbox *out
       continue;
     TRILHA_ARENA_SCOPED arena = {0};
     trilha_handlers_relay unused;
-    status = trilha_handlers_declare(part, outbox, d, &arena, &unused, error);
+    trilha_error own = {0};
+    status = trilha_handlers_declare(part, outbox, d, &arena, &unused, &own);
+    if (status == TRILHA_DENIED) return TRILHA_OK; /* such a login can remove no route either */
+    if (status != TRILHA_OK) status = trilha_error_copy(error, &own);
   }
   return status;
 }
