@@ -46,8 +46,9 @@ def dotnet_modules(count: int) -> str:
                        + "".join(f"{step} => new {own}Step{step}(work), " for step in steps) + "_ => null }; }")
         calls.append(f'services.AddDbContext<{own}Db>(o => o.UseNpgsql(settings["DATABASE_{name}"] ?? settings["DATABASE"]))'
                      f'.AddTrilha<{own}Db>("{name}", t => (settings["SHARED_SCHEMA"] is {{ }} schema ? t.UseSharedSchema(schema) : t)'
-                     + "".join(f'.Message<{own}Step{step}>("{name}.step{step}", to: "{following}")'
-                               f".Handle<{before}Step{step}, Handler<{own}Db, {before}Step{step}>>()" for step in steps) + ");")
+                     + "".join(f'.Message<{own}Step{step}>("{name}.step{step}", to: Release.DestinationOf("{following}"))'
+                               f'.HandleAt<{before}Step{step}, Handler<{own}Db, {before}Step{step}>>'
+                               f'(Release.DestinationOf("{name}"), movingFrom: Release.FormerNameOf("{name}"))' for step in steps) + ");")
     contexts = ", ".join(f"typeof({name.upper()}Db)" for name, _, _ in ring(count))
     return "\n".join(["using Microsoft.EntityFrameworkCore;", "using Trilha;", *classes,
                       f"static class Modules {{ public static Type[] Contexts = [{contexts}];",

@@ -347,6 +347,48 @@ def test_two_bugs_are_found_and_repaired_through_the_console() -> None:
     assert not system.database.faults(entries)
 
 
+def test_a_rename_and_its_rollback_keep_every_effect_and_the_idle_cost() -> None:
+    """It comes last, because the handler keeps its new destination."""
+    system = running()
+    first = (new_accounts(system).start // MODULES + 1) * MODULES
+    producer, renamed = application().modules[:2]
+    earlier = system.variables
+
+    def migrate() -> None:
+        system.install()
+        if LANGUAGE == "dotnet":  # InstallAsync only adds routes, where a migration would also remove the former ones
+            system.database.query(f"SELECT outbox_{producer}.outbox_route_remove('{producer}.step' || n, '{renamed}') FROM generate_series(1, {STEPS}) n")
+
+    def await_new_name() -> None:
+        routes = f"SELECT DISTINCT d.name FROM outbox_{producer}.outbox_route JOIN outbox_{producer}.outbox_destination d USING (destination)"
+        wait_until(lambda: system.database.query(routes) == [(f"{renamed}-renamed",)], lambda: f"only the new name has routes: {system.database.query(routes)}")
+
+    def idle_rate(when: str) -> float:
+        await_idle_pools(system)
+        report(f"idle {when}", idle := system.cost_of(lambda: time.sleep(20)))
+        assert not idle.log_lines, idle.log_lines[:10]
+        return idle.round_trips / idle.seconds
+
+    def deploy(variables: dict[str, str], accounts: range) -> None:
+        with system.traffic(accounts, REQUESTS_A_SECOND, work_ms=300) as traffic:
+            traffic.go_on(len(accounts))
+            system.variables = variables
+            if variables is not earlier:
+                migrate()
+            system.roll(traffic)
+            if variables is not earlier:
+                await_new_name()
+            traffic.go_on(len(accounts))
+            system.check_effects(traffic)
+        assert not traffic.failures and attempts(system, accounts) == {1}, (traffic.failures[:5], system.problems()[-10:])
+
+    before = idle_rate("before the rename")
+    for index, (when, variables) in enumerate([("after the rename", earlier | {"RENAMED": renamed}), ("after its rollback", earlier)]):
+        start = first + 4 * index * MODULES
+        deploy(variables, range(start, start + 4 * MODULES, MODULES))  # their first messages go to the renamed handler
+        assert idle_rate(when) <= 1.1 * before  # heartbeats have a jitter of a tenth
+
+
 def test_the_oracle_finds_a_lost_a_repeated_a_reordered_and_a_misplaced_effect() -> None:
     def faults(*effects: tuple[int, int, int], acknowledged: tuple[int, int] = (0, 2)) -> list[str]:
         with database(["m00", "m01"]) as rows:

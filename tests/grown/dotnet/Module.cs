@@ -11,6 +11,15 @@ sealed record Entry(int Account, int Number);
 
 sealed record Effect(long Id, int Account, int Step, int Number, int Attempt, string Host);
 
+/// <summary>The next release renames the destination of the module that RENAMED names.</summary>
+static class Release
+{
+    public static string? FormerNameOf(string module) =>
+        module == Environment.GetEnvironmentVariable("RENAMED") ? module : null;
+
+    public static string DestinationOf(string module) => FormerNameOf(module) is null ? module : $"{module}-renamed";
+}
+
 abstract class ModuleDb(DbContextOptions options, string schema) : DbContext(options)
 {
     public void Send(int step, Work work)

@@ -11,6 +11,9 @@ function decorate({ prototype }, method, ...decorators) {
   Reflect.decorate(decorators, prototype, method, Object.getOwnPropertyDescriptor(prototype, method));
 }
 
+/** The next release renames the handler of the module that RENAMED names. */
+const destinationOf = (name) => (name === process.env.RENAMED ? `${name}-renamed` : name);
+
 function feature({ name, previous, next, steps }) {
   const schema = `outbox_${name}`;
 
@@ -49,11 +52,13 @@ function feature({ name, previous, next, steps }) {
       return this.once(message, delivery);
     }
   }
-  decorate(Service, 'handle', OnOutboxMessage(name, `outbox_${previous}`));
+  const history = name === process.env.RENAMED ? { formerly: name } : {};
+  decorate(Service, 'handle', OnOutboxMessage(destinationOf(name), { schema: `outbox_${previous}`, ...history }));
   Reflect.decorate([Injectable(), Dependencies(DataSource, Outbox)], Service);
 
   class Feature {}
-  const routes = Object.fromEntries(Array.from({ length: steps }, (_, i) => [`${name}.step${i + 1}`, next]));
+  const to = destinationOf(next);
+  const routes = Object.fromEntries(Array.from({ length: steps }, (_, i) => [`${name}.step${i + 1}`, to]));
   const relay = process.env.MAX_ATTEMPTS ? { maxAttempts: Number(process.env.MAX_ATTEMPTS) } : undefined;
   const outbox = OutboxModule.register({ schema, origin: name, install: { routes }, relay: process.env.ONLY_INSTALL ? false : relay });
   Module({ imports: [outbox], providers: [Service] })(Feature);
