@@ -106,6 +106,16 @@ BEGIN
                 obstacle := concat_ws(', and ', obstacle, 'others wait for locks that this transaction took earlier: commit before this migration');
                 EXIT attempts;
             END IF;
+            -- The deadlock detector does not see a poll. Waiting cannot help, so the error is not a transient one.
+            IF EXISTS (
+                    SELECT
+                    FROM {{holders}} l
+                    JOIN pg_locks w ON w.pid = l.pid AND w.locktype = 'advisory' AND NOT w.granted
+                    WHERE pg_backend_pid() = ANY (pg_blocking_pids(w.pid))) THEN
+                EXIT attempts WHEN {{caller_retries}};
+                RAISE EXCEPTION '%, and waits to upgrade too: run this again when it has ended', obstacle
+                    USING ERRCODE = 'TL001';
+            END IF;
             IF clock_timestamp() > report_at THEN -- sending this also ends a backend whose client has died
                 RAISE WARNING 'the upgrade waits: %', obstacle;
                 report_at := clock_timestamp() + interval '1s';
