@@ -1986,11 +1986,7 @@ CREATE VIEW billing.outbox_build_heir AS
     max(e.ended_at) AS ended_at
    FROM (billing.outbox_ended_listener e
      JOIN billing.outbox_runs_at r USING (type_pattern, destination_name, place))
-  WHERE ((NOT e.is_retired) AND (EXISTS ( SELECT 1
-           FROM billing.outbox_runs_at o
-          WHERE ((o.type_pattern = e.type_pattern) AND (o.destination_name = e.destination_name))
-          GROUP BY o.build
-         HAVING (count(*) FILTER (WHERE (o.place = e.place)) = 0))))
+  WHERE (NOT e.is_retired)
   GROUP BY r.build;
 CREATE TABLE billing.outbox_debt (
     type_pattern text NOT NULL,

@@ -340,12 +340,7 @@ CREATE VIEW billing_outbox_build_heir AS
 SELECT r.build, max(e.ended_us) AS ended_us
 FROM billing_outbox_ended_listener e
 JOIN billing_outbox_runs_at r USING (type_pattern, destination_name, place)
-WHERE NOT e.is_retired AND EXISTS (
-    SELECT 1
-    FROM billing_outbox_runs_at o
-    WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name
-    GROUP BY o.build
-    HAVING count(*) FILTER (WHERE o.place = e.place) = 0)
+WHERE NOT e.is_retired
 GROUP BY r.build;
 
 CREATE VIEW billing_outbox_conflict AS

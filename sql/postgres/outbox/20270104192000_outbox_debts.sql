@@ -78,17 +78,12 @@ WHERE NOT EXISTS (
     WHERE d.type_pattern = b.type_pattern
         AND (d.move = b.move OR (d.move IS NULL AND d.name = b.shared_name AND d.place = b.place)));
 
--- The live builds with an ended listener that another live build lacks at its destination.
+-- The live builds that have an ended listener.
 CREATE VIEW {{p}}outbox_build_heir AS
 SELECT r.build, max(e.ended_at) AS ended_at
 FROM {{p}}outbox_ended_listener e
 JOIN {{p}}outbox_runs_at r USING (type_pattern, destination_name, place)
-WHERE NOT e.is_retired AND EXISTS (
-    SELECT 1
-    FROM {{p}}outbox_runs_at o
-    WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name
-    GROUP BY o.build
-    HAVING count(*) FILTER (WHERE o.place = e.place) = 0)
+WHERE NOT e.is_retired
 GROUP BY r.build;
 
 CREATE VIEW {{p}}outbox_debt_paid AS

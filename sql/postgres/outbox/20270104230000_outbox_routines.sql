@@ -1336,7 +1336,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_debts_follow.sql d0b5b3df9b4c277eb28aec2322dc7ca356e6efe16437ce62b4ceee512ea96177
+-- source: outbox/outbox_debts_follow.sql 1b6eeef41dc061ed03c4bed9bc2871c812eb2d1ab42b01893d9a6591d3ecd3d3
 
 -- Part of outbox_follow_builds: records what the ended listeners are owed, and forgets the debts that are paid.
 -- A debt adds two steps to its handler's move: the handler's own destination, and from now on the current one again. So
@@ -1365,7 +1365,7 @@ BEGIN
                     latest.shared OR latest.name = due.shared_name,
                     greatest(clock_timestamp(), due.owed_until + interval '1 microsecond'));
         END LOOP;
-        -- A starting build takes over the backlog of a handler that others lack, and passes it on if its start fails.
+        -- A starting build takes over its handlers' backlog, and passes it on if its start fails.
         UPDATE {{p}}outbox_build b
         SET ended_at = h.ended_at
         FROM {{p}}outbox_build_heir h

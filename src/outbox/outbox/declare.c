@@ -203,8 +203,8 @@ static void write_former(const plan *p, trilha_buffer *out) {
   trilha_json_open_array(out, "former");
   for (size_t i = 0; i < p->declaration->count; i++) {
     const trilha_declared *item = &p->declaration->items[i];
-    if (item->role == TRILHA_ROLE_HANDLER && item->formerly.size > 0 && item->place.size > 0 &&
-        trilha_past_route_of(&p->history, item->type_pattern, item->formerly) == NULL)
+    if ((item->role == TRILHA_ROLE_HANDLER || item->role == TRILHA_ROLE_LISTENER) && item->formerly.size > 0 &&
+        item->place.size > 0 && trilha_past_route_of(&p->history, item->type_pattern, item->formerly) == NULL)
       TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->formerly);
   }
   trilha_json_close_array(out);

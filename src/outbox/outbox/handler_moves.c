@@ -205,9 +205,12 @@ static trilha_text retired_predecessor(const matching *m, const trilha_declared 
 /* An outbox that is newer than a rename knows the former name only from its line. A rollback then moves the handler. */
 static trilha_text rolled_back_from(const matching *m, const trilha_declared *item) {
   const trilha_text type = item->type_pattern;
-  if (!is_alone(item) || count_known(m, type, item->name) > 0) return (trilha_text){0};
+  const trilha_past_route *route = trilha_past_route_of(m->history, type, item->name);
+  /* A listener that release 0.7.0 has moved is known at both of its destinations. */
+  const bool has_arrived = !is_alone(item) && route != NULL && route->was_served;
+  if (has_arrived || count_known(m, type, item->name) > 0) return (trilha_text){0};
   for (const trilha_known_handler *line = m->history->known; line != NULL; line = line->next) {
-    if (!known_at(line, type, item->name)) continue;
+    if (!known_at(line, type, item->name) || !(is_alone(item) || trilha_text_equal(line->place, item->place))) continue;
     for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
       if (k->is_latest && trilha_text_equal(k->place, line->place) && trilha_text_equal(k->type_pattern, type) &&
           gets_or_has_messages(m, type, k->name) && count_declared(m, type, k->name) == 0)

@@ -465,6 +465,16 @@ static void an_outbox_that_is_newer_than_a_rename_allows_its_rollback(void **sta
   end(&w);
 }
 
+static void an_outbox_that_is_newer_than_a_listeners_move_allows_its_rollback(void **state) {
+  world w = begin(state);
+  CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("b"), &err));
+  start(&w, "new", BUILD(ITEM(LISTENER, "b", "A", FORMERLY("a")), ITEM(ROUTE, "b", "", )));
+  stop(&w, "new");
+  const trilha_declared_result back = start(&w, "back", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(ROUTE, "a", "", )));
+  assert_true(runs_at(back.placements, "a b"));
+  end(&w);
+}
+
 static void a_former_name_is_served_while_a_route_that_went_late_has_left_messages(void **state) {
   world w = begin(state);
   const trilha_declaration newer = {ITEMS(ITEM(HANDLER, "b", "A.on", FORMERLY("a"))), .routes = TRILHA_ROUTES_KEEP};
@@ -508,6 +518,7 @@ int main(void) {
       TEST(another_application_may_have_a_class_of_the_same_name),
       TEST(two_readers_of_an_outbox_may_have_the_same_listener),
       TEST(an_outbox_that_is_newer_than_a_rename_allows_its_rollback),
+      TEST(an_outbox_that_is_newer_than_a_listeners_move_allows_its_rollback),
       TEST(a_former_name_is_served_while_a_route_that_went_late_has_left_messages),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -229,6 +229,18 @@ static void a_successor_that_fails_at_its_start_leaves_the_handler_its_backlog(v
   assert_string_equal(deliver(w, old, "a"), "a:k1[owed] ");
 }
 
+static void a_failed_successor_passes_the_backlog_on_to_a_later_rollback(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  build *first = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, first, "z"), "");
+  end_build(w, first, NULL);
+  end_build(w, DECLARE(w, BILLING, MAIL, HANDLER(PAID, "z", "Unrelated")), NULL);
+  pass_a_minute(w);
+  assert_string_equal(deliver(w, DECLARE(w, BILLING), "a"), "a:k1[owed] ");
+}
+
 static void discarding_the_owed_messages_ends_the_debt(void **state) {
   world *w = *state;
   const build *old = start_without_mail(w);
@@ -293,6 +305,7 @@ int main(void) {
       TEST(a_build_that_cannot_start_again_keeps_only_what_waited_at_its_end),
       TEST(a_returning_build_that_cannot_start_keeps_only_what_it_is_owed),
       TEST(a_successor_that_fails_at_its_start_leaves_the_handler_its_backlog),
+      TEST(a_failed_successor_passes_the_backlog_on_to_a_later_rollback),
       TEST(discarding_the_owed_messages_ends_the_debt),
       TEST(without_a_free_destination_the_owed_messages_wait_where_they_are),
       ON_POSTGRES(TEST(a_producer_that_holds_the_aggregate_only_delays_an_owed_message)),

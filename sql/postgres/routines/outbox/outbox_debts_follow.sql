@@ -25,7 +25,7 @@ BEGIN
                     latest.shared OR latest.name = due.shared_name,
                     greatest(clock_timestamp(), due.owed_until + interval '1 microsecond'));
         END LOOP;
-        -- A starting build takes over the backlog of a handler that others lack, and passes it on if its start fails.
+        -- A starting build takes over its handlers' backlog, and passes it on if its start fails.
         UPDATE {{p}}outbox_build b
         SET ended_at = h.ended_at
         FROM {{p}}outbox_build_heir h
