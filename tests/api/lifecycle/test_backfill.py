@@ -1,5 +1,6 @@
 # lifecycle: `trilha outbox route --from` gives a new destination the stored messages.
 import signal
+from datetime import UTC, datetime, timedelta
 
 from support import tap
 from support.lifecycle import Database
@@ -52,7 +53,7 @@ def test_a_time_leaves_out_older_messages_and_a_purge_is_reported() -> None:
         deliver(app, *receiver.worker)
         app.run(*PURGE, "--messages", "0s")
         app.enqueue("a2")
-        late = app.run("outbox", "route", *BILLING, "*", "late", "--from", "2999-01-01T00:00:00Z")
+        late = app.run("outbox", "route", *BILLING, "*", "late", "--from", (datetime.now(UTC) + timedelta(seconds=10)).isoformat())
         assert "found for late: 0" in late.out and "purged" not in late.err, late
         early = app.run("outbox", "route", *BILLING, "*", "early", "--from", "1d")
         assert "found for early: 1" in early.out and "may have been purged" in early.err, early

@@ -381,7 +381,7 @@ def test_a_destination_gives_up_its_slot_once_its_messages_are_purged():
         assert "purge its messages" in app.run(*route, "erp", status=3).err
         forget(app, "--messages", "0s")
         far = "253402214400000000" if app.is_sqlite else "'9999-01-01'"
-        app.sql(f"INSERT INTO {{p}}outbox_worker VALUES ('w', 'log, epr', 1, {far}, {far}, {far}, NULL, NULL, NULL, '{{}}', NULL, NULL, NULL, NULL)")
+        app.sql(f"INSERT INTO {{p}}outbox_worker VALUES ('w', 'log, epr', 1, {far}, {far}, {far}, NULL, NULL, NULL, '{{}}', NULL, NULL, NULL, NULL, '')")
         app.run(*route, "erp", status=3)
         app.sql("DELETE FROM {p}outbox_worker")
         app.run(*route, "erp")
