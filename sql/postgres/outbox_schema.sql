@@ -866,6 +866,15 @@ CREATE FUNCTION billing.outbox_resend(p_destination text, p_lanes jsonb, p_user 
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_resend_former(p_former text, p_low bigint, p_high bigint, p_tenant text, p_since timestamp with time zone, p_until timestamp with time zone, p_lost boolean, p_abandons boolean, p_pattern text, p_move text) RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET plan_cache_mode TO 'force_custom_plan';
+CREATE FUNCTION billing.outbox_resend_former_state(p_destination text, p_former text, p_pattern text) RETURNS TABLE(resent_at timestamp with time zone, is_forgotten boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_resend_plan(p_destination text, p_low bigint, p_high bigint, p_tenant text, p_since timestamp with time zone, p_lost boolean, p_message uuid) RETURNS TABLE(aggregate_id bigint, first_sequence bigint, selected bigint, messages bigint, corrected bigint, dead bigint, leased bigint, purged bigint)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1262,6 +1271,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'inbox_history()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_copy_detach(boolean, text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_resend_risks(text, jsonb, timestamptz)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_resend_former(text, bigint, bigint, text, timestamptz, timestamptz, boolean, boolean, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_resend_former_state(text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_pass_erased(smallint, bigint, bigint)', '', 'EXECUTE', ''),
     ('table', 'inbox_purged', '', 'SELECT', ''),
     ('table', 'inbox_last_purge', '', 'SELECT', ''),

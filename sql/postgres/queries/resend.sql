@@ -23,6 +23,26 @@ FROM {{p}}outbox_resend_plan($1::text, $2::int8, $3::int8, $4::text, timestamptz
 -- The function's source names its locks and index.
 SELECT f.too_old, f.erased FROM {{p}}outbox_resend_risks($1::text, $2::text::jsonb, timestamptz 'epoch' + $3::int8 * interval '1 microsecond') f;
 
+-- name: resend_former_state
+-- statement: reads
+-- params: destination text, former text, type_pattern text
+-- row: resent_us int, is_forgotten bool
+-- The function's source names its locks and index. 0: the former name has not been resent.
+SELECT coalesce((extract(epoch FROM f.resent_at) * 1000000)::int8, 0), f.is_forgotten::int::int8
+FROM {{p}}outbox_resend_former_state($1::text, $2::text, $3::text) f;
+
+-- name: resend_former
+-- statement: reads
+-- params: former text, low int, high int, tenant_id text, since_us int, until_us int, lost_only bool, abandons bool,
+-- params: type_pattern text, move text
+-- row: found int
+-- Deliveries from until_us on are ignored, unless it is 0. Purged messages count only if the resend abandons them.
+-- The function's source names its locks and index.
+SELECT {{p}}outbox_resend_former($1::text, $2::int8, $3::int8, $4::text,
+    timestamptz 'epoch' + $5::int8 * interval '1 microsecond',
+    timestamptz 'epoch' + nullif($6::int8, 0) * interval '1 microsecond',
+    $7::int8 <> 0, $8::int8 <> 0, $9::text, $10::text)::int::int8;
+
 -- name: resend
 -- statement: writes
 -- params: destination text, lanes json, user text, reason text, now_us int

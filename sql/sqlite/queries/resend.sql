@@ -40,6 +40,57 @@ FROM json_each(?2) j CROSS JOIN {{p}}outbox_delivered v CROSS JOIN {{p}}outbox_m
 WHERE v.aggregate_id = json_extract(j.value, '$[0]') AND v.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1)
     AND v.aggregate_sequence >= json_extract(j.value, '$[1]') AND m.aggregate_id = v.aggregate_id AND m.aggregate_sequence = v.aggregate_sequence;
 
+-- name: resend_former_state
+-- No locks. Reads outbox_operation.
+WITH recent AS MATERIALIZED (
+    SELECT t.name, o.at_us
+    FROM {{p}}outbox_operation o
+    CROSS JOIN {{p}}outbox_destination t ON t.destination = o.destination
+    WHERE o.action = 'trilha.outbox-message.resent' AND o.at_us > ?20 - 3600000000 AND t.name IN (?1, ?2))
+SELECT coalesce(min(r.at_us), 0), EXISTS (
+    SELECT 1
+    FROM {{p}}outbox_declared d
+    WHERE d.type_pattern = ?3 AND d.name = ?1 AND d.role IN ('handler', 'listener')
+    GROUP BY d.build
+    HAVING count(d.move) = 0)
+FROM recent r
+WHERE r.name = ?2 AND r.at_us > (SELECT coalesce(max(n.at_us), 0) FROM recent n WHERE n.name = ?1);
+
+-- name: resend_former
+-- No locks. Index: the primary keys.
+SELECT EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_delivery y
+        CROSS JOIN {{p}}outbox_message g ON g.aggregate_id = y.aggregate_id
+            AND g.aggregate_sequence BETWEEN y.sequence_from AND y.sequence_to
+            AND (g.destinations >> y.destination) & 1 = 1
+        WHERE y.aggregate_id > ?2 AND y.aggregate_id <= ?3 AND +y.destination = d.destination
+            AND y.delivered_us >= ?5 AND (?6 = 0 OR y.delivered_us < ?6) AND (?4 IS NULL OR +g.tenant_id = ?4)
+            AND (?9 = +g.message_type
+                OR (substr(?9, -1) = '*' AND substr(g.message_type, 1, length(?9) - 1) || '*' = ?9))
+            AND (NOT ?7 OR EXISTS (
+                SELECT 1
+                FROM {{p}}outbox_lost x
+                WHERE x.destination = y.destination AND x.aggregate_id = y.aggregate_id
+                    AND x.aggregate_sequence = g.aggregate_sequence))
+            AND y.destination = (
+                SELECT c.destination
+                FROM (
+                    SELECT t.destination, iif(s.since_us <= g.created_us, s.step, -1 - s.step) AS rank
+                    FROM {{p}}outbox_move s
+                    CROSS JOIN {{p}}outbox_destination t ON t.name = s.destination_name
+                    WHERE s.type_pattern = ?9 AND s.move = ?10 AND (g.destinations >> t.destination) & 1 = 1) c
+                ORDER BY c.rank DESC, c.destination
+                LIMIT 1))
+    OR (?8 AND EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_purged_last p
+        CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = p.aggregate_id
+        WHERE p.aggregate_id > ?2 AND p.aggregate_id <= ?3 AND +p.destination = d.destination AND p.delivered_us >= ?5
+            AND (p.lost OR NOT ?7) AND (?4 IS NULL OR +a.tenant_id = ?4)))
+FROM {{p}}outbox_destination d
+WHERE d.name = ?1;
+
 -- name: resend
 -- Needs the write transaction. Index: the primary keys. The audit rows come first and name the lanes for the other statements: those of this call are among
 -- the newest, and have the time ?5. A worker goes on sending what it has fetched until its lease ends, so a live lease is fenced and left to run out.

@@ -44,6 +44,7 @@ static const trilha_error_mapping OWN[] = {
     {"RECONCILIATION_MISSING", 409, "a discard first needs a reconciliation or an override"},
     {"REPROCESS_BUSY", 503, "too many reprocess requests are waiting; retry later"},
     {"REQUEST_INVALID", 400, "a body of the wrong form is a bad request"},
+    {"RESEND_FORMER_NAME", 409, "the destination's former name must be resent first"},
     {"RESEND_OPTIONS", 400, "a resend with an invalid selection is a bad request"},
     {"REVISION_CHANGED", 409, "somebody else corrected the message first"},
     {"SEARCH_FIELD_NOT_STORED", 422, "redaction stores nothing of the field"},

@@ -3,6 +3,7 @@
 
 #include "base/arena.h"
 #include "base/error.h"
+#include "outbox/former_names.h"
 #include "outbox/resend.h"
 
 enum { PAGE_ROWS = 2000 };
@@ -17,6 +18,7 @@ typedef struct entry {
 typedef struct comparison {
   trilha_outbox *outbox;
   trilha_aggregate_range range;
+  const trilha_former_name *former_names; /* while the range is of one of them */
   int64_t since_us;
   trilha_text user_name;
   trilha_outbox_has_message has;
@@ -37,7 +39,7 @@ static trilha_status keep_entry(void *user, const trilha_sql_delivered_page_row 
   comparison *c = user;
   entry *e = trilha_arena_alloc(&c->arena, sizeof *e);
   if (e == NULL) return trilha_error_no_memory(err);
-  *e = (entry){.message = {.aggregate_sequence = row->aggregate_sequence},
+  *e = (entry){.message = {.aggregate_sequence = row->aggregate_sequence, .destination = c->range.destination},
                .aggregate_id = row->aggregate_id,
                .run = row->run,
                .was_lost = row->lost > 0};
@@ -57,6 +59,31 @@ static void clear_page(comparison *c) {
   c->count = 0;
 }
 
+typedef struct type_check {
+  const comparison *comparison;
+  bool has_moved;
+} type_check;
+
+static trilha_status check_type(void *user, const trilha_outbox_entry *message) {
+  type_check *t = user;
+  const comparison *c = t->comparison;
+  t->has_moved = trilha_former_names_take(c->former_names, c->range.destination, message->message_type);
+  return TRILHA_OK;
+}
+
+/* A former name's other types are not this destination's, so their state stays. */
+static trilha_status ask(const comparison *c, const entry *e, bool *ret_has, trilha_error *err) {
+  type_check t = {.comparison = c, .has_moved = true};
+  trilha_error own = {0};
+  if (c->former_names != NULL && e->message.message_id.data != NULL &&
+      trilha_outbox_message(c->outbox, e->message.message_id, check_type, &t, &own) != TRILHA_OK &&
+      strcmp(own.code, "MESSAGE_NOT_FOUND") != 0)
+    return trilha_error_copy(err, &own);
+  if (t.has_moved) return c->has(c->user, &e->message, ret_has, err);
+  *ret_has = !e->was_lost;
+  return TRILHA_OK;
+}
+
 /* Stores the answers that differ from what is known, also when a later question fails. */
 static trilha_status compare_page(comparison *c, trilha_error *err) {
   TRILHA_BUFFER_SCOPED json;
@@ -64,7 +91,7 @@ static trilha_status compare_page(comparison *c, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (const entry *e = c->first; status == TRILHA_OK && e != NULL; e = e->next) {
     bool has = false;
-    status = c->has(c->user, &e->message, &has, err);
+    status = ask(c, e, &has, err);
     if (status == TRILHA_OK && has == e->was_lost)
       trilha_buffer_add_format(&json, "%c[%lld,%lld,%d]", json.size == 0 ? '[' : ',', (long long)e->aggregate_id,
                                (long long)(e->message.message_id.data == NULL ? e->run : e->message.aggregate_sequence),
@@ -107,22 +134,45 @@ static trilha_status compare_kept(comparison *c, trilha_error *err) {
   }
 }
 
+static trilha_status compare_ranges(comparison *c, trilha_error *err) {
+  trilha_status status = c->former_names != NULL ? trilha_former_range_next(c->outbox, &c->range, err)
+                                                 : trilha_aggregate_range_next(c->outbox, &c->range, err);
+  while (status == TRILHA_OK && !c->range.ended) {
+    /* In this order, a message that is purged meanwhile is in at least one of the two. */
+    status = compare_kept(c, err);
+    if (status == TRILHA_OK) status = compare_purged(c, err);
+    if (status == TRILHA_OK) status = trilha_aggregate_range_next(c->outbox, &c->range, err);
+  }
+  return status;
+}
+
+static trilha_status compare_former_names(comparison *c, trilha_text destination, trilha_error *err) {
+  trilha_arena arena = {0};
+  trilha_former_name *names = NULL;
+  trilha_status status = trilha_former_names_read(c->outbox, destination, &arena, &names, err);
+  c->former_names = names;
+  for (const trilha_former_name *f = names; status == TRILHA_OK && f != NULL; f = f->next) {
+    const trilha_former_name *first = names;
+    while (first != f && !trilha_text_equal(first->name, f->name)) first = first->next;
+    c->range = (trilha_aggregate_range){.destination = f->name};
+    if (first == f) status = compare_ranges(c, err);
+  }
+  c->former_names = NULL;
+  c->range = (trilha_aggregate_range){.destination = destination};
+  trilha_arena_done(&arena);
+  return status;
+}
+
 trilha_status trilha_outbox_find_lost(trilha_outbox *outbox, trilha_text destination, trilha_text since,
                                       trilha_text user_name, trilha_outbox_has_message has, void *user,
                                       trilha_error *error) {
   if (outbox == NULL || has == NULL) return trilha_outbox_missing(error, "the outbox and the callback");
-  comparison c = {
-      .outbox = outbox, .range = {.destination = destination}, .user_name = user_name, .has = has, .user = user};
+  comparison c = {.outbox = outbox, .user_name = user_name, .has = has, .user = user};
   trilha_status status = trilha_outbox_check_destination(destination, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_repair(outbox, user_name, TRILHA_TEXT("comparison"), error);
   if (status == TRILHA_OK) status = trilha_resend_read_since(since, &c.since_us, error);
-  if (status == TRILHA_OK) status = trilha_aggregate_range_next(outbox, &c.range, error);
-  while (status == TRILHA_OK && !c.range.ended) {
-    /* In this order, a message that is purged meanwhile is in at least one of the two. */
-    status = compare_kept(&c, error);
-    if (status == TRILHA_OK) status = compare_purged(&c, error);
-    if (status == TRILHA_OK) status = trilha_aggregate_range_next(outbox, &c.range, error);
-  }
+  if (status == TRILHA_OK) status = compare_former_names(&c, destination, error);
+  if (status == TRILHA_OK) status = compare_ranges(&c, error);
   trilha_arena_done(&c.arena);
   return status;
 }

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/fault.h"
 #include "base/uuid.h"
+#include "outbox/former_names.h"
 #include "outbox/resend.h"
 
 /* --- ranges --------------------------------------------------------------------------------------------------- */
@@ -30,6 +31,13 @@ trilha_status trilha_aggregate_range_next(trilha_outbox *outbox, trilha_aggregat
   if (status != TRILHA_OK || range->low >= 0) return status;
   return trilha_error_set(err, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN",
                           "this outbox has no such destination; `trilha outbox routes` lists them");
+}
+
+trilha_status trilha_former_range_next(trilha_outbox *outbox, trilha_aggregate_range *range, trilha_error *err) {
+  trilha_error own = {0};
+  if (trilha_aggregate_range_next(outbox, range, &own) == TRILHA_OK) return TRILHA_OK;
+  range->ended = true;
+  return strcmp(own.code, "DESTINATION_UNKNOWN") == 0 ? TRILHA_OK : trilha_error_copy(err, &own);
 }
 
 trilha_status trilha_resend_read_since(trilha_text since, int64_t *ret_us, trilha_error *err) {
@@ -203,6 +211,72 @@ static trilha_status resend_range(resend *r, trilha_error *err) {
   return status;
 }
 
+/* --- former names --------------------------------------------------------------------------------------------- */
+
+static trilha_status keep_state(void *user, const trilha_sql_resend_former_state_row *row, trilha_error *err) {
+  *(trilha_sql_resend_former_state_row *)user = *row;
+  return TRILHA_OK;
+}
+
+/* What a former name has delivered since its own resend began is not left out, so the refusal's advice ends it. */
+static trilha_status find_left_out(const resend *r, const trilha_former_name *former, int64_t resent_us,
+                                   int64_t *ret_found, trilha_error *err) {
+  trilha_sql_resend_former_params params = {.former = former->name,
+                                            .tenant_id = r->options.tenant_id,
+                                            .since_us = r->since_us,
+                                            .until_us = r->options.lost ? 0 : resent_us,
+                                            .lost_only = r->options.lost,
+                                            .abandons = r->options.abandon_purged,
+                                            .type_pattern = former->type_pattern,
+                                            .move = former->move};
+  trilha_aggregate_range range = {.destination = former->name, .lost = r->options.lost};
+  trilha_status status = TRILHA_OK;
+  *ret_found = 0;
+  while (status == TRILHA_OK && *ret_found == 0) {
+    status = trilha_former_range_next(r->outbox, &range, err);
+    if (status != TRILHA_OK || range.ended) break;
+    params.low = range.low;
+    params.high = range.high;
+    status = trilha_statement_on_outbox(r->outbox->store, trilha_sql_resend_former_into(&params, ret_found), err);
+  }
+  return status;
+}
+
+static trilha_status check_former_name(const resend *r, const trilha_former_name *former, trilha_error *err) {
+  const trilha_sql_resend_former_state_params params = {
+      .destination = r->range.destination, .former = former->name, .type_pattern = former->type_pattern};
+  trilha_sql_resend_former_state_row state = {0};
+  const int size = (int)former->name.size;
+  int64_t found = 0;
+  trilha_status status =
+      trilha_statement_on_outbox(r->outbox->store, trilha_sql_resend_former_state(&params, keep_state, &state), err);
+  if (status == TRILHA_OK) status = find_left_out(r, former, state.resent_us, &found, err);
+  if (status != TRILHA_OK) return status;
+  if (found != 0)
+    return trilha_error_set(err, TRILHA_CONFLICT, "RESEND_FORMER_NAME",
+                            "some of these messages went to this destination's former name '%.*s', so nothing was "
+                            "changed. First resend the same selection to '%.*s', and then repeat this resend within an "
+                            "hour",
+                            size, former->name.data, size, former->name.data);
+  if (!former->has_work || !state.is_forgotten) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_CONFLICT, "RESEND_FORMER_NAME",
+                          "earlier messages wait at this destination's former name '%.*s', which its workers no longer "
+                          "serve, so nothing was changed. Restart the workers, and then repeat this resend",
+                          size, former->name.data);
+}
+
+/* Of two names that are each other's former name, one must be able to go first. */
+static trilha_status check_former_names(const resend *r, trilha_error *err) {
+  if (r->range.message_id.data != NULL || r->options.after != 0) return TRILHA_OK;
+  trilha_arena arena = {0};
+  trilha_former_name *names = NULL;
+  trilha_status status = trilha_former_names_read(r->outbox, r->range.destination, &arena, &names, err);
+  for (const trilha_former_name *f = names; status == TRILHA_OK && f != NULL; f = f->next)
+    if (!f->is_mutual || trilha_text_compare(f->name, r->range.destination) < 0) status = check_former_name(r, f, err);
+  trilha_arena_done(&arena);
+  return status;
+}
+
 /* --- the call ------------------------------------------------------------------------------------------------- */
 
 typedef struct search {
@@ -336,7 +410,8 @@ trilha_status trilha_outbox_resend(trilha_outbox *outbox, const trilha_outbox_re
   *ret_counts = r->counts;
   trilha_status status = read_options(r, options, id, error);
   if (status == TRILHA_OK) {
-    status = check_age(r, error);
+    status = check_former_names(r, error);
+    if (status == TRILHA_OK) status = check_age(r, error);
     if (status == TRILHA_OK) status = run(r, error);
     *ret_counts = r->counts;
   }

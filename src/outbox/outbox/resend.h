@@ -19,6 +19,10 @@ typedef struct trilha_aggregate_range {
 trilha_status trilha_aggregate_range_next(trilha_outbox *outbox, trilha_aggregate_range *range,
                                           trilha_error *err) TRILHA_MUST_USE;
 
+/* The same for a former name, which has no range once its number went to another destination. */
+trilha_status trilha_former_range_next(trilha_outbox *outbox, trilha_aggregate_range *range,
+                                       trilha_error *err) TRILHA_MUST_USE;
+
 /* USAGE (RESEND_OPTIONS) unless `since` is an ISO-8601 time. A time before 1970 gives 0. */
 trilha_status trilha_resend_read_since(trilha_text since, int64_t *ret_us, trilha_error *err) TRILHA_MUST_USE;
 

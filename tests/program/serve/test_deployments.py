@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from support import tap
 from support.receiver import Request
+from support.server import KIND
 from support.service import Instance, LaneReceiver, Site
 
 AUDIT = "{name: audit, types: ['*'], exec: {command: [sh, -c, 'cat >/dev/null']}}"
@@ -123,6 +124,78 @@ def test_a_renamed_destination_gets_the_waiting_messages_first_and_then_needs_no
         assert new.reload()
         site.send_round()
         site.expect_each_once(new)
+
+
+def test_a_resend_and_a_reconciliation_leave_out_no_former_name() -> None:
+    with Fleet() as site:
+        def resend(name: str, *words: str) -> object:
+            return site.outbox("resend", "--destination", name, "--reason", "test", "--yes", *words)[0]["messages"]
+
+        def refusal(*words: str, status: int = 1) -> str:
+            refused = site.folder.run(*words, "--source", "billing", "--destination", "sap")
+            assert refused.status == status, refused
+            return refused.err
+
+        for destination in (site.hook("erp"), site.hook("sap", more="formerly: erp, ")):
+            service = site.deploy(destination)
+            site.send_round()
+            site.expect_each_once(service)
+            assert service.stop() == 0
+        # The rename becomes two hours old, so the next build serves only the new name.
+        earlier = "since = since - interval '2 h'" if KIND == "postgresql" else "since_us = since_us - 7200000000"
+        site.ask(f"UPDATE {{p}}outbox_move SET {earlier} WHERE step > 0")
+
+        def follow_the_advice(*selection: str) -> None:
+            site.receiver.got.clear()
+            site.receiver.ids.clear()
+            service = site.deploy(site.hook("sap"))
+            for words in ((), ("--reason", "test", "--yes")):
+                assert "resend the same selection to 'erp'" in refusal("outbox", "resend", *selection, *words)
+            assert site.outbox("lanes") == [] and resend("erp", *selection) == len(LANES)
+            assert "Restart the workers" in refusal("outbox", "resend", *selection)
+            assert service.stop() == 0
+            service = site.deploy(site.hook("sap"))
+            assert resend("sap", *selection) == len(LANES)
+            site.expect_each_once(service)
+            assert service.stop() == 0
+
+        assert resend("sap", "--since", "1h", "--tenant", "another") == 0
+        follow_the_advice("--since", "1h")
+        follow_the_advice("--since", "1h")  # the first resend of the former name does not count again
+
+        (site.folder.path / "received").write_text("")
+        reconcile = ("restore", "reconcile", "--since", "2020-01-01T00:00:00Z", "--received", "received")
+        assert "RECEIVED_EMPTY" in refusal(*reconcile, status=3)
+        listed = site.run(*reconcile, "--allow-empty", "--source", "billing", "--destination", "sap").out
+        assert sorted(listed.splitlines()[:-1]) == sorted(f"{message} Lost" for message in site.sent)
+        follow_the_advice("--lost")
+
+
+def test_what_a_former_name_keeps_or_accepted_is_not_missed() -> None:
+    with Fleet() as site:
+        def lost(*way: str) -> list[str]:
+            listed = site.run("restore", "reconcile", "--source", "billing", "--destination", "billing", "--since", "2020-01-01T00:00:00Z", *way)
+            return sorted(line.removesuffix(" Lost") for line in listed.out.splitlines()[:-1])
+
+        def deliver(destinations: str) -> None:
+            service = site.deploy(destinations)
+            site.send_round()
+            site.expect_each_once(service)
+            assert service.stop() == 0
+
+        deliver(site.hook("shop", "a, invoice.issued"))
+        deliver(f"{site.hook('shop', 'invoice.issued')}, {site.hook('billing', 'a', 'formerly: shop, ')}")
+        assert ("a", "billing") in site.routes()
+        assert site.outbox("resend", "--destination", "billing", "--since", "1h")[0]["messages"] == 0
+        (site.folder.path / "received").write_text("")
+        assert lost("--received", "received") == []
+
+        deliver(site.hook("billing", "a, invoice.issued", "formerly: shop, "))
+        at = ("accepted_at", "now()") if KIND == "postgresql" else ("accepted_us", "1")
+        for consumer, message in (("shop", site.sent[0]), ("billing", site.sent[1]), ("billing", site.sent[-1])):
+            site.ask(f"INSERT INTO {{p}}inbox_message (tenant_id, consumer, message_id, payload_sha256, {at[0]}) "
+                     f"VALUES ('t', '{consumer}', '{message}', '{'0' * 64}', {at[1]})")
+        assert lost("--inbox", site.url, "--inbox-schema", "billing") == sorted(site.sent[2:-1])
 
 
 def test_a_rename_without_its_line_refuses_the_start_and_the_reload() -> None:

@@ -50,7 +50,8 @@ typedef struct inbox_visit {
 
 static trilha_inbox_filter filter_of(const trilha_cli_receiver *r) {
   const char *option = trilha_cli_has(r->args, "consumer") ? "consumer" : "destination";
-  return (trilha_inbox_filter){.consumer = trilha_cli_text(r->args, option), .limit = TRILHA_INBOX_ROWS_MAX};
+  const trilha_text consumer = r->former_name.data != NULL ? r->former_name : trilha_cli_text(r->args, option);
+  return (trilha_inbox_filter){.consumer = consumer, .limit = TRILHA_INBOX_ROWS_MAX};
 }
 
 static trilha_status keep_digest(void *user, const trilha_outbox_entry *entry) {
@@ -271,8 +272,8 @@ trilha_status trilha_cli_receiver_list(trilha_cli_receiver *r, int64_t since_us,
   return TRILHA_OK;
 }
 
-trilha_status trilha_cli_receiver_has(trilha_cli_receiver *r, const trilha_outbox_delivered *message, bool *ret_has,
-                                      trilha_error *error) {
+static trilha_status has(trilha_cli_receiver *r, const trilha_outbox_delivered *message, bool *ret_has,
+                         trilha_error *error) {
   if (message->message_id.data == NULL) {
     int64_t last = 0;
     const trilha_status status =
@@ -291,6 +292,19 @@ trilha_status trilha_cli_receiver_has(trilha_cli_receiver *r, const trilha_outbo
   trilha_cli_answer answer;
   trilha_status status = r->strategy->ask(r, message->message_id, &answer, error);
   *ret_has = status == TRILHA_OK && strcmp(answer.fact, "Unknown") != 0;
+  return status;
+}
+
+/* An inbox may have a message under the former name to which it was sent. */
+trilha_status trilha_cli_receiver_has(trilha_cli_receiver *r, const trilha_outbox_delivered *message, bool *ret_has,
+                                      trilha_error *error) {
+  trilha_status status = has(r, message, ret_has, error);
+  if (status != TRILHA_OK || *ret_has || r->inbox == NULL || trilha_cli_has(r->args, "consumer") ||
+      trilha_text_equal(message->destination, filter_of(r).consumer))
+    return status;
+  r->former_name = message->destination;
+  status = has(r, message, ret_has, error);
+  r->former_name = (trilha_text){0};
   return status;
 }
 

@@ -21,6 +21,7 @@ typedef struct trilha_cli_receiver {
   trilha_outbox *outbox; /* the producer's */
   const struct trilha_cli_receiver_strategy *strategy;
   trilha_outbox *inbox;
+  trilha_text former_name; /* the consumer to ask about instead; usually absent */
   trilha *log;
   trilha_receiver_history history; /* empty unless it is an inbox or a log */
   bool listed;                     /* `received` has what it received in the time that was asked for */

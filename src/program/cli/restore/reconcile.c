@@ -236,9 +236,11 @@ static trilha_status check_empty_list(const reconciler *r, trilha_error *error) 
   const trilha_outbox_resend_options delivered = {
       .destination = r->found.destination, .since = trilha_text_of(since), .dry_run = true};
   trilha_outbox_resend_counts counts = {0};
-  const trilha_status status = trilha_outbox_resend(r->receiver.outbox, &delivered, &counts, error);
-  if (status != TRILHA_OK) return status;
-  if (counts.selected + counts.purged != 0)
+  trilha_error own = {0};
+  const trilha_status status = trilha_outbox_resend(r->receiver.outbox, &delivered, &counts, &own);
+  const bool went_to_former_name = strcmp(own.code, "RESEND_FORMER_NAME") == 0;
+  if (status != TRILHA_OK && !went_to_former_name) return trilha_error_copy(error, &own);
+  if (went_to_former_name || counts.selected + counts.purged != 0)
     return trilha_error_set(error, TRILHA_INVALID, "RECEIVED_EMPTY",
                             "%s lists no message, so everything that was delivered since %s would count as lost. Check "
                             "the export; if the destination really has none of them, add --allow-empty",

@@ -1,0 +1,55 @@
+/* outbox/former_names: reads a destination's former names from the stored moves. */
+#include "outbox/former_names.h"
+
+#include "base/error.h"
+#include "outbox/declare_internal.h"
+
+/* A step that is only proposed counts too, unless it leads back. */
+static bool ends_at(const trilha_move *move, trilha_text name) {
+  for (const trilha_move_step *step = move->steps; step != NULL; step = step->next)
+    if (step->has_begun && trilha_text_equal(step->name, name))
+      return trilha_text_equal(trilha_move_current(move)->name, name);
+  return trilha_move_step_named(move, name) != NULL;
+}
+
+static bool has_moved(const trilha_handler_history *history, trilha_text from, trilha_text to) {
+  for (const trilha_move *move = history->moves; move != NULL; move = move->next)
+    if (ends_at(move, to) && trilha_move_step_named(move, from) != NULL) return true;
+  return false;
+}
+
+/* A debt's own destination is a step too, but it never had a route. */
+static bool is_former(const trilha_handler_history *history, const trilha_move *move, const trilha_move_step *step) {
+  for (const trilha_move_step *earlier = move->steps; earlier != step; earlier = earlier->next)
+    if (earlier->has_begun && trilha_text_equal(earlier->name, step->name)) return false;
+  return step->has_begun && trilha_past_route_of(history, move->type_pattern, step->name) != NULL;
+}
+
+trilha_status trilha_former_names_read(trilha_outbox *outbox, trilha_text destination, trilha_arena *arena,
+                                       trilha_former_name **ret_names, trilha_error *err) {
+  trilha_handler_history history;
+  trilha_former_name **end = ret_names;
+  *end = NULL;
+  const trilha_status status = trilha_handler_history_read(outbox, arena, &history, err);
+  if (status != TRILHA_OK) return status;
+  for (const trilha_move *move = history.moves; move != NULL; move = move->next) {
+    if (!ends_at(move, destination)) continue;
+    for (const trilha_move_step *step = move->steps; step != NULL; step = step->next) {
+      if (trilha_text_equal(step->name, destination) || !is_former(&history, move, step)) continue;
+      if ((*end = trilha_arena_alloc(arena, sizeof **end)) == NULL) return trilha_error_no_memory(err);
+      **end = (trilha_former_name){.name = step->name,
+                                   .type_pattern = move->type_pattern,
+                                   .move = move->id,
+                                   .has_work = step->has_work,
+                                   .is_mutual = has_moved(&history, destination, step->name)};
+      end = &(*end)->next;
+    }
+  }
+  return TRILHA_OK;
+}
+
+bool trilha_former_names_take(const trilha_former_name *names, trilha_text name, trilha_text message_type) {
+  for (const trilha_former_name *f = names; f != NULL; f = f->next)
+    if (trilha_text_equal(f->name, name) && trilha_pattern_covers(f->type_pattern, message_type)) return true;
+  return false;
+}
