@@ -408,7 +408,7 @@ static trilha_status refuse_taken_name(const matching *m, const trilha_declared 
       return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
                               "%.*s cannot get %.*s as '%.*s', which is a former name of '%.*s': give it another name",
                               SHOWN(label(other)), SHOWN(item->type_pattern), SHOWN(other->name), SHOWN(item->name));
-    if (own != NULL && item->role == TRILHA_ROLE_HANDLER && m->moves[other - m->items] == move &&
+    if (own != NULL && taken != NULL && item->role == TRILHA_ROLE_HANDLER && m->moves[other - m->items] == move &&
         taken->number == own->number)
       return trilha_error_set(m->err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
                               "'%.*s' and '%.*s' both succeed the same handler of %.*s, and only one can: remove the "

@@ -122,7 +122,7 @@ static trilha_status note_head(void *user, const trilha_outbox_lane *lane) {
   if (!trilha_text_equal(lane->message_type, s->type) || !is_earlier(s, lane->head_at)) return TRILHA_OK;
   if (trilha_text_is(lane->status, "Dispatching")) return TRILHA_OK; /* a later pass sees how the attempt ended */
   /* An owner is left of a lease that ran out, so its worker may have sent the message. */
-  const bool only_waits = lane->error_code.data == NULL || trilha_text_is(lane->error_code, "HANDLER_MOVING");
+  const bool only_waits = lane->error_code.size == 0 || trilha_text_is(lane->error_code, "HANDLER_MOVING");
   const bool is_untried = lane->owner.data == NULL &&
                           (trilha_text_is(lane->error_code, "NO_HANDLER") || (only_waits && lane->attempts == 0));
   return keep(s, (candidate){lane->message_id, lane->destination, lane->due_at, is_untried});
