@@ -82,7 +82,7 @@ lint: ## run the linters and type checkers on files newer than release 0.1.0 (af
 tidy: ## check module boundaries and style
 	@tools/tidy
 
-reference: ## refresh the reference pages from the sources
+reference: ## refresh the reference pages and the record types from the sources
 	@tools/reference
 
 # Both with clang, and unoptimised except for the hot modules (meson.build). Without the tests in which they meet no code that others do not show them.

@@ -1805,6 +1805,18 @@ components:
         specversion: {const: '1.0'}
         id: {$ref: '#/components/schemas/Id'}
         source: {type: string, minLength: 1}
+        type: {type: string}
+        time: {$ref: '#/components/schemas/Time'}
+        recordedtime: {$ref: '#/components/schemas/Time'}
+        dataschema: {type: string, description: names the type's version}
+        subject: {type: string, description: the aggregate's key}
+        partitionkey: {type: string, description: the same as subject}
+        tenantid: {type: string}
+        correlationid: {type: string}
+        causationid: {type: string}
+        traceparent: {type: string}
+        tracestate: {type: string}
+        payloadestado: {enum: [completo, redigido]}
         datacontenttype: {const: application/json}
         aggregatetype: {type: string, description: the type of the aggregate whose key is subject}
         sequence: {$ref: '#/components/schemas/Sequence'}
@@ -1874,25 +1886,50 @@ components:
       properties:
         linhas:
           type: array
+          items: {$ref: '#/components/schemas/EventType'}
+    EventType:
+      type: object
+      required: [tipo, versao, descricao, status, criado_em, schema]
+      additionalProperties: false
+      properties:
+        tipo: {type: string}
+        versao: {type: string}
+        descricao: {type: [string, 'null']}
+        status: {enum: [ativo, deprecated]}
+        criado_em: {$ref: '#/components/schemas/Time'}
+        schema: {type: [object, boolean, 'null']}
+        explanation:
+          type: object
+          description: What is stored of each field and why, as `trilha registry explain --json` prints it.
+          required: [tipo, versao]
+          properties:
+            tipo: {type: string}
+            versao: {type: string}
+            fields: {type: array, items: {$ref: '#/components/schemas/ExplainedField'}}
+            warnings: {type: array, items: {type: object, required: [pointer, reason], properties: {pointer: {type: string}, reason: {type: string}}}}
+            error: {type: object, required: [code, text], properties: {code: {type: string}, text: {type: string}}}
+    ExplainedField:
+      type: object
+      required: [pointer, kind, outcomes]
+      properties:
+        pointer: {type: string}
+        kind: {enum: [payload, member, item, unlisted]}
+        same_as: {type: string, description: The pointer of the field whose members and items it has}
+        outcomes:
+          type: array
           items:
             type: object
-            required: [tipo, versao, descricao, status, criado_em, schema]
-            additionalProperties: false
+            required: [stored, reason, types]
             properties:
-              tipo: {type: string}
-              versao: {type: string}
-              descricao: {type: [string, 'null']}
-              status: {enum: [ativo, deprecated]}
-              criado_em: {$ref: '#/components/schemas/Time'}
-              schema: {type: [object, boolean, 'null']}
-              explanation:
-                type: object
-                description: What is stored of each field and why, as `trilha registry explain --json` prints it.
-                required: [tipo, versao]
-                properties:
-                  fields: {type: array, items: {type: object, required: [pointer, kind, outcomes]}}
-                  warnings: {type: array, items: {type: object, required: [pointer, reason]}}
-                  error: {type: object, required: [code, text]}
+              stored: {type: string}
+              reason: {type: string}
+              types: {type: array, items: {type: string}}
+              places: {type: integer, description: The decimal places of a rounded number}
+              sealed_for: {type: string}
+              salted_for: {type: string}
+              subject_kind: {type: string}
+              subject_form: {type: string}
+              expires_after_s: {type: integer}
     Consumers:
       type: object
       required: [linhas]
@@ -1900,46 +1937,47 @@ components:
       properties:
         linhas:
           type: array
-          items:
-            type: object
-            required: [colonia, grupo, tipo, state, holder, last_sequence, lag_events, lag_seconds, updated_at]
-            additionalProperties: false
-            properties:
-              colonia: {type: string}
-              grupo: {type: [string, 'null']}
-              tipo: {type: string}
-              state: {enum: [catching-up, retired, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, records-lost, unread, blocked, unknown, subscription, pausing, paused, held, retrying]}
-              holder: {type: [string, 'null']}
-              last_sequence: {$ref: '#/components/schemas/Sequence'}
-              lag_events: {type: [integer, 'null'], minimum: 0}
-              lag_seconds: {type: [integer, 'null'], minimum: 0}
-              feed: {enum: [log, kafka], description: where the consumer reads}
-              topic: {type: [string, 'null'], description: null for the log}
-              partition: {type: [integer, 'null'], minimum: 0, description: null for the log}
-              problem: {type: [string, 'null'], description: 'why a Kafka partition is not read. Only partitions have this member and the next six'}
-              lost_records: {type: integer, minimum: 0, description: deleted before they were read}
-              expiring_records: {type: integer, minimum: 0, description: not handled and soon deleted by retention}
-              waiting_records: {type: integer, minimum: 0, description: 'waiting for a version or a retry, counted up to 10000'}
-              waiting_for: {type: [string, 'null'], description: the TYPE@VERSION that is not registered}
-              checked_seconds: {type: [integer, 'null'], minimum: 0, description: since the brokers were asked}
-              check_code: {type: [string, 'null'], description: why the brokers did not answer}
-              resume_after: {$ref: '#/components/schemas/Sequence'}
-              running_sequence: {$ref: '#/components/schemas/Sequence'}
-              running_seconds: {type: integer, minimum: 0}
-              concurrency: {type: integer, minimum: 2}
-              in_flight: {type: integer, minimum: 0}
-              window: {type: integer, minimum: 2}
-              window_used: {type: integer, minimum: 0}
-              oldest_unfinished: {$ref: '#/components/schemas/Sequence'}
-              oldest_unfinished_seconds: {type: integer, minimum: 0}
-              finished_ahead: {type: integer, minimum: 1}
-              retry_sequence: {$ref: '#/components/schemas/Sequence'}
-              retry_failures: {type: integer, minimum: 1}
-              retry_seconds: {type: integer, minimum: 0}
-              paused_at: {$ref: '#/components/schemas/Time'}
-              paused_by: {type: string}
-              pause_reason: {type: string}
-              updated_at: {$ref: '#/components/schemas/Time'}
+          items: {$ref: '#/components/schemas/Consumer'}
+    Consumer:
+      type: object
+      required: [colonia, grupo, tipo, state, holder, last_sequence, lag_events, lag_seconds, updated_at]
+      additionalProperties: false
+      properties:
+        colonia: {type: string}
+        grupo: {type: [string, 'null']}
+        tipo: {type: string}
+        state: {enum: [catching-up, retired, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, records-lost, unread, blocked, unknown, subscription, pausing, paused, held, retrying]}
+        holder: {type: [string, 'null']}
+        last_sequence: {$ref: '#/components/schemas/Sequence'}
+        lag_events: {type: [integer, 'null'], minimum: 0}
+        lag_seconds: {type: [integer, 'null'], minimum: 0}
+        feed: {enum: [log, kafka], description: where the consumer reads}
+        topic: {type: [string, 'null'], description: null for the log}
+        partition: {type: [integer, 'null'], minimum: 0, description: null for the log}
+        problem: {type: [string, 'null'], description: 'why a Kafka partition is not read. Only partitions have this member and the next six'}
+        lost_records: {type: integer, minimum: 0, description: deleted before they were read}
+        expiring_records: {type: integer, minimum: 0, description: not handled and soon deleted by retention}
+        waiting_records: {type: integer, minimum: 0, description: 'waiting for a version or a retry, counted up to 10000'}
+        waiting_for: {type: [string, 'null'], description: the TYPE@VERSION that is not registered}
+        checked_seconds: {type: [integer, 'null'], minimum: 0, description: since the brokers were asked}
+        check_code: {type: [string, 'null'], description: why the brokers did not answer}
+        resume_after: {$ref: '#/components/schemas/Sequence'}
+        running_sequence: {$ref: '#/components/schemas/Sequence'}
+        running_seconds: {type: integer, minimum: 0}
+        concurrency: {type: integer, minimum: 2}
+        in_flight: {type: integer, minimum: 0}
+        window: {type: integer, minimum: 2}
+        window_used: {type: integer, minimum: 0}
+        oldest_unfinished: {$ref: '#/components/schemas/Sequence'}
+        oldest_unfinished_seconds: {type: integer, minimum: 0}
+        finished_ahead: {type: integer, minimum: 1}
+        retry_sequence: {$ref: '#/components/schemas/Sequence'}
+        retry_failures: {type: integer, minimum: 1}
+        retry_seconds: {type: integer, minimum: 0}
+        paused_at: {$ref: '#/components/schemas/Time'}
+        paused_by: {type: string}
+        pause_reason: {type: string}
+        updated_at: {$ref: '#/components/schemas/Time'}
     AuditLogs:
       type: object
       required: [linhas, proximo]
@@ -1948,20 +1986,21 @@ components:
         linhas:
           type: array
           maxItems: 500
-          items:
-            type: object
-            required: [id, created_at, action, user, change_type, entity, entity_id, metadata]
-            additionalProperties: false
-            properties:
-              id: {$ref: '#/components/schemas/Sequence'}
-              created_at: {$ref: '#/components/schemas/Time'}
-              action: {type: [string, 'null'], maxLength: 80}
-              user: {type: string}
-              change_type: {enum: [Created, Updated, Deleted, Accessed]}
-              entity: {type: string}
-              entity_id: {type: string}
-              metadata: {type: object}
+          items: {$ref: '#/components/schemas/AuditRow'}
         proximo: {$ref: '#/components/schemas/Next'}
+    AuditRow:
+      type: object
+      required: [id, created_at, action, user, change_type, entity, entity_id, metadata]
+      additionalProperties: false
+      properties:
+        id: {$ref: '#/components/schemas/Sequence'}
+        created_at: {$ref: '#/components/schemas/Time'}
+        action: {type: [string, 'null'], maxLength: 80}
+        user: {type: string}
+        change_type: {enum: [Created, Updated, Deleted, Accessed]}
+        entity: {type: string}
+        entity_id: {type: string}
+        metadata: {type: object}
     Findings:
       type: object
       additionalProperties: false
@@ -1973,7 +2012,7 @@ components:
     Finding:
       type: object
       additionalProperties: false
-      required: [level, subject, check, text, fix, state, kind, code, cause, source, destination, tenant, colonia, instance, part, since, count, actions]
+      required: [level, subject, check, text, headline, next_at, fix, state, kind, code, cause, source, destination, tenant, colonia, instance, part, since, count, actions]
       properties:
         level: {enum: [ok, skipped, warning, problem]}
         subject: {type: string}
@@ -2021,26 +2060,35 @@ components:
         log: {oneOf: [{$ref: '#/components/schemas/LogGauges'}, {type: 'null'}]}
         sources:
           type: array
+          items: {$ref: '#/components/schemas/SourceHealth'}
+    SourceHealth:
+      type: object
+      additionalProperties: false
+      required: [source, state, problems, warnings, unknown, passed]
+      properties:
+        source: {type: string}
+        state: {enum: [fine, broken, unknown]}
+        problems: {type: integer}
+        warnings: {type: integer}
+        unknown: {type: integer, description: Checks that could not run}
+        passed: {type: integer}
+        up: {type: boolean}
+        error: {type: [string, 'null']}
+        destinations:
+          type: array
           items:
             type: object
-            additionalProperties: false
-            required: [source, state, problems, warnings, unknown, passed]
+            required: [destination, backlog, head_age_us, ready, leased, waiting, held, dead]
             properties:
-              source: {type: string}
-              state: {enum: [fine, broken, unknown]}
-              problems: {type: integer}
-              warnings: {type: integer}
-              unknown: {type: integer, description: Checks that could not run}
-              passed: {type: integer}
-              up: {type: boolean}
-              error: {type: [string, 'null']}
-              destinations:
-                type: array
-                items:
-                  type: object
-                  required: [destination, backlog, head_age_us, ready, leased, waiting, held, dead]
-                  properties: {destination: {type: string}}
-                  additionalProperties: {type: integer}
+              destination: {type: string}
+              backlog: {type: integer}
+              head_age_us: {type: integer}
+              ready: {type: integer}
+              leased: {type: integer}
+              waiting: {type: integer}
+              held: {type: integer}
+              dead: {type: integer}
+            additionalProperties: {type: integer}
     Instance:
       type: object
       additionalProperties: false
@@ -2063,6 +2111,7 @@ components:
           description: The last one
           type: [object, 'null']
           additionalProperties: false
+          required: [at, refused, code, cause]
           properties: {at: {type: string}, refused: {type: boolean}, code: {type: [string, 'null']}, cause: {type: [string, 'null']}}
         parts:
           type: array
@@ -2197,31 +2246,32 @@ components:
       properties:
         linhas: {type: array, maxItems: 63, items: {$ref: '#/components/schemas/OutboxStanding'}}
     OutboxLane:
+      description: One aggregate's unfinished messages for one destination, described by the first of them.
       type: object
       required: [destination, tenant_id, aggregate_type, aggregate_key, status, head_sequence, attempts, behind, message_id, message_type, due_at, owner, error_code, error_text, head_at, failed_at, held, place]
       additionalProperties: false
       properties:
-        destination: {type: string}
-        tenant_id: {type: string}
-        aggregate_type: {type: string}
-        aggregate_key: {type: string}
-        status: {enum: [Pending, Dispatching, Failed, DeadLettered]}
-        head_sequence: {$ref: '#/components/schemas/Sequence'}
-        attempts: {type: integer, minimum: 0}
-        behind: {type: integer, minimum: 0}
-        message_id: {type: [string, 'null']}
-        message_type: {type: [string, 'null']}
-        due_at: {$ref: '#/components/schemas/MaybeTime'}
-        owner: {type: [string, 'null']}
-        error_code: {type: [string, 'null']}
-        error_text: {type: [string, 'null']}
-        head_at: {$ref: '#/components/schemas/MaybeTime'}
-        failed_at: {$ref: '#/components/schemas/MaybeTime'}
-        held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: the reason why the lane is held}
-        place: {$ref: '#/components/schemas/Sequence', description: pagination cursor; pass it as apos to get the lanes after this one}
-        cause: {$ref: '#/components/schemas/Cause'}
-        error_class: {type: string}
-        error_location: {type: string}
+        destination: {type: string, description: The lane's destination.}
+        tenant_id: {type: string, description: The aggregate's tenant.}
+        aggregate_type: {type: string, description: The kind of thing that the messages are about.}
+        aggregate_key: {type: string, description: The key of that thing.}
+        status: {enum: [Pending, Dispatching, Failed, DeadLettered], description: The first message's status.}
+        head_sequence: {$ref: '#/components/schemas/Sequence', description: The first message's position among those of its aggregate.}
+        attempts: {type: integer, minimum: 0, description: 'Its failed attempts, including those whose lease ran out.'}
+        behind: {type: integer, minimum: 0, description: 'The messages that wait behind the first, counted up to 1,000.'}
+        message_id: {type: [string, 'null'], description: The first message's UUID.}
+        message_type: {type: [string, 'null'], description: The first message's type.}
+        due_at: {$ref: '#/components/schemas/MaybeTime', description: 'The time of its next attempt, or the end of its lease; null if it is never sent without an operator.'}
+        owner: {type: [string, 'null'], description: 'The worker that has the lease, if any.'}
+        error_code: {type: [string, 'null'], description: The code of its last failure.}
+        error_text: {type: [string, 'null'], description: The part of that failure's text that cannot quote the payload. Revealing the message's errors returns all of it.}
+        head_at: {$ref: '#/components/schemas/MaybeTime', description: When the first message was enqueued.}
+        failed_at: {$ref: '#/components/schemas/MaybeTime', description: When it failed last; null if it has not failed.}
+        held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: "Why nobody sends it although it is due, such as 'BREAKER_OPEN'; null if it is not held."}
+        place: {$ref: '#/components/schemas/Sequence', description: 'A pagination cursor. Pass it as `apos`, or in Node as `after`, to get the lanes after this one.'}
+        cause: {$ref: '#/components/schemas/Cause', description: 'If a handler threw: the id that selects the failures with this class and location.'}
+        error_class: {type: string, description: The class of the error that the handler threw.}
+        error_location: {type: string, description: Where in the code it was thrown.}
     OutboxLanes:
       type: object
       required: [linhas, proximo]
@@ -2416,58 +2466,70 @@ components:
       properties:
         worker: {type: string}
         done: {const: asked to drain}
+    MessageStatus: {enum: [Pending, Dispatching, Failed, DeadLettered, Dispatched, Discarded]}
+    ReceiptFact: {enum: [Received, Applied, Refused, Unknown, Conflict]}
+    PayloadDiff:
+      description: Where two revisions differ, as JSON Pointers and without values. A long list ends with an entry that has only `more`.
+      type: array
+      items:
+        type: object
+        additionalProperties: false
+        properties:
+          op: {enum: [add, remove, replace], description: How the value changed.}
+          path: {type: string, description: The value's JSON Pointer.}
+          more: {type: integer, minimum: 1, description: The number of changes that are not listed.}
     OutboxDelivery:
       type: object
       required: [destination, status, held, next_attempt_at, lease_until, dispatched_at, received_at, applied_at, said, said_at, attempts, dispatched_revision]
       additionalProperties: false
       properties:
-        destination: {type: string}
-        status: {enum: [Pending, Dispatching, Failed, DeadLettered, Dispatched, Discarded]}
-        held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: the reason why the lane is held}
-        next_attempt_at: {$ref: '#/components/schemas/MaybeTime'}
-        lease_until: {$ref: '#/components/schemas/MaybeTime'}
-        dispatched_at: {$ref: '#/components/schemas/MaybeTime'}
-        received_at: {$ref: '#/components/schemas/MaybeTime'}
-        applied_at: {$ref: '#/components/schemas/MaybeTime'}
-        said: {type: [string, 'null']}
-        said_at: {$ref: '#/components/schemas/MaybeTime'}
-        attempts: {type: integer, minimum: 0}
-        dispatched_revision: {type: integer, minimum: 0}
+        destination: {type: string, description: The destination that this state belongs to.}
+        status: {$ref: '#/components/schemas/MessageStatus', description: The message's status at this destination.}
+        held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: "Why nobody sends the message although it is due, such as 'BREAKER_OPEN'; null if it is not held."}
+        next_attempt_at: {$ref: '#/components/schemas/MaybeTime', description: 'When it is tried again, if it waits for that.'}
+        lease_until: {$ref: '#/components/schemas/MaybeTime', description: 'When its lease ends, if a worker has one.'}
+        dispatched_at: {$ref: '#/components/schemas/MaybeTime', description: 'When the destination acknowledged it; null if it has not, or if the time is unknown.'}
+        received_at: {$ref: '#/components/schemas/MaybeTime', description: 'When the destination received it, according to a receipt.'}
+        applied_at: {$ref: '#/components/schemas/MaybeTime', description: 'When the destination applied it, according to a receipt.'}
+        said: {type: [string, 'null'], description: "The fact of the last receipt, such as 'Applied'."}
+        said_at: {$ref: '#/components/schemas/MaybeTime', description: When that receipt was recorded.}
+        attempts: {type: integer, minimum: 0, description: Its attempts at this destination.}
+        dispatched_revision: {type: integer, minimum: 0, description: 'The revision that the destination acknowledged; 0: none.'}
     OutboxMessage:
       type: object
       required: [tenant_id, company_id, aggregate_type, aggregate_key, message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at, created_at, payload_sha256, aggregate_sequence, payload_bytes, revision, deliveries]
       additionalProperties: false
       properties:
-        tenant_id: {type: string}
-        company_id: {type: [string, 'null']}
-        aggregate_type: {type: string}
-        aggregate_key: {type: string}
-        message_type: {type: string}
-        version: {type: string}
-        origin: {type: string}
-        correlation_id: {$ref: '#/components/schemas/Id'}
-        causation_id: {type: [string, 'null']}
-        traceparent: {type: [string, 'null']}
-        occurred_at: {$ref: '#/components/schemas/Time'}
-        created_at: {$ref: '#/components/schemas/Time'}
-        payload_sha256: {type: string, pattern: '^[0-9a-f]{64}$'}
-        aggregate_sequence: {$ref: '#/components/schemas/Sequence'}
-        payload_bytes: {type: integer, minimum: 0}
-        revision: {type: integer, minimum: 1}
-        deliveries: {type: array, minItems: 1, maxItems: 63, items: {$ref: '#/components/schemas/OutboxDelivery'}}
+        tenant_id: {type: string, description: The message's tenant.}
+        company_id: {type: [string, 'null'], description: A subdivision of the tenant.}
+        aggregate_type: {type: string, description: The kind of thing that the message is about.}
+        aggregate_key: {type: string, description: The key of that thing.}
+        message_type: {type: string, description: The message's type.}
+        version: {type: string, description: The semantic version of its payload.}
+        origin: {type: string, description: The producer's name.}
+        correlation_id: {$ref: '#/components/schemas/Id', description: The UUID that links the messages of one flow.}
+        causation_id: {type: [string, 'null'], description: The id of the message or event whose handler enqueued this one.}
+        traceparent: {type: [string, 'null'], description: The W3C Trace Context of the enqueue.}
+        occurred_at: {$ref: '#/components/schemas/Time', description: 'When it happened, according to the producer.'}
+        created_at: {$ref: '#/components/schemas/Time', description: When the outbox stored it.}
+        payload_sha256: {type: string, pattern: '^[0-9a-f]{64}$', description: 'The hash of the current revision, in hexadecimal.'}
+        aggregate_sequence: {$ref: '#/components/schemas/Sequence', description: The message's position among those of its aggregate.}
+        payload_bytes: {type: integer, minimum: 0, description: The size of the current revision.}
+        revision: {type: integer, minimum: 1, description: The payload's current revision; 1 until somebody corrects it.}
+        deliveries: {type: array, minItems: 1, maxItems: 63, items: {$ref: '#/components/schemas/OutboxDelivery'}, description: The message's state at each of its destinations.}
     OutboxRevision:
       type: object
       required: [revision, payload_bytes, at, user, reason, payload_sha256, accepted, diff]
       additionalProperties: false
       properties:
-        revision: {type: integer, minimum: 1}
-        payload_bytes: {type: integer, minimum: 0}
-        at: {$ref: '#/components/schemas/Time'}
-        user: {type: [string, 'null']}
-        reason: {type: [string, 'null']}
-        payload_sha256: {type: [string, 'null'], pattern: '^[0-9a-f]{64}$'}
-        accepted: {type: [string, 'null']}
-        diff: {type: [array, 'null'], items: {type: object}}
+        revision: {type: integer, minimum: 1, description: '1 is the enqueued payload, and each correction adds one.'}
+        payload_bytes: {type: integer, minimum: 0, description: The payload's size; 0 once the message is purged.}
+        at: {$ref: '#/components/schemas/Time', description: When this revision was stored.}
+        user: {type: [string, 'null'], description: Who corrected the message; null for revision 1.}
+        reason: {type: [string, 'null'], description: Why; null for revision 1.}
+        payload_sha256: {type: [string, 'null'], pattern: '^[0-9a-f]{64}$', description: "The payload's hash, in hexadecimal; null once the message is purged."}
+        accepted: {type: [string, 'null'], description: 'The names of the destinations that had acknowledged an earlier revision, if any.'}
+        diff: {oneOf: [{$ref: '#/components/schemas/PayloadDiff'}, {type: 'null'}], description: What the correction changed; null for revision 1.}
     OutboxRevisions:
       type: object
       required: [linhas]
@@ -2479,15 +2541,15 @@ components:
       required: [destination, revision, fact, operation_id, stated_at, recorded_at, source, user, note]
       additionalProperties: false
       properties:
-        destination: {type: string}
-        revision: {type: integer, minimum: 1}
-        fact: {enum: [Received, Applied, Refused, Unknown, Conflict]}
-        operation_id: {type: [string, 'null']}
-        stated_at: {$ref: '#/components/schemas/Time'}
-        recorded_at: {$ref: '#/components/schemas/Time'}
-        source: {enum: [operator, query, callback, correction]}
-        user: {type: string}
-        note: {type: [string, 'null']}
+        destination: {type: string, description: The destination that reported.}
+        revision: {type: integer, minimum: 1, description: The revision that it speaks of.}
+        fact: {$ref: '#/components/schemas/ReceiptFact', description: "What the destination says. 'Unknown': it does not know the message. 'Conflict': it has other content under this id."}
+        operation_id: {type: [string, 'null'], description: The destination's own name for what it did.}
+        stated_at: {$ref: '#/components/schemas/Time', description: 'Since when the fact holds, according to the destination.'}
+        recorded_at: {$ref: '#/components/schemas/Time', description: When the outbox stored the receipt.}
+        source: {enum: [operator, query, callback, correction], description: How it became known.}
+        user: {type: string, description: Who recorded it.}
+        note: {type: [string, 'null'], description: A remark for other operators.}
     OutboxReceipts:
       type: object
       required: [linhas]
@@ -2500,7 +2562,7 @@ components:
       additionalProperties: false
       properties:
         destination: {$ref: '#/components/schemas/Source'}
-        fact: {enum: [Received, Applied, Refused, Unknown, Conflict]}
+        fact: {$ref: '#/components/schemas/ReceiptFact'}
         revision: {type: integer, minimum: 1}
         operation_id: {type: string, minLength: 1, maxLength: 255}
         stated_at: {$ref: '#/components/schemas/Time'}
@@ -2576,11 +2638,11 @@ components:
       required: [revision, revived, dry_run, accepted, diff]
       additionalProperties: false
       properties:
-        revision: {type: integer, minimum: 2}
-        revived: {type: integer, minimum: 0}
-        dry_run: {type: boolean}
-        accepted: {type: [string, 'null']}
-        diff: {type: array, items: {type: object}}
+        revision: {type: integer, minimum: 2, description: The new revision.}
+        revived: {type: integer, minimum: 0, description: The number of lanes that are due again.}
+        dry_run: {type: boolean, description: True if nothing was changed.}
+        accepted: {type: [string, 'null'], description: 'The names of the destinations that have an earlier revision, if any.'}
+        diff: {$ref: '#/components/schemas/PayloadDiff', description: What differs from the previous revision.}
     Refusal:
       type: object
       required: [type, title, status]
@@ -2914,38 +2976,70 @@ components:
       required: [destination, dry_run, selected, messages, lanes, corrected, dead, leased, purged]
       additionalProperties: false
       properties:
-        destination: {type: string}
-        dry_run: {type: boolean}
-        selected: {type: integer, minimum: 0}
-        messages: {type: integer, minimum: 0, description: 'the selected ones, and the delivered ones after them in their lanes'}
-        lanes: {type: integer, minimum: 0}
-        corrected: {type: integer, minimum: 0, description: 'corrected since their delivery'}
-        dead: {type: integer, minimum: 0, description: 'lanes whose dead letter gets new attempts'}
-        leased: {type: integer, minimum: 0, description: 'lanes that start when a lease has ended'}
-        purged: {type: integer, minimum: 0, description: 'aggregates with selected messages that were purged'}
-        incomplete: {type: boolean, description: 'present if since reaches back to deleted aggregates, which purged cannot count'}
+        destination: {type: string, description: The destination that gets them again.}
+        dry_run: {type: boolean, description: True if the call only counted.}
+        selected: {type: integer, minimum: 0, description: The messages that the options select.}
+        messages: {type: integer, minimum: 0, description: 'All that are sent again: the selected ones, and the delivered ones after them in their lanes.'}
+        lanes: {type: integer, minimum: 0, description: The lanes that go back to an earlier message.}
+        corrected: {type: integer, minimum: 0, description: Those of `messages` that were corrected since their delivery. Their newest payload is sent.}
+        dead: {type: integer, minimum: 0, description: The lanes whose dead letter gets new attempts.}
+        leased: {type: integer, minimum: 0, description: The lanes that a worker holds. They start when its lease has run out.}
+        purged: {type: integer, minimum: 0, description: 'The aggregates with selected messages that were purged, and so cannot be sent.'}
+        incomplete: {type: boolean, description: 'Present if `since` reaches back to deleted aggregates, which `purged` cannot count.'}
         old: {type: integer, minimum: 1, description: 'older than retry_days and not known to be lost; they need allow_old'}
         next: {type: string, description: 'pass it as after; absent on the last page'}
         since: {type: string, description: 'with next: the exact time, to pass instead of a relative one'}
         erased: {type: integer, minimum: 1, description: 'of the corrected ones: erased, so a conflict counts as a delivery'}
+    OutboxPurged:
+      description: The result of a purge by the npm package. No route returns it.
+      type: object
+      required: [messages, inbox_rows, receipts, aggregates, inbox_marks, dry_run]
+      additionalProperties: false
+      properties:
+        messages: {type: integer, minimum: 0, description: The deleted messages.}
+        inbox_rows: {type: integer, minimum: 0, description: The deleted rows of the inbox.}
+        receipts: {type: integer, minimum: 0, description: The deleted receipts.}
+        aggregates: {type: integer, minimum: 0, description: The deleted counters of idle aggregates.}
+        inbox_marks: {type: integer, minimum: 0, description: The idle aggregates that an ordered inbox has forgotten.}
+        dry_run: {type: boolean, description: True if the call only counted.}
+    OutboxMetric:
+      description: A metric that the npm package reads. It has the name, unit and labels that `trilha serve` exports, without the label `source`.
+      type: object
+      required: [name, help, type, samples]
+      additionalProperties: false
+      properties:
+        name: {type: string, description: Such as 'trilha_outbox_lanes_ready'.}
+        help: {type: string, description: What it measures.}
+        type: {enum: [gauge, counter], description: Its type in Prometheus.}
+        samples:
+          description: One for each combination of labels.
+          type: array
+          items:
+            type: object
+            required: [labels, value]
+            additionalProperties: false
+            properties:
+              labels: {type: object, additionalProperties: {type: string}, description: 'Such as `{ destination: "mail" }`.'}
+              value: {type: number, description: In the unit that the metric's name gives.}
     OutboxAnswer:
       type: object
       required: [destination, at, error_code, status, duration_ms, body]
       additionalProperties: false
       properties:
-        destination: {type: string}
-        at: {$ref: '#/components/schemas/Time'}
-        error_code: {type: [string, 'null']}
-        status: {type: [integer, 'null'], description: 'of HTTP'}
-        duration_ms: {type: [integer, 'null']}
-        body: {type: [string, 'null'], description: 'its first 1,024 bytes'}
+        destination: {type: string, description: The destination that answered.}
+        at: {$ref: '#/components/schemas/Time', description: When it answered.}
+        error_code: {type: [string, 'null'], description: The failure's code.}
+        status: {type: [integer, 'null'], description: "A webhook's HTTP status, if it sent one."}
+        duration_ms: {type: [integer, 'null'], description: 'How long the attempt took, in milliseconds.'}
+        body: {type: [string, 'null'], description: "The first 1,024 bytes of a webhook's response, or else the error text."}
     OutboxAttemptsRevealed:
+      description: These texts can quote the payload.
       type: object
       required: [attempts, answers]
       additionalProperties: false
       properties:
-        attempts: {type: array, items: {$ref: '#/components/schemas/OutboxAttempt'}}
-        answers: {type: array, items: {$ref: '#/components/schemas/OutboxAnswer'}}
+        attempts: {type: array, items: {$ref: '#/components/schemas/OutboxAttempt'}, description: 'The failed ones, oldest first, with their whole `error_text`.'}
+        answers: {type: array, items: {$ref: '#/components/schemas/OutboxAnswer'}, description: "Each destination's last failed answer. `body` is the start of a webhook's response, or else the error text."}
     DeadLettersRetry:
       type: object
       required: [colonia, reason]
@@ -3094,7 +3188,7 @@ components:
         linhas: {type: array, items: {$ref: '#/components/schemas/BlockedGroup'}}
     OutboxTenant:
       type: object
-      required: [tenant_id, destination, lanes, dead, leased, backlog, quota]
+      required: [tenant_id, destination, lanes, dead, leased, backlog, quota, failing, paused]
       additionalProperties: false
       properties:
         tenant_id: {type: string}
@@ -3164,16 +3258,17 @@ components:
         gaps:
           type: array
           description: empty if the story is complete
-          items:
-            type: object
-            required: [kind, source, code]
-            additionalProperties: false
-            properties:
-              kind: {type: string, enum: [unsearched, scan_limit, too_many, start_limit, start_purged, purged, cause_missing]}
-              source: {type: [string, 'null'], description: 'null for the log, and for cause_missing'}
-              code: {type: [string, 'null'], description: why it is unsearched}
+          items: {$ref: '#/components/schemas/StoryGap'}
         scan: {type: integer, description: the parameter's value}
         windows: {type: integer, description: 'scans that were made, each of at most 20,000 messages'}
+    StoryGap:
+      type: object
+      required: [kind, source, code]
+      additionalProperties: false
+      properties:
+        kind: {type: string, enum: [unsearched, scan_limit, too_many, start_limit, start_purged, purged, cause_missing]}
+        source: {type: [string, 'null'], description: 'null for the log, and for cause_missing'}
+        code: {type: [string, 'null'], description: why it is unsearched}
     StoryStep:
       type: object
       required: [kind, source, id, correlation_id, causation_id, depth, start, type, origin, tenant_id, aggregate_type, aggregate_key, at, deliveries]
@@ -3289,17 +3384,18 @@ components:
         failures:
           type: array
           description: why deliveries of this page have failed; empty until the outbox is upgraded
-          items:
-            type: object
-            required: [message_id, destination, error_code]
-            additionalProperties: false
-            properties:
-              message_id: {$ref: '#/components/schemas/Id'}
-              destination: {type: string}
-              error_code: {type: string}
-              error_class: {type: string}
-              error_location: {type: string}
+          items: {$ref: '#/components/schemas/MessageFailure'}
         proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
+    MessageFailure:
+      type: object
+      required: [message_id, destination, error_code]
+      additionalProperties: false
+      properties:
+        message_id: {$ref: '#/components/schemas/Id'}
+        destination: {type: string}
+        error_code: {type: string}
+        error_class: {type: string}
+        error_location: {type: string}
     LogStatus:
       type: object
       required: [first_sequence, last_sequence, oldest_at, database_bytes, free_bytes, archive, layout, partitions, months]
@@ -3358,15 +3454,15 @@ components:
       required: [destination, attempt, at, worker, error_code, error_text]
       additionalProperties: false
       properties:
-        destination: {type: string}
-        attempt: {type: integer, minimum: 1, description: 'counts on through retries and corrections'}
-        at: {$ref: '#/components/schemas/Time'}
-        worker: {type: [string, 'null']}
-        error_code: {type: [string, 'null'], description: 'LEASE_EXPIRED if the worker reported no result'}
-        error_text: {type: [string, 'null']}
-        cause: {$ref: '#/components/schemas/Cause'}
-        error_class: {type: string}
-        error_location: {type: string}
+        destination: {type: string, description: Where the attempt failed.}
+        attempt: {type: integer, minimum: 1, description: "The attempt's number, from 1. It counts on through retries and corrections."}
+        at: {$ref: '#/components/schemas/Time', description: When it failed.}
+        worker: {type: [string, 'null'], description: "The worker that made it, as 'host:pid:random'."}
+        error_code: {type: [string, 'null'], description: The failure's code; LEASE_EXPIRED if the worker reported no result.}
+        error_text: {type: [string, 'null'], description: The failure's text. The part that can quote the payload is returned only when the errors are revealed.}
+        cause: {$ref: '#/components/schemas/Cause', description: 'If a handler threw: the id that selects the failures with this class and location.'}
+        error_class: {type: string, description: The class of the error that the handler threw.}
+        error_location: {type: string, description: Where in the code it was thrown.}
     OutboxAttempts:
       type: object
       required: [linhas]

@@ -18,7 +18,7 @@ def reference(root, *options):
 def copy_of_the_sources():
     with tempfile.TemporaryDirectory(prefix="trilha-reference-") as folder:
         root = pathlib.Path(folder)
-        for part in ("src", "include", "sql", "docs", "bindings/node/src"):
+        for part in ("src", "include", "sql", "docs", "bindings/node/src", "console/src"):
             shutil.copytree(ROOT / part, root / part)
         yield root
 
@@ -55,6 +55,20 @@ def test_a_new_entry_fails_the_check_until_the_pages_are_refreshed():
         append(root / "src/foundation/base/error.c", 'const char *code = "SAMPLE_UNEXPLAINED";\n')
         done = reference(root)
         assert done.returncode == 1 and "SAMPLE_UNEXPLAINED needs a description" in done.stdout, done
+
+
+def test_a_new_member_of_a_record_fails_the_check_until_the_types_are_generated():
+    with copy_of_the_sources() as root:
+        description = root / "docs/openapi.yaml"
+        member = "        sample: {type: [integer, 'null'], description: A sample.}\n"
+        description.write_text(description.read_text(encoding="utf-8").replace("        head_sequence:", member + "        head_sequence:"), encoding="utf-8")
+        files = ["console/src/records.d.ts", "bindings/node/src/relay/outbox-records.ts"]
+        done = reference(root, "--check")
+        assert done.returncode == 1 and all(f"{name} is out of date" in done.stdout for name in files), done
+
+        assert reference(root).returncode == 0
+        for name in files:
+            assert "  /** A sample. */\n  sample?: number | null;\n" in (root / name).read_text(encoding="utf-8"), name
 
 
 def test_no_guide_or_example_calls_an_internal_sql_routine():

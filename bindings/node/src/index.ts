@@ -67,6 +67,7 @@ export type { PasswordProvider } from './session/password.js';
 export type {
   CorrectOptions,
   DiscardOptions,
+  InspectedMessage,
   LaneFilter,
   MessageAtDestination,
   OutboxOperator,
@@ -76,7 +77,6 @@ export type {
 } from './relay/outbox-operator.js';
 export type {
   CorrectedMessage,
-  InspectedMessage,
   MessageAttempt,
   MessageDelivery,
   MessageReceipt,

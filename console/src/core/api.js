@@ -1,5 +1,5 @@
 // Calls of the HTTP API. A screen names what it reads with use(); this module fetches it, refreshes it, and asks for a redraw.
-/** @import { Page } from '../records.js' */
+/** @import { DeadLetters, OutboxMessages } from '../records.js' */
 /** @import { Parameters } from './state.js' */
 import { parseAnswer } from './json.js';
 import { ROOT, has, queryString, redraw, state } from './state.js';
@@ -7,6 +7,7 @@ import { localText } from './texts.js';
 import { t } from './words.js';
 
 /** @template T @typedef {{ data?: T, error?: ApiError }} Resource */
+/** @template Row @typedef {{ linhas: Row[], proximo?: string | null } & Pick<DeadLetters, 'causes' | 'dismissals'> & Pick<OutboxMessages, 'failures'>} Page */
 /** @typedef {Resource<unknown> & { load: () => Promise<unknown>, everyMs: number, dueAt: number, busy: boolean, outdated: boolean, version?: string }} Entry */
 
 export const V1 = '/api/v1';

@@ -1,7 +1,9 @@
 // A failure's cause: the exception's class, and the application's frame that threw it.
-/** @import { Cause } from '../records.js' */
+/** @import { OutboxAttempt } from '../records.js' */
 import { code, e, errorText } from './view.js';
 import { t } from './words.js';
+
+/** @typedef {Pick<OutboxAttempt, 'cause' | 'error_class' | 'error_location'>} Cause */
 
 /** Null for a failure without a class. @param {Cause | undefined} row */
 export const causeView = (row) =>

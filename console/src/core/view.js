@@ -1,7 +1,6 @@
 // The parts that screens are made of. Strings become text nodes, never markup.
 /** @import { ComponentChildren as Children, VNode } from '../vendor/preact.js' */
-/** @import { ApiError, Resource } from './api.js' */
-/** @import { Page } from '../records.js' */
+/** @import { ApiError, Page, Resource } from './api.js' */
 import { h as preactNode } from '../vendor/preact.js';
 import { indent, tokens } from './json.js';
 import { here, href, query, screenName, state, toast } from './state.js';

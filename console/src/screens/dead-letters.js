@@ -1,6 +1,6 @@
 // Events that a colony's handler failed on.
-/** @import { DeadLetter, DeadLetterGroup, Page } from '../records.js' */
-/** @import { Resource } from '../core/api.js' */
+/** @import { DeadLetter, DeadLetterGroup } from '../records.js' */
+/** @import { Page, Resource } from '../core/api.js' */
 import { V1, use, useSearch } from '../core/api.js';
 import { causeOrText, causeValues, causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';

@@ -1,6 +1,6 @@
 // The event log: the live list, and one event.
-/** @import { CloudEvent, DeadLetter, Event, Page } from '../records.js' */
-/** @import { Resource } from '../core/api.js' */
+/** @import { CloudEvent, DeadLetter, Event } from '../records.js' */
+/** @import { Page, Resource } from '../core/api.js' */
 /** @import { Parameters } from '../core/state.js' */
 import { ONCE, PAGE_ROWS, V1, get, getCloudEvents, search, use, useLoaded, useSearch } from '../core/api.js';
 import { href, query, queryString } from '../core/state.js';

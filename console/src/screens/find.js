@@ -1,7 +1,7 @@
 // What a text names: an event, a story or a message by its id, or an aggregate by its key.
-/** @import { Event, Found, Page } from '../records.js' */
+/** @import { Event, OutboxFound } from '../records.js' */
 /** @import { ComponentChildren as Children } from '../vendor/preact.js' */
-/** @import { Resource } from '../core/api.js' */
+/** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, V1, use, useSearch } from '../core/api.js';
 import { href, query, seesLog, state } from '../core/state.js';
 import { card, code, e, empty, failure, heading, link, loaded, shortId, table } from '../core/view.js';
@@ -79,7 +79,7 @@ function eventsByKey(key) {
   };
 }
 
-/** @param {Found['linhas'][number]} row @returns {Hit} */
+/** @param {OutboxFound['linhas'][number]} row @returns {Hit} */
 function outboxHit({
   source,
   message_id: id,
@@ -107,7 +107,7 @@ function outboxHit({
 
 /** @param {string} text @returns {Search} */
 function outboxes(text) {
-  /** @type {Resource<Found>} */
+  /** @type {Resource<OutboxFound>} */
   const resource = use(`${V1}/outbox/find`, { text }, ONCE),
     { linhas = [], unsearched = [], more = false } = resource.data ?? {};
   return {

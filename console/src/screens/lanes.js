@@ -1,6 +1,6 @@
 // Blocked lanes by cause, and the lanes of one aggregate.
-/** @import { BlockedGroup, OutboxAttempt, OutboxLane, OutboxMessageSummary, Page } from '../records.js' */
-/** @import { Resource } from '../core/api.js' */
+/** @import { BlockedGroup, OutboxAttempt, OutboxLane, OutboxMessageSummary } from '../records.js' */
+/** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, outbox, use } from '../core/api.js';
 import { causeOrText, causeValues, causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';

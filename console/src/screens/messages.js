@@ -1,6 +1,6 @@
 // The search for messages, and one message with its history.
-/** @import { OutboxAttempt, OutboxKnown, OutboxMessage, OutboxMessageSummary, OutboxOperation, OutboxRevision, Page } from '../records.js' */
-/** @import { Resource } from '../core/api.js' */
+/** @import { OutboxAttempt, OutboxKnown, OutboxMessage, OutboxMessageSummary, OutboxOperation, OutboxRevision } from '../records.js' */
+/** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, outbox, use, useSearch } from '../core/api.js';
 import { causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';

@@ -1,7 +1,7 @@
 // Conditions on payloads for the list of events. A value may be personal data, so it stays in memory: never in the
 // route, which the browser's history keeps, nor in a URL of the API.
-/** @import { Event, Page } from '../records.js' */
-/** @import { Resource } from '../core/api.js' */
+/** @import { Event } from '../records.js' */
+/** @import { Page, Resource } from '../core/api.js' */
 /** @import { Parameters } from '../core/state.js' */
 import { ONCE, PAGE_ROWS, V1, post, useLoaded } from '../core/api.js';
 import { here, queryString, redraw } from '../core/state.js';

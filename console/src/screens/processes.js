@@ -1,6 +1,6 @@
 // Consumers of the log; destinations and workers of a source.
-/** @import { Consumer, OutboxBreaker, OutboxDestination, OutboxHandler, OutboxRoute, OutboxTenantState, OutboxWorker, Page } from '../records.js' */
-/** @import { Resource } from '../core/api.js' */
+/** @import { Consumer, OutboxBreaker, OutboxDestination, OutboxHandler, OutboxRoute, OutboxTenantState, OutboxWorker } from '../records.js' */
+/** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, V1, outbox, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, href } from '../core/state.js';

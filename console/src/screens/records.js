@@ -1,6 +1,6 @@
 // The inbox, tenants and the audit trail.
-/** @import { AuditRow, InboxConflict, InboxEntry, OutboxTenant, Page } from '../records.js' */
-/** @import { Resource } from '../core/api.js' */
+/** @import { AuditRow, InboxConflict, InboxEntry, OutboxTenant } from '../records.js' */
+/** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, V1, outbox, use, useSearch } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, has, href, pick, query, state } from '../core/state.js';

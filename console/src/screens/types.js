@@ -1,6 +1,6 @@
 // Registered types: versions, what the log keeps of each field, and who consumes them.
-/** @import { EventType, Handler, Page } from '../records.js' */
-/** @import { Resource } from '../core/api.js' */
+/** @import { EventType, Handler } from '../records.js' */
+/** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, V1, use } from '../core/api.js';
 import { here, href, query, state } from '../core/state.js';
 import {
@@ -65,7 +65,7 @@ function reason(name) {
 }
 
 /** @param {EventType} version */
-function fields({ explanation = {} }) {
+function fields({ tipo, versao, explanation = { tipo, versao } }) {
   if (explanation.error) return e('p.failure', explanation.error.text, ' ', code(explanation.error.code));
   return [
     explanation.warnings?.map((warning) => e('p.callout.warn', code(warning.pointer), ' ', reason(warning.reason))),

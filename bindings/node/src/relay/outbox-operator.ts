@@ -13,7 +13,10 @@ import { invalidArgument } from '../foundation/errors.js';
 import { refuseUnknownOptions } from '../session/native.js';
 import type {
   CorrectedMessage,
-  InspectedMessage,
+  MessageAttempt,
+  MessageReceipt,
+  MessageRecord,
+  MessageRevision,
   MessageStatus,
   OutboxLane,
   OutboxMetric,
@@ -105,6 +108,15 @@ export interface ReceiptOptions {
   note?: string;
   /** Who records it. Default: the bus's `user`. */
   user?: string;
+}
+
+export interface InspectedMessage extends MessageRecord {
+  /** Its failed attempts. */
+  attempts: MessageAttempt[];
+  /** The versions of its payload, without their values. */
+  revisions: MessageRevision[];
+  /** What its destinations have reported about it. */
+  receipts: MessageReceipt[];
 }
 
 const idOf = (message: MessageAtDestination): MessageAtDestination => ({
