@@ -572,12 +572,18 @@ CREATE TRIGGER billing_outbox_destination_forgets_tenants AFTER UPDATE OF name O
     DELETE FROM billing_outbox_tenant_breaker WHERE destination = OLD.destination;
     DELETE FROM billing_outbox_tenant_pause WHERE destination = OLD.destination;
     INSERT INTO billing_outbox_tenant_pause (destination, tenant_id, paused_us, user_name, reason, everywhere)
-    SELECT NEW.destination, tenant_id, min(paused_us), user_name, reason, 1 FROM billing_outbox_tenant_pause WHERE everywhere GROUP BY tenant_id;
+    SELECT NEW.destination, tenant_id, min(paused_us), user_name, reason, 1
+    FROM billing_outbox_tenant_pause
+    WHERE everywhere
+    GROUP BY tenant_id;
 END;
 
 CREATE TRIGGER billing_outbox_destination_inherits_pauses AFTER INSERT ON billing_outbox_destination BEGIN
     INSERT INTO billing_outbox_tenant_pause (destination, tenant_id, paused_us, user_name, reason, everywhere)
-    SELECT NEW.destination, tenant_id, min(paused_us), user_name, reason, 1 FROM billing_outbox_tenant_pause WHERE everywhere GROUP BY tenant_id;
+    SELECT NEW.destination, tenant_id, min(paused_us), user_name, reason, 1
+    FROM billing_outbox_tenant_pause
+    WHERE everywhere
+    GROUP BY tenant_id;
 END;
 
 CREATE TRIGGER billing_outbox_destination_taken_over AFTER UPDATE OF name ON billing_outbox_destination BEGIN
@@ -879,11 +885,19 @@ CREATE TABLE billing_outbox_handler_place (
 ) STRICT, WITHOUT ROWID;
 
 CREATE VIEW billing_outbox_hold AS
-SELECT d.name, CASE WHEN (SELECT s.dispatch_held FROM billing_outbox_state s) THEN 'DISPATCH_HELD'
+SELECT d.name,
+    CASE
+        WHEN (SELECT s.dispatch_held FROM billing_outbox_state s) THEN 'DISPATCH_HELD'
         WHEN EXISTS (SELECT 1 FROM billing_outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED'
-        WHEN d.destination IN (SELECT h.destination FROM billing_outbox_backfill_held h) THEN 'BACKFILL_RUNNING' END AS dispatch,
-    (SELECT 'BREAKER_OPEN' FROM billing_outbox_breaker b WHERE b.destination = d.destination AND b.opened_us IS NOT NULL) AS breaker,
-    CASE WHEN NOT EXISTS (SELECT 1 FROM billing_outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED' END AS route
+        WHEN d.destination IN (SELECT h.destination FROM billing_outbox_backfill_held h) THEN 'BACKFILL_RUNNING'
+    END AS dispatch,
+    (
+        SELECT 'BREAKER_OPEN'
+        FROM billing_outbox_breaker b
+        WHERE b.destination = d.destination AND b.opened_us IS NOT NULL) AS breaker,
+    CASE
+        WHEN NOT EXISTS (SELECT 1 FROM billing_outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED'
+    END AS route
 FROM billing_outbox_destination d;
 
 CREATE TABLE billing_outbox_import (
@@ -935,7 +949,8 @@ CREATE TABLE billing_outbox_lane (
     CONSTRAINT outbox_lane_state_known CHECK (state IN ('R', 'L', 'X'))
 ) STRICT, WITHOUT ROWID;
 
-CREATE INDEX billing_outbox_lane_crashed ON billing_outbox_lane (destination, expired_leases, due_us) WHERE expired_leases > 0;
+CREATE INDEX billing_outbox_lane_crashed ON billing_outbox_lane (destination, expired_leases, due_us)
+WHERE expired_leases > 0;
 
 CREATE INDEX billing_outbox_lane_dead ON billing_outbox_lane (destination, failed_us) WHERE state = 'X';
 
@@ -946,14 +961,19 @@ CREATE INDEX billing_outbox_lane_leased ON billing_outbox_lane (destination, ten
 CREATE INDEX billing_outbox_lane_soonest ON billing_outbox_lane (destination, due_us) WHERE state <> 'X';
 
 CREATE TRIGGER billing_outbox_lane_dispatch_held BEFORE UPDATE OF lease_token ON billing_outbox_lane
-WHEN NEW.state = 'L' AND ((SELECT s.dispatch_held FROM billing_outbox_state s WHERE s.id = 1)
-    OR NEW.destination IN (SELECT p.destination FROM billing_outbox_pause p)
-    OR NEW.destination IN (SELECT h.destination FROM billing_outbox_backfill_held h)) BEGIN
-    SELECT RAISE(ABORT, 'DISPATCH_HELD: dispatch is held for a restore; start this worker again after `trilha restore finish`')
-    FROM billing_outbox_state s WHERE s.dispatch_held;
+WHEN NEW.state = 'L'
+    AND ((SELECT s.dispatch_held FROM billing_outbox_state s WHERE s.id = 1)
+        OR NEW.destination IN (SELECT p.destination FROM billing_outbox_pause p)
+        OR NEW.destination IN (SELECT h.destination FROM billing_outbox_backfill_held h)) BEGIN
+    SELECT RAISE(ABORT,
+        'DISPATCH_HELD: dispatch is held for a restore; start this worker again after `trilha restore finish`')
+    FROM billing_outbox_state s
+    WHERE s.dispatch_held;
     SELECT RAISE(ABORT, 'DESTINATION_PAUSED: the destination is getting stored messages; start this worker again later')
-    FROM billing_outbox_backfill_held h WHERE h.destination = NEW.destination;
-    SELECT RAISE(ABORT, 'DESTINATION_PAUSED: the destination is paused; start this worker again after `trilha outbox resume`');
+    FROM billing_outbox_backfill_held h
+    WHERE h.destination = NEW.destination;
+    SELECT RAISE(ABORT,
+        'DESTINATION_PAUSED: the destination is paused; start this worker again after `trilha outbox resume`');
 END;
 
 CREATE TRIGGER billing_outbox_lane_hides_error_text AFTER UPDATE OF error_text ON billing_outbox_lane
@@ -1014,7 +1034,7 @@ WHERE ((l.aggregate_id & 2147483647) * 2654435761) & 4294967295 < s.threshold AN
 CREATE TABLE billing_outbox_ledger_check (
     id               INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
     erases           INTEGER NOT NULL, -- the log has an erasure, or a type with a subject
-    epoch            TEXT,             -- in which the outbox had all of the ledger's erasures: its last step 'copied' or 'started'
+    epoch            TEXT,             -- its last step 'copied' or 'started' when it had all of the ledger's erasures
     at_us            INTEGER NOT NULL,
     loss_accepted_by TEXT,             -- with the reason: who went on without the ledger in that epoch
     reason           TEXT
@@ -1098,21 +1118,45 @@ CREATE TRIGGER billing_outbox_message_takes_attempts AFTER DELETE ON billing_out
 END;
 
 CREATE VIEW billing_outbox_message_settled AS
-SELECT m.aggregate_id, m.aggregate_sequence, m.created_us, coalesce(
-    (SELECT 9223372036854775807 FROM billing_outbox_backfill_running),
-    (SELECT 9223372036854775807 FROM billing_outbox_destination t CROSS JOIN billing_outbox_lane l
-        WHERE l.destination = t.destination AND l.aggregate_id = m.aggregate_id AND l.head_sequence <= m.aggregate_sequence),
-    (SELECT max(coalesce(
-        (SELECT 9223372036854775807 FROM billing_outbox_lost x WHERE x.destination = d.destination AND x.aggregate_id = m.aggregate_id
-            AND x.aggregate_sequence = m.aggregate_sequence),
-        (SELECT o.at_us FROM billing_outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.aggregate_sequence = m.aggregate_sequence
-            AND o.destination = d.destination AND o.action = 'trilha.outbox-message.discarded'),
-        (SELECT y.delivered_us FROM billing_outbox_delivery y WHERE y.aggregate_id = m.aggregate_id AND y.destination = d.destination
-            AND y.sequence_from <= m.aggregate_sequence AND y.sequence_to >= m.aggregate_sequence ORDER BY y.sequence_from DESC LIMIT 1),
-        m.created_us)) FROM billing_outbox_destination d WHERE (m.destinations >> d.destination) & 1 = 1), 0) AS settled_us
+SELECT m.aggregate_id, m.aggregate_sequence, m.created_us,
+    coalesce((SELECT 9223372036854775807 FROM billing_outbox_backfill_running), (
+        SELECT 9223372036854775807
+        FROM billing_outbox_destination t
+        CROSS JOIN billing_outbox_lane l
+        WHERE l.destination = t.destination
+            AND l.aggregate_id = m.aggregate_id
+            AND l.head_sequence <= m.aggregate_sequence),
+        (
+            SELECT max(coalesce((
+                SELECT 9223372036854775807
+                FROM billing_outbox_lost x
+                WHERE x.destination = d.destination
+                    AND x.aggregate_id = m.aggregate_id
+                    AND x.aggregate_sequence = m.aggregate_sequence),
+                (
+                    SELECT o.at_us
+                    FROM billing_outbox_operation o
+                    WHERE o.aggregate_id = m.aggregate_id
+                        AND o.aggregate_sequence = m.aggregate_sequence
+                        AND o.destination = d.destination
+                        AND o.action = 'trilha.outbox-message.discarded'),
+                (
+                    SELECT y.delivered_us
+                    FROM billing_outbox_delivery y
+                    WHERE y.aggregate_id = m.aggregate_id
+                        AND y.destination = d.destination
+                        AND y.sequence_from <= m.aggregate_sequence
+                        AND y.sequence_to >= m.aggregate_sequence
+                    ORDER BY y.sequence_from DESC
+                    LIMIT 1),
+                m.created_us))
+            FROM billing_outbox_destination d
+            WHERE (m.destinations >> d.destination) & 1 = 1),
+        0) AS settled_us
 FROM billing_outbox_message m;
 
-CREATE TABLE billing_outbox_migration (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_us INTEGER NOT NULL) STRICT;
+CREATE TABLE billing_outbox_migration
+    (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_us INTEGER NOT NULL) STRICT;
 
 CREATE TABLE billing_outbox_move (
     type_pattern     TEXT NOT NULL,
@@ -1372,14 +1416,25 @@ CREATE TRIGGER billing_outbox_receipt_only_erased BEFORE UPDATE OF note ON billi
 BEGIN SELECT RAISE(ABORT, 'outbox_receipt is insert-only: UPDATE refused'); END;
 
 CREATE VIEW billing_outbox_refusing_lane AS
-SELECT l.destination, l.aggregate_id, l.head_sequence FROM billing_outbox_lane l WHERE l.state <> 'L'
-    AND (SELECT min(coalesce(a.error_code IN ('WEBHOOK_REFUSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_FORBIDDEN', 'WEBHOOK_GONE', 'WEBHOOK_NOT_FOUND',
-        'WEBHOOK_ADDRESS', 'COMMAND_REFUSED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_RECORD_REFUSED', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT',
-        'PAYLOAD_TOO_LARGE', 'EVENT_TYPE_NOT_FOUND', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_WITHOUT_SCHEMA', 'SERVICE_FORBIDDEN', 'SERVICE_UNPROVEN',
-        'MAPPING_INVALID', 'MESSAGE_MALFORMED') OR (a.error_code = 'WEBHOOK_STATUS' AND a.error_text LIKE 'the receiver answered 4%'), false))
-        AND count(*) = max(a.attempt) AND count(*) >= l.attempts
-        FROM billing_outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (l.aggregate_id, l.head_sequence, l.destination))
-    AND NOT EXISTS (SELECT 1 FROM billing_outbox_operation o WHERE o.aggregate_id = l.aggregate_id AND o.action = 'trilha.outbox-message.resent');
+SELECT l.destination, l.aggregate_id, l.head_sequence
+FROM billing_outbox_lane l
+WHERE l.state <> 'L'
+    AND (
+        SELECT min(coalesce(a.error_code IN ('WEBHOOK_REFUSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_FORBIDDEN',
+                'WEBHOOK_GONE', 'WEBHOOK_NOT_FOUND', 'WEBHOOK_ADDRESS', 'COMMAND_REFUSED', 'KAFKA_MESSAGE_TOO_LARGE',
+                'KAFKA_RECORD_REFUSED', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT', 'PAYLOAD_TOO_LARGE',
+                'EVENT_TYPE_NOT_FOUND', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_WITHOUT_SCHEMA', 'SERVICE_FORBIDDEN',
+                'SERVICE_UNPROVEN', 'MAPPING_INVALID', 'MESSAGE_MALFORMED')
+            OR (a.error_code = 'WEBHOOK_STATUS' AND a.error_text LIKE 'the receiver answered 4%'),
+                false))
+            AND count(*) = max(a.attempt)
+            AND count(*) >= l.attempts
+        FROM billing_outbox_attempt a
+        WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (l.aggregate_id, l.head_sequence, l.destination))
+    AND NOT EXISTS (
+        SELECT 1
+        FROM billing_outbox_operation o
+        WHERE o.aggregate_id = l.aggregate_id AND o.action = 'trilha.outbox-message.resent');
 
 CREATE TABLE billing_outbox_renumbered (
     aggregate_id       INTEGER NOT NULL,
@@ -1478,8 +1533,11 @@ CREATE TRIGGER billing_outbox_copy_dates_delayed AFTER INSERT ON billing_outbox_
     UPDATE billing_outbox_state SET copied_delayed_us = (SELECT max(written_us) FROM billing_outbox_delayed);
 END;
 
-CREATE TRIGGER billing_outbox_copy_releases AFTER INSERT ON billing_outbox_restore_step WHEN NEW.action IN ('started', 'finished', 'acknowledged') BEGIN
-    UPDATE billing_outbox_lane SET due_us = NEW.at_us, error_code = NULL, error_text = NULL WHERE state = 'R' AND error_code = 'COPY_HELD';
+CREATE TRIGGER billing_outbox_copy_releases AFTER INSERT ON billing_outbox_restore_step
+WHEN NEW.action IN ('started', 'finished', 'acknowledged') BEGIN
+    UPDATE billing_outbox_lane
+    SET due_us = NEW.at_us, error_code = NULL, error_text = NULL
+    WHERE state = 'R' AND error_code = 'COPY_HELD';
 END;
 
 CREATE TRIGGER billing_outbox_restore_step_no_delete BEFORE DELETE ON billing_outbox_restore_step BEGIN

@@ -2,6 +2,7 @@
 import hashlib
 import pathlib
 import re
+import runpy
 import shutil
 import tempfile
 
@@ -59,8 +60,8 @@ def words(text):
 
 def read_routines():
     """By name, the text of each overload and variant."""
-    return {(path.parent.name, path.stem): re.findall(r"(?s).*?\$\$.*?\$\$;", path.read_text(encoding="utf-8"))
-            for path in ROOT.glob("sql/postgres/routines/*/*.sql")}
+    read = runpy.run_path(str(ROOT / "tools/routines"))["read_routines"]
+    return {(part, name): [each.comment + each.sql for each in definitions] for part in ("core", "outbox") for name, definitions in read(ROOT, part).items()}
 
 
 def called_from_outside():

@@ -151,6 +151,7 @@ BROKEN = {
                                    ({"README.md": "[x](../../outside.md)\n"}, "nowhere"),
                                    ({"README.md": "[x](docs/reference/limits.md#none)\n"}, "no heading")],
     "sql_queries_say_their_locks_and_index": [({"sql/sqlite/queries/log.sql": "-- name: append\nSELECT 1;\n"}, "locks")],
+    "sql_lines_are_short": [({"sql/sqlite/queries/log.sql": "-- name: append\n-- no lock\nSELECT " + "1" * 113 + ";\n"}, "one clause a line")],
     "programs_can_be_run": [({"tools/x": "#!/bin/sh\n"}, "run bit")],
 }
 

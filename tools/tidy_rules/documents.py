@@ -1,10 +1,24 @@
 # tidy: rules about lists and documents: what the code has and what the documents say of it agree.
 import os
 import re
+from collections.abc import Iterator
+
+from .source import Tree
 
 FAULTS = "tests/fault/fault-points.md"
 LIMITS = "docs/reference/limits.md"
 DIAGNOSTICS = "docs/reference/diagnostics.md"
+
+SQL_COLUMNS_MAX = 120
+# The longer lines that these files may keep: those of release 0.1.0, and the installer's, whose text databases and users' migrations hold.
+LONG_SQL_LINES = {
+    "sql/dev/seed.sql": 3, "sql/postgres/install/indexes.sql": 11, "sql/postgres/install/locks.sql": 50, "sql/postgres/install/rights.sql": 71,
+    "sql/postgres/install/script.sql": 12, "sql/postgres/install/unchanged.sql": 5, "sql/postgres/queries/delivery.sql": 29,
+    "sql/postgres/queries/events.sql": 18, "sql/postgres/queries/migrate.sql": 9, "sql/postgres/queries/registry.sql": 6,
+    "sql/postgres/queries/session.sql": 29, "sql/postgres/unit_of_work/queries.sql": 7, "sql/sqlite/outbox/import.sql": 11,
+    "sql/sqlite/queries/colony.sql": 15, "sql/sqlite/queries/connection.sql": 8, "sql/sqlite/queries/delivery.sql": 49,
+    "sql/sqlite/queries/events.sql": 12, "sql/sqlite/queries/registry.sql": 5, "sql/sqlite/unit_of_work/queries.sql": 3,
+}
 
 # Data of others, and the texts that must name what they forbid.
 EXEMPT = ("tests/data/", "tests/tools/", "tools/tidy_rules/", "tests/fuzz/corpus/")
@@ -197,6 +211,18 @@ def sql_queries_say_their_locks_and_index(tree):
                 yield path, number, "a query begins with a comment on its locks and its index"
 
 
+def sql_lines_are_short(tree: Tree) -> Iterator[tuple[str, int, str]]:
+    pinned = "".join(text for path, text in tree.texts() if path.endswith("/migrations.sha256"))
+    for path, text in tree.texts():
+        if not re.fullmatch(r"sql/.*\.sql", path) or re.search(r"(schema|\d_\w*routines)\.sql$", path) or path in pinned:
+            continue
+        long = [number for number, line in enumerate(text.split("\n"), 1) if len(line) > SQL_COLUMNS_MAX]
+        allowed = LONG_SQL_LINES.get(path, 0)
+        if len(long) > allowed:
+            for number in long[allowed:]:
+                yield path, number, f"the file has {len(long)} lines over {SQL_COLUMNS_MAX} columns, and may have {allowed}: write one clause a line"
+
+
 def programs_can_be_run(tree):
     for path, text in tree.texts():
         if text.startswith("#!") and not os.access(os.path.join(tree.root, path), os.X_OK):
@@ -206,4 +232,4 @@ def programs_can_be_run(tree):
 RULES = [nothing_is_marked_unfinished, no_path_of_one_machine, users_read_no_citation_of_absent_documents,
          users_read_no_name_of_an_absent_file, fault_points_are_unique_and_listed,
          limits_are_listed, diagnostics_are_listed, links_of_documents_resolve,
-         sql_queries_say_their_locks_and_index, programs_can_be_run]
+         sql_queries_say_their_locks_and_index, sql_lines_are_short, programs_can_be_run]

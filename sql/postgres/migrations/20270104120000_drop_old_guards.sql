@@ -9,13 +9,22 @@ DROP FUNCTION core.kafka_seed(text, text, text, bigint[]);
 DROP FUNCTION core.kafka_seen(text, text, uuid[], bigint[]);
 DROP FUNCTION core.lease_extend(text, text, bigint, bigint);
 
--- The trigger copied finished events into resolved dead letters, for a consumer of release 0.2.0. They would make a replay skip those events.
--- OFFSET 0 makes it one look-up for each row of core.consumer_progress.
-DELETE FROM core.dead_letter_queue WHERE id = ANY (ARRAY(SELECT d.id FROM core.consumer_progress p, LATERAL (SELECT d.id FROM core.dead_letter_queue d
-    WHERE d.event_id = p.event_id AND d.colonia = p.colonia AND d.status = 'resolved' AND d.tentativas = 0 OFFSET 0) d));
+-- The trigger copied finished events into resolved dead letters, for a consumer of release 0.2.0. They would make a
+-- replay skip those events. OFFSET 0 makes it one look-up for each row of core.consumer_progress.
+DELETE FROM core.dead_letter_queue
+WHERE id = ANY (ARRAY(
+    SELECT d.id
+    FROM core.consumer_progress p,
+        LATERAL (
+            SELECT d.id
+            FROM core.dead_letter_queue d
+            WHERE d.event_id = p.event_id
+                AND d.colonia = p.colonia
+                AND d.status = 'resolved'
+                AND d.tentativas = 0 OFFSET 0) d));
 
--- The archiver created these functions, each with a statistics object that made the reads of release 0.1.0 or 0.2.0 fail.
--- Planning a query of either table calls its function, so no query may be planned meanwhile.
+-- The archiver created these functions, each with a statistics object that made the reads of release 0.1.0 or 0.2.0
+-- fail. Planning a query of either table calls its function, so no query may be planned meanwhile.
 DO $$
 BEGIN
     IF pg_catalog.to_regprocedure('core.refuse_older_reader()') IS NOT NULL THEN
@@ -27,6 +36,7 @@ BEGIN
         DROP FUNCTION core.refuse_key_reader() CASCADE;
     END IF;
 EXCEPTION WHEN insufficient_privilege THEN
-    RAISE WARNING 'core.refuse_older_reader and core.refuse_key_reader are unused; their owner may drop them with CASCADE: %', SQLERRM;
+    RAISE WARNING 'core.refuse_older_reader and core.refuse_key_reader are unused; their owner may drop them with '
+        'CASCADE: %', SQLERRM;
 END
 $$;

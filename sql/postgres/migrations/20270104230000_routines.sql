@@ -3,12 +3,13 @@
 -- Partition maintenance replaces routines too, under this lock.
 DO $$ BEGIN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END $$;
 
--- source: core/cursor_set.sql 78dfc361e244087f0d41034537dbb0d1b402af8c9fd252cf7d7a54f2559de9d4
+-- source: core/cursor_set 8396d5612897d3631b600429672c37381640ed9da02867e5c36b046c879c2825
 
--- Moves one cursor to any position, recreates it where it was lost, and voids the lease of its consumer. A move that does not go forward asks for a
--- replay, so it also forgets the events that were finished beyond the cursor. False: the colony never consumed this type.
-CREATE OR REPLACE FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text,
-    p_user text, p_metadata jsonb) RETURNS boolean
+-- Moves one cursor to any position, recreates it where it was lost, and voids the lease of its consumer. A move that
+-- does not go forward asks for a replay, so it also forgets the events that were finished beyond the cursor. False: the
+-- colony never consumed this type.
+CREATE OR REPLACE FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text,
+    p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     home CONSTANT text := (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia);
@@ -16,48 +17,62 @@ DECLARE
 BEGIN
     IF home IS NULL OR NOT EXISTS (SELECT FROM core.cursors_check(p_colonia, ARRAY[p_tipo])) THEN RETURN false; END IF;
     -- The holder keeps the row: only a new token makes it read the cursors again.
-    UPDATE core.consumer_lease l SET token = greatest(core.fencing_token_next(), l.token + 1)
+    UPDATE core.consumer_lease l
+    SET token = greatest(core.fencing_token_next(), l.token + 1)
     WHERE l.colonia = p_colonia AND l.grupo NOT LIKE 'live %' AND p_tipo = ANY (l.types);
     IF to_regclass(format('%I.consumer_offset', home)) IS NULL THEN
         DELETE FROM core.colony_schema s WHERE s.colonia = p_colonia;
         PERFORM core.cursors_prepare(p_colonia, home);
     END IF;
     EXECUTE format('SELECT EXISTS (SELECT FROM %I.consumer_offset o WHERE o.tipo_evento = $1 AND o.last_sequence >= $2 '
-        'AND EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = $3 AND a.tipo = $1 AND a.last_sequence >= $2))', home)
+        'AND EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = $3 AND a.tipo = $1 AND a.last_sequence >= $2))',
+        home)
         INTO replays USING p_tipo, p_sequence, p_colonia;
     IF replays THEN
         DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = p_tipo;
     END IF;
     INSERT INTO core.cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at)
-    VALUES (p_colonia, p_tipo, p_sequence,
-        (SELECT e.event_id FROM core.event_position e WHERE e.sequence_number <= p_sequence ORDER BY e.sequence_number DESC LIMIT 1), clock_timestamp())
-    ON CONFLICT (colonia, tipo) DO UPDATE SET last_sequence = excluded.last_sequence, event_id = excluded.event_id, recorded_at = excluded.recorded_at;
-    EXECUTE format('INSERT INTO %I.consumer_offset (tipo_evento, last_sequence, updated_at) VALUES ($1, $2, clock_timestamp()) '
-        'ON CONFLICT (tipo_evento) DO UPDATE SET last_sequence = excluded.last_sequence, updated_at = excluded.updated_at', home) USING p_tipo, p_sequence;
+    VALUES (p_colonia, p_tipo, p_sequence, (
+        SELECT e.event_id
+        FROM core.event_position e
+        WHERE e.sequence_number <= p_sequence
+        ORDER BY e.sequence_number DESC
+        LIMIT 1),
+        clock_timestamp())
+    ON CONFLICT (colonia, tipo) DO UPDATE
+    SET last_sequence = excluded.last_sequence, event_id = excluded.event_id, recorded_at = excluded.recorded_at;
+    EXECUTE format('INSERT INTO %I.consumer_offset (tipo_evento, last_sequence, updated_at) VALUES ($1, $2, '
+        'clock_timestamp()) '
+        'ON CONFLICT (tipo_evento) DO UPDATE SET last_sequence = excluded.last_sequence, updated_at = '
+        'excluded.updated_at',
+        home)
+        USING p_tipo, p_sequence;
     INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
     VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
     RETURN true;
 END
 $$;
 
--- source: core/event_append.sql 8f9bf2ff40ef785987286c6ef7f2f28e1cdf435280e0bd75d73b2ab33345b8d1
+-- source: core/event_append a968e54d9a631905bdcc109e77eb14a66ffeff95b664e8cd20331d917874c92b
 
--- Appends a batch of events and commits. The whole transaction runs on the server, so a client that stalls never holds the append lock.
--- The look-up of known ids is a statement after the lock, so it sees the batch that this one waited for.
+-- Appends a batch of events and commits. The whole transaction runs on the server, so a client that stalls never holds
+-- the append lock. The look-up of known ids is a statement after the lock, so it sees the batch that this one waited
+-- for.
 --
--- With flush_late the append lock is released before the WAL flush (ADR 0018): the first transaction commits asynchronously, and a second one
--- waits for the flush. That one runs for a repeated id too, whose row may be just as new. With synchronous standbys the commit waits under the lock.
+-- With flush_late the append lock is released before the WAL flush (ADR 0018): the first transaction commits
+-- asynchronously, and a second one waits for the flush. That one runs for a repeated id too, whose row may be just as
+-- new. With synchronous standbys the commit waits under the lock.
 --
--- lock_timeout_ms NULL: the session already has its settings. A procedure that commits can have neither SECURITY DEFINER nor SET, so all names are qualified.
+-- lock_timeout_ms NULL: the session already has its settings. A procedure that commits can have neither SECURITY
+-- DEFINER nor SET, so all names are qualified.
 --
 -- What was stored comes back as parallel arrays in the order of the batch; ids missing there were in the log before.
-CREATE OR REPLACE PROCEDURE core.event_append(
-    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
-    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
-    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+CREATE OR REPLACE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
 DECLARE
     late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
@@ -88,8 +103,10 @@ BEGIN
             aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
-        RETURNING event_log.event_id, event_log.sequence_number)
-    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
     FROM fresh f;
     COMMIT;
 
@@ -104,13 +121,12 @@ $$;
 -- For events without sealed fields.
 -- It runs with its caller's rights, so it cannot call its successor: an upgrade grants that only in its last step.
 -- replaced in: 0.8.0
-CREATE OR REPLACE PROCEDURE core.event_append(
-    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
-    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
-    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[],
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+CREATE OR REPLACE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
 DECLARE
     late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
@@ -130,8 +146,9 @@ BEGIN
     LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
 
-    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
-    -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps
+    -- sixteen lists, a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's
+    -- order.
     WITH fresh AS (
         INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
             tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
@@ -141,8 +158,10 @@ BEGIN
             aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
-        RETURNING event_log.event_id, event_log.sequence_number)
-    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
     FROM fresh f;
     COMMIT;
 
@@ -154,10 +173,10 @@ BEGIN
 END
 $$;
 
--- source: core/event_append_one.sql f14a6a00d5c0af2d76ef5fbc7ef7a5b1779d7c40405d6019c919d60f07c5baf9
+-- source: core/event_append_one c69b6e3bbf4dc84825c71bce548ef8f0c858ad6c2a88d64bd56598fdfd421d96
 
--- As core.event_append for one event, without the arrays: they cost a lone publisher more than the row itself (ADR 0018). No number: the id
--- was in the log before.
+-- As core.event_append for one event, without the arrays: they cost a lone publisher more than the row itself (ADR
+-- 0018). No number: the id was in the log before.
 CREATE OR REPLACE PROCEDURE core.event_append_one(
     IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
     IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
@@ -275,7 +294,7 @@ BEGIN
 END
 $$;
 
--- source: core/event_append_one_sealed.sql 9b2547cb1a4a9950bd6aff23190ee09936cba06e7bcb413694e82f99eed11550
+-- source: core/event_append_one_sealed 574a309273f5ca08d500ed6da8f3f056f84904d3a3b3cecab4bd4638eb390547
 
 -- For events with sealed fields.
 -- It runs with its caller's rights, so it cannot call its successor: an upgrade grants that only in its last step.
@@ -337,12 +356,12 @@ BEGIN
 END
 $$;
 
--- source: core/event_log_flush.sql 411bb1225d4a3a4ffa4bdf0d88d3855b35b3d5000d9993274eff2a82e3531adc
+-- source: core/event_log_flush 586c73a367d9fca62beb54bff912fb86381b639788b1588ade4228b3ef784811
 
--- After the commit that gave the turn back: whoever commits next here returns with that commit on disk, whatever the role's
--- or the database's setting says. A transaction that wrote nothing would not wait; the message is the least one can write.
--- Every logical replication slot would decode it, so a server that can have one gets an empty large object instead.
--- The caller's statement ends this transaction.
+-- After the commit that gave the turn back: whoever commits next here returns with that commit on disk, whatever the
+-- role's or the database's setting says. A transaction that wrote nothing would not wait; the message is the least one
+-- can write. Every logical replication slot would decode it, so a server that can have one gets an empty large object
+-- instead. The caller's statement ends this transaction.
 CREATE OR REPLACE FUNCTION core.event_log_flush() RETURNS void
     LANGUAGE plpgsql AS $$
 DECLARE
@@ -359,76 +378,111 @@ BEGIN
 END
 $$;
 
--- source: core/inherited_unread.sql 319514ba62292e7eaaa3c2af18adcb628999d2f2019059d2de7c31c212a60806
+-- source: core/inherited_unread d6b266d59aa4577bf3d1ae4360f95e1f65032d6eec3f6e3f1686f8d7e721de47
 
--- In a copy that nobody has answered, the cursors that have an unread event of the original. A copy is what outbox_inherited_until() takes for one.
--- p_cursors is a JSON array of [item, tipo, last_sequence]; without a type, the item is returned in any such copy.
--- Every writer records the change, and jumps, before it numbers its event. So the record and the events are read in one snapshot.
+-- In a copy that nobody has answered, the cursors that have an unread event of the original. A copy is what
+-- outbox_inherited_until() takes for one. p_cursors is a JSON array of [item, tipo, last_sequence]; without a type, the
+-- item is returned in any such copy. Every writer records the change, and jumps, before it numbers its event. So the
+-- record and the events are read in one snapshot.
 -- No locks. Reads three small tables, and in a copy one entry of event_log_tipo_sequence_idx for each cursor.
 CREATE OR REPLACE FUNCTION core.inherited_unread(p_cursors jsonb) RETURNS SETOF bigint
-    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET jit = off AS $$
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on
+    SET jit = off AS $$
 DECLARE
     difference CONSTANT text := core.identity_difference(core.identity_known(), core.restore_identity());
     first_own bigint := 9223372036854775807;
 BEGIN
     IF difference IS NULL OR difference = 'timeline' OR (core.jump_rule_get()).announced_until IS NOT NULL
         OR (difference = 'database' AND core.newest_write() IS NULL) THEN
-        SELECT c.next_sequence INTO first_own FROM core.identity_change c
-        WHERE c.after_step >= (SELECT max(s.id) FROM core.restore_step s WHERE s.action IN ('installed', 'started', 'finished', 'acknowledged'))
-            AND c.next_sequence IS NOT NULL AND core.identity_difference(c.previous, c.identity) <> 'timeline'
-        ORDER BY c.generation DESC LIMIT 1;
+        SELECT c.next_sequence
+        INTO first_own
+        FROM core.identity_change c
+        WHERE c.after_step >= (
+                SELECT max(s.id)
+                FROM core.restore_step s
+                WHERE s.action IN ('installed', 'started', 'finished', 'acknowledged'))
+            AND c.next_sequence IS NOT NULL
+            AND core.identity_difference(c.previous, c.identity) <> 'timeline'
+        ORDER BY c.generation DESC
+        LIMIT 1;
         IF NOT FOUND THEN RETURN; END IF;
     END IF;
-    RETURN QUERY SELECT (c ->> 0)::bigint FROM jsonb_array_elements(p_cursors) c
-    WHERE c ->> 1 IS NULL OR first_own > (SELECT e.sequence_number FROM core.event_position e
-        WHERE e.tipo = ANY (ARRAY[c ->> 1]) AND e.sequence_number > (c ->> 2)::bigint ORDER BY e.tipo, e.sequence_number LIMIT 1);
+    RETURN QUERY
+        SELECT (c ->> 0)::bigint
+        FROM jsonb_array_elements(p_cursors) c
+        WHERE c ->> 1 IS NULL
+            OR first_own > (
+                SELECT e.sequence_number
+                FROM core.event_position e
+                WHERE e.tipo = ANY (ARRAY[c ->> 1]) AND e.sequence_number > (c ->> 2)::bigint
+                ORDER BY e.tipo, e.sequence_number
+                LIMIT 1);
 END
 $$;
 
--- source: core/kafka_advance.sql 37418f439de7aaa3f0055ea1fb9968ebe2a90aa5173a3113e81b0909b671e4ab
+-- source: core/kafka_advance f49e0657a5fa578b20273fc38eccccc53ea8f9708bf857fb54fa2c981f13e09a
 
 -- core.kafka_fence. p_next must be -1.
 -- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint,
-    p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) RETURNS bigint
+CREATE OR REPLACE FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint,
+    p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean,
+    p_ids uuid[], p_strict boolean) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     IF p_next >= 0 THEN
-        RAISE EXCEPTION 'STORE_NEWER: the log was upgraded; restart this process with a newer version of Trilha' USING ERRCODE = 'feature_not_supported';
+        RAISE EXCEPTION 'STORE_NEWER: the log was upgraded; restart this process with a newer version of Trilha'
+            USING ERRCODE = 'feature_not_supported';
     END IF;
     RETURN core.kafka_fence(p_colonia, p_grupo, p_topic, p_part, p_token);
 END
 $$;
 
--- source: core/kafka_carry.sql 012bcf24694d7977e319551743c9a1a6c68398d91751c2d4c639813474588068
+-- source: core/kafka_carry a6a68c51a35571122bc6b7886ba83dd13403e6bddc902cda46489ba5df3e4fc7
 
--- Creates or raises the offsets of types that the group does not read yet. p_offsets is an array of objects with part, tipo, next_offset and stops.
--- With stops, the partition waits for an operator's move.
+-- Creates or raises the offsets of types that the group does not read yet. p_offsets is an array of objects with part,
+-- tipo, next_offset and stops. With stops, the partition waits for an operator's move.
 -- Positions of release 0.2.0 have no types, and get them from core.kafka_seed_types first.
 CREATE OR REPLACE FUNCTION core.kafka_carry(p_colonia text, p_grupo text, p_topic text, p_offsets jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     INSERT INTO core.kafka_colony VALUES (p_colonia, p_grupo) ON CONFLICT DO NOTHING;
     PERFORM FROM core.kafka_colony c WHERE c.colonia = p_colonia FOR UPDATE;
-    IF NOT EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic)) THEN
-        DELETE FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic);
+    IF NOT EXISTS (
+        SELECT FROM core.kafka_position p
+        WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic)) THEN
+        DELETE FROM core.kafka_type t
+        WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic);
         INSERT INTO core.kafka_position (colonia, grupo, topic, part, next_offset, end_offset)
         SELECT p_colonia, p_grupo, p_topic, o.part, min(o.next_offset), max(o.next_offset)
-        FROM jsonb_to_recordset(p_offsets) o (part bigint, next_offset bigint) GROUP BY o.part ON CONFLICT DO NOTHING;
-    ELSIF NOT EXISTS (SELECT FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic)) THEN
+        FROM jsonb_to_recordset(p_offsets) o (part bigint, next_offset bigint)
+        GROUP BY o.part
+        ON CONFLICT DO NOTHING;
+    ELSIF NOT EXISTS (
+        SELECT FROM core.kafka_type t
+        WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic)) THEN
         RETURN;
     END IF;
-    PERFORM FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic) ORDER BY p.part FOR KEY SHARE;
-    INSERT INTO core.kafka_type AS t SELECT p_colonia, p_grupo, p_topic, o.part, o.tipo, o.next_offset, false
+    PERFORM FROM core.kafka_position p
+    WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic)
+    ORDER BY p.part
+    FOR KEY SHARE;
+    INSERT INTO core.kafka_type AS t
+    SELECT p_colonia, p_grupo, p_topic, o.part, o.tipo, o.next_offset, false
     FROM jsonb_to_recordset(p_offsets) o (part bigint, tipo text, next_offset bigint)
-    ON CONFLICT ON CONSTRAINT kafka_type_pkey DO UPDATE SET next_offset = excluded.next_offset WHERE NOT t.active AND t.next_offset < excluded.next_offset;
-    UPDATE core.kafka_position p SET problem = 'KAFKA_OFFSET_GONE' WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic) AND p.moved_from IS NULL
+    ON CONFLICT ON CONSTRAINT kafka_type_pkey DO UPDATE
+    SET next_offset = excluded.next_offset
+    WHERE NOT t.active AND t.next_offset < excluded.next_offset;
+    UPDATE core.kafka_position p
+    SET problem = 'KAFKA_OFFSET_GONE'
+    WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic)
+        AND p.moved_from IS NULL
         AND p.part IN (SELECT o.part FROM jsonb_to_recordset(p_offsets) o (part bigint, stops boolean) WHERE o.stops);
-    DELETE FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (p_colonia, p_grupo, 'kafka:' || p_topic);
+    DELETE FROM core.consumer_retirement r
+    WHERE (r.colonia, r.grupo, r.tipo) = (p_colonia, p_grupo, 'kafka:' || p_topic);
 END
 $$;
 
--- source: core/kafka_confirm.sql 63701420825ac3ea611a10a231e934f87eb88c9d3c7932a3648294bcbfd7fd16
+-- source: core/kafka_confirm bfc226e4ded3fc8ac75467858548ed6c6150e5961b4cfbdfe089c4ed1d166aa1
 
 -- The part of core.delivery_confirm for a delivery from Kafka.
 CREATE OR REPLACE FUNCTION core.kafka_confirm(p_receipt jsonb) RETURNS boolean
@@ -436,69 +490,100 @@ CREATE OR REPLACE FUNCTION core.kafka_confirm(p_receipt jsonb) RETURNS boolean
 DECLARE
     r record;
 BEGIN
-    SELECT * INTO r FROM jsonb_to_record(p_receipt) j (colonia text, grupo text, topic text, part bigint, token bigint, from_offset bigint, next_offset bigint,
-        end_offset bigint, record_us bigint, in_kafka boolean, anchors bigint[], events uuid[], sequences bigint[],
-        record_offset bigint, event_id uuid, tipo text, call_number bigint, deduplicate boolean);
+    SELECT *
+    INTO r
+    FROM jsonb_to_record(p_receipt) j (colonia text, grupo text, topic text, part bigint, token bigint,
+        from_offset bigint, next_offset bigint, end_offset bigint, record_us bigint, in_kafka boolean, anchors bigint[],
+        events uuid[], sequences bigint[], record_offset bigint, event_id uuid, tipo text, call_number bigint,
+        deduplicate boolean);
     IF r.call_number IS NOT NULL THEN
-        RETURN core.kafka_finish(r.colonia, r.grupo, r.topic, r.part, r.token, r.record_offset, r.event_id, r.tipo, r.call_number, r.deduplicate);
+        RETURN core.kafka_finish(r.colonia, r.grupo, r.topic, r.part, r.token, r.record_offset, r.event_id, r.tipo,
+            r.call_number, r.deduplicate);
     END IF;
-    RETURN core.kafka_step(r.colonia, r.grupo, r.topic, r.part, r.token, r.from_offset, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.anchors,
-        r.events, r.sequences, true);
+    RETURN core.kafka_step(r.colonia, r.grupo, r.topic, r.part, r.token, r.from_offset, r.next_offset, r.end_offset,
+        r.record_us, 0, r.in_kafka, false, r.anchors, r.events, r.sequences, true);
 END
 $$;
 
--- source: core/kafka_fence.sql 43692b957c8d8e395a92ea6ff395023fa83223eb467819d6d7b1af35f9f34984
+-- source: core/kafka_fence 8edc8691f278466242fd64c04df9873fa11e3c57722f96a1bbf64c97c1c11553
 
--- Adds 1 to a position's token, so that no delivery under the old one can commit. Returns the position, or NULL if the token is not the partition's.
-CREATE OR REPLACE FUNCTION core.kafka_fence(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint) RETURNS bigint
+-- Adds 1 to a position's token, so that no delivery under the old one can commit. Returns the position, or NULL if the
+-- token is not the partition's.
+CREATE OR REPLACE FUNCTION core.kafka_fence(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint)
+    RETURNS bigint
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    UPDATE core.kafka_position p SET token = p.token + 1
-    WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) RETURNING p.next_offset
+    UPDATE core.kafka_position p
+    SET token = p.token + 1
+    WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token)
+    RETURNING p.next_offset
 $$;
 
--- source: core/kafka_seen.sql ec6b179bdf28e2219ccc4d02c9cebae6d7fde54e351871be3c932fad261eff31
+-- source: core/kafka_seen 67bbc139be095cc0991594af55434850e8052f3241be9a4aa1d728f1ce28caea
 
--- Which of these events a group has handled. A row has either a position in p_ids, from 1, or a block of handled ids that may contain some of them:
+-- Which of these events a group has handled. A row has either a position in p_ids, from 1, or a block of handled ids
+-- that may contain some of them:
 -- the caller compares those at a fraction of the cost. p_sequences is as for core.kafka_step.
--- A dead letter does not name its group, so it counts only in a colony that has one. It must have the event's source (p_origins), and its id in
--- p_event_ids or p_aliases. If those three are empty, its id in p_ids is enough.
-CREATE OR REPLACE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[], p_event_ids uuid[], p_aliases uuid[], p_origins text[])
-    RETURNS TABLE (ordinal bigint, block uuid[])
-    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET jit = off AS $$
+-- A dead letter does not name its group, so it counts only in a colony that has one. It must have the event's source
+-- (p_origins), and its id in p_event_ids or p_aliases. If those three are empty, its id in p_ids is enough.
+CREATE OR REPLACE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[],
+    p_event_ids uuid[], p_aliases uuid[], p_origins text[]) RETURNS TABLE (ordinal bigint, block uuid[])
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     inbox text;
 BEGIN
     IF 0 < ANY (p_sequences) THEN
-        RETURN QUERY SELECT NULL::bigint, h.event_ids
-        FROM (SELECT min(n) AS low, max(n) AS high FROM (SELECT unnest(p_sequences)) s (n) WHERE n > 0 GROUP BY n / 1024) r,
-            LATERAL (SELECT h.event_ids FROM core.kafka_handled h WHERE h.colonia = p_colonia COLLATE "C" AND h.grupo = p_grupo COLLATE "C"
-                AND h.last_sequence BETWEEN r.low AND r.high | 1023 AND h.first_sequence <= r.high OFFSET 0) h;
+        RETURN QUERY
+            SELECT NULL::bigint, h.event_ids
+            FROM (
+                SELECT min(n) AS low, max(n) AS high
+                FROM (SELECT unnest(p_sequences)) s (n)
+                WHERE n > 0
+                GROUP BY n / 1024) r,
+                LATERAL (
+                    SELECT h.event_ids
+                    FROM core.kafka_handled h
+                    WHERE h.colonia = p_colonia COLLATE "C"
+                        AND h.grupo = p_grupo COLLATE "C"
+                        AND h.last_sequence BETWEEN r.low AND r.high | 1023
+                        AND h.first_sequence <= r.high OFFSET 0) h;
     END IF;
     IF (SELECT max(k.handled_at) FROM core.kafka_inbox k) IS NOT NULL THEN
         inbox := core.kafka_inbox_name(p_colonia, p_grupo);
-        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids) WITH ORDINALITY i (id, n)
-        WHERE (SELECT true FROM core.kafka_inbox k WHERE k.event_id = i.id AND k.colonia = inbox);
+        RETURN QUERY
+            SELECT i.n, NULL::uuid[]
+            FROM unnest(p_ids) WITH ORDINALITY i (id, n)
+            WHERE (SELECT true FROM core.kafka_inbox k WHERE k.event_id = i.id AND k.colonia = inbox);
     END IF;
     IF EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.colonia = p_colonia)
         AND NOT EXISTS (SELECT FROM core.kafka_position p WHERE p.colonia = p_colonia AND p.grupo <> p_grupo) THEN
-        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids, p_event_ids, p_aliases, p_origins) WITH ORDINALITY i (id, event_id, alias, origem, n),
-            LATERAL (VALUES (coalesce(i.event_id, i.id)), (i.alias)) c (id)
-        WHERE (SELECT i.origem IS NULL OR i.origem = (SELECT e.origem FROM core.events_with_ids(ARRAY[d.event_id]) e LIMIT 1)
-            FROM core.dead_letter_queue d WHERE d.event_id = c.id AND d.colonia = p_colonia);
+        RETURN QUERY
+            SELECT i.n, NULL::uuid[]
+            FROM unnest(p_ids, p_event_ids, p_aliases, p_origins) WITH ORDINALITY i (id, event_id, alias, origem, n),
+                LATERAL (VALUES (coalesce(i.event_id, i.id)), (i.alias)) c (id)
+            WHERE (
+                SELECT i.origem IS NULL
+                    OR i.origem = (SELECT e.origem FROM core.events_with_ids(ARRAY[d.event_id]) e LIMIT 1)
+                FROM core.dead_letter_queue d
+                WHERE d.event_id = c.id AND d.colonia = p_colonia);
     END IF;
 END
 $$;
 
--- source: core/require_standby.sql a2d4af275101cd7f87a72ce51f2989f0c5f817753491930b5576bd878dc25b33
+-- source: core/require_standby 788a860488ff97e9e375c5ba53fdb8aa095d3bbdcd2711b015e1af08228eddc1
 
 -- Makes the caller's COMMIT wait for a synchronous standby, and returns whether one is configured.
--- Call it last. It overrides settings that would skip the wait, or hide the warning of a cancelled one. A transaction that wrote nothing gets a WAL record,
--- because the rows that it found may be missing on the standby. No locks. outbox_require_standby has the same body: a database may have only one of them.
-CREATE OR REPLACE FUNCTION core.require_standby() RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+-- Call it last. It overrides settings that would skip the wait, or hide the warning of a cancelled one. A transaction
+-- that wrote nothing gets a WAL record, because the rows that it found may be missing on the standby. No locks.
+-- outbox_require_standby has the same body: a database may have only one of them.
+CREATE OR REPLACE FUNCTION core.require_standby() RETURNS boolean
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     IF current_setting('synchronous_standby_names') = '' THEN RETURN false; END IF;
     PERFORM set_config('client_min_messages', 'warning', true);
-    IF current_setting('synchronous_commit') IN ('off', 'local') THEN PERFORM set_config('synchronous_commit', 'on', true); END IF;
+    IF current_setting('synchronous_commit') IN ('off', 'local') THEN
+        PERFORM set_config('synchronous_commit', 'on', true);
+    END IF;
     IF pg_current_xact_id_if_assigned() IS NULL AND NOT current_setting('transaction_read_only')::boolean THEN
         BEGIN
             IF current_setting('wal_level') = 'logical' THEN -- every replication slot would decode a message
@@ -514,46 +599,67 @@ BEGIN
 END
 $$;
 
--- source: core/window_begin.sql a386785e26521b1bfefbb62cfe86e4202b8ded941c93f7cf1cfc10e7ae1099d0
+-- source: core/window_begin 94a5f2955e5381d69c1f34d2fc5c82903a16764b3e5413a0083a1a81848c31e9
 
--- Call it before core.lease_begin. p_cursors: [[type, sequence]]. Deletes the rows that no longer count and returns the others. A row without a type
--- comes first, with the window of a previous holder that did not release the lease. No row: the token is not the current one.
-CREATE OR REPLACE FUNCTION core.window_begin(p_colonia text, p_grupo text, p_token bigint, p_cursors jsonb, p_window bigint)
-    RETURNS TABLE (tipo text, sequence_number bigint, finished boolean, crashes bigint)
+-- Call it before core.lease_begin. p_cursors: [[type, sequence]]. Deletes the rows that no longer count and returns the
+-- others. A row without a type comes first, with the window of a previous holder that did not release the lease. No
+-- row: the token is not the current one.
+CREATE OR REPLACE FUNCTION core.window_begin(p_colonia text, p_grupo text, p_token bigint, p_cursors jsonb,
+    p_window bigint) RETURNS TABLE (tipo text, sequence_number bigint, finished boolean, crashes bigint)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     c record;
 BEGIN
-    SELECT CASE WHEN l.working_token = l.window_token THEN l.window_events ELSE 0 END INTO sequence_number
-    FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token FOR KEY SHARE;
+    SELECT CASE WHEN l.working_token = l.window_token THEN l.window_events ELSE 0 END
+    INTO sequence_number
+    FROM core.consumer_lease l
+    WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token
+    FOR KEY SHARE;
     IF NOT FOUND THEN RETURN; END IF;
     RETURN NEXT;
-    UPDATE core.consumer_lease l SET window_token = p_token, window_events = p_window, concurrency = NULL
+    UPDATE core.consumer_lease l
+    SET window_token = p_token, window_events = p_window, concurrency = NULL
     WHERE l.colonia = p_colonia AND l.grupo = p_grupo;
-    FOR c IN SELECT j ->> 0 AS tipo, (j ->> 1)::bigint AS at FROM jsonb_array_elements(p_cursors) j LOOP
-        DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND (p.sequence_number <= c.at
-            OR NOT (p.finished OR p.crashes > 0)
-            OR NOT EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = c.tipo AND a.progress_after <= c.at
-                AND a.last_sequence <= c.at)
-            OR NOT EXISTS (SELECT FROM core.event_position e WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id));
-        UPDATE core.consumer_progress p SET fences = 0 WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND p.fences > 0;
+    FOR c IN
+        SELECT j ->> 0 AS tipo, (j ->> 1)::bigint AS at
+        FROM jsonb_array_elements(p_cursors) j
+    LOOP
+        DELETE FROM core.consumer_progress p
+        WHERE p.colonia = p_colonia
+            AND p.tipo = c.tipo
+            AND (p.sequence_number <= c.at
+                OR NOT (p.finished OR p.crashes > 0)
+                OR NOT EXISTS (
+                    SELECT FROM core.cursor_anchor a
+                    WHERE a.colonia = p_colonia
+                        AND a.tipo = c.tipo
+                        AND a.progress_after <= c.at
+                        AND a.last_sequence <= c.at)
+                OR NOT EXISTS (
+                    SELECT FROM core.event_position e
+                    WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id));
+        UPDATE core.consumer_progress p
+        SET fences = 0
+        WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND p.fences > 0;
     END LOOP;
-    RETURN QUERY SELECT p.tipo::text, p.sequence_number, p.finished, p.crashes FROM core.consumer_progress p
-    WHERE p.colonia = p_colonia AND p.tipo = ANY (ARRAY(SELECT j ->> 0 FROM jsonb_array_elements(p_cursors) j)) ORDER BY p.sequence_number;
+    RETURN QUERY
+        SELECT p.tipo::text, p.sequence_number, p.finished, p.crashes
+        FROM core.consumer_progress p
+        WHERE p.colonia = p_colonia AND p.tipo = ANY (ARRAY(SELECT j ->> 0 FROM jsonb_array_elements(p_cursors) j))
+        ORDER BY p.sequence_number;
 END
 $$;
 
--- source: core/partition_variants.sql 7c8096904bb252274c0b380cc72d18e9bbc1c7db74dbeadd65011661c135c3be
+-- source: core/partition_variants 5811b85b9bb61d0bd2fbc9811eebb88fd1b84cc233690ea65fc3063b171bf84b
 
 -- The definitions that a layout has instead of the plain ones.
 CREATE OR REPLACE FUNCTION core.partition_variants() RETURNS TABLE (layout text, routine text, definition text) LANGUAGE sql IMMUTABLE AS $variants$
-VALUES ('converting', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(
-    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
-    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
-    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+VALUES ('converting', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
 DECLARE
     late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
@@ -584,8 +690,10 @@ BEGIN
             aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
-        RETURNING event_log.event_id, event_log.sequence_number)
-    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
     FROM fresh f;
     COMMIT;
 
@@ -596,13 +704,12 @@ BEGIN
     END IF;
 END
 $$;$variant$),
-('partitioned', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(
-    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
-    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
-    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+('partitioned', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
 DECLARE
     late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
@@ -633,8 +740,10 @@ BEGIN
             aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
-        RETURNING event_log.event_id, event_log.sequence_number)
-    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
     FROM fresh f;
     COMMIT;
 
@@ -645,13 +754,12 @@ BEGIN
     END IF;
 END
 $$;$variant$),
-('converting', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(
-    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
-    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
-    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[],
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+('converting', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
 DECLARE
     late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
@@ -671,8 +779,9 @@ BEGIN
     PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
 
-    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
-    -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps
+    -- sixteen lists, a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's
+    -- order.
     WITH fresh AS (
         INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
             tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
@@ -682,8 +791,10 @@ BEGIN
             aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
-        RETURNING event_log.event_id, event_log.sequence_number)
-    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
     FROM fresh f;
     COMMIT;
 
@@ -694,13 +805,12 @@ BEGIN
     END IF;
 END
 $$;$variant$),
-('partitioned', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(
-    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
-    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
-    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[],
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+('partitioned', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
 DECLARE
     late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
@@ -720,8 +830,9 @@ BEGIN
     LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
 
-    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
-    -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps
+    -- sixteen lists, a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's
+    -- order.
     WITH fresh AS (
         INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
             tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
@@ -731,8 +842,10 @@ BEGIN
             aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
-        RETURNING event_log.event_id, event_log.sequence_number)
-    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
     FROM fresh f;
     COMMIT;
 
@@ -1079,13 +1192,12 @@ BEGIN
     END IF;
 END
 $$;$variant$),
-('converting', 'event_append_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_sealed(
-    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
-    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
-    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+('converting', 'event_append_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
 DECLARE
     late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
@@ -1113,8 +1225,10 @@ BEGIN
             aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
-        RETURNING event_log.event_id, event_log.sequence_number)
-    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
     FROM fresh f;
     COMMIT;
 
@@ -1125,13 +1239,12 @@ BEGIN
     END IF;
 END
 $$;$variant$),
-('partitioned', 'event_append_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_sealed(
-    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
-    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
-    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
-    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
-    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
-    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+('partitioned', 'event_append_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
     LANGUAGE plpgsql AS $$
 DECLARE
     late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
@@ -1159,8 +1272,10 @@ BEGIN
             aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
         FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
         WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
-        RETURNING event_log.event_id, event_log.sequence_number)
-    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
     FROM fresh f;
     COMMIT;
 
@@ -1174,22 +1289,30 @@ $$;$variant$),
 ('partitioned', 'event_position_of', $variant$CREATE OR REPLACE FUNCTION core.event_position_of(p_id uuid) RETURNS SETOF core.event_position LANGUAGE sql STABLE AS $$
     SELECT * FROM core.partition_event_position_of($1)
 $$;$variant$),
-('partitioned', 'events_after', $variant$CREATE OR REPLACE FUNCTION core.events_after(p_after bigint, p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+('partitioned', 'events_after', $variant$CREATE OR REPLACE FUNCTION core.events_after(p_after bigint, p_limit bigint) RETURNS SETOF core.event_row
+    LANGUAGE sql STABLE AS $$
     SELECT * FROM core.partition_events_after($1, $2)
 $$;$variant$),
-('partitioned', 'events_after_cursors', $variant$CREATE OR REPLACE FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+('partitioned', 'events_after_cursors', $variant$CREATE OR REPLACE FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint)
+    RETURNS SETOF core.event_row
+    LANGUAGE sql STABLE AS $$
     SELECT * FROM core.partition_events_after_cursors($1, $2, $3)
 $$;$variant$),
-('partitioned', 'events_of_type', $variant$CREATE OR REPLACE FUNCTION core.events_of_type(p_type text, p_after bigint, p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+('partitioned', 'events_of_type', $variant$CREATE OR REPLACE FUNCTION core.events_of_type(p_type text, p_after bigint, p_limit bigint) RETURNS SETOF core.event_row
+    LANGUAGE sql STABLE AS $$
     SELECT * FROM core.partition_events_after_cursors(ARRAY[$1], ARRAY[$2], $3)
 $$;$variant$),
-('partitioned', 'events_of_types', $variant$CREATE OR REPLACE FUNCTION core.events_of_types(p_types text[], p_after bigint, p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
-    SELECT * FROM core.partition_events_after_cursors($1, pg_catalog.array_fill($2, ARRAY[pg_catalog.cardinality($1)]), $3)
+('partitioned', 'events_of_types', $variant$CREATE OR REPLACE FUNCTION core.events_of_types(p_types text[], p_after bigint, p_limit bigint)
+    RETURNS SETOF core.event_row
+    LANGUAGE sql STABLE AS $$
+    SELECT *
+    FROM core.partition_events_after_cursors($1, pg_catalog.array_fill($2, ARRAY[pg_catalog.cardinality($1)]), $3)
 $$;$variant$),
 ('partitioned', 'events_with_ids', $variant$CREATE OR REPLACE FUNCTION core.events_with_ids(p_ids uuid[]) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
     SELECT * FROM core.partition_events_with_ids($1)
 $$;$variant$),
-('partitioned', 'newest_event', $variant$CREATE OR REPLACE FUNCTION core.newest_event() RETURNS TABLE (sequence_number bigint, event_id uuid) LANGUAGE sql STABLE AS $$
+('partitioned', 'newest_event', $variant$CREATE OR REPLACE FUNCTION core.newest_event() RETURNS TABLE (sequence_number bigint, event_id uuid)
+    LANGUAGE sql STABLE AS $$
     SELECT * FROM core.partition_newest_event()
 $$;$variant$)
 $variants$;

@@ -1,4 +1,5 @@
--- The last comparison of this outbox with the erasure ledger, in at most one row. A restore takes it back together with the payloads.
+-- The last comparison of this outbox with the erasure ledger, in at most one row. A restore takes it back together with
+-- the payloads.
 CREATE TABLE {{p}}outbox_ledger_check (
     id               smallint    NOT NULL PRIMARY KEY,
     erases           boolean     NOT NULL, -- the log has an erasure, or a type with a subject

@@ -1,4 +1,5 @@
--- Calls of the functions in a producer's schema; {{p}} is its quoted name and a dot. Locks and indexes are told where the functions are made:
+-- Calls of the functions in a producer's schema; {{p}} is its quoted name and a dot. Locks and indexes are told where
+-- the functions are made:
 -- 20261130030000_outbox.sql, 20261130030100_inbox.sql.
 
 -- name: has_book

@@ -10,7 +10,8 @@ SELECT {{p}}outbox_service_set($1::bool, $2::text, $3::text, $4::text, $5::text,
 
 -- name: service_grants
 /* only reads */
-SELECT g.credential, g.destination, g.tenant_id, g.company_id, g.operation, g.granted, g.at, g.user_name, g.reason FROM {{p}}outbox_service_grants() g;
+SELECT g.credential, g.destination, g.tenant_id, g.company_id, g.operation, g.granted, g.at, g.user_name, g.reason
+FROM {{p}}outbox_service_grants() g;
 
 -- name: handler_declare
 -- $1 destination, $2 guarantee, $3 because or NULL, $4 worker.
@@ -18,4 +19,5 @@ SELECT {{p}}outbox_handler_declare($1::text, $2::text, $3::text, $4::text);
 
 -- name: handlers
 /* only reads */
-SELECT h.destination, h.guarantee, h.because, h.worker, h.declared_at FROM {{p}}outbox_handlers() h;
+SELECT h.destination, h.guarantee, h.because, h.worker, h.declared_at
+FROM {{p}}outbox_handlers() h;

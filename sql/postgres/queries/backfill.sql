@@ -10,7 +10,8 @@ SELECT {{p}}outbox_backfill_plan($1::text, $2::text);
 -- statement: writes
 -- params: types json, adds_routes bool
 -- row: destination text, type_pattern text
-SELECT f.target, f.pattern FROM {{p}}outbox_backfill_route($1::text::jsonb, $2::int8 <> 0) f;
+SELECT f.target, f.pattern
+FROM {{p}}outbox_backfill_route($1::text::jsonb, $2::int8 <> 0) f;
 
 -- name: backfill_step
 -- statement: writes

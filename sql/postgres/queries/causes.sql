@@ -65,5 +65,7 @@ LIMIT $2::int8;
 -- params: ids json
 -- row: id int, cause text, error_class text, error_location text
 -- No locks. Index: the primary key.
-SELECT c.dead_letter_id, c.cause, c.error_class, c.error_location FROM core.dead_letter_cause c
-WHERE c.dead_letter_id = ANY (ARRAY(SELECT pg_catalog.jsonb_array_elements_text($1::text::jsonb)::int8)) ORDER BY 1;
+SELECT c.dead_letter_id, c.cause, c.error_class, c.error_location
+FROM core.dead_letter_cause c
+WHERE c.dead_letter_id = ANY (ARRAY(SELECT pg_catalog.jsonb_array_elements_text($1::text::jsonb)::int8))
+ORDER BY 1;

@@ -2,11 +2,12 @@
 
 -- name: history
 -- statement: reads
--- row: epoch text, restoring bool, unchecked bool, has_messages bool, erases bool, has_log bool, inherited_until_us int, unrecorded_move bool, server_us int,
--- row: workers_without_ledger int
+-- row: epoch text, restoring bool, unchecked bool, has_messages bool, erases bool, has_log bool,
+-- row: inherited_until_us int, unrecorded_move bool, server_us int, workers_without_ledger int
 -- No locks.
-SELECT f.epoch, f.restoring::int::int8, f.unchecked::int::int8, f.has_messages::int::int8, f.erases::int::int8, f.has_log::int::int8, f.inherited_until_us,
-    f.unrecorded_move::int::int8, f.server_us, f.workers_without_ledger FROM {{p}}outbox_history() f;
+SELECT f.epoch, f.restoring::int::int8, f.unchecked::int::int8, f.has_messages::int::int8, f.erases::int::int8,
+    f.has_log::int::int8, f.inherited_until_us, f.unrecorded_move::int::int8, f.server_us, f.workers_without_ledger
+FROM {{p}}outbox_history() f;
 
 -- name: history_log_erases
 -- statement: reads
@@ -31,7 +32,8 @@ SELECT FROM {{p}}outbox_ledger_checked($1::text, $2::int8 <> 0, $3::text, $4::te
 -- params: erasures json
 -- row: recorded bool, pending int, unlisted int
 -- No locks. `erasures` is an array of [subject, time, key store].
-SELECT f.recorded::int::int8, f.pending, f.unlisted FROM {{p}}outbox_ledger_compare($1::text::jsonb) f;
+SELECT f.recorded::int::int8, f.pending, f.unlisted
+FROM {{p}}outbox_ledger_compare($1::text::jsonb) f;
 
 -- name: history_worker_ledger
 -- statement: writes

@@ -4,8 +4,8 @@
 -- statement: reads
 -- row: has_tenants bool, set_aside int, has_relayed bool
 -- No locks. Reads the log without an index, up to its first event with a tenant.
-SELECT EXISTS (SELECT FROM core.event_log e WHERE e.tenant_id IS NOT NULL)::int::int8, (SELECT pg_catalog.count(*) FROM core.kafka_set_aside),
-    core.log_has_relayed()::int::int8;
+SELECT EXISTS (SELECT FROM core.event_log e WHERE e.tenant_id IS NOT NULL)::int::int8,
+    (SELECT pg_catalog.count(*) FROM core.kafka_set_aside), core.log_has_relayed()::int::int8;
 
 -- name: person_letters
 -- statement: reads
@@ -13,16 +13,22 @@ SELECT EXISTS (SELECT FROM core.event_log e WHERE e.tenant_id IS NOT NULL)::int:
 -- row: id text, event_id uuid, colonia text, status text, mensagem_erro text, pilha_erro text
 -- `events` is an array of [event id].
 -- No locks. Index: the one on event_id and colonia.
-SELECT d.id::text, d.event_id, d.colonia::text, d.status::text, d.mensagem_erro, d.pilha_erro FROM core.dead_letter_queue d
-WHERE d.event_id = ANY (ARRAY(SELECT (e ->> 0)::uuid FROM pg_catalog.jsonb_array_elements($1::text::jsonb) e)) ORDER BY d.id;
+SELECT d.id::text, d.event_id, d.colonia::text, d.status::text, d.mensagem_erro, d.pilha_erro
+FROM core.dead_letter_queue d
+WHERE d.event_id = ANY (ARRAY(SELECT (e ->> 0)::uuid FROM pg_catalog.jsonb_array_elements($1::text::jsonb) e))
+ORDER BY d.id;
 
 -- name: person_erasures
 -- statement: reads
 -- params: after_subject text, limit int
 -- row: subject_id text, erased_at text
 -- No locks. Index: subject_key_pkey.
-SELECT k.subject_id, pg_catalog.to_char(pg_catalog.max(k.erased_at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') FROM core.subject_key k
-WHERE k.subject_id > $1::text AND k.erased_at IS NOT NULL GROUP BY k.subject_id ORDER BY k.subject_id LIMIT $2::int8;
+SELECT k.subject_id, pg_catalog.to_char(pg_catalog.max(k.erased_at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')
+FROM core.subject_key k
+WHERE k.subject_id > $1::text AND k.erased_at IS NOT NULL
+GROUP BY k.subject_id
+ORDER BY k.subject_id
+LIMIT $2::int8;
 
 -- name: person_clear_letters
 -- statement: reads
@@ -30,9 +36,13 @@ WHERE k.subject_id > $1::text AND k.erased_at IS NOT NULL GROUP BY k.subject_id 
 -- row: id int, sequence_number int
 -- The dead letters whose text is not sealed.
 -- No locks. Index: the primary keys. An archived event may have sealed values.
-SELECT d.id::int8, d.sequence_number FROM core.dead_letter_queue d
-WHERE d.id > $1::int8 AND d.mensagem_erro !~ '\[ERROR_TEXT_(SEALED|REMOVED)\]$|^the handler requires the full payload, '
-    AND coalesce((SELECT e.sealed IS NOT NULL FROM core.event_log e WHERE e.sequence_number = d.sequence_number), true) ORDER BY d.id LIMIT $2::int8;
+SELECT d.id::int8, d.sequence_number
+FROM core.dead_letter_queue d
+WHERE d.id > $1::int8
+    AND d.mensagem_erro !~ '\[ERROR_TEXT_(SEALED|REMOVED)\]$|^the handler requires the full payload, '
+    AND coalesce((SELECT e.sealed IS NOT NULL FROM core.event_log e WHERE e.sequence_number = d.sequence_number), true)
+ORDER BY d.id
+LIMIT $2::int8;
 
 -- name: person_remove_texts
 -- statement: erases
@@ -51,10 +61,11 @@ SELECT {{p}}outbox_subject_begin($1::uuid, $2::text, $3::text, $4::text)::int8;
 -- name: person_page
 -- statement: reads
 -- params: search_id uuid, tenant_id text, after_aggregate int, after_sequence int, limit int
--- row: aggregate_id int, aggregate_sequence int, message_id uuid, tenant_id text, message_type text, version text, origin text, aggregate_key text,
--- row: created_us int, revision int, payload text, earlier text
+-- row: aggregate_id int, aggregate_sequence int, message_id uuid, tenant_id text, message_type text, version text,
+-- row: origin text, aggregate_key text, created_us int, revision int, payload text, earlier text
 -- The function's migration names its locks and index.
-SELECT f.* FROM {{p}}outbox_subject_page($1::uuid, $2::text, $3::int8, $4::int8, $5::int8) f;
+SELECT f.*
+FROM {{p}}outbox_subject_page($1::uuid, $2::text, $3::int8, $4::int8, $5::int8) f;
 
 -- name: person_message
 -- statement: reads
@@ -62,14 +73,17 @@ SELECT f.* FROM {{p}}outbox_subject_page($1::uuid, $2::text, $3::int8, $4::int8,
 -- row: kind text, destination text, content text
 -- `content` is a delivery's status, or a text.
 -- The function's migration names its locks and index.
-SELECT f.kind, f.destination, f.content FROM {{p}}outbox_subject_message($1::uuid, $2::uuid) f ORDER BY 1, 2, 3;
+SELECT f.kind, f.destination, f.content
+FROM {{p}}outbox_subject_message($1::uuid, $2::uuid) f
+ORDER BY 1, 2, 3;
 
 -- name: person_erase
 -- statement: writes
 -- params: message_id uuid, revision int, payload text, diff text, user text, reason text, now_us int
 -- row: outcome text
 -- The function's migration names its locks and index. $7 is for SQLite.
-SELECT {{p}}outbox_subject_erase($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text) FROM (SELECT $7::int8) unused;
+SELECT {{p}}outbox_subject_erase($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text)
+FROM (SELECT $7::int8) unused;
 
 -- name: person_inbox
 -- statement: writes
@@ -77,7 +91,8 @@ SELECT {{p}}outbox_subject_erase($1::uuid, $2::int8, $3::text, $4::text, $5::tex
 -- row: message_id uuid, consumer text, result text
 -- `messages` is an array of [id, digest, erase].
 -- The function's migration names its locks and index.
-SELECT f.message_id, f.consumer, f.result FROM {{p}}inbox_subject_rows($1::uuid, $2::text, $3::text::jsonb) f;
+SELECT f.message_id, f.consumer, f.result
+FROM {{p}}inbox_subject_rows($1::uuid, $2::text, $3::text::jsonb) f;
 
 -- name: person_pending
 -- statement: reads

@@ -12,7 +12,9 @@ SELECT FROM core.lease_set_limit($1::text, $2::text, $3::int8, $4::int8);
 -- params: colonia text
 -- row: colonia text, holder text, limit_ms int
 -- No locks. Reads the leases, one for each colony and group.
-SELECT l.colonia, l.holder, l.limit_ms FROM core.consumer_lease l WHERE l.limit_token = l.token AND ($1::text IS NULL OR l.colonia = $1::text);
+SELECT l.colonia, l.holder, l.limit_ms
+FROM core.consumer_lease l
+WHERE l.limit_token = l.token AND ($1::text IS NULL OR l.colonia = $1::text);
 
 -- name: lease_end_once
 -- statement: writes_unsynced
@@ -26,7 +28,9 @@ SELECT FROM core.lease_end_once($1::text, $2::text, $3::int8);
 -- params: colonia text
 -- row: colonia text, grupo text
 -- No locks. Reads the leases, one for each colony and group.
-SELECT l.colonia, l.grupo FROM core.consumer_lease l WHERE l.once_token = l.token AND ($1::text IS NULL OR l.colonia = $1::text);
+SELECT l.colonia, l.grupo
+FROM core.consumer_lease l
+WHERE l.once_token = l.token AND ($1::text IS NULL OR l.colonia = $1::text);
 
 -- name: request_progress
 -- statement: writes
@@ -36,7 +40,8 @@ SELECT FROM core.request_progress($1::text, $2::text, $3::int8, $4::int8, $5::in
 
 -- name: try_report
 -- statement: writes
--- Locks only the row that it rolls back. That write gives the transaction an id, so its commit would wait for a synchronous standby.
+-- Locks only the row that it rolls back. That write gives the transaction an id, so its commit would wait for a
+-- synchronous standby.
 /* acknowledges nothing */
 SELECT FROM core.instance_try_report(), pg_catalog.set_config('synchronous_commit', 'local', true);
 
@@ -51,7 +56,8 @@ SELECT FROM {{p}}outbox_worker_set_hung($1::text, $2::text::jsonb);
 -- statement: reads
 -- row: worker text, destination text, blocked bool, calls int, seconds int, message_id text
 -- No locks. Reads the workers.
-SELECT f.worker, f.destination, f.blocked::int::int8, f.calls, f.seconds, f.message_id FROM {{p}}outbox_hung_workers() f;
+SELECT f.worker, f.destination, f.blocked::int::int8, f.calls, f.seconds, f.message_id
+FROM {{p}}outbox_hung_workers() f;
 
 -- name: stalls
 -- statement: reads
@@ -64,7 +70,8 @@ SELECT f.destination, f.lanes, f.seconds, f.locked_by FROM {{p}}outbox_stalls() 
 -- params: all_delayed bool
 -- row: destination text, message_type text, version text, routed bool, waiting int, delayed int
 -- The routine's file names its locks and index.
-SELECT f.destination, f.message_type, f.version, f.routed::int::int8, f.waiting, f.delayed FROM {{p}}outbox_backlog_types($1::int8 <> 0) f;
+SELECT f.destination, f.message_type, f.version, f.routed::int::int8, f.waiting, f.delayed
+FROM {{p}}outbox_backlog_types($1::int8 <> 0) f;
 
 -- name: route_obstacles
 -- statement: reads

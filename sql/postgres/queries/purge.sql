@@ -37,7 +37,8 @@ SELECT {{p}}outbox_never_purged($1::int8)::int::int8;
 -- The function's migration names its locks and index.
 /* acknowledges nothing */
 SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
-FROM {{p}}outbox_purge_due_messages($1::int8, $2::int8, $3::int8, $4::int8, $5::text, $6::text) f, (SELECT $7::int8, $8::int8) unused;
+FROM {{p}}outbox_purge_due_messages($1::int8, $2::int8, $3::int8, $4::int8, $5::text, $6::text) f,
+    (SELECT $7::int8, $8::int8) unused;
 
 -- name: plan_messages
 -- statement: reads
@@ -45,9 +46,12 @@ FROM {{p}}outbox_purge_due_messages($1::int8, $2::int8, $3::int8, $4::int8, $5::
 -- row: as purge_messages
 -- The function's migration names its locks and index.
 SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
-FROM (SELECT p.purged, (extract(epoch FROM p.oldest) * 1000000)::int8 AS oldest_us, (extract(epoch FROM p.newest) * 1000000)::int8 AS newest_us,
-        p.next_aggregate AS next_major, p.next_sequence AS next_minor, p.ended
-    FROM {{p}}outbox_purge_messages($1::int8, $2::int8, $3::int8, $4::int8, true, NULL, NULL) p) f, (SELECT $5::text, $6::text, $7::int8, $8::int8) unused;
+FROM (
+    SELECT p.purged, (extract(epoch FROM p.oldest) * 1000000)::int8 AS oldest_us,
+        (extract(epoch FROM p.newest) * 1000000)::int8 AS newest_us, p.next_aggregate AS next_major,
+        p.next_sequence AS next_minor, p.ended
+    FROM {{p}}outbox_purge_messages($1::int8, $2::int8, $3::int8, $4::int8, true, NULL, NULL) p) f,
+    (SELECT $5::text, $6::text, $7::int8, $8::int8) unused;
 
 -- name: purge_receipts
 -- statement: writes
@@ -56,7 +60,8 @@ FROM (SELECT p.purged, (extract(epoch FROM p.oldest) * 1000000)::int8 AS oldest_
 -- The function's migration names its locks and index.
 /* acknowledges nothing */
 SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
-FROM {{p}}outbox_purge_receipts($1::int8, $2::int8, $4::int8, NULL, $5::text, $6::text) f, (SELECT $3::int8, $7::int8, $8::int8) unused;
+FROM {{p}}outbox_purge_receipts($1::int8, $2::int8, $4::int8, NULL, $5::text, $6::text) f,
+    (SELECT $3::int8, $7::int8, $8::int8) unused;
 
 -- name: plan_receipts
 -- statement: reads
@@ -64,7 +69,8 @@ FROM {{p}}outbox_purge_receipts($1::int8, $2::int8, $4::int8, NULL, $5::text, $6
 -- row: as purge_messages
 -- The function's migration names its locks and index.
 SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
-FROM {{p}}outbox_purge_receipts($1::int8, $2::int8, $4::int8, $7::int8, NULL, NULL) f, (SELECT $3::int8, $5::text, $6::text, $8::int8) unused;
+FROM {{p}}outbox_purge_receipts($1::int8, $2::int8, $4::int8, $7::int8, NULL, NULL) f,
+    (SELECT $3::int8, $5::text, $6::text, $8::int8) unused;
 
 -- name: purge_date_marks
 -- statement: writes
@@ -81,7 +87,8 @@ SELECT {{p}}outbox_purge_date_marks($1::int8)::int::int8;
 -- The function's migration names its locks and index.
 /* acknowledges nothing */
 SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
-FROM {{p}}outbox_purge_aggregates($1::int8, $2::int8, $3::int8, $4::int8, $5::text, $6::text) f, (SELECT $7::int8, $8::int8) unused;
+FROM {{p}}outbox_purge_aggregates($1::int8, $2::int8, $3::int8, $4::int8, $5::text, $6::text) f,
+    (SELECT $7::int8, $8::int8) unused;
 
 -- name: plan_aggregates
 -- statement: reads
@@ -89,7 +96,8 @@ FROM {{p}}outbox_purge_aggregates($1::int8, $2::int8, $3::int8, $4::int8, $5::te
 -- row: as purge_messages
 -- The function's migration names its locks and index.
 SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
-FROM {{p}}outbox_plan_aggregates($1::int8, $2::int8, $4::int8) f, (SELECT $3::int8, $5::text, $6::text, $7::int8, $8::int8) unused;
+FROM {{p}}outbox_plan_aggregates($1::int8, $2::int8, $4::int8) f,
+    (SELECT $3::int8, $5::text, $6::text, $7::int8, $8::int8) unused;
 
 -- name: purge_inbox_marks
 -- statement: writes
@@ -98,7 +106,8 @@ FROM {{p}}outbox_plan_aggregates($1::int8, $2::int8, $4::int8) f, (SELECT $3::in
 -- The function's migration names its locks and index.
 /* acknowledges nothing */
 SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
-FROM {{p}}inbox_purge_marks($1::int8, $2::int8, $4::int8, $5::text, $6::text) f, (SELECT $3::int8, $7::int8, $8::int8) unused;
+FROM {{p}}inbox_purge_marks($1::int8, $2::int8, $4::int8, $5::text, $6::text) f,
+    (SELECT $3::int8, $7::int8, $8::int8) unused;
 
 -- name: plan_inbox_marks
 -- statement: reads
@@ -106,7 +115,8 @@ FROM {{p}}inbox_purge_marks($1::int8, $2::int8, $4::int8, $5::text, $6::text) f,
 -- row: as purge_messages
 -- The function's migration names its locks and index.
 SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
-FROM {{p}}inbox_plan_marks($1::int8) f, (SELECT $2::int8, $3::int8, $4::int8, $5::text, $6::text, $7::int8, $8::int8) unused;
+FROM {{p}}inbox_plan_marks($1::int8) f,
+    (SELECT $2::int8, $3::int8, $4::int8, $5::text, $6::text, $7::int8, $8::int8) unused;
 
 -- name: outbox_reset
 -- statement: writes

@@ -62,49 +62,90 @@ WHERE b.state <> 'ended';
 
 DROP VIEW {{p}}outbox_hold;
 CREATE VIEW {{p}}outbox_hold AS
-SELECT d.name, CASE WHEN (SELECT s.dispatch_held FROM {{p}}outbox_state s) THEN 'DISPATCH_HELD'
+SELECT d.name,
+    CASE
+        WHEN (SELECT s.dispatch_held FROM {{p}}outbox_state s) THEN 'DISPATCH_HELD'
         WHEN EXISTS (SELECT 1 FROM {{p}}outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED'
-        WHEN d.destination IN (SELECT h.destination FROM {{p}}outbox_backfill_held h) THEN 'BACKFILL_RUNNING' END AS dispatch,
-    (SELECT 'BREAKER_OPEN' FROM {{p}}outbox_breaker b WHERE b.destination = d.destination AND b.opened_us IS NOT NULL) AS breaker,
-    CASE WHEN NOT EXISTS (SELECT 1 FROM {{p}}outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED' END AS route
+        WHEN d.destination IN (SELECT h.destination FROM {{p}}outbox_backfill_held h) THEN 'BACKFILL_RUNNING'
+    END AS dispatch,
+    (
+        SELECT 'BREAKER_OPEN'
+        FROM {{p}}outbox_breaker b
+        WHERE b.destination = d.destination AND b.opened_us IS NOT NULL) AS breaker,
+    CASE
+        WHEN NOT EXISTS (SELECT 1 FROM {{p}}outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED'
+    END AS route
 FROM {{p}}outbox_destination d;
 
 -- A running backfill may need any message, so none counts as settled for a purge.
 DROP VIEW {{p}}outbox_message_settled;
 CREATE VIEW {{p}}outbox_message_settled AS
-SELECT m.aggregate_id, m.aggregate_sequence, m.created_us, coalesce(
-    (SELECT 9223372036854775807 FROM {{p}}outbox_backfill_running),
-    (SELECT 9223372036854775807 FROM {{p}}outbox_destination t CROSS JOIN {{p}}outbox_lane l
-        WHERE l.destination = t.destination AND l.aggregate_id = m.aggregate_id AND l.head_sequence <= m.aggregate_sequence),
-    (SELECT max(coalesce(
-        (SELECT 9223372036854775807 FROM {{p}}outbox_lost x WHERE x.destination = d.destination AND x.aggregate_id = m.aggregate_id
-            AND x.aggregate_sequence = m.aggregate_sequence),
-        (SELECT o.at_us FROM {{p}}outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.aggregate_sequence = m.aggregate_sequence
-            AND o.destination = d.destination AND o.action = 'trilha.outbox-message.discarded'),
-        (SELECT y.delivered_us FROM {{p}}outbox_delivery y WHERE y.aggregate_id = m.aggregate_id AND y.destination = d.destination
-            AND y.sequence_from <= m.aggregate_sequence AND y.sequence_to >= m.aggregate_sequence ORDER BY y.sequence_from DESC LIMIT 1),
-        m.created_us)) FROM {{p}}outbox_destination d WHERE (m.destinations >> d.destination) & 1 = 1), 0) AS settled_us
+SELECT m.aggregate_id, m.aggregate_sequence, m.created_us,
+    coalesce((SELECT 9223372036854775807 FROM {{p}}outbox_backfill_running), (
+        SELECT 9223372036854775807
+        FROM {{p}}outbox_destination t
+        CROSS JOIN {{p}}outbox_lane l
+        WHERE l.destination = t.destination
+            AND l.aggregate_id = m.aggregate_id
+            AND l.head_sequence <= m.aggregate_sequence),
+        (
+            SELECT max(coalesce((
+                SELECT 9223372036854775807
+                FROM {{p}}outbox_lost x
+                WHERE x.destination = d.destination
+                    AND x.aggregate_id = m.aggregate_id
+                    AND x.aggregate_sequence = m.aggregate_sequence),
+                (
+                    SELECT o.at_us
+                    FROM {{p}}outbox_operation o
+                    WHERE o.aggregate_id = m.aggregate_id
+                        AND o.aggregate_sequence = m.aggregate_sequence
+                        AND o.destination = d.destination
+                        AND o.action = 'trilha.outbox-message.discarded'),
+                (
+                    SELECT y.delivered_us
+                    FROM {{p}}outbox_delivery y
+                    WHERE y.aggregate_id = m.aggregate_id
+                        AND y.destination = d.destination
+                        AND y.sequence_from <= m.aggregate_sequence
+                        AND y.sequence_to >= m.aggregate_sequence
+                    ORDER BY y.sequence_from DESC
+                    LIMIT 1),
+                m.created_us))
+            FROM {{p}}outbox_destination d
+            WHERE (m.destinations >> d.destination) & 1 = 1),
+        0) AS settled_us
 FROM {{p}}outbox_message m;
 
 DROP TRIGGER {{p}}outbox_message_only_withdrawn;
 CREATE TRIGGER {{p}}outbox_message_only_withdrawn BEFORE UPDATE OF destinations ON {{p}}outbox_message
 WHEN NEW.destinations & ~OLD.destinations & ~(
-    SELECT coalesce(sum(1 << h.destination), 0) FROM {{p}}outbox_backfill_held h WHERE h.state = 'reading') <> 0
-OR OLD.destinations & ~NEW.destinations & ~(SELECT coalesce(sum(1 << o.destination), 0)
-    FROM {{p}}outbox_operation o WHERE o.aggregate_id = OLD.aggregate_id AND o.aggregate_sequence = OLD.aggregate_sequence
-        AND o.action = 'trilha.outbox-message.discarded') <> 0 BEGIN
+        SELECT coalesce(sum(1 << h.destination), 0)
+        FROM {{p}}outbox_backfill_held h
+        WHERE h.state = 'reading') <> 0
+    OR OLD.destinations & ~NEW.destinations & ~(
+        SELECT coalesce(sum(1 << o.destination), 0)
+        FROM {{p}}outbox_operation o
+        WHERE o.aggregate_id = OLD.aggregate_id
+            AND o.aggregate_sequence = OLD.aggregate_sequence
+            AND o.action = 'trilha.outbox-message.discarded') <> 0 BEGIN
     SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused');
 END;
 
 -- For the workers of 0.7.0, whose claim does not know this hold.
 DROP TRIGGER {{p}}outbox_lane_dispatch_held;
 CREATE TRIGGER {{p}}outbox_lane_dispatch_held BEFORE UPDATE OF lease_token ON {{p}}outbox_lane
-WHEN NEW.state = 'L' AND ((SELECT s.dispatch_held FROM {{p}}outbox_state s WHERE s.id = 1)
-    OR NEW.destination IN (SELECT p.destination FROM {{p}}outbox_pause p)
-    OR NEW.destination IN (SELECT h.destination FROM {{p}}outbox_backfill_held h)) BEGIN
-    SELECT RAISE(ABORT, 'DISPATCH_HELD: dispatch is held for a restore; start this worker again after `trilha restore finish`')
-    FROM {{p}}outbox_state s WHERE s.dispatch_held;
+WHEN NEW.state = 'L'
+    AND ((SELECT s.dispatch_held FROM {{p}}outbox_state s WHERE s.id = 1)
+        OR NEW.destination IN (SELECT p.destination FROM {{p}}outbox_pause p)
+        OR NEW.destination IN (SELECT h.destination FROM {{p}}outbox_backfill_held h)) BEGIN
+    SELECT RAISE(ABORT,
+        'DISPATCH_HELD: dispatch is held for a restore; start this worker again after `trilha restore finish`')
+    FROM {{p}}outbox_state s
+    WHERE s.dispatch_held;
     SELECT RAISE(ABORT, 'DESTINATION_PAUSED: the destination is getting stored messages; start this worker again later')
-    FROM {{p}}outbox_backfill_held h WHERE h.destination = NEW.destination;
-    SELECT RAISE(ABORT, 'DESTINATION_PAUSED: the destination is paused; start this worker again after `trilha outbox resume`');
+    FROM {{p}}outbox_backfill_held h
+    WHERE h.destination = NEW.destination;
+    SELECT RAISE(ABORT,
+        'DESTINATION_PAUSED: the destination is paused; start this worker again after `trilha outbox resume`');
 END;

@@ -22,10 +22,13 @@ SELECT count(*) FROM pragma_database_list WHERE seq > 1;
 SELECT count(*) FROM temp.sqlite_schema WHERE tbl_name <> 'trilha_unit_of_work';
 
 -- name: has_book
-SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = '{{p}}outbox_migration';
+SELECT count(*)
+FROM sqlite_schema
+WHERE type = 'table' AND name = '{{p}}outbox_migration';
 
 -- name: book
-CREATE TABLE IF NOT EXISTS {{p}}outbox_migration (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_us INTEGER NOT NULL) STRICT;
+CREATE TABLE IF NOT EXISTS {{p}}outbox_migration
+    (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_us INTEGER NOT NULL) STRICT;
 
 -- name: migrations_list
 SELECT name, checksum FROM {{p}}outbox_migration ORDER BY name;
@@ -36,5 +39,7 @@ INSERT INTO {{p}}outbox_migration (name, checksum, applied_us) VALUES (?1, ?2, ?
 
 -- name: record_printed
 -- As record, for people who run the SQL by hand: @NAME@ and @CHECKSUM@ are replaced when it is printed.
--- SQL has no clock with microseconds, so they are random: an upgraded outbox derives its id from this time, and copies must get different ones.
-INSERT INTO {{p}}outbox_migration (name, checksum, applied_us) VALUES ('@NAME@', '@CHECKSUM@', CAST(strftime('%s', 'now') AS INTEGER) * 1000000 + abs(random() % 1000000));
+-- SQL has no clock with microseconds, so they are random: an upgraded outbox derives its id from this time, and copies
+-- must get different ones.
+INSERT INTO {{p}}outbox_migration (name, checksum, applied_us)
+VALUES ('@NAME@', '@CHECKSUM@', CAST(strftime('%s', 'now') AS INTEGER) * 1000000 + abs(random() % 1000000));

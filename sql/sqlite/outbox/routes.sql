@@ -12,4 +12,7 @@ DELETE FROM {{p}}outbox_route
 WHERE type_pattern = ?1 AND destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?2);
 
 -- name: routes
-SELECT r.type_pattern, d.name FROM {{p}}outbox_route r JOIN {{p}}outbox_destination d ON d.destination = r.destination ORDER BY 1, 2;
+SELECT r.type_pattern, d.name
+FROM {{p}}outbox_route r
+JOIN {{p}}outbox_destination d ON d.destination = r.destination
+ORDER BY 1, 2;

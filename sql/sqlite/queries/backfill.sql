@@ -31,7 +31,9 @@ SELECT coalesce(
 -- name: backfill_request
 -- Needs the write transaction.
 INSERT INTO {{p}}outbox_route_add (type_pattern, destination_name)
-SELECT json_extract(j.value, '$.type'), json_extract(j.value, '$.destination') FROM json_each(?1) j WHERE ?2;
+SELECT json_extract(j.value, '$.type'), json_extract(j.value, '$.destination')
+FROM json_each(?1) j
+WHERE ?2;
 INSERT INTO {{p}}outbox_backfill (destination_name, requested_us)
 SELECT json_extract(j.value, '$.destination'), ?20
 FROM json_each(?1) j

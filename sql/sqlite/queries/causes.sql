@@ -227,5 +227,7 @@ LIMIT ?2;
 
 -- name: letter_causes
 -- No locks. Index: the primary key.
-SELECT c.dead_letter_id, c.cause, c.error_class, c.error_location FROM core_dead_letter_cause c
-WHERE c.dead_letter_id IN (SELECT j.value FROM json_each(?1) j) ORDER BY 1;
+SELECT c.dead_letter_id, c.cause, c.error_class, c.error_location
+FROM core_dead_letter_cause c
+WHERE c.dead_letter_id IN (SELECT j.value FROM json_each(?1) j)
+ORDER BY 1;

@@ -52,7 +52,8 @@ ORDER BY 2, 5, 6, 3, 4;
 SELECT ?3 IS NULL OR ?3 = (SELECT count(m.since_us) FROM {{p}}outbox_move m WHERE m.step > 0);
 INSERT INTO {{p}}outbox_build (build, changes_routes, starts_us)
 VALUES (?1, json_extract(?2, '$.routes') = 'change', ?20 + ?4 * 1000)
-ON CONFLICT (build) DO UPDATE SET starts_us = excluded.starts_us;
+ON CONFLICT (build) DO UPDATE
+SET starts_us = excluded.starts_us;
 INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move, label)
 SELECT ?1, json_extract(d.value, '$.type'), json_extract(d.value, '$.name'), json_extract(d.value, '$.place'),
     json_extract(d.value, '$.role'), json_extract(d.value, '$.move'), json_extract(d.value, '$.label')
@@ -82,7 +83,8 @@ INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
 SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_extract(k.value, '$.place'), 1
 FROM json_each(?2, '$.known') k
 WHERE true
-ON CONFLICT (type_pattern, name, place) DO UPDATE SET is_latest = 1;
+ON CONFLICT (type_pattern, name, place) DO UPDATE
+SET is_latest = 1;
 INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
 SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_extract(k.value, '$.place'), 0
 FROM json_each(?2, '$.former') k
@@ -131,7 +133,9 @@ DELETE FROM {{p}}outbox_route_history WHERE type_pattern = char(1);
 
 -- name: follow_builds
 -- Under the write lock, on the same tables.
-UPDATE {{p}}outbox_worker SET build = '' WHERE ?1 AND build IS NULL AND expected_us <= ?20;
+UPDATE {{p}}outbox_worker
+SET build = ''
+WHERE ?1 AND build IS NULL AND expected_us <= ?20;
 INSERT INTO {{p}}outbox_ended_listener (type_pattern, destination_name, build, place, is_retired, move, label, ended_us)
 SELECT r.type_pattern, r.destination_name, r.build, r.place, r.role = 'retired', r.move, r.label, min(b.ended_us, ?20)
 FROM {{p}}outbox_build b
@@ -142,7 +146,8 @@ ON CONFLICT DO NOTHING;
 DELETE FROM {{p}}outbox_build AS b
 WHERE coalesce(b.starts_us, 0) <= ?20
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND (NOT ?1 OR w.expected_us > ?20));
-DELETE FROM {{p}}outbox_declared WHERE build NOT IN (SELECT b.build FROM {{p}}outbox_build b);
+DELETE FROM {{p}}outbox_declared
+WHERE build NOT IN (SELECT b.build FROM {{p}}outbox_build b);
 DELETE FROM {{p}}outbox_move AS m
 WHERE m.since_us IS NULL AND NOT EXISTS (
     SELECT 1
@@ -152,7 +157,8 @@ DELETE FROM {{p}}outbox_move AS m
 WHERE NOT EXISTS (
     SELECT 1 FROM {{p}}outbox_move n WHERE n.type_pattern = m.type_pattern AND n.move = m.move AND n.step > 0);
 INSERT INTO {{p}}outbox_route_add (type_pattern, destination_name)
-SELECT d.type_pattern, d.destination_name FROM {{p}}outbox_move_due d;
+SELECT d.type_pattern, d.destination_name
+FROM {{p}}outbox_move_due d;
 UPDATE {{p}}outbox_move
 SET since_us = ?20 + 1
 WHERE (type_pattern, move, step, destination_name) IN (
@@ -161,7 +167,8 @@ INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move,
 SELECT d.type_pattern, d.destination_name, d.shared_name, d.move, d.place, d.until_us
 FROM {{p}}outbox_debt_due d
 WHERE true
-ON CONFLICT (type_pattern, destination_name) DO UPDATE SET move = excluded.move, until_us = excluded.until_us;
+ON CONFLICT (type_pattern, destination_name) DO UPDATE
+SET move = excluded.move, until_us = excluded.until_us;
 INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since_us)
 SELECT d.type_pattern, d.move, coalesce(c.step, -1) + 2 * d.number - s.is_own,
     iif(s.is_own, d.destination_name, coalesce(c.destination_name, d.shared_name)),

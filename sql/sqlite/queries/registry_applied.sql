@@ -6,7 +6,9 @@ SELECT instr(applied, ?1) FROM core_registry_revision WHERE id = 1;
 
 -- name: registry_note_applied
 -- ?1 digest, ?2 the revision that it was checked against, ?3 characters to keep. Needs the write transaction.
-UPDATE core_registry_revision SET applied = substr(?1 || applied, 1, ?3) WHERE id = 1 AND revision = ?2 AND instr(applied, ?1) = 0;
+UPDATE core_registry_revision
+SET applied = substr(?1 || applied, 1, ?3)
+WHERE id = 1 AND revision = ?2 AND instr(applied, ?1) = 0;
 
 -- name: registry_has_type
 -- ?1 tipo. Index: core_event_type_version_tipo_versao_key.

@@ -11,6 +11,7 @@ from support import postgres, program, tap
 from support.archive import Scene
 
 TOOL = runpy.run_path(str(program.ROOT / "tools/routines"))
+tokens = TOOL["tokens"]
 ELSEWHERE = r"^((trilha|outbox)_(grant|revoke|rights_differences|rights_repair)|partition_variants)$"
 
 
@@ -31,7 +32,7 @@ def assert_catalog_matches(log, layout, part="core", schema="core"):
     assert len(before) > 150 and after[len(before):] == []
     for (name, version, stored), (_, new_version, source) in zip(before, after, strict=True):
         assert version != new_version, f"{name} has no source"
-        assert stored == source or (name, layout) == ("partition_open_from", "partitioned"), f"{name} differs from its source"
+        assert tokens(stored) == tokens(source) or (name, layout) == ("partition_open_from", "partitioned"), f"{name} differs from its source"
 
 
 def convert_until(log, last_step):
@@ -46,8 +47,9 @@ def test_a_new_database_has_the_routines_of_the_sources():
         log.run("outbox", "install", "--schema", "billing")
         assert_catalog_matches(log, "plain", "outbox", "billing")
         assert_catalog_matches(log, "plain")
-        variants = log.sql("SELECT layout, routine, md5(definition) FROM core.partition_variants()")
-        assert variants == [(each.layout, each.name, hashlib.md5(each.sql.encode()).hexdigest()) for each in sources("core") if each.layout != "plain"]
+        variants = postgres.query(log.url, "SELECT layout, routine, definition FROM core.partition_variants()")
+        assert [(layout, name, tokens(sql)) for layout, name, sql in variants] == [
+            (each.layout, each.name, tokens(each.sql)) for each in sources("core") if each.layout != "plain"]
         convert_until(log, "tracking")
         assert_catalog_matches(log, "converting")
         convert(log)
@@ -74,7 +76,8 @@ def test_a_log_that_an_earlier_release_converted_has_them_after_the_upgrade():
 
 def test_the_variants_of_an_append_differ_only_in_their_lock_and_their_look_up():
     appends = [each for each in sources("core") if each.name.startswith("event_append")]
-    bodies = {(each.name, each.head, each.body.replace("PERFORM FROM ONLY core.event_log WHERE false; ", "").replace("core.event_key e", "core.event_log e"))
+    bodies = {(each.name, each.head,
+               " ".join(tokens(each.body)).replace("PERFORM FROM ONLY core . event_log WHERE false ; ", "").replace("event_key e", "event_log e"))
               for each in appends}
     assert len(appends) == 3 * len(bodies) >= 6, "make the same change in all three layouts"
 
@@ -96,7 +99,8 @@ def copy_of_the_sources():
 
 
 def define(sql, name, body):
-    (sql / f"routines/core/{name}.sql").write_text(f"-- A sample.\nCREATE OR REPLACE FUNCTION core.{name}() RETURNS int LANGUAGE sql AS $${body}$$;\n")
+    definition = f"-- A sample.\nCREATE OR REPLACE FUNCTION core.{name}() RETURNS int LANGUAGE sql AS $${body}$$;\n"
+    (sql / f"routines/core/{name}.sql").write_text(f"-- Samples.\n\n{definition}")
 
 
 def test_the_generated_migrations_are_current():
@@ -116,12 +120,26 @@ def test_a_change_goes_into_the_unreleased_migration_and_never_into_a_released_o
         (root / "tests/release/9.0.0").mkdir(parents=True)
         (root / "tests/release/9.0.0/migrations.sha256").write_text(f"0  {generated.relative_to(root)}\n")
         assert routines(root, "--check") == ""
+        define(sql, "z_called", "\nSELECT -- one\n    1\n")
+        assert routines(root, "--check") == "", "layout and comments need no migration"
         define(sql, "z_called", "SELECT 2")
         assert "is released" in routines(root)
         later = sql / "migrations/29990101000000_routines.sql"
         later.touch()
         assert routines(root) == "" and generated.read_text() == text
         assert later.read_text().count("CREATE OR REPLACE") == 1 and "SELECT 2" in later.read_text()
+
+
+def test_only_layout_and_comments_are_left_out_of_a_comparison():
+    assert tokens("RAISE 'it''s a ' \n  'text' -- why\n;") == tokens("RAISE 'it''s a text';")
+    for one, other in (("'a  b'", "'a b'"), ("'--a'", "'--b'"), ('"a b"', '"a  b"'), ("a <= b", "a < = b"), ("a b", "ab"), ("'a''\n''b'", "'a''b'")):
+        assert tokens(one) != tokens(other), one
+
+
+def test_a_routine_in_two_topics_is_refused():
+    with copy_of_the_sources() as (root, sql):
+        define(sql, "audit_write", "SELECT 1")
+        assert "is also in audit.sql" in routines(root)
 
 
 def test_a_text_patch_or_a_definition_in_another_migration_is_refused():

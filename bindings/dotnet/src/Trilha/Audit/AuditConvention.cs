@@ -73,7 +73,7 @@ public static partial class AuditConvention
     // From the database's own check, so that the two cannot differ.
     private static (HashSet<string>, HashSet<string>) ReadVerbs()
     {
-        using StreamReader reader = new(typeof(AuditConvention).Assembly.GetManifestResourceStream("audit_write.sql")!);
+        using StreamReader reader = new(typeof(AuditConvention).Assembly.GetManifestResourceStream("audit.sql")!);
         var lists = VerbList()
             .Matches(reader.ReadToEnd())
             .Select(list => list.Groups[1].Captures.Select(word => word.Value).ToHashSet())

@@ -1,0 +1,330 @@
+-- Appending events that have sealed fields.
+
+-- For events with sealed fields.
+-- It runs with its caller's rights, so it cannot call its successor: an upgrade grants that only in its last step.
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_one_sealed(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest, sealed)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
+        END IF;
+    END IF;
+END
+$$;
+
+-- layout: converting
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_one_sealed(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest, sealed)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
+        END IF;
+    END IF;
+END
+$$;
+
+-- layout: partitioned
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_one_sealed(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest, sealed)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
+    WHERE NOT EXISTS (SELECT FROM core.event_key e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
+                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+            ELSE
+                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+            END IF;
+        END IF;
+    END IF;
+END
+$$;
+
+-- For events with sealed fields.
+-- It runs with its caller's rights, so it cannot call its successor: an upgrade grants that only in its last step.
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest, sealed)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2);
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;
+
+-- layout: converting
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest, sealed)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2);
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;
+
+-- layout: partitioned
+-- replaced in: 0.8.0
+CREATE OR REPLACE PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[],
+    IN timestamps timestamptz[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[],
+    IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[],
+    IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[],
+    OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest, sealed)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number
+    )
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number)
+    INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2);
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;

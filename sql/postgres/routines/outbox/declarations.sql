@@ -1,0 +1,752 @@
+-- The routes and handlers that live builds declare, and handlers' moves.
+
+-- The builds without a process. A silent worker counts unless p_steady: after an outage every worker looks silent.
+CREATE OR REPLACE FUNCTION {{p}}outbox_builds_gone(p_steady boolean) RETURNS SETOF text LANGUAGE sql STABLE AS $$
+    SELECT b.build
+    FROM {{p}}outbox_build b
+    WHERE (b.starts_until > statement_timestamp()) IS NOT TRUE AND NOT EXISTS (
+        SELECT
+        FROM {{p}}outbox_worker w
+        WHERE w.build = b.build AND (NOT p_steady OR w.expected_by > statement_timestamp()))
+$$;
+
+-- Part of outbox_follow_builds: records what the ended listeners are owed, and forgets the debts that are paid.
+-- A debt adds two steps to its handler's move: the handler's own destination, and from now on the current one again. So
+-- the handler runs at its own destination exactly for the messages that get that bit.
+CREATE OR REPLACE FUNCTION {{p}}outbox_debts_follow() RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    due record;
+    latest record;
+BEGIN
+    IF EXISTS (SELECT FROM {{p}}outbox_ended_listener) THEN
+        FOR due IN SELECT * FROM {{p}}outbox_debt_due LOOP
+            INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, owed_until)
+            VALUES (due.type_pattern, due.destination_name, due.shared_name, due.move, due.place, due.owed_until)
+            ON CONFLICT (type_pattern, destination_name) DO UPDATE
+            SET move = excluded.move, owed_until = excluded.owed_until;
+            SELECT coalesce(max(c.step), -1) AS step, coalesce(max(c.destination_name), due.shared_name) AS name,
+                bool_or(m.shared) IS TRUE AS shared
+            INTO latest
+            FROM {{p}}outbox_move_current c
+            JOIN {{p}}outbox_move m USING (type_pattern, move, destination_name)
+            WHERE c.type_pattern = due.type_pattern AND c.move = due.move;
+            INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since)
+            VALUES (due.type_pattern, due.move, latest.step + 1, due.destination_name, '', false, 'epoch'),
+                (due.type_pattern, due.move, latest.step + 2, latest.name, due.place || chr(10),
+                    latest.shared OR latest.name = due.shared_name,
+                    greatest(clock_timestamp(), due.owed_until + interval '1 microsecond'));
+        END LOOP;
+        -- A starting build takes over its handlers' backlog, and passes it on if its start fails.
+        UPDATE {{p}}outbox_build b
+        SET ended_at = h.ended_at
+        FROM {{p}}outbox_build_heir h
+        WHERE b.build = h.build AND (b.ended_at >= h.ended_at) IS NOT TRUE;
+        DELETE FROM {{p}}outbox_ended_listener e
+        WHERE (e.type_pattern, e.destination_name) IN (
+                SELECT r.type_pattern, r.destination_name FROM {{p}}outbox_runs_at r)
+            OR NOT EXISTS (
+                SELECT
+                FROM {{p}}outbox_lane l
+                WHERE l.destination = (
+                    SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = e.destination_name));
+    END IF;
+    IF NOT EXISTS (SELECT FROM {{p}}outbox_debt) THEN RETURN; END IF;
+    DELETE FROM {{p}}outbox_debt b
+    WHERE (b.type_pattern, b.destination_name) IN (TABLE {{p}}outbox_debt_paid);
+    FOR due IN
+        SELECT *
+        FROM {{p}}outbox_debt b
+        WHERE b.destination_name NOT IN (SELECT t.name FROM {{p}}outbox_destination t)
+    LOOP
+        BEGIN
+            PERFORM {{p}}outbox_route_add(due.type_pattern, due.destination_name);
+            PERFORM {{p}}outbox_route_delete(due.type_pattern, due.destination_name);
+            DELETE FROM {{p}}outbox_route_history h WHERE h.destination_name = due.destination_name;
+        EXCEPTION WHEN SQLSTATE 'TL001' THEN -- no number is free, so the messages wait at the shared destination
+        END;
+    END LOOP;
+END
+$$;
+
+-- What a starting process compares its handlers with; declarations.sql in sql/postgres/queries describes the rows.
+-- No locks. Reads the lanes of a move's destinations, until one is older than the move, and then a former one's
+-- backlog.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
+    RETURNS TABLE (kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean,
+        is_shared boolean, has_work boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT 'route', coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
+        '', 0, r.type_pattern IS NOT NULL,
+        EXISTS (SELECT FROM {{p}}outbox_handler s WHERE s.destination = r.destination),
+        r.type_pattern IS NULL AND EXISTS (
+            SELECT
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = (
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name))
+    FROM {{p}}outbox_route_named r
+    FULL JOIN {{p}}outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination_name
+    UNION ALL
+    SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, false, false
+    FROM {{p}}outbox_known_handler k
+    UNION ALL
+    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false
+    FROM {{p}}outbox_debt b
+    UNION ALL
+    SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
+        last.settled_at > now() OR EXISTS (
+            SELECT
+            FROM {{p}}outbox_destination t
+            JOIN {{p}}outbox_lane l ON l.destination = t.destination
+            JOIN {{p}}outbox_message g ON g.aggregate_id = l.aggregate_id AND g.aggregate_sequence = l.head_sequence
+            WHERE t.name = m.destination_name AND g.created_at < last.settled_at)
+        OR (NOT m.shared AND m.since IS NOT NULL AND m.destination_name <> last.destination_name AND EXISTS (
+            SELECT
+            FROM {{p}}outbox_lane l
+            CROSS JOIN LATERAL (
+                SELECT
+                FROM {{p}}outbox_message g
+                WHERE g.aggregate_id = l.aggregate_id AND g.aggregate_sequence >= l.head_sequence
+                    AND (g.destinations >> l.destination) & 1 = 1
+                    AND {{p}}outbox_pattern_takes(m.type_pattern, g.message_type)
+                LIMIT 1) g
+            WHERE l.destination = (
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = m.destination_name)))
+    FROM {{p}}outbox_move m
+    CROSS JOIN LATERAL (
+        SELECT max(n.since) + p_settled_ms * interval '1 ms' AS settled_at,
+            (array_agg(n.destination_name ORDER BY n.step DESC))[1] AS destination_name
+        FROM {{p}}outbox_move n
+        WHERE n.type_pattern = m.type_pattern AND n.move = m.move AND n.since IS NOT NULL) last
+$$;
+
+-- Stores a build's declarations, and adds its routes if the caller may. False: a move has begun since the caller read
+-- p_steps begun steps, and nothing was stored. It runs as the caller, to see the caller's privileges.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declare(p_build text, p_declaration jsonb, p_steps bigint, p_start_ms bigint)
+    RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF NOT {{p}}outbox_declare_build(p_build, p_declaration, p_steps, p_start_ms) THEN RETURN false; END IF;
+    IF p_declaration ->> 'routes' <> 'keep'
+            AND has_function_privilege('{{p}}outbox_declare_routes(text, boolean)', 'EXECUTE') THEN
+        PERFORM {{p}}outbox_declare_routes(p_build, p_declaration ->> 'routes' = 'change');
+    END IF;
+    RETURN true;
+END
+$$;
+
+-- The part of outbox_declare that changes no route. Locks outbox_destination, like every change of routes.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declare_build(p_build text, p_declaration jsonb, p_steps bigint,
+    p_start_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
+    IF p_steps <> (SELECT count(m.since) FROM {{p}}outbox_move m WHERE m.step > 0) THEN RETURN false; END IF;
+    INSERT INTO {{p}}outbox_build AS b (build, changes_routes, starts_until)
+    VALUES (p_build, false, clock_timestamp() + p_start_ms * interval '1 ms')
+    ON CONFLICT (build) DO UPDATE
+    SET starts_until = excluded.starts_until;
+    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move, label)
+    SELECT p_build, d.type, d.name, d.place, d.role, d.move, d.label
+    FROM jsonb_to_recordset(p_declaration -> 'declared')
+        d (type text, name text, place text, role text, move text, label text)
+    ON CONFLICT DO NOTHING;
+    -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
+    UPDATE {{p}}outbox_declared d
+    SET move = m.move
+    FROM {{p}}outbox_move m
+    JOIN {{p}}outbox_move_current c ON c.type_pattern = m.type_pattern AND c.move = m.move
+    WHERE p_steps IS NULL AND d.build = p_build AND d.move IS NULL AND d.role = 'handler'
+        AND m.type_pattern = d.type_pattern AND m.destination_name = d.name AND c.destination_name <> d.name;
+    INSERT INTO {{p}}outbox_move AS m (type_pattern, move, step, destination_name, places, shared, since)
+    SELECT s.type, s.move, s.step, s.name, s.places, s.shared,
+        CASE WHEN s.step = 0 THEN timestamptz 'epoch' WHEN s.begun THEN clock_timestamp() END
+    FROM jsonb_to_recordset(p_declaration -> 'steps')
+        s (type text, move text, step bigint, name text, places text, shared boolean, begun boolean)
+    ON CONFLICT (type_pattern, move, step, destination_name) DO UPDATE
+    SET shared = m.shared OR excluded.shared, places = excluded.places;
+    WITH latest AS (
+        SELECT DISTINCT k.type, k.name, k.place
+        FROM jsonb_to_recordset(p_declaration -> 'known') k (type text, name text, place text)
+    ), replaced AS (
+        UPDATE {{p}}outbox_known_handler k
+        SET is_latest = false
+        WHERE k.is_latest
+            AND (k.type_pattern, k.name) IN (SELECT l.type, l.name FROM latest l)
+            AND (k.type_pattern, k.name, k.place) NOT IN (SELECT l.type, l.name, l.place FROM latest l)
+    )
+    INSERT INTO {{p}}outbox_known_handler AS k (type_pattern, name, place, is_latest)
+    SELECT l.type, l.name, l.place, true
+    FROM latest l
+    ON CONFLICT (type_pattern, name, place) DO UPDATE
+    SET is_latest = true
+    WHERE NOT k.is_latest;
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
+    SELECT k.type, k.name, k.place, false
+    FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text)
+    ON CONFLICT DO NOTHING;
+    RETURN true;
+END
+$$;
+
+-- The part of outbox_declare that only the owner may do. Without p_changes, it only restores routes that were removed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declare_routes(p_build text, p_changes boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    route record;
+BEGIN
+    UPDATE {{p}}outbox_build b
+    SET changes_routes = true
+    WHERE b.build = p_build AND p_changes;
+    FOR route IN
+        SELECT DISTINCT w.type_pattern, w.destination_name, h.unwanted
+        FROM {{p}}outbox_route_wanted w
+        LEFT JOIN {{p}}outbox_route_history h USING (type_pattern, destination_name)
+        LEFT JOIN {{p}}outbox_route_named r USING (type_pattern, destination_name)
+        WHERE w.build = p_build AND r.destination IS NULL AND (p_changes OR h.unwanted IS NOT NULL)
+        ORDER BY w.destination_name, w.type_pattern
+    LOOP
+        PERFORM {{p}}outbox_route_add(route.type_pattern, route.destination_name);
+        UPDATE {{p}}outbox_route_history h
+        SET unwanted = true
+        WHERE route.unwanted AND h.type_pattern = route.type_pattern AND h.destination_name = route.destination_name;
+    END LOOP;
+    -- A handler's next destination gets no messages yet, but its relay already serves it.
+    FOR route IN
+        SELECT DISTINCT ON (d.name) d.type_pattern, d.name
+        FROM {{p}}outbox_declared d
+        WHERE p_changes AND d.build = p_build AND d.role = 'handler'
+            AND d.name NOT IN (SELECT t.name FROM {{p}}outbox_destination t)
+    LOOP
+        PERFORM {{p}}outbox_route_add(route.type_pattern, route.name);
+        PERFORM {{p}}outbox_route_delete(route.type_pattern, route.name);
+    END LOOP;
+END
+$$;
+
+-- The handlers that the live workers declare, and where each gets its new messages. No locks. Reads the declarations.
+CREATE OR REPLACE FUNCTION {{p}}outbox_declared_handlers()
+    RETURNS TABLE (name text, type_pattern text, place text, is_retired boolean, destination_name text, workers text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT d.name, d.type_pattern, nullif(d.place, ''), d.role = 'retired', d.destination_name,
+        string_agg(w.worker, ', ' ORDER BY w.started_at, w.worker)
+    FROM {{p}}outbox_declared_at d
+    JOIN {{p}}outbox_worker w ON w.build = d.build AND w.expected_by > statement_timestamp()
+    WHERE d.role IN ('handler', 'listener', 'retired')
+    GROUP BY d.name, d.type_pattern, d.place, d.role = 'retired', d.destination_name
+$$;
+
+-- Forgets the builds that have ended, begins the moves that waited for them, and removes the routes that they kept.
+-- Locks outbox_destination. Without p_waits it does nothing while a migration holds that lock.
+CREATE OR REPLACE FUNCTION {{p}}outbox_follow_builds(p_steady boolean, p_waits boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    due record;
+    begun timestamptz;
+BEGIN
+    IF p_waits THEN
+        LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
+    ELSE
+        BEGIN
+            LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE NOWAIT;
+        EXCEPTION WHEN lock_not_available THEN RETURN;
+        END;
+    END IF;
+    UPDATE {{p}}outbox_worker w
+    SET build = ''
+    WHERE p_steady AND w.build IS NULL AND w.expected_by <= statement_timestamp();
+    WITH gone AS (
+        DELETE FROM {{p}}outbox_build b
+        WHERE b.build IN (SELECT {{p}}outbox_builds_gone(p_steady))
+        RETURNING b.build, b.ended_at
+    ), remembered AS (
+        INSERT INTO {{p}}outbox_ended_listener
+            (type_pattern, destination_name, build, place, is_retired, move, label, ended_at)
+        SELECT r.type_pattern, r.destination_name, r.build, r.place, r.role = 'retired', r.move, r.label,
+            least(g.ended_at, statement_timestamp())
+        FROM gone g
+        JOIN {{p}}outbox_runs_at r ON r.build = g.build
+        WHERE g.ended_at IS NOT NULL AND r.role <> 'handler'
+        ON CONFLICT DO NOTHING
+    )
+    DELETE FROM {{p}}outbox_declared d
+    WHERE d.build IN (SELECT g.build FROM gone g);
+    IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
+        DELETE FROM {{p}}outbox_move m
+        WHERE m.since IS NULL AND NOT EXISTS (
+            SELECT
+            FROM {{p}}outbox_declared d
+            WHERE d.type_pattern = m.type_pattern AND d.move = m.move AND d.name = m.destination_name);
+        DELETE FROM {{p}}outbox_move m
+        WHERE NOT EXISTS (
+            SELECT FROM {{p}}outbox_move n WHERE n.type_pattern = m.type_pattern AND n.move = m.move AND n.step > 0);
+        FOR due IN SELECT * FROM {{p}}outbox_move_due LOOP
+            IF begun IS NULL THEN
+                -- Whoever decided that a message runs at the previous step has ended, so that message is older than
+                -- this.
+                LOCK TABLE {{p}}outbox_move IN EXCLUSIVE MODE;
+                begun := clock_timestamp();
+            END IF;
+            UPDATE {{p}}outbox_move m
+            SET since = begun
+            WHERE (m.type_pattern, m.move, m.step, m.destination_name)
+                = (due.type_pattern, due.move, due.step, due.destination_name);
+            PERFORM {{p}}outbox_route_add(due.type_pattern, due.destination_name);
+        END LOOP;
+    END IF;
+    PERFORM {{p}}outbox_debts_follow();
+    PERFORM {{p}}outbox_route_delete(r.type_pattern, r.destination_name)
+    FROM (SELECT DISTINCT d.type_pattern, d.destination_name FROM {{p}}outbox_route_due d) r;
+    WITH wanted AS (
+        SELECT t.destination_name
+        FROM {{p}}outbox_transition_due t
+    ), ended AS (
+        DELETE FROM {{p}}outbox_transition t
+        WHERE t.destination_name NOT IN (TABLE wanted)
+    )
+    INSERT INTO {{p}}outbox_transition (destination_name) TABLE wanted
+    ON CONFLICT DO NOTHING;
+END
+$$;
+
+-- Records the guarantee of a destination's handler.
+-- Writes nothing where it was said before. Lock: the destination's row.
+CREATE OR REPLACE FUNCTION {{p}}outbox_handler_declare(p_destination text, p_guarantee text, p_because text,
+    p_worker text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    INSERT INTO {{p}}outbox_handler AS h (destination, guarantee, because, worker, declared_at)
+    VALUES ({{p}}outbox_destination_number(p_destination), p_guarantee, p_because, p_worker, clock_timestamp())
+    ON CONFLICT (destination) DO UPDATE
+    SET guarantee = excluded.guarantee, because = excluded.because, worker = excluded.worker,
+        declared_at = excluded.declared_at
+    WHERE (h.guarantee, h.because) IS DISTINCT FROM (excluded.guarantee, excluded.because)
+$$;
+
+-- Lists where the handlers of .NET modules ran last.
+-- No locks. Reads one row for each handler and message type.
+CREATE OR REPLACE FUNCTION {{p}}outbox_handler_places()
+    RETURNS TABLE (module text, message_type text, handler text, destination text, moving_from text, fault text,
+        fault_age_s bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT h.module, h.message_type, h.handler, h.destination, h.moving_from, h.fault,
+        extract(epoch FROM now() - h.fault_at)::bigint
+    FROM {{p}}outbox_handler_place h
+$$;
+
+-- Records where handlers of .NET modules run.
+-- p_places is an array of [module, message type, handler, destination, moving_from, fault]. One without a destination
+-- removes its row. Of replicas that start together, only the first changes a row.
+-- Locks the rows that it changes. Index: outbox_handler_place_pkey.
+CREATE OR REPLACE FUNCTION {{p}}outbox_handler_places_put(p_places jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    DELETE FROM {{p}}outbox_handler_place h
+    USING jsonb_array_elements(p_places) e
+    WHERE e ->> 3 IS NULL AND (h.module, h.message_type, h.handler) = (e ->> 0, e ->> 1, e ->> 2);
+    INSERT INTO {{p}}outbox_handler_place AS h
+        (module, message_type, handler, destination, moving_from, fault, fault_at)
+    SELECT e ->> 0, e ->> 1, e ->> 2, e ->> 3, e ->> 4, e ->> 5, CASE WHEN e ->> 5 IS NOT NULL THEN now() END
+    FROM jsonb_array_elements(p_places) e
+    WHERE e ->> 3 IS NOT NULL
+    ORDER BY 1, 2, 3
+    ON CONFLICT (module, message_type, handler) DO UPDATE
+    SET destination = excluded.destination, moving_from = excluded.moving_from,
+        fault = coalesce(excluded.fault, h.fault), fault_at = coalesce(excluded.fault_at, h.fault_at)
+    WHERE (h.destination, h.moving_from) <> (excluded.destination, excluded.moving_from)
+$$;
+
+-- Every destination; guarantee NULL: no relay has served it yet.
+CREATE OR REPLACE FUNCTION {{p}}outbox_handlers()
+    RETURNS TABLE (destination text, guarantee text, because text, worker text, declared_at timestamptz)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT d.name, h.guarantee, h.because, h.worker, h.declared_at
+    FROM {{p}}outbox_destination d
+    LEFT JOIN {{p}}outbox_handler h ON h.destination = d.destination
+    ORDER BY d.name
+$$;
+
+-- Records an announced move as its first write would, so that an idle outbox does not look like a copy once the
+-- announcement has expired. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_move_record() RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL THEN PERFORM {{p}}outbox_identity_notice(); END IF;
+END
+$$;
+
+-- Gives messages the destinations of the absent handlers to which they are owed. transition.sql in sql/postgres/queries
+-- describes the argument. Locks their aggregates. It waits briefly for the first, and leaves out any other that a
+-- producer holds, so it cannot deadlock with one. Indexes: the primary keys and outbox_operation_discarded.
+CREATE OR REPLACE FUNCTION {{p}}outbox_transition_owe(p_messages jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    x record;
+    a record;
+    is_first boolean := true;
+BEGIN
+    FOR x IN
+        SELECT m.aggregate_id, t.destination, 1::bigint << t.destination AS mask, min(m.tenant_id) AS tenant_id,
+            min(m.aggregate_type) AS aggregate_type, min(m.aggregate_key) AS aggregate_key,
+            min(m.aggregate_sequence) AS head, array_agg(m.aggregate_sequence) AS sequences
+        FROM jsonb_array_elements(p_messages) o (entry)
+        CROSS JOIN LATERAL (
+            SELECT g.aggregate_id, g.aggregate_sequence, g.tenant_id, g.aggregate_type, g.aggregate_key, g.message_type
+            FROM {{p}}outbox_message g
+            WHERE g.aggregate_id = (o.entry ->> 0)::bigint AND g.aggregate_sequence = (o.entry ->> 1)::bigint
+            OFFSET 0) m
+        JOIN {{p}}outbox_destination t ON ((o.entry ->> 2)::bigint >> t.destination) & 1 = 1
+        JOIN {{p}}outbox_debt b ON b.destination_name = t.name
+            AND {{p}}outbox_pattern_takes(b.type_pattern, m.message_type)
+        GROUP BY m.aggregate_id, t.destination
+        ORDER BY m.aggregate_id, t.destination
+    LOOP
+        IF is_first THEN
+            PERFORM {{p}}outbox_aggregate_try_lock(x.tenant_id, x.aggregate_type, x.aggregate_key, '30ms');
+            is_first := false;
+        END IF;
+        SELECT g.lane_keys, g.awake & x.mask <> 0 AS has_lane
+        INTO a
+        FROM {{p}}outbox_aggregate g
+        WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type AND g.aggregate_key = x.aggregate_key
+        FOR NO KEY UPDATE SKIP LOCKED;
+        CONTINUE WHEN NOT FOUND;
+        IF a.lane_keys THEN
+            INSERT INTO {{p}}outbox_lane_key (aggregate_id, destination)
+            VALUES (x.aggregate_id, x.destination)
+            ON CONFLICT DO NOTHING;
+            a.has_lane := NOT FOUND;
+        ELSIF NOT a.has_lane THEN
+            UPDATE {{p}}outbox_aggregate g
+            SET awake = g.awake | x.mask
+            WHERE g.tenant_id = x.tenant_id AND g.aggregate_type = x.aggregate_type
+                AND g.aggregate_key = x.aggregate_key;
+        END IF;
+        IF NOT a.has_lane THEN
+            -- After a resend at the shared destination, the handler may be further than this message.
+            INSERT INTO {{p}}outbox_lane (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key,
+                head_sequence)
+            VALUES (x.destination, x.tenant_id, clock_timestamp(), x.aggregate_id, x.aggregate_type, x.aggregate_key,
+                greatest(x.head,
+                    (SELECT max(y.sequence_to) + 1
+                    FROM {{p}}outbox_delivery y
+                    WHERE y.aggregate_id = x.aggregate_id AND y.destination = x.destination),
+                    (SELECT max(o.aggregate_sequence) + 1
+                    FROM {{p}}outbox_operation o
+                    WHERE o.aggregate_id = x.aggregate_id AND o.destination = x.destination
+                        AND o.action = 'trilha.outbox-message.discarded')));
+        END IF;
+        UPDATE {{p}}outbox_message m
+        SET destinations = m.destinations | x.mask
+        WHERE m.aggregate_id = x.aggregate_id AND m.aggregate_sequence = ANY (x.sequences)
+            AND m.destinations & x.mask = 0;
+    END LOOP;
+END
+$$;
+
+-- Where the handlers get the messages that a relay has read. src/outbox/relay/transition.c has the rules, and
+-- transition.sql in sql/postgres/queries describes the arguments and rows.
+-- Its lock waits for a step that is beginning, so no later step can claim one of these messages.
+-- Indexes: the primary keys of messages and deliveries, and one entry of outbox_aggregate for each run.
+CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_runs jsonb)
+    RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
+        owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean,
+        ran_until bigint)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    here constant smallint := {{p}}outbox_destination_number(p_destination);
+BEGIN
+    LOCK TABLE {{p}}outbox_move IN ROW SHARE MODE;
+    RETURN QUERY
+        WITH debt AS MATERIALIZED (
+            SELECT b.type_pattern, b.move, b.destination_name, b.owed_until, own.destination,
+                shared.destination AS shared,
+                (b.type_pattern, b.move) IN (SELECT a.type_pattern, a.move FROM {{p}}outbox_debt_absent a) AS is_absent
+            FROM {{p}}outbox_debt b
+            JOIN {{p}}outbox_destination shared ON shared.name = b.shared_name
+            LEFT JOIN {{p}}outbox_destination own ON own.name = b.destination_name
+        ), step AS MATERIALIZED (
+            SELECT s.type_pattern, s.move, s.step, s.since, s.shared, s.places, t.destination
+            FROM {{p}}outbox_move s
+            JOIN {{p}}outbox_destination t ON t.name = s.destination_name
+            WHERE (s.type_pattern, s.move) IN (
+                    SELECT d.type_pattern, d.move
+                    FROM {{p}}outbox_declared d
+                    UNION
+                    SELECT b.type_pattern, b.move
+                    FROM debt b)
+                AND (s.type_pattern, s.move) IN (
+                    SELECT n.type_pattern, n.move
+                    FROM {{p}}outbox_move n
+                    WHERE n.destination_name = p_destination)
+        ), moving AS MATERIALIZED (
+            SELECT s.type_pattern, s.move, bit_or(1::bigint << s.destination) AS destinations,
+                chr(10) || string_agg(s.places, '') AS places, bool_or(s.destination = here AND s.shared) AS is_shared,
+                bool_or(s.destination = here AND s.since IS NOT NULL) AS has_begun,
+                max(s.step) FILTER (WHERE s.destination = here) < max(s.step) AS goes_on, max(s.since) AS moved_at,
+                max(s.step) FILTER (WHERE s.destination = here AND s.since IS NOT NULL) IS NOT DISTINCT FROM max(s.step)
+                    FILTER (WHERE s.since IS NOT NULL) AS is_current,
+                (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b) AS is_owed,
+                (s.type_pattern, s.move) IN (SELECT b.type_pattern, b.move FROM debt b WHERE b.is_absent) AS is_absent
+            FROM step s
+            GROUP BY s.type_pattern, s.move
+        ), sibling AS MATERIALIZED (
+            SELECT DISTINCT v.type_pattern, v.move, v.is_current, c.type_pattern AS own_pattern, t.destination
+            FROM moving v
+            JOIN {{p}}outbox_declared d ON d.type_pattern = v.type_pattern AND d.move = v.move
+            JOIN {{p}}outbox_declared c ON c.build = d.build AND c.name = d.name AND c.type_pattern <> d.type_pattern
+            JOIN {{p}}outbox_destination t ON t.name = c.name
+            WHERE NOT v.is_owed AND c.move IS NULL AND c.role IN ('handler', 'listener', 'retired')
+        ), other AS MATERIALIZED (
+            SELECT DISTINCT s.destination
+            FROM step s
+            WHERE s.destination <> here
+        ), placed AS MATERIALIZED (
+            SELECT r.run - 1 AS run, a.aggregate_id, a.lanes, g.aggregate_sequence, g.message_type, v.move,
+                v.destinations, v.type_pattern, g.destinations AS routed_to, g.created_at, v.is_shared,
+                v.goes_on OR g.created_at < v.moved_at AS goes_on,
+                here = (
+                    SELECT s.destination
+                    FROM step s
+                    WHERE s.type_pattern = v.type_pattern
+                        AND s.move = v.move
+                        AND (g.destinations >> s.destination) & 1 = 1
+                    ORDER BY CASE WHEN s.since <= g.created_at THEN s.step ELSE -1 - s.step END DESC, s.destination
+                    LIMIT 1) AS runs_here
+            FROM jsonb_array_elements(p_runs) WITH ORDINALITY r (bounds, run)
+            CROSS JOIN LATERAL (
+                SELECT o.aggregate_id,
+                    CASE
+                        WHEN NOT o.lane_keys THEN o.awake
+                        ELSE (
+                            SELECT bit_or(1::bigint << k.destination)
+                            FROM {{p}}outbox_lane_key k
+                            WHERE k.aggregate_id = o.aggregate_id)
+                    END AS lanes
+                FROM {{p}}outbox_aggregate o
+                WHERE o.aggregate_id = (r.bounds ->> 0)::bigint OFFSET 0) a
+            CROSS JOIN LATERAL (
+                SELECT o.aggregate_sequence, o.message_type, o.destinations, o.created_at
+                FROM {{p}}outbox_message o
+                WHERE o.aggregate_id = a.aggregate_id
+                    AND (o.destinations >> here) & 1 = 1
+                    AND o.aggregate_sequence BETWEEN (r.bounds ->> 1)::bigint AND (r.bounds ->> 2)::bigint OFFSET 0) g
+            LEFT JOIN moving v ON {{p}}outbox_pattern_takes(v.type_pattern, g.message_type)
+        ), judged AS (
+            -- No index finds an aggregate's lane, so its deliveries and discards tell where its head is.
+            SELECT p.run,
+                p.aggregate_sequence,
+                string_agg(CASE WHEN p.runs_here THEN k.given_to ELSE concat_ws(chr(10), p.move, k.given_to) END,
+                    chr(10)) FILTER (WHERE p.runs_here IS NOT NULL) AS elsewhere,
+                bool_or((p.runs_here AND p.goes_on)
+                    OR k.given_to IS NOT NULL
+                    OR EXISTS (
+                        SELECT FROM sibling b
+                        WHERE CASE
+                            WHEN b.destination = here
+                                THEN NOT b.is_current AND {{p}}outbox_pattern_takes(b.own_pattern, p.message_type)
+                            ELSE p.runs_here AND b.type_pattern = p.type_pattern AND b.move = p.move
+                        END)) IS TRUE AS is_awaited,
+                coalesce(bit_or(k.owed_to), 0) AS owed_to,
+                bool_or(NOT p.runs_here AND NOT p.is_shared) IS TRUE AS is_vacated,
+                bool_or(k.waits IS TRUE
+                    OR EXISTS (
+                        SELECT FROM (
+                            SELECT o.destination
+                            FROM other o
+                            WHERE (p.lanes >> o.destination) & 1 = 1 OFFSET 0) o
+                        CROSS JOIN LATERAL (
+                            SELECT e.aggregate_sequence, e.message_type, e.destinations, e.created_at
+                            FROM {{p}}outbox_message e
+                            WHERE e.aggregate_id = p.aggregate_id
+                                AND (e.destinations >> o.destination) & 1 = 1
+                                AND e.aggregate_sequence < p.aggregate_sequence
+                                AND e.aggregate_sequence > coalesce((
+                                    SELECT y.sequence_to
+                                    FROM {{p}}outbox_delivery y
+                                    WHERE y.aggregate_id = p.aggregate_id AND y.destination = o.destination
+                                    ORDER BY y.sequence_from DESC
+                                    LIMIT 1),
+                                    0) OFFSET 0) e
+                        WHERE (EXISTS (
+                            SELECT FROM sibling b
+                            WHERE p.runs_here
+                                AND b.type_pattern = p.type_pattern
+                                AND b.move = p.move
+                                AND b.destination = o.destination
+                                AND {{p}}outbox_pattern_takes(b.own_pattern, e.message_type) OFFSET 0)
+                                OR EXISTS (
+                                    SELECT FROM moving v
+                                    WHERE NOT v.is_absent
+                                        AND {{p}}outbox_pattern_takes(v.type_pattern, e.message_type)
+                                        AND (v.is_current
+                                            OR (p.runs_here AND (p.destinations >> o.destination) & 1 = 1)
+                                            OR EXISTS (
+                                                SELECT FROM sibling b
+                                                WHERE b.type_pattern = v.type_pattern
+                                                    AND b.move = v.move
+                                                    AND b.destination = here
+                                                    AND {{p}}outbox_pattern_takes(b.own_pattern, p.message_type)))
+                                        AND o.destination = (
+                                            SELECT s.destination
+                                            FROM step s
+                                            WHERE s.type_pattern = v.type_pattern
+                                                AND s.move = v.move
+                                                AND (e.destinations >> s.destination) & 1 = 1
+                                            ORDER BY CASE
+                                                WHEN s.since <= e.created_at THEN s.step
+                                                ELSE -1 - s.step
+                                            END DESC,
+                                                s.destination
+                                            LIMIT 1) OFFSET 0))
+                            AND NOT EXISTS (
+                                SELECT FROM {{p}}outbox_operation x
+                                WHERE x.aggregate_id = p.aggregate_id
+                                    AND x.aggregate_sequence = e.aggregate_sequence
+                                    AND x.destination = o.destination
+                                    AND x.action = 'trilha.outbox-message.discarded' OFFSET 0))) AS waits
+            FROM placed p
+            CROSS JOIN LATERAL (
+                SELECT string_agg(b.destination_name, chr(10)) FILTER
+                    (WHERE here IN (b.shared, b.destination) AND (p.routed_to >> b.destination) & 1 = 1) AS given_to,
+                    max(1::bigint << b.destination) FILTER (WHERE b.is_due) AS owed_to,
+                    bool_or((b.is_due AND b.destination IS NULL)
+                        OR (b.destination = here
+                            AND (p.lanes >> b.shared) & 1 = 1
+                            AND p.aggregate_sequence > coalesce((
+                                SELECT y.sequence_to
+                                FROM {{p}}outbox_delivery y
+                                WHERE y.aggregate_id = p.aggregate_id AND y.destination = b.shared
+                                ORDER BY y.sequence_from DESC
+                                LIMIT 1),
+                                0)
+                            AND NOT EXISTS (
+                                SELECT FROM {{p}}outbox_operation x
+                                WHERE x.aggregate_id = p.aggregate_id
+                                    AND x.aggregate_sequence = p.aggregate_sequence
+                                    AND x.destination = b.shared
+                                    AND x.action = 'trilha.outbox-message.discarded' OFFSET 0))) AS waits
+                FROM (
+                    SELECT o.*,
+                        o.shared = here AND o.is_absent AND p.runs_here AND p.created_at <= o.owed_until AS is_due
+                    FROM debt o
+                    WHERE o.type_pattern = p.type_pattern AND o.move = p.move) b) k
+            GROUP BY p.run, p.aggregate_sequence
+        )
+        SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, j.owed_to, NULL::text,
+            NULL::text, NULL::text, NULL::text, false, 0::bigint
+        FROM judged j
+        WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited OR j.owed_to <> 0
+        UNION ALL
+        SELECT NULL, NULL, NULL, false, false, false, 0, t.message_type, d.build, coalesce(v.move, chr(10) || d.place),
+            v.move, d.move IS NULL AND v.move IS NOT NULL,
+            coalesce({{p}}outbox_to_us(greatest(
+                (SELECT max(w.expected_by) FROM {{p}}outbox_worker w WHERE w.build = d.build),
+                (SELECT b.ended_at FROM {{p}}outbox_build b WHERE b.build = d.build AND isfinite(b.ended_at)),
+                (SELECT max(b.owed_until) FROM debt b WHERE b.type_pattern = d.type_pattern))),
+                0)
+        FROM (SELECT DISTINCT p.message_type FROM placed p) t
+        JOIN {{p}}outbox_declared d ON {{p}}outbox_pattern_takes(d.type_pattern, t.message_type)
+        LEFT JOIN moving v ON v.type_pattern = d.type_pattern
+            AND (v.move = d.move
+                OR (d.move IS NULL
+                    AND v.has_begun
+                    AND (v.is_owed OR NOT v.is_current)
+                    AND strpos(v.places, chr(10) || d.place || chr(10)) > 0))
+        WHERE d.role IN ('handler', 'listener', 'retired')
+            AND (d.name = p_destination OR (v.move = d.move AND v.has_begun));
+END
+$$;
+
+-- Ends the pause of these aggregates' lanes that wait for another step of a move, and returns their number.
+-- Locks: those lanes, skipping locked ones. Index: outbox_lane_due, for the lanes that are not due yet of each tenant
+-- and destination in transition at which one of the aggregates has a lane.
+CREATE OR REPLACE FUNCTION {{p}}outbox_transition_wake(p_aggregates bigint[]) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    woken bigint;
+BEGIN
+    UPDATE {{p}}outbox_lane o
+    SET due_at = begun
+    WHERE o.ctid = ANY (ARRAY(
+        SELECT l.row_at
+        FROM (
+            SELECT DISTINCT d.destination, a.tenant_id
+            FROM {{p}}outbox_aggregate a
+            JOIN {{p}}outbox_destination d ON a.lane_keys OR (a.awake >> d.destination) & 1 = 1
+            WHERE a.aggregate_id = ANY (p_aggregates)
+                AND d.name IN (SELECT t.destination_name FROM {{p}}outbox_transition t)) x
+        CROSS JOIN LATERAL (
+            SELECT l.ctid AS row_at
+            FROM {{p}}outbox_lane l
+            WHERE l.destination = x.destination AND l.tenant_id = x.tenant_id AND l.state <> 'X' AND l.state <> 'L'
+                AND l.due_at > begun AND l.error_code = 'HANDLER_MOVING'
+                AND (l.aggregate_id IN (SELECT unnest(p_aggregates))) IS TRUE -- hashed, and no join
+            FOR UPDATE SKIP LOCKED) l));
+    GET DIAGNOSTICS woken = ROW_COUNT;
+    RETURN woken;
+END
+$$;
+
+-- Lists the first 100 messages of a type that wait at one destination and not at another, with their total.
+-- p_routed chooses those that the other destination has finished, or else those that were never routed to it.
+-- No locks. Reads the destination's lanes and their waiting messages, by the primary keys.
+CREATE OR REPLACE FUNCTION {{p}}outbox_waiting_only_at(p_type text, p_destination text, p_other text, p_routed boolean)
+    RETURNS TABLE (message_id uuid, total bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT m.message_id, count(*) OVER ()
+    FROM {{p}}outbox_destination d
+    JOIN {{p}}outbox_lane l ON l.destination = d.destination
+    JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
+        AND m.aggregate_sequence >= l.head_sequence
+        AND (m.destinations >> d.destination) & 1 = 1
+    LEFT JOIN {{p}}outbox_destination o ON o.name = p_other AND (m.destinations >> o.destination) & 1 = 1
+    WHERE d.name = p_destination
+        AND m.message_type = p_type
+        AND (o.name IS NOT NULL) = p_routed
+        AND NOT EXISTS (
+            SELECT FROM {{p}}outbox_lane x
+            WHERE x.destination = o.destination
+                AND x.aggregate_id = m.aggregate_id
+                AND x.head_sequence <= m.aggregate_sequence)
+    ORDER BY m.message_id
+    LIMIT 100
+$$;
+
+-- Part of a heartbeat: records the worker's build. Returns 2 if that build must be declared again, 1 if
+-- outbox_follow_builds has work, and otherwise 0. Writes only at a worker's first heartbeat.
+CREATE OR REPLACE FUNCTION {{p}}outbox_worker_build(p_worker text, p_build text, p_steady boolean) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    UPDATE {{p}}outbox_worker w
+    SET build = p_build
+    WHERE w.worker = p_worker AND w.build IS NULL;
+    IF FOUND AND p_build <> '' THEN
+        UPDATE {{p}}outbox_build b
+        SET starts_until = NULL, ended_at = 'infinity'
+        WHERE b.build = p_build;
+    END IF;
+    IF p_build <> '' AND NOT EXISTS (SELECT FROM {{p}}outbox_build b WHERE b.build = p_build) THEN RETURN 2; END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_builds_gone(p_steady)) OR EXISTS (
+            SELECT
+            FROM {{p}}outbox_worker w
+            WHERE p_steady AND w.build IS NULL AND w.expected_by <= statement_timestamp()) THEN
+        RETURN 1;
+    END IF;
+    -- The small tests first: a session plans the large views only during a deployment.
+    IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
+        IF EXISTS (SELECT FROM {{p}}outbox_move_due) THEN RETURN 1; END IF;
+    END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_route_history h WHERE h.unwanted) OR EXISTS (
+            SELECT FROM {{p}}outbox_declared d WHERE d.role IN ('retired', 'owner') OR d.move IS NOT NULL) THEN
+        IF EXISTS (SELECT FROM {{p}}outbox_route_due) THEN RETURN 1; END IF;
+    END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_debt) THEN
+        IF EXISTS (SELECT FROM {{p}}outbox_debt_paid) THEN RETURN 1; END IF;
+    END IF;
+    RETURN 0;
+END
+$$;
