@@ -55,6 +55,7 @@ if get_option('tests')
     ['deployments', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['metrics', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['traces', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['hosted', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['outdated', ['sqlite', 'postgresql'], ['node']],
     ['crashes', ['sqlite', 'postgresql'], ['node', 'processes']],

@@ -4,4 +4,5 @@ import './effects.test.ts';
 import './joining.test.ts';
 import './results.test.ts';
 import './application.test.ts';
+import './monitoring.test.ts';
 import './ambient.test.ts';

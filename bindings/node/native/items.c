@@ -19,6 +19,7 @@ enum {
   PUBLISH,
   FAILED_BEFORE,
   ELSEWHERE,
+  ENQUEUED_AT_MS,
   ARGUMENTS
 };
 
@@ -93,6 +94,8 @@ static void convert(conversion *c, const trilha_async_item *item, napi_value *va
     if (item->failed_before) napi_get_boolean(env, true, &values[FAILED_BEFORE]);
     if (item->elsewhere != NULL) values[ELSEWHERE] = node_text_value(env, trilha_text_of(item->elsewhere));
     if (item->traceparent != NULL) values[TRACEPARENT] = node_text_value(env, trilha_text_of(item->traceparent));
+    if (item->traceparent != NULL && item->envelope != NULL && item->envelope->enqueued_at_us != 0)
+      values[ENQUEUED_AT_MS] = node_number_value(env, (double)item->envelope->enqueued_at_us / 1000);
   } else if (item->kind == TRILHA_ASYNC_DIAGNOSTIC) {
     status = diagnostic_value(env, item->diagnostic, &values[JSON], &error);
   } else if (item->error != NULL && item->error->status != TRILHA_OK) {

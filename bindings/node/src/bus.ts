@@ -335,6 +335,7 @@ export class EventBus {
             eventId: event.event_id,
             correlationId: event.correlacao_id,
             tracestate: event.tracestate,
+            tipos: [tipo],
             notBefore: starting?.(),
           };
         },

@@ -5,6 +5,7 @@ import { invalidArgument } from './foundation/errors.js';
 import { type KafkaSettings, kafkaSettings } from './log/kafka.js';
 import { type OptionNames, refuseUnknownOptions, toJobJson } from './session/native.js';
 import { refuseIgnoredValues } from './session/option-values.js';
+import { hasTracer } from './foundation/tracing.js';
 import type { PasswordProvider } from './session/password.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
@@ -17,7 +18,7 @@ export interface Diagnostic {
   name: string;
   /** A sentence for people. Match on `name`, not on this text. */
   message: string;
-  /** Details by name, such as `colonia` or `event_id`. */
+  /** Details by name, such as `destination` and `message_id`, or for an event `colonia` and `event_id`. */
   fields: Record<string, string | null>;
 }
 
@@ -241,6 +242,7 @@ export function openArguments(options: BusOptions): object {
   const migrates = String([options.migrate].flat()[0]) === 'true' && options.eventLog !== false;
   return {
     ...Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(OTEL|TRILHA)_/.test(name))),
+    ...(hasTracer() && { OTEL_TRACES_EXPORTER: 'none' }), // the application's tracer gets the spans
     ...options,
     ...keyringArguments(options),
     migration: migrates ? toJobJson({ store: store ?? DEFAULT_STORE, lockTimeoutMs, unsafeNoFsync }) : undefined,

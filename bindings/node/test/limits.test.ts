@@ -83,7 +83,9 @@ for (const ending of ['succeeds', 'fails', 'gives up', 'loses a publish']) {
     async function work({ payload }: Counted, delivery: Delivery): Promise<void> {
       const { colonia, attempt } = delivery;
       if (payload.n !== 0 || attempt > 1) return void steps[colonia].push(`${payload.n}.${attempt}`);
-      await until(() => named('handler.timed_out').some(({ fields }) => fields.colonia === colonia));
+      await until(() =>
+        named('handler.timed_out').some(({ fields }) => (fields.colonia ?? fields.destination) === colonia),
+      );
       await sleep(300); // long enough for a retry that does not wait
       steps[colonia].push('late');
       if (ending === 'fails') throw new Error('down');

@@ -65,6 +65,30 @@ test("the text has the log's dead letters and lag, and each outbox's backlog", a
   ]);
 });
 
+test("the text counts this process's publishes and handler calls by their outcome", async (t) => {
+  const { bus } = await freshBus(t);
+  bus.inscrever('a', 'D-2', ({ payload }) => assert.equal(payload.n, 1));
+  await bus.consume({ colonia: 'D-3', tipos: ['a'], handler: () => undefined });
+  for (const n of [1, 2]) await publish(bus, 'a', n);
+  const { event_id } = await publish(bus, 'a', 3);
+  await bus.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 3 }, event_id });
+  for (const payload of [{}, { n: () => 1 }]) await assert.rejects(bus.publicar({ tipo: 'a', origem: 'D-1', payload }));
+  await assert.rejects(publish(bus, 'ana@example.com', 1));
+  await settled(bus);
+  assert.deepEqual(Object.fromEntries(named(await scrape(bus), 'trilha_events_')), {
+    'trilha_events_published_total{tipo="a",status="success"}': 3,
+    'trilha_events_published_total{tipo="a",status="failure"}': 2,
+    'trilha_events_published_total{tipo="a",status="duplicate"}': 1,
+    'trilha_events_published_total{tipo="",status="success"}': 0,
+    'trilha_events_published_total{tipo="",status="failure"}': 1,
+    'trilha_events_published_total{tipo="",status="duplicate"}': 0,
+    'trilha_events_processed_total{colonia="D-2",tipo="a",status="success"}': 1,
+    'trilha_events_processed_total{colonia="D-2",tipo="a",status="failure"}': 2,
+    'trilha_events_processed_total{colonia="D-3",tipo="a",status="success"}': 3,
+    'trilha_events_processed_total{colonia="D-3",tipo="a",status="failure"}': 0,
+  });
+});
+
 test('an outbox that cannot be read is down, has no other metrics, and is logged once', async (t) => {
   const store = await emptyStore();
   const { bus, logged } = await freshBus(t, { store, eventLog: false, types: undefined, migrate: undefined });

@@ -7,22 +7,30 @@ import { failureOf } from './failure.js';
 import { LateCall, LateCalls } from './late-calls.js';
 import type { Arguments } from '../session/native.js';
 import { PendingTable } from '../session/pending.js';
-import type { DeliveryOwner, RunningDelivery, Subject } from './running-delivery.js';
+import { describeAttempt } from './process-span.js';
+import type { DeliveryOwner, HandlerFailure, RunningDelivery, Subject } from './running-delivery.js';
 import { StartQueue } from './start-queue.js';
 import { now, within } from '../foundation/timers.js';
-import { withTrace } from '../foundation/tracing.js';
+import { type Span, endSpan, startSpan, withSpan, withTrace } from '../foundation/tracing.js';
 
 export type { RunningDelivery };
 
 /** A retry's time limit while it waits is this much longer than the wait, in case the event loop is busy then. */
 const WAIT_MARGIN_MS = 30_000;
 const WAIT_MAX_MS = 3_600_000;
+const TOO_LATE = new TrilhaError({
+  code: 'HANDLER_TIMED_OUT',
+  kind: 'timeout',
+  message: 'the handler ended after its time limit',
+});
 
 export interface Acknowledger extends DeliveryOwner {
   readonly aroundDelivery: AroundDelivery | undefined;
   /** False: the delivery was abandoned before. */
   ack(delivery: number, failure?: Arguments): boolean;
   withdraw(delivery: number): void;
+  /** Called once for each attempt, unless a shutdown withdraws it. */
+  noteOutcome(subject: Subject, failure: HandlerFailure | undefined): void;
 }
 
 interface Task {
@@ -43,6 +51,7 @@ interface Task {
   overdue: TrilhaError | undefined;
   /** Ends its wait for a late call. */
   wake: (() => void) | undefined;
+  span: Span | undefined;
 }
 
 /** The deliveries of one colony's subscriptions. */
@@ -73,6 +82,8 @@ function call(task: Task): unknown {
 }
 
 function callTraced(task: Task): unknown {
+  task.span = startSpan(describeAttempt, task);
+  if (task.span !== undefined) return withSpan(task.span, () => deliveries.run(task.delivery, call, task));
   const { traceparent } = task.delivery;
   if (traceparent === undefined) return deliveries.run(task.delivery, call, task);
   return withTrace(traceparent, task.subject.tracestate, () => deliveries.run(task.delivery, call, task));
@@ -137,6 +148,7 @@ export class Dispatcher {
       late: undefined,
       overdue: undefined,
       wake: undefined,
+      span: undefined,
     };
     this.#tasks.add(task);
     if (queue === undefined) return this.#starts.add(task);
@@ -186,6 +198,8 @@ export class Dispatcher {
     } else {
       task.delivery.abort(reason);
     }
+    if (task.called && reason.code !== 'ASYNC_CLOSED') this.#conclude(task, reason);
+    else if (task.span !== undefined) endSpan(task.span);
     if (task.queue === undefined) return;
     // A shutdown abandons the deliveries behind this one too, but says so only in later items.
     task.queue.closed ||= reason.code === 'ASYNC_CLOSED';
@@ -264,7 +278,9 @@ export class Dispatcher {
     this.#remove(task);
     // A handler that has seen its signal abort may have returned without doing its work.
     if (task.overdue && !delivery.lateResultCounts) failure = failureOf(task.overdue, delivery.handlerName);
-    if (this.#owner.ack(task.id, failure)) {
+    const isAccepted = this.#owner.ack(task.id, failure);
+    if (!task.abandoned) this.#conclude(task, isAccepted && failure === undefined ? undefined : TOO_LATE);
+    if (isAccepted) {
       if (task.overdue && succeeded)
         this.#owner.failures.reportLateSuccess(delivery, 'its message counts as delivered');
       if (failure === undefined || isLastAttempt(task)) this.#lateCalls.forget(task);
@@ -277,9 +293,17 @@ export class Dispatcher {
     if (task.late !== undefined && succeeded) this.#owner.failures.reportLateSuccess(delivery, outcome);
   }
 
+  /** `fault` makes it a failure, and stands for the handler's own error if there is none. */
+  #conclude({ subject, delivery, span }: Task, fault: TrilhaError | undefined): void {
+    const failure = fault && (delivery.failure ?? { error: fault, handler: delivery.handlerName });
+    if (span !== undefined) endSpan(span, failure);
+    this.#owner.noteOutcome(subject, failure);
+  }
+
   /** A shutdown is no fault of the handler, so it uses no attempt. */
   #withdraw(task: Task): void {
     this.#remove(task);
+    if (task.span !== undefined) endSpan(task.span);
     this.#owner.withdraw(task.id);
   }
 

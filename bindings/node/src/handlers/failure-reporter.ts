@@ -35,8 +35,12 @@ function outline(thrown: unknown): { error: string; stack: string } {
   }
 }
 
-function fieldsOf({ colonia, event_id, attempt }: Delivery, handler: string): Diagnostic['fields'] {
-  return { handler, colonia, event_id, attempt: String(attempt) };
+type ReportedDelivery = Delivery & { readonly outboxKey: string | undefined };
+
+/** The names are those of the C library's diagnostics about the outbox, or about the log. */
+function fieldsOf({ colonia, event_id, attempt, outboxKey }: ReportedDelivery, handler: string): Diagnostic['fields'] {
+  const ids = outboxKey === undefined ? { colonia, event_id } : { destination: colonia, message_id: event_id };
+  return { handler, ...(ids as object), attempt: String(attempt) };
 }
 
 export interface MessageNames {
@@ -69,7 +73,7 @@ export class FailureReporter {
     this.#hook = hook;
   }
 
-  report(thrown: unknown, delivery: Delivery, handler: string, names?: MessageNames): void {
+  report(thrown: unknown, delivery: ReportedDelivery, handler: string, names?: MessageNames): void {
     const { error, stack } = outline(thrown);
     const fields = { ...fieldsOf(delivery, handler), error };
     const message = `${handler} threw ${error}${whileHandling(names)}`;
@@ -91,14 +95,14 @@ export class FailureReporter {
     void this.#callHook(thrown, delivery, handler);
   }
 
-  reportTimeout(error: TrilhaError, delivery: Delivery, handler: string, names?: MessageNames): void {
+  reportTimeout(error: TrilhaError, delivery: ReportedDelivery, handler: string, names?: MessageNames): void {
     const message = names === undefined ? error.message : `${error.message}; it worked${whileHandling(names)}`;
     if (this.#isDue(error.message, delivery.colonia))
       this.#log({ level: 'error', name: 'handler.timed_out', message, fields: fieldsOf(delivery, handler) });
     void this.#callHook(error, delivery, handler);
   }
 
-  reportLateSuccess(delivery: Delivery & { handlerName: string; limitMs: number }, outcome: string): void {
+  reportLateSuccess(delivery: ReportedDelivery & { handlerName: string; limitMs: number }, outcome: string): void {
     const { handlerName, limitMs } = delivery;
     const message = `${handlerName} succeeded after its time limit of ${limitMs} ms (timeoutMs): ${outcome}`;
     this.#log({ level: 'warn', name: 'handler.late_success', message, fields: fieldsOf(delivery, handlerName) });

@@ -25,6 +25,8 @@ export interface Subject extends LimitedHandler {
   eventId: string | null;
   correlationId: string | null;
   tracestate?: string;
+  /** The type of each event. Absent for an outbox message. */
+  tipos?: readonly string[];
   /** The handler starts when this has resolved. */
   notBefore?: Promise<void>;
   /** The calls that it gets before it becomes a dead letter. Default: 1. */
@@ -39,6 +41,14 @@ export interface Subject extends LimitedHandler {
   failedBefore?: boolean;
   /** The moves whose handlers get this outbox message at another destination. */
   elsewhere?: readonly string[];
+  /** Of an outbox message that has a trace, by the database's clock. */
+  enqueuedAtMs?: number;
+}
+
+/** What a handler threw, before any wrapper replaced it, or the error of its time limit. */
+export interface HandlerFailure {
+  error: unknown;
+  handler: string;
 }
 
 type Tenanted = { tenant_id?: string } | undefined;
@@ -68,6 +78,7 @@ export class RunningDelivery implements Delivery {
   #unreliable = false;
   #reported = false;
   #throwers: Map<unknown, string> | undefined;
+  #failure: HandlerFailure | undefined;
 
   constructor(
     owner: DeliveryOwner,
@@ -143,6 +154,11 @@ export class RunningDelivery implements Delivery {
     return String(this.#handler.name) || 'a handler';
   }
 
+  /** The first one of this attempt. */
+  get failure(): HandlerFailure | undefined {
+    return this.#failure;
+  }
+
   get limitMs(): number {
     return this.#limitMs;
   }
@@ -181,6 +197,7 @@ export class RunningDelivery implements Delivery {
   /** Reports the current handler's failure. What its callers make of that error is not reported again. */
   reportFailure(thrown: unknown): void {
     (this.#throwers ??= new Map()).set(thrown, this.throwerOf(thrown));
+    this.#failure ??= { error: thrown, handler: this.handlerName };
     const isAbort = this.aborted && (thrown === this.#abortReason || (thrown as Error)?.cause === this.#abortReason);
     if (!this.#reported && !isAbort) this.#owner.failures.report(thrown, this, this.handlerName, this.#message);
     this.#reported = true;
@@ -203,6 +220,7 @@ export class RunningDelivery implements Delivery {
   timeOut(): TrilhaError {
     const message = `${this.handlerName} passed its time limit of ${this.#limitMs} ms; if it needs longer, give it the option timeoutMs`;
     const error = new TrilhaError({ code: 'HANDLER_TIMED_OUT', kind: 'timeout', message });
+    this.#failure ??= { error, handler: this.handlerName };
     this.abort(error);
     this.#owner.failures.reportTimeout(error, this, this.handlerName, this.#message);
     return error;

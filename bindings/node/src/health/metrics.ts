@@ -86,7 +86,8 @@ export class Metrics {
 
   async #logText(timeoutMs: number): Promise<string> {
     const log = await within(timeoutMs, this.#read<{ text: string }>('the log', 'logMetrics', {}));
-    return format([{ labels: {}, metrics: [upMetric(STORE_UP, 'log', log !== undefined)] }]) + (log?.text ?? '');
+    const metrics = [upMetric(STORE_UP, 'log', log !== undefined), ...this.#session.eventCounts.metrics()];
+    return format([{ labels: {}, metrics }]) + (log?.text ?? '');
   }
 
   /** Scrapes that overlap share one call, so they do not pile up on a database that hangs. */

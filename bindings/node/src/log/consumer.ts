@@ -151,6 +151,7 @@ export class RunningConsumer extends RunningWorker {
           eventId: only?.event_id ?? null,
           correlationId: only?.correlacao_id ?? null,
           tracestate: only?.tracestate,
+          tipos: (batches ? events : [last]).map(({ tipo }) => tipo),
         };
       },
     );

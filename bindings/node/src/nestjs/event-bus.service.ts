@@ -1,6 +1,5 @@
 import {
   type BeforeApplicationShutdown,
-  Logger,
   type OnApplicationBootstrap,
   type OnApplicationShutdown,
   type OnModuleDestroy,
@@ -10,15 +9,14 @@ import { EventBus, type Health } from '../bus.js';
 import { type ConsumerOptions, STARTUP_SEQUENCE } from '../log/consumer.js';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { withHostFaults } from '../health/host-faults.js';
-import { type BusOptions, type Diagnostic, formatDiagnostic } from '../options.js';
+import type { BusOptions } from '../options.js';
 import { acceptProxies } from '../foundation/proxies.js';
 import { Session } from '../session/session.js';
 import { now, within } from '../foundation/timers.js';
 import type { Worker } from '../session/worker.js';
 import { whenDatabaseAnswers } from './database-wait.js';
 import { DeclaredHandlers } from './declared-handlers.js';
-
-const METHODS = { debug: 'debug', info: 'log', warn: 'warn', error: 'error' } as const;
+import { nestLogger } from './nest-logger.js';
 
 /** The steps of a shutdown share one `shutdownTimeoutMs`. Each may use this part of what is left. */
 const SHARES = { destroy: 0.5, beforeShutdown: 0.25, shutdown: 0.9 };
@@ -43,9 +41,7 @@ export class EventBusService
   static async open(options: BusOptions, modules = new ModulesContainer()): Promise<EventBusService> {
     if (typeof options !== 'object' || options === null)
       throw invalidArgument('EventBusModule needs an object of options, from forRoot() or from its factory');
-    const nest = new Logger('EventBus');
-    const logger =
-      options.logger ?? ((diagnostic: Diagnostic) => nest[METHODS[diagnostic.level]](formatDiagnostic(diagnostic)));
+    const logger = options.logger ?? nestLogger();
     return await whenDatabaseAnswers(
       () => EventBusService.#openOnce({ ...options, logger }, modules),
       (warning) => options.logLevel === 'error' || logger(warning),

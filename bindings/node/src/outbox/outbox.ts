@@ -9,7 +9,7 @@ import { snapshotPayload } from '../foundation/payload.js';
 import { acceptProxies, markTarget } from '../foundation/proxies.js';
 import { type Relay, type RelayOptions, outboxUrl } from '../relay/relay.js';
 import { Session } from '../session/session.js';
-import { activeTrace } from '../foundation/tracing.js';
+import { type SpanDescription, activeTrace, sendInSpan, startSpan } from '../foundation/tracing.js';
 import {
   type Connection,
   type QueryFunction,
@@ -132,6 +132,10 @@ function payloadOf(message: OutboxMessage, version: string): string {
   }
 }
 
+function describeEnqueue(type: string): SpanDescription {
+  return { name: `enqueue ${type}`, operation: 'enqueue' };
+}
+
 /** Stands for the transaction around the call. */
 const CURRENT = Symbol('current transaction');
 type Given = object | typeof CURRENT;
@@ -213,7 +217,7 @@ export class Outbox {
       await this.#events.check(Object.fromEntries(NAMES.map((name, i) => [name, values[i]])));
       return values;
     };
-    return this.#run('publish', tx, this.#sql.enqueue, NAMES.length, checkedValues, (row) =>
+    return this.#run('publish', event?.tipo, tx, this.#sql.enqueue, NAMES.length, checkedValues, (row) =>
       withToJson({ event_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }),
     );
   }
@@ -237,7 +241,7 @@ export class Outbox {
       if (Object(extra) === extra) throw invalidArgument('enqueue takes a message, and no options');
       return this.#values(message, this.testNow?.());
     };
-    return this.#run('enqueue', tx, this.#sql.enqueue, NAMES.length, values, (row) =>
+    return this.#run('enqueue', message?.message_type, tx, this.#sql.enqueue, NAMES.length, values, (row) =>
       withToJson({ message_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }),
     );
   }
@@ -265,11 +269,15 @@ export class Outbox {
       const dueOnTestClock = now && new Date(now.getTime() + Number(due[1]));
       return [...this.#values(message, dueOnTestClock), ...due, textValue('key', delay.key)];
     };
-    return this.#run('enqueueDelayed', tx, this.#sql.enqueueDelayed, NAMES.length + 3, values, (row) => ({
-      message_id: row.id as string,
-      due_at: new Date(Number(row.due)),
-      replaced: row.replaced === 'true',
-    }));
+    return this.#run(
+      'enqueueDelayed',
+      message?.message_type,
+      tx,
+      this.#sql.enqueueDelayed,
+      NAMES.length + 3,
+      values,
+      (row) => ({ message_id: row.id as string, due_at: new Date(Number(row.due)), replaced: row.replaced === 'true' }),
+    );
   }
 
   /** Cancels the waiting message with this key, in the transaction() or handler around the call. */
@@ -293,7 +301,7 @@ export class Outbox {
     const named =
       options?.tenant_id ?? this.#options.tenant_id ?? currentDelivery()?.tenant_id?.replace(/^default$/, '');
     const sql = named ? this.#sql.cancelDelayed : this.#cancelWithoutTenant;
-    return this.#run('cancelDelayed', tx, sql, 2, values, ({ cancelled, elsewhere }) => {
+    return this.#run('cancelDelayed', undefined, tx, sql, 2, values, ({ cancelled, elsewhere }) => {
       const problem = 'cancelDelayed() named no tenant, and found nothing';
       const fix = "pass { tenant_id }, or set the outbox's tenant_id";
       if (elsewhere === 'true')
@@ -330,9 +338,13 @@ export class Outbox {
     return relay;
   }
 
-  /** If `valuesOf` throws, the statement runs with `count` NULLs, which the database refuses: that aborts the transaction. */
+  /**
+   * If `valuesOf` throws, the statement runs with `count` NULLs, which the database refuses: that aborts the transaction.
+   * `type` is that of the message, if the call enqueues one.
+   */
   #run<R>(
     what: string,
+    type: string | undefined,
     given: Given,
     sql: Statement,
     count: number,
@@ -354,14 +366,18 @@ export class Outbox {
       values: Array.from({ length: count }, () => null),
       refusal: error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw'),
     });
-    let call: Call | Promise<Call>;
-    try {
-      const result = valuesOf(tx);
-      call = Array.isArray(result) ? { values: result } : result.then((values) => ({ values }), refused);
-    } catch (error) {
-      call = refused(error);
-    }
-    const result = statement(what, tx, sql, call)
+    const send = (): Promise<Row> => {
+      let call: Call | Promise<Call>;
+      try {
+        const result = valuesOf(tx);
+        call = Array.isArray(result) ? { values: result } : result.then((values) => ({ values }), refused);
+      } catch (error) {
+        call = refused(error);
+      }
+      return statement(what, tx, sql, call);
+    };
+    const span = type === undefined ? undefined : startSpan(describeEnqueue, type);
+    const result = (span === undefined ? send() : sendInSpan(span, send, (row) => row.id as string))
       .finally(() => this.checkDialect?.(dialect !== 'unknown' ? dialect : sql.seenOnSqlite ? 'sqlite' : 'postgres'))
       .then(resultOf, (error: TrilhaError) => {
         if (!checked && error.code !== 'NOT_IN_TRANSACTION') this.#warn('outbox.failure_unwatched', FAILURE_UNWATCHED);

@@ -39,6 +39,7 @@ export type ItemSink = (
   publishToken: number | undefined,
   failedBefore: true | undefined,
   elsewhere: string | undefined,
+  enqueuedAtMs: number | undefined,
 ) => void;
 
 export interface Counts {

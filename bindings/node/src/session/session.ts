@@ -13,6 +13,7 @@ import {
 import { TrilhaError, closedError, invalidArgument } from '../foundation/errors.js';
 import { type CrashWatch, watchForCrash } from './exit-watch.js';
 import { FailureReporter } from '../handlers/failure-reporter.js';
+import { EventCounts } from '../health/event-counts.js';
 import { type HostFault, openBuses } from '../health/host-faults.js';
 import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from '../log/kafka.js';
@@ -51,12 +52,12 @@ import { passwordOf } from './password.js';
 import { copyJson, snapshotPayload } from '../foundation/payload.js';
 import { PendingTable } from './pending.js';
 import { warnOfMissingRoute } from '../relay/routes.js';
-import { RunningDelivery, type Subject } from '../handlers/running-delivery.js';
+import { type HandlerFailure, RunningDelivery, type Subject } from '../handlers/running-delivery.js';
 import { WriteLockGuard, sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { closeOnStopSignal } from './stop-signals.js';
 import { holdTemporaryStore } from './temporary-stores.js';
 import { clearInterval, setImmediate, setInterval } from '../foundation/timers.js';
-import { activeTrace } from '../foundation/tracing.js';
+import { type SpanDescription, activeTrace, sendInSpan, startSpan } from '../foundation/tracing.js';
 import { typeArguments } from '../log/type-files.js';
 
 const HANDLER_TIMEOUT_MS = 30_000;
@@ -112,7 +113,8 @@ interface LaterPublishes {
 interface Publishing {
   /** Its token. */
   id: number;
-  resolve(outcome: EventoConsultado | Promise<never>): void;
+  resolve(outcome: EventoConsultado | Promise<EventoConsultado>): void;
+  tipo: string;
   eventId: string;
   /** The publisher's asynchronous context, if the type has subscribers. */
   context: AsyncResource | undefined;
@@ -145,6 +147,10 @@ async function refusal(json: string, eventId: string): Promise<never> {
   throw Object.assign(parseError(json), { eventId });
 }
 
+function describePublish(dto: PublicarEventoDto): SpanDescription {
+  return { name: 'event.publish', operation: 'publish', attributes: { 'messaging.destination.name': dto.tipo } };
+}
+
 function logToConsole(diagnostic: Diagnostic): void {
   console.error('%s', `trilha: ${diagnostic.level}: ${formatDiagnostic(diagnostic)}`);
 }
@@ -160,6 +166,8 @@ export class Session implements Acknowledger {
   readonly hasLog: boolean;
   readonly user: string;
   readonly failures: FailureReporter;
+  /** @internal */
+  readonly eventCounts = new EventCounts();
   readonly aroundDelivery: AroundDelivery | undefined;
   /** @internal */
   readonly test: TestSettings;
@@ -413,45 +421,65 @@ export class Session implements Acknowledger {
   }
 
   publish(dto: PublicarEventoDto): Promise<EventoConsultado> {
+    const span = startSpan(describePublish, dto);
+    return span === undefined
+      ? this.#publish(dto)
+      : sendInSpan(
+          span,
+          () => this.#publish(dto),
+          ({ event_id }) => event_id,
+        );
+  }
+
+  #publish(dto: PublicarEventoDto): Promise<EventoConsultado> {
     return new Promise((resolve) => {
-      if (typeof dto !== 'object' || dto === null)
-        throw invalidArgument('publicar takes an object with tipo, origem and payload');
-      refuseUnknownOptions('publicar', dto, EVENT_MEMBERS);
-      const tipo = optionalText('tipo', dto.tipo);
-      const version = optionalText('versao_schema', dto.versao_schema);
-      const { json, value: payload } = snapshotPayload(
-        dto.payload,
-        () => `Payload inválido para ${tipo}@${version ?? '1.0.0'}`,
-      );
-      // Made here and not in C, so that a refusal can name it.
-      const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
-      const id = ++this.#lastToken;
-      this.#writeLock?.beforePublish(id);
-      const parent = deliveries.getStore() as RunningDelivery | undefined;
-      const ending = refusePublishInTransaction(eventId === dto.event_id);
-      if (ending !== undefined) {
-        const later = { ...dto, payload } as PublicarEventoDto;
-        return resolve(ending.then(() => this.publish(later)));
+      try {
+        this.#beginPublish(dto, resolve);
+      } catch (error) {
+        this.eventCounts.countRefusal(dto?.tipo);
+        throw error;
       }
-      const refused = this.#addon.publish(
-        this.#opened(),
-        id,
-        this.#rareMembers(dto),
-        tipo,
-        optionalText('origem', dto.origem),
-        json,
-        eventId,
-        version,
-        optionalText('correlacao_id', dto.correlacao_id),
-      );
-      if (refused !== undefined) parent?.distrustLateResult(); // the handler may not await this publish
-      check(refused);
-      const depth = (parent?.depth ?? -1) + 1;
-      const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
-      const hasTransaction = context !== undefined && (inTransaction() || inAmbientTransaction());
-      if (this.#publishedLater) this.#publishedLater.maxDepth = Math.max(this.#publishedLater.maxDepth, depth);
-      this.#publishing.add({ id, resolve, eventId, context, hasTransaction, payload, event: undefined });
     });
+  }
+
+  #beginPublish(dto: PublicarEventoDto, resolve: Publishing['resolve']): void {
+    if (typeof dto !== 'object' || dto === null)
+      throw invalidArgument('publicar takes an object with tipo, origem and payload');
+    refuseUnknownOptions('publicar', dto, EVENT_MEMBERS);
+    const tipo = optionalText('tipo', dto.tipo);
+    const version = optionalText('versao_schema', dto.versao_schema);
+    const { json, value: payload } = snapshotPayload(
+      dto.payload,
+      () => `Payload inválido para ${tipo}@${version ?? '1.0.0'}`,
+    );
+    // Made here and not in C, so that a refusal can name it.
+    const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
+    const id = ++this.#lastToken;
+    this.#writeLock?.beforePublish(id);
+    const parent = deliveries.getStore() as RunningDelivery | undefined;
+    const ending = refusePublishInTransaction(eventId === dto.event_id);
+    if (ending !== undefined) {
+      const later = { ...dto, payload } as PublicarEventoDto;
+      return resolve(ending.then(() => this.#publish(later)));
+    }
+    const refused = this.#addon.publish(
+      this.#opened(),
+      id,
+      this.#rareMembers(dto),
+      tipo,
+      optionalText('origem', dto.origem),
+      json,
+      eventId,
+      version,
+      optionalText('correlacao_id', dto.correlacao_id),
+    );
+    if (refused !== undefined) parent?.distrustLateResult(); // the handler may not await this publish
+    check(refused);
+    const depth = (parent?.depth ?? -1) + 1;
+    const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
+    const hasTransaction = context !== undefined && (inTransaction() || inAmbientTransaction());
+    if (this.#publishedLater) this.#publishedLater.maxDepth = Math.max(this.#publishedLater.maxDepth, depth);
+    this.#publishing.add({ id, resolve, tipo: dto.tipo, eventId, context, hasTransaction, payload, event: undefined });
   }
 
   #rareMembers(dto: PublicarEventoDto): Arguments | undefined {
@@ -543,6 +571,10 @@ export class Session implements Acknowledger {
     if (this.#open) this.#addon.withdraw(this.#handle, delivery);
   }
 
+  noteOutcome({ colonia, tipos }: Subject, failure: HandlerFailure | undefined): void {
+    for (const tipo of tipos ?? []) this.eventCounts.countAttempt(colonia, tipo, failure ? 'failure' : 'success');
+  }
+
   receipt(delivery: number): [sql: string, parameter: string] {
     return check(this.#addon.receipt(this.#opened(), delivery));
   }
@@ -560,6 +592,7 @@ export class Session implements Acknowledger {
     publishToken,
     failedBefore,
     elsewhere,
+    enqueuedAtMs,
   ) => {
     switch (kind) {
       case ItemKind.Published:
@@ -570,6 +603,7 @@ export class Session implements Acknowledger {
         const subject = this.#subjectOf(token, json, error, queue !== 0, publishing);
         if (failedBefore) subject.failedBefore = true;
         if (elsewhere !== undefined) subject.elsewhere = elsewhere.split('\n');
+        if (enqueuedAtMs !== undefined) subject.enqueuedAtMs = enqueuedAtMs;
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
         const receiver = this.#receivers.get(token);
         const inherits = receiver?.inheritsContext ?? !publishing?.hasTransaction;
@@ -596,6 +630,9 @@ export class Session implements Acknowledger {
     this.#publishing.delete(token);
     const later = this.#publishedLater;
     if (stored && later && token >= later.firstToken) later.storedIds.add(publishing.eventId.toLowerCase());
+    if (error === undefined) this.eventCounts.countPublish(publishing.tipo, stored ? 'success' : 'duplicate');
+    else if (parseError(error).code === 'PAYLOAD_INVALID') this.eventCounts.countPublish(publishing.tipo, 'failure');
+    else this.eventCounts.countRefusal(publishing.tipo);
     if (error !== undefined) publishing.resolve(refusal(error, publishing.eventId));
     else publishing.resolve(stored ? eventOf(publishing, json) : reviveEvent(JSON.parse(json as string)));
   }

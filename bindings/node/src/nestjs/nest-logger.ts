@@ -1,0 +1,38 @@
+// Passes a diagnostic to the application's logger. Nest has no common form for fields, so each kind of logger gets its own.
+import { Logger } from '@nestjs/common';
+import { type Diagnostic, formatDiagnostic } from '../options.js';
+
+const METHODS = { debug: 'debug', info: 'log', warn: 'warn', error: 'error' } as const;
+
+interface Shapes {
+  /** Nest's ConsoleLogger. */
+  printMessages?: unknown;
+  options?: { json?: boolean; structuredParams?: boolean };
+  /** The same from Nest 12 on. */
+  stringifyParams?: unknown;
+  /** The Logger of nestjs-pino. */
+  contextName?: unknown;
+}
+
+function argumentsOf(diagnostic: Diagnostic, logger: Shapes): [message: unknown, ...rest: unknown[]] {
+  const { message, level } = diagnostic;
+  // pino uses `name` for the application's.
+  const fields: Diagnostic['fields'] = { diagnostic: diagnostic.name, ...diagnostic.fields };
+  if (logger.contextName !== undefined) return [fields, message];
+  if (logger.printMessages === undefined) {
+    // The form of winston. A logger that expects a text converts it to the whole line.
+    return [Object.defineProperty({ ...fields, message }, 'toString', { value: () => formatDiagnostic(diagnostic) })];
+  }
+  if (!logger.options?.json) return [formatDiagnostic(diagnostic)];
+  const { stack, ...withoutStack } = fields;
+  const [own, trailing] = level === 'error' && stack ? [withoutStack, [stack]] : [fields, []];
+  const hasParams = logger.stringifyParams !== undefined && logger.options.structuredParams !== false;
+  return hasParams ? [message, own, ...trailing] : [{ message, ...own }, ...trailing];
+}
+
+/** @internal The application may replace its logger at any time. */
+export function nestLogger(): (diagnostic: Diagnostic) => void {
+  const nest = new Logger('EventBus');
+  return (diagnostic) =>
+    nest[METHODS[diagnostic.level]](...argumentsOf(diagnostic, (nest.localInstance ?? {}) as Shapes));
+}
