@@ -871,7 +871,7 @@ CREATE FUNCTION billing.outbox_resend_former(p_former text, p_low bigint, p_high
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
     SET plan_cache_mode TO 'force_custom_plan';
-CREATE FUNCTION billing.outbox_resend_former_state(p_destination text, p_former text, p_pattern text) RETURNS TABLE(resent_at timestamp with time zone, is_forgotten boolean)
+CREATE FUNCTION billing.outbox_resend_former_state(p_destination text, p_former text, p_pattern text, p_move text) RETURNS TABLE(resent_at timestamp with time zone, is_forgotten boolean, is_declared boolean, are_paused boolean)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
@@ -994,6 +994,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_debt_obstacle', '', 'SELECT', ''),
     ('function', 'outbox_debts_follow()', '', 'EXECUTE', ''),
     ('function', 'outbox_transition_owe(jsonb)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_transition_withdraw(text, jsonb)', 'relay', 'EXECUTE', ''),
     ('table', 'outbox_build', '', 'SELECT', ''),
     ('table', 'outbox_declared', '', 'SELECT', ''),
     ('table', 'outbox_move', '', 'SELECT', ''),
@@ -1272,7 +1273,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_copy_detach(boolean, text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_resend_risks(text, jsonb, timestamptz)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_resend_former(text, bigint, bigint, text, timestamptz, timestamptz, boolean, boolean, text, text)', 'operator', 'EXECUTE', ''),
-    ('function', 'outbox_resend_former_state(text, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_resend_former_state(text, text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_pass_erased(smallint, bigint, bigint)', '', 'EXECUTE', ''),
     ('table', 'inbox_purged', '', 'SELECT', ''),
     ('table', 'inbox_last_purge', '', 'SELECT', ''),
@@ -1724,6 +1725,13 @@ CREATE FUNCTION billing.outbox_transition_rows(p_destination text, p_runs jsonb)
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_transition_wake(p_aggregates bigint[]) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_transition_withdraw(p_destination text, p_messages jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'

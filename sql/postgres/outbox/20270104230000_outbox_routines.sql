@@ -2912,12 +2912,14 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_resend_former_state d92ce2bab40cb6c09b6c2d716eae239608d79c529f93f64ecf06ad0efca290cf
+-- source: outbox/outbox_resend_former_state 07971e42a9ace42e7cef1b87dc0b62326b994de34bc2c76752e1e4c1d5db9760
 
 -- resent_at: a former name's first resend in the last hour and after p_destination's last one, or NULL.
--- is_forgotten: a live build runs the type's handler only at p_destination. No locks. Reads outbox_operation.
-CREATE OR REPLACE FUNCTION {{p}}outbox_resend_former_state(p_destination text, p_former text, p_pattern text)
-    RETURNS TABLE (resent_at timestamptz, is_forgotten boolean)
+-- is_forgotten: a live build runs the type's handler only at p_destination.
+-- is_declared: a live build has the move's handler under the name p_destination.
+-- No locks. Reads outbox_operation.
+CREATE OR REPLACE FUNCTION {{p}}outbox_resend_former_state(p_destination text, p_former text, p_pattern text,
+    p_move text) RETURNS TABLE (resent_at timestamptz, is_forgotten boolean, is_declared boolean, are_paused boolean)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
     WITH recent AS MATERIALIZED (
         SELECT t.name, o.at
@@ -2930,7 +2932,16 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_resend_former_state(p_destination text, p
         FROM {{p}}outbox_declared d
         WHERE d.type_pattern = p_pattern AND d.name = p_destination AND d.role IN ('handler', 'listener')
         GROUP BY d.build
-        HAVING count(d.move) = 0)
+        HAVING count(d.move) = 0
+    ), EXISTS (
+        SELECT
+        FROM {{p}}outbox_declared d
+        WHERE d.type_pattern = p_pattern AND d.name = p_destination AND d.move = p_move AND d.role <> 'retired'
+    ), 2 = (
+        SELECT count(*)
+        FROM {{p}}outbox_pause q
+        JOIN {{p}}outbox_destination t ON t.destination = q.destination
+        WHERE t.name IN (p_destination, p_former))
     FROM recent r
     WHERE r.name = p_former
         AND r.at > (SELECT coalesce(max(n.at), '-infinity') FROM recent n WHERE n.name = p_destination)
@@ -3917,7 +3928,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_transition_rows 703cd7ab54b35a775467236812e2501be43a4cdb320e875c8a7197da12a63aae
+-- source: outbox/outbox_transition_rows 21b0d35602c21daeb329990deb34bbc620948c06b318d346fede71a11f22457f
 
 -- Where the handlers get the messages that a relay has read. src/outbox/relay/transition.c has the rules, and
 -- transition.sql in sql/postgres/queries describes the arguments and rows.
@@ -3974,13 +3985,20 @@ BEGIN
             JOIN {{p}}outbox_declared c ON c.build = d.build AND c.name = d.name AND c.type_pattern <> d.type_pattern
             JOIN {{p}}outbox_destination t ON t.name = c.name
             WHERE NOT v.is_owed AND c.move IS NULL AND c.role IN ('handler', 'listener', 'retired')
+        ), named AS MATERIALIZED (
+            SELECT DISTINCT d.type_pattern, d.move, t.destination,
+                t.destination IN (SELECT q.destination FROM {{p}}outbox_pause q) AS is_paused
+            FROM moving v
+            JOIN {{p}}outbox_declared d ON d.type_pattern = v.type_pattern AND d.move = v.move
+            JOIN {{p}}outbox_destination t ON t.name = d.name
+            WHERE t.destination <> here
         ), other AS MATERIALIZED (
             SELECT DISTINCT s.destination
             FROM step s
             WHERE s.destination <> here
         ), placed AS MATERIALIZED (
             SELECT r.run - 1 AS run, a.aggregate_id, a.lanes, g.aggregate_sequence, g.message_type, v.move,
-                v.destinations, v.type_pattern, g.destinations AS routed_to, g.created_at, v.is_shared,
+                v.destinations, v.type_pattern, g.destinations AS routed_to, g.created_at, v.is_shared, a.tenant_id,
                 v.goes_on OR g.created_at < v.moved_at AS goes_on,
                 here = (
                     SELECT s.destination
@@ -3992,7 +4010,7 @@ BEGIN
                     LIMIT 1) AS runs_here
             FROM jsonb_array_elements(p_runs) WITH ORDINALITY r (bounds, run)
             CROSS JOIN LATERAL (
-                SELECT o.aggregate_id,
+                SELECT o.aggregate_id, o.tenant_id,
                     CASE
                         WHEN NOT o.lane_keys THEN o.awake
                         ELSE (
@@ -4027,6 +4045,12 @@ BEGIN
                 coalesce(bit_or(k.owed_to), 0) AS owed_to,
                 bool_or(NOT p.runs_here AND NOT p.is_shared) IS TRUE AS is_vacated,
                 bool_or(k.waits IS TRUE
+                    OR EXISTS (
+                        SELECT FROM named n
+                        WHERE p.runs_here AND n.type_pattern = p.type_pattern AND n.move = p.move
+                            AND (n.is_paused OR EXISTS (
+                                SELECT FROM {{p}}outbox_tenant_pause q
+                                WHERE q.destination = n.destination AND q.tenant_id = p.tenant_id OFFSET 0)))
                     OR EXISTS (
                         SELECT FROM (
                             SELECT o.destination
@@ -4169,10 +4193,30 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_withdrawal_check b7db9306123bbee6655d01e3ee7c13897b5e5ac3f4a9a9e88c0c11d68dde3858
+-- source: outbox/outbox_transition_withdraw a56bb1d99d5fd22a157dadc4bc9e886e1f0fd9500c69df3cd914a442c360e0c1
 
--- Trigger that lets a message lose only the destinations for which it was discarded, and gain only that of a backfill
--- or a debt.
+-- Takes a destination in transition from the messages that run at another step. transition.sql in sql/postgres/queries
+-- describes the arguments. Locks those messages. Index: their primary key.
+CREATE OR REPLACE FUNCTION {{p}}outbox_transition_withdraw(p_destination text, p_messages jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    mask constant bigint := 1::bigint << {{p}}outbox_destination_number(p_destination);
+    entry jsonb;
+BEGIN
+    FOR entry IN SELECT jsonb_array_elements(p_messages) LOOP
+        UPDATE {{p}}outbox_message m
+        SET destinations = m.destinations & ~mask
+        WHERE m.aggregate_id = (entry ->> 0)::bigint AND m.aggregate_sequence = (entry ->> 1)::bigint
+            AND m.destinations & mask <> 0 AND m.destinations <> mask;
+    END LOOP;
+END
+$$;
+
+-- source: outbox/outbox_withdrawal_check d232cd49daaafc2c90808ec1cbe0b9aa8e222375c74597e6e2bf56db160fec60
+
+-- Trigger that lets a message lose only the destinations for which it was discarded, or a step of a move, and gain only
+-- that of a backfill or a debt.
 CREATE OR REPLACE FUNCTION {{p}}outbox_withdrawal_check() RETURNS trigger
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
@@ -4188,6 +4232,10 @@ BEGIN
     END IF;
     IF NEW.destinations & ~OLD.destinations <> 0
         OR OLD.destinations & ~NEW.destinations & ~(
+            SELECT coalesce(bit_or(1::bigint << d.destination), 0)
+            FROM {{p}}outbox_move s
+            JOIN {{p}}outbox_destination d ON d.name = s.destination_name
+            WHERE NEW.destinations <> 0 AND {{p}}outbox_pattern_takes(s.type_pattern, OLD.message_type)) & ~(
             SELECT coalesce(bit_or(1::bigint << o.destination), 0)
             FROM {{p}}outbox_operation o
             WHERE o.aggregate_id = OLD.aggregate_id

@@ -29,11 +29,12 @@ FROM {{p}}outbox_resend_risks($1::text, $2::text::jsonb, timestamptz 'epoch' + $
 
 -- name: resend_former_state
 -- statement: reads
--- params: destination text, former text, type_pattern text
--- row: resent_us int, is_forgotten bool
+-- params: destination text, former text, type_pattern text, move text
+-- row: resent_us int, is_forgotten bool, is_declared bool, are_paused bool
 -- The function's source names its locks and index. 0: the former name has not been resent.
-SELECT coalesce((extract(epoch FROM f.resent_at) * 1000000)::int8, 0), f.is_forgotten::int::int8
-FROM {{p}}outbox_resend_former_state($1::text, $2::text, $3::text) f;
+SELECT coalesce((extract(epoch FROM f.resent_at) * 1000000)::int8, 0), f.is_forgotten::int::int8,
+    f.is_declared::int::int8, f.are_paused::int::int8
+FROM {{p}}outbox_resend_former_state($1::text, $2::text, $3::text, $4::text) f;
 
 -- name: resend_former
 -- statement: reads

@@ -10,7 +10,8 @@
 --   elsewhere   the moves whose handlers get it at another destination, and the destinations that it was given for
 --               a debt from or to this one, separated by line feeds. Only a move has a '>'.
 --   waits       an earlier message of its aggregate is unfinished at another step, or it has come here for a debt and
---               is unfinished at the shared destination, or it is owed to a handler that lacks its destination
+--               is unfinished at the shared destination, or it is owed to a handler that lacks its destination, or
+--               the name that its handler has in a live build is paused
 --   is_awaited  a message at a later step may wait for it
 --   is_vacated  a handler that is elsewhere had this destination to itself
 --   owed_to     the bits that it must get first, for absent handlers
@@ -27,6 +28,12 @@ ORDER BY f.message_type, f.build, f.handler;
 -- params: messages json
 -- `messages` is an array of [aggregate, sequence, owed_to].
 SELECT FROM {{p}}outbox_transition_owe($1::text::jsonb) f;
+
+-- name: transition_withdraw
+-- statement: writes
+-- params: destination text, messages json
+-- `messages` is an array of [aggregate, sequence, 0].
+SELECT FROM {{p}}outbox_transition_withdraw($1::text, $2::text::jsonb) f;
 
 -- name: transition_wake
 -- statement: writes_unsynced

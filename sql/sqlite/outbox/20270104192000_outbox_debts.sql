@@ -128,6 +128,9 @@ WHEN NEW.destinations & ~OLD.destinations & ~(
     FROM {{p}}outbox_destination t
     WHERE t.name IN (SELECT b.destination_name FROM {{p}}outbox_debt b)) <> 0
 OR OLD.destinations & ~NEW.destinations & ~(
+    SELECT coalesce(sum(1 << t.destination), 0)
+    FROM {{p}}outbox_destination t
+    WHERE NEW.destinations <> 0 AND t.name IN (SELECT s.destination_name FROM {{p}}outbox_move s)) & ~(
     SELECT coalesce(sum(1 << o.destination), 0)
     FROM {{p}}outbox_operation o
     WHERE o.aggregate_id = OLD.aggregate_id AND o.aggregate_sequence = OLD.aggregate_sequence

@@ -107,7 +107,16 @@ SELECT coalesce(min(r.at_us), 0), EXISTS (
     FROM {{p}}outbox_declared d
     WHERE d.type_pattern = ?3 AND d.name = ?1 AND d.role IN ('handler', 'listener')
     GROUP BY d.build
-    HAVING count(d.move) = 0)
+    HAVING count(d.move) = 0
+), EXISTS (
+    SELECT 1
+    FROM {{p}}outbox_declared d
+    WHERE d.type_pattern = ?3 AND d.name = ?1 AND d.move = ?4 AND d.role <> 'retired'
+), 2 = (
+    SELECT count(*)
+    FROM {{p}}outbox_pause q
+    JOIN {{p}}outbox_destination t ON t.destination = q.destination
+    WHERE t.name IN (?1, ?2))
 FROM recent r
 WHERE r.name = ?2 AND r.at_us > (SELECT coalesce(max(n.at_us), 0) FROM recent n WHERE n.name = ?1);
 

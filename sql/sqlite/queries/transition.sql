@@ -43,12 +43,19 @@ WITH here AS MATERIALIZED (
     CROSS JOIN {{p}}outbox_declared c ON c.build = d.build AND c.name = d.name AND c.type_pattern <> d.type_pattern
     CROSS JOIN {{p}}outbox_destination t ON t.name = c.name
     WHERE NOT v.is_owed AND c.move IS NULL AND c.role IN ('handler', 'listener', 'retired')
+), named AS MATERIALIZED (
+    SELECT DISTINCT d.type_pattern, d.move, t.destination,
+        t.destination IN (SELECT q.destination FROM {{p}}outbox_pause q) AS is_paused
+    FROM moving v
+    CROSS JOIN {{p}}outbox_declared d ON d.type_pattern = v.type_pattern AND d.move = v.move
+    CROSS JOIN {{p}}outbox_destination t ON t.name = d.name
+    WHERE t.name <> ?1
 ), other AS MATERIALIZED (
     SELECT DISTINCT s.destination FROM step s WHERE NOT s.is_here
     LIMIT 63 -- all of them; with a larger estimate the planner scans every message for a Bloom filter
 ), placed AS MATERIALIZED (
     SELECT r.key AS run, g.aggregate_id, g.aggregate_sequence, g.message_type, v.move, v.destinations, v.is_shared,
-        v.type_pattern, g.destinations AS routed_to, g.created_us,
+        v.type_pattern, g.destinations AS routed_to, g.created_us, g.tenant_id,
         v.goes_on OR g.created_us < v.moved_us AS goes_on, (
             SELECT c.is_here
             FROM (
@@ -94,6 +101,13 @@ WITH here AS MATERIALIZED (
         coalesce(sum(DISTINCT k.owed_to), 0) AS owed_to,
         max(NOT p.runs_here AND NOT p.is_shared) AS is_vacated,
         max(k.waits IS TRUE OR EXISTS (
+            SELECT 1
+            FROM named n
+            WHERE p.runs_here AND n.type_pattern = p.type_pattern AND n.move = p.move AND (n.is_paused OR EXISTS (
+                SELECT 1
+                FROM {{p}}outbox_tenant_pause q
+                WHERE q.destination = n.destination AND q.tenant_id = p.tenant_id))
+        ) OR EXISTS (
             SELECT 1
             FROM sibling b
             CROSS JOIN {{p}}outbox_lane l ON l.destination = b.destination AND l.aggregate_id = p.aggregate_id
@@ -180,6 +194,16 @@ WHERE true
 GROUP BY o.destination, o.aggregate_id
 ON CONFLICT DO NOTHING;
 DROP TABLE temp.trilha_owed;
+
+-- name: transition_withdraw
+-- Needs the write transaction. Index: the primary key. Freed pages must keep no copy of a payload.
+PRAGMA secure_delete = ON;
+UPDATE {{p}}outbox_message AS m
+SET destinations = m.destinations & ~(1 << t.destination)
+FROM {{p}}outbox_destination t
+WHERE t.name = ?1 AND (m.destinations >> t.destination) & 1 = 1 AND m.destinations <> 1 << t.destination
+    AND (m.aggregate_id, m.aggregate_sequence) IN (
+        SELECT json_extract(o.value, '$[0]'), json_extract(o.value, '$[1]') FROM json_each(?2) o);
 
 -- name: transition_wake
 -- Index: the primary key of lanes.

@@ -457,10 +457,10 @@ static void check_late(trilha_doctor *d, const destination *to) {
     d->about.code = TRILHA_TEXT("HANDLER_MOVING");
     trilha_doctor_fix(d, "outbox lanes");
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "messages to %.*s wait for earlier ones at a moved handler's other destination "
-                         "(HANDLER_MOVING). They go on when those are delivered or discarded",
-                         "mensagens para %.*s esperam por anteriores no outro destino de um handler que mudou "
-                         "(HANDLER_MOVING). Elas seguem quando aquelas forem entregues ou descartadas",
+                         "messages to %.*s wait for a moved handler's other destination (HANDLER_MOVING). They go on "
+                         "when it is not paused, and their earlier ones there are delivered or discarded",
+                         "mensagens para %.*s esperam pelo outro destino de um handler que mudou (HANDLER_MOVING). "
+                         "Elas seguem quando ele não estiver pausado e as anteriores forem entregues ou descartadas",
                          TEXT_ARGUMENTS(to->name));
     return;
   }

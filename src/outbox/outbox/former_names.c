@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "outbox/declare_internal.h"
+#include "store/operator.h"
 
 /* A step that is only proposed counts too, unless it leads back. */
 static bool ends_at(const trilha_move *move, trilha_text name) {
@@ -25,27 +26,57 @@ static bool is_former(const trilha_handler_history *history, const trilha_move *
   return step->has_begun && trilha_past_route_of(history, move->type_pattern, step->name) != NULL;
 }
 
+static bool comes_after(const trilha_move *move, trilha_text name, trilha_text other) {
+  bool has_passed = false;
+  for (const trilha_move_step *step = move->steps; step != NULL; step = step->next) {
+    if (step->has_begun && has_passed && trilha_text_equal(step->name, name)) return true;
+    has_passed |= step->has_begun && trilha_text_equal(step->name, other);
+  }
+  return false;
+}
+
+static trilha_status keep_state(void *user, const trilha_sql_resend_former_state_row *row, trilha_error *err) {
+  *(trilha_sql_resend_former_state_row *)user = *row;
+  return TRILHA_OK;
+}
+
+static trilha_status add_names(trilha_outbox *outbox, const trilha_handler_history *history, const trilha_move *move,
+                               trilha_text destination, trilha_former_name ***end, trilha_error *err) {
+  for (const trilha_move_step *step = move->steps; step != NULL; step = step->next) {
+    if (trilha_text_equal(step->name, destination) || !is_former(history, move, step)) continue;
+    const trilha_sql_resend_former_state_params params = {destination, step->name, move->type_pattern, move->id};
+    trilha_sql_resend_former_state_row state = {0};
+    const trilha_status status =
+        trilha_statement_on_outbox(outbox->store, trilha_sql_resend_former_state(&params, keep_state, &state), err);
+    if (status != TRILHA_OK) return status;
+    if (!ends_at(move, destination) && !state.is_declared) continue;
+    trilha_former_name *name = trilha_arena_alloc(history->arena, sizeof *name);
+    if (name == NULL) return trilha_error_no_memory(err);
+    *name = (trilha_former_name){
+        .name = step->name,
+        .type_pattern = move->type_pattern,
+        .move = move->id,
+        .has_work = step->has_work,
+        .has_later = comes_after(move, step->name, destination) || has_moved(history, destination, step->name),
+        .is_forgotten = state.is_forgotten,
+        .are_paused = state.are_paused,
+        .resent_us = state.resent_us};
+    **end = name;
+    *end = &name->next;
+  }
+  return TRILHA_OK;
+}
+
 trilha_status trilha_former_names_read(trilha_outbox *outbox, trilha_text destination, trilha_arena *arena,
                                        trilha_former_name **ret_names, trilha_error *err) {
   trilha_handler_history history;
   trilha_former_name **end = ret_names;
   *end = NULL;
-  const trilha_status status = trilha_handler_history_read(outbox, arena, &history, err);
-  if (status != TRILHA_OK) return status;
-  for (const trilha_move *move = history.moves; move != NULL; move = move->next) {
-    if (!ends_at(move, destination)) continue;
-    for (const trilha_move_step *step = move->steps; step != NULL; step = step->next) {
-      if (trilha_text_equal(step->name, destination) || !is_former(&history, move, step)) continue;
-      if ((*end = trilha_arena_alloc(arena, sizeof **end)) == NULL) return trilha_error_no_memory(err);
-      **end = (trilha_former_name){.name = step->name,
-                                   .type_pattern = move->type_pattern,
-                                   .move = move->id,
-                                   .has_work = step->has_work,
-                                   .is_mutual = has_moved(&history, destination, step->name)};
-      end = &(*end)->next;
-    }
-  }
-  return TRILHA_OK;
+  trilha_status status = trilha_handler_history_read(outbox, arena, &history, err);
+  for (const trilha_move *move = history.moves; status == TRILHA_OK && move != NULL; move = move->next)
+    if (trilha_move_step_named(move, destination) != NULL)
+      status = add_names(outbox, &history, move, destination, &end, err);
+  return status;
 }
 
 bool trilha_former_names_take(const trilha_former_name *names, trilha_text name, trilha_text message_type) {

@@ -213,18 +213,13 @@ static trilha_status resend_range(resend *r, trilha_error *err) {
 
 /* --- former names --------------------------------------------------------------------------------------------- */
 
-static trilha_status keep_state(void *user, const trilha_sql_resend_former_state_row *row, trilha_error *err) {
-  *(trilha_sql_resend_former_state_row *)user = *row;
-  return TRILHA_OK;
-}
-
 /* What a former name has delivered since its own resend began is not left out, so the refusal's advice ends it. */
-static trilha_status find_left_out(const resend *r, const trilha_former_name *former, int64_t resent_us,
-                                   int64_t *ret_found, trilha_error *err) {
+static trilha_status find_left_out(const resend *r, const trilha_former_name *former, int64_t *ret_found,
+                                   trilha_error *err) {
   trilha_sql_resend_former_params params = {.former = former->name,
                                             .tenant_id = r->options.tenant_id,
                                             .since_us = r->since_us,
-                                            .until_us = r->options.lost ? 0 : resent_us,
+                                            .until_us = r->options.lost || former->has_later ? 0 : former->resent_us,
                                             .lost_only = r->options.lost,
                                             .abandons = r->options.abandon_purged,
                                             .type_pattern = former->type_pattern,
@@ -242,37 +237,38 @@ static trilha_status find_left_out(const resend *r, const trilha_former_name *fo
   return status;
 }
 
+/* While both names are paused, either can be resent first. */
 static trilha_status check_former_name(const resend *r, const trilha_former_name *former, trilha_error *err) {
-  const trilha_sql_resend_former_state_params params = {
-      .destination = r->range.destination, .former = former->name, .type_pattern = former->type_pattern};
-  trilha_sql_resend_former_state_row state = {0};
   const int size = (int)former->name.size;
   int64_t found = 0;
-  trilha_status status =
-      trilha_statement_on_outbox(r->outbox->store, trilha_sql_resend_former_state(&params, keep_state, &state), err);
-  if (status == TRILHA_OK) status = find_left_out(r, former, state.resent_us, &found, err);
+  const trilha_status status = former->are_paused ? TRILHA_OK : find_left_out(r, former, &found, err);
   if (status != TRILHA_OK) return status;
+  if (found != 0 && former->has_later)
+    return trilha_error_set(err, TRILHA_CONFLICT, "RESEND_FORMER_NAME",
+                            "some of these messages went to '%.*s', another name of this destination's handler, so "
+                            "nothing was changed. To keep their order, pause both names, resend the same selection to "
+                            "'%.*s' and then to this one, and resume them",
+                            size, former->name.data, size, former->name.data);
   if (found != 0)
     return trilha_error_set(err, TRILHA_CONFLICT, "RESEND_FORMER_NAME",
                             "some of these messages went to this destination's former name '%.*s', so nothing was "
                             "changed. First resend the same selection to '%.*s', and then repeat this resend within an "
                             "hour",
                             size, former->name.data, size, former->name.data);
-  if (!former->has_work || !state.is_forgotten) return TRILHA_OK;
+  if (!former->has_work || !former->is_forgotten) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_CONFLICT, "RESEND_FORMER_NAME",
                           "earlier messages wait at this destination's former name '%.*s', which its workers no longer "
                           "serve, so nothing was changed. Restart the workers, and then repeat this resend",
                           size, former->name.data);
 }
 
-/* Of two names that are each other's former name, one must be able to go first. */
 static trilha_status check_former_names(const resend *r, trilha_error *err) {
   if (r->range.message_id.data != NULL || r->options.after != 0) return TRILHA_OK;
   trilha_arena arena = {0};
   trilha_former_name *names = NULL;
   trilha_status status = trilha_former_names_read(r->outbox, r->range.destination, &arena, &names, err);
   for (const trilha_former_name *f = names; status == TRILHA_OK && f != NULL; f = f->next)
-    if (!f->is_mutual || trilha_text_compare(f->name, r->range.destination) < 0) status = check_former_name(r, f, err);
+    status = check_former_name(r, f, err);
   trilha_arena_done(&arena);
   return status;
 }

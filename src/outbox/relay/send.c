@@ -254,8 +254,8 @@ static void put_aside(trilha_sending *lane) {
 static void wait_for_predecessor(trilha_sending *lane) {
   trilha_error_clear(&lane->result.error);
   trilha_error_set(&lane->result.error, TRILHA_CONFLICT, "HANDLER_MOVING",
-                   "a handler has moved, and an earlier message of this aggregate is unfinished at its other "
-                   "destination: `trilha outbox lanes` shows that message");
+                   "a handler has moved, and its other destination is paused or has an earlier message of this "
+                   "aggregate: `trilha outbox status` and `trilha outbox lanes` show them");
   lane->outcome.delay_ms = trilha_relay_moving_pause_ms(lane);
   finish_as_held(lane);
 }

@@ -5,12 +5,15 @@
  *
  * Once. A moved handler gets a message at one step of its move: among those that the message was routed to, the last
  * that had begun when it was enqueued, and else the first. At any other step the handler is *elsewhere*. A message
- * whose handlers are all elsewhere is settled without a call.
+ * whose handlers are all elsewhere loses this destination, and is settled without a call. So no later message names it
+ * as its predecessor, for which an ordered receiver would wait.
  *
  * In order. A message waits while an earlier one of its aggregate is unfinished at another step, and is due there to a
  * handler that has come to this destination. It also waits if its own handler moves between the same two destinations,
  * in either direction. A type without a move is a *sibling* of the moved types that a live build declares under the
  * same name, and each waits for the other. Every wait is for an earlier message, so waits form no cycle.
+ *
+ * Paused. A message waits wherever it runs, while the name that its handler has in a live build is paused.
  *
  * Whole. A message is offered to the other processes while a live build has more handlers for it. A build that
  * keeps failing at its start stays live. So a message from after its last worker waits only for the time of one start.
@@ -167,8 +170,7 @@ static trilha_status place(trilha_relay_round *round, trilha_relay_group *group,
 }
 
 /* A message that still lacks a destination, because a producer holds its aggregate, waits and is woken at once. */
-trilha_status trilha_relay_place(trilha_relay_round *round, trilha_relay_group *group, trilha_error *err) {
-  if (!group->in_transition) return TRILHA_OK;
+static trilha_status place_with_debts(trilha_relay_round *round, trilha_relay_group *group, trilha_error *err) {
   TRILHA_BUFFER_SCOPED owed = {0};
   trilha_status status = place(round, group, &owed, err);
   if (status != TRILHA_OK || owed.size == 0) return status;
@@ -178,6 +180,30 @@ trilha_status trilha_relay_place(trilha_relay_round *round, trilha_relay_group *
   if (status == TRILHA_OK)
     status = trilha_statement_on_outbox(round->worker->store, trilha_sql_transition_owe(&params), err);
   return status == TRILHA_OK ? place(round, group, &owed, err) : status;
+}
+
+static trilha_status withdraw_skipped(trilha_relay_round *round, trilha_relay_group *group, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED skipped = {0};
+  for (trilha_sending *lane = group->lanes; lane < group->lanes + group->count; lane++)
+    for (size_t at = 0; at < lane->count; at++) {
+      if (lane->placements[at].action != TRILHA_ACTION_SKIP) continue;
+      add_run(&skipped, lane, lane->messages[at].aggregate_sequence, 0);
+      if (at + 1 == lane->count) continue;
+      lane->messages[at + 1].previous_sequence = lane->messages[at].previous_sequence;
+      lane->messages[at + 1].sent_previous = lane->messages[at].sent_previous;
+    }
+  if (skipped.size > 0) trilha_buffer_add_char(&skipped, ']');
+  const trilha_status status = trilha_buffer_check(&skipped, err);
+  if (status != TRILHA_OK || skipped.size == 0) return status;
+  const trilha_sql_transition_withdraw_params params = {.destination = round->transport->destination,
+                                                        .messages = trilha_buffer_text(&skipped)};
+  return trilha_statement_on_outbox(round->worker->store, trilha_sql_transition_withdraw(&params), err);
+}
+
+trilha_status trilha_relay_place(trilha_relay_round *round, trilha_relay_group *group, trilha_error *err) {
+  if (!group->in_transition) return TRILHA_OK;
+  const trilha_status status = place_with_debts(round, group, err);
+  return status == TRILHA_OK ? withdraw_skipped(round, group, err) : status;
 }
 
 trilha_text trilha_sending_elsewhere(const trilha_sending *sending) {

@@ -45,7 +45,7 @@ typedef struct world {
   build builds[BUILDS_MAX];
   size_t build_count;
 
-  bool delivers_elsewhere, batches;
+  bool delivers_elsewhere, batches, notes_previous;
   const char *refused;                 /* the call that fails, as `calls` has it */
   trilha_status refusal;               /* and how */
   void (*during_call)(struct world *); /* of the next call */
@@ -164,6 +164,7 @@ static inline trilha_status note_call(world *w, const trilha_envelope *e, trilha
   const bool is_owed = elsewhere.data != NULL && strstr(elsewhere.data, "\na-send-mail-") != NULL;
   if (is_owed) elsewhere = TRILHA_TEXT("owed");
   if (call[0] == 'o') elsewhere = trilha_text_is(elsewhere, OWN_NAME) ? (trilha_text){0} : TRILHA_TEXT("not owed");
+  if (w->notes_previous) trilha_buffer_add_format(&w->calls, "<%lld", (long long)e->previous_sequence);
   if (elsewhere.data != NULL) trilha_buffer_add_format(&w->calls, "[%.*s]", (int)elsewhere.size, elsewhere.data);
   trilha_buffer_add_char(&w->calls, ' ');
   pthread_mutex_unlock(&w->lock);

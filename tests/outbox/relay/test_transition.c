@@ -1,6 +1,8 @@
 /* relay: where and when a message runs while a deployment changes its handlers. */
 #include "relay/builds.h"
 #include "trilha/delayed.h"
+#include "trilha/pause.h"
+#include "trilha/resend.h"
 
 /* The handler had the name a, where k1 still waits, and is now b. */
 static build *rename_with_backlog(world *w, trilha_enqueued *ret_waiting) {
@@ -220,6 +222,114 @@ static void a_message_that_reaches_both_names_runs_at_one(void **state) {
   assert_int_equal(count(w, "outbox_lane"), 0);
 }
 
+/* An ordered receiver would wait for it. */
+static void a_message_that_ran_at_the_other_name_is_nobodys_predecessor(void **state) {
+  world *w = *state;
+  w->notes_previous = true;
+  const build *b = route_to_both_names(w);
+  assert_string_equal(deliver(w, b, "a"), "a:k1<0 a:k2<1 ");
+  assert_string_equal(deliver(w, b, "b"), "b:k3<0 b:k4<3 ");
+  CHECKED(trilha_outbox_route_add(w->outbox, TRILHA_TEXT(PAID), TRILHA_TEXT("a"), error));
+  enqueue(w, PAID, "k");
+  assert_string_equal(deliver(w, NULL, "a"), "a:k5<2 ");
+}
+
+static void set_paused(const world *w, const char *name, bool paused) {
+  bool changed = false;
+  CHECKED(trilha_outbox_set_paused(w->outbox, trilha_text_of(name), paused, TRILHA_TEXT("ana"), TRILHA_TEXT("test"),
+                                   &changed, error));
+}
+
+static void pause_tenant(const world *w, const char *tenant, const char *name) {
+  bool changed = false;
+  CHECKED(trilha_outbox_set_tenant_paused(w->outbox, trilha_text_of(tenant), trilha_text_of(name), true,
+                                          TRILHA_TEXT("ana"), TRILHA_TEXT("test"), &changed, NULL, error));
+}
+
+static void a_pause_of_the_new_name_holds_the_messages_at_the_former_one(void **state) {
+  world *w = *state;
+  const build *b = rename_with_backlog(w, NULL);
+  set_paused(w, "b", true);
+  assert_string_equal(deliver(w, b, "ab"), "");
+  assert_int_equal(count(w, "outbox_lane WHERE error_code = 'HANDLER_MOVING' AND attempts = 0"), 1);
+  set_paused(w, "b", false);
+  WAIT_UNTIL(strcmp(deliver(w, b, "ab"), "a:k1 ") == 0);
+}
+
+static void after_a_rollback_a_tenants_pause_of_the_name_in_the_code_holds_its_messages(void **state) {
+  world *w = *state;
+  end_build(w, DECLARE(w, HANDLER(PLACED, "a", "Billing")), NULL);
+  end_build(w, DECLARE(w, MOVED(PLACED, "b", "Billing", "a")), NULL);
+  const build *old = DECLARE(w, HANDLER(PLACED, "a", "Billing"));
+  pause_tenant(w, "other", "a");
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, old, "ab"), "b:k1 ");
+  pause_tenant(w, "acme", "a");
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, old, "ab"), "");
+  assert_one_waits(w);
+}
+
+/* Returns the refusal's text, or "". */
+static const char *resend(const world *w, const char *name, trilha_error *error) {
+  const trilha_outbox_resend_options options = {.destination = trilha_text_of(name),
+                                                .since = TRILHA_TEXT("2020-01-01T00:00:00Z"),
+                                                .user = TRILHA_TEXT("ana"),
+                                                .reason = TRILHA_TEXT("test")};
+  trilha_outbox_resend_counts counts;
+  *error = (trilha_error){0};
+  return trilha_outbox_resend(w->outbox, &options, &counts, error) == TRILHA_OK ? "" : error->text;
+}
+
+static void resend_both_names(const world *w) {
+  trilha_error error;
+  assert_non_null(strstr(resend(w, "a", &error), "pause both names"));
+  assert_int_equal(count(w, "outbox_lane"), 0);
+  set_paused(w, "a", true);
+  set_paused(w, "b", true);
+  assert_string_equal(resend(w, "b", &error), "");
+  assert_string_equal(resend(w, "a", &error), "");
+  set_paused(w, "a", false);
+  set_paused(w, "b", false);
+}
+
+static void a_resend_after_a_move_back_keeps_the_order(void **state) {
+  world *w = *state;
+  build *second = rename_with_backlog(w, NULL);
+  enqueue(w, PLACED, "k");
+  end_build(w, second, NULL);
+  const build *last = DECLARE(w, MOVED(PLACED, "a", "Billing", "b"));
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, last, "ab"), "a:k1 b:k2 a:k3 ");
+  resend_both_names(w);
+  assert_string_equal(deliver(w, last, "ba"), "a:k1 b:k2 a:k3 ");
+}
+
+static void a_resend_after_a_rollback_leaves_out_nothing_that_went_to_the_newer_name(void **state) {
+  world *w = *state;
+  end_build(w, rename_with_backlog(w, NULL), NULL);
+  const build *old = DECLARE(w, HANDLER(PLACED, "a", "Billing"));
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, old, "ab"), "a:k1 b:k2 ");
+  resend_both_names(w);
+  assert_string_equal(deliver(w, old, "ba"), "a:k1 b:k2 ");
+}
+
+static void a_resend_to_either_of_two_swapped_names_is_refused_until_both_are_paused(void **state) {
+  world *w = *state;
+  build *old = DECLARE(w, HANDLER(PLACED, "a", "Billing"), HANDLER(PAID, "b", "Mail"));
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, old, "ab"), "a:k1 ");
+  enqueue(w, PAID, "z");
+  assert_string_equal(deliver(w, old, "ab"), "b:z1 ");
+  end_build(w, old, NULL);
+  DECLARE(w, MOVED(PLACED, "b", "Billing", "a"), MOVED(PAID, "a", "Mail", "b"));
+  trilha_error error;
+  assert_non_null(strstr(resend(w, "b", &error), "pause both names"));
+  resend_both_names(w);
+  assert_int_equal(count(w, "outbox_lane"), 2);
+}
+
 static void a_plain_relay_that_sends_batches_follows_the_move(void **state) {
   world *w = *state;
   route_to_both_names(w);
@@ -427,6 +537,12 @@ int main(void) {
       TEST(a_later_message_at_the_former_name_waits_too),
       TEST(a_delayed_message_runs_where_the_handler_is_when_it_falls_due),
       TEST(a_message_that_reaches_both_names_runs_at_one),
+      TEST(a_message_that_ran_at_the_other_name_is_nobodys_predecessor),
+      TEST(a_pause_of_the_new_name_holds_the_messages_at_the_former_one),
+      TEST(after_a_rollback_a_tenants_pause_of_the_name_in_the_code_holds_its_messages),
+      TEST(a_resend_after_a_move_back_keeps_the_order),
+      TEST(a_resend_after_a_rollback_leaves_out_nothing_that_went_to_the_newer_name),
+      TEST(a_resend_to_either_of_two_swapped_names_is_refused_until_both_are_paused),
       TEST(a_plain_relay_that_sends_batches_follows_the_move),
       TEST(a_host_can_ask_for_the_messages_whose_handlers_are_all_elsewhere),
       TEST(a_message_that_is_settled_without_a_call_does_not_close_a_breaker),

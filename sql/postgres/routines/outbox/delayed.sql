@@ -381,8 +381,8 @@ BEGIN
 END
 $$;
 
--- Trigger that lets a message lose only the destinations for which it was discarded, and gain only that of a backfill
--- or a debt.
+-- Trigger that lets a message lose only the destinations for which it was discarded, or a step of a move, and gain only
+-- that of a backfill or a debt.
 CREATE OR REPLACE FUNCTION {{p}}outbox_withdrawal_check() RETURNS trigger
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
@@ -398,6 +398,10 @@ BEGIN
     END IF;
     IF NEW.destinations & ~OLD.destinations <> 0
         OR OLD.destinations & ~NEW.destinations & ~(
+            SELECT coalesce(bit_or(1::bigint << d.destination), 0)
+            FROM {{p}}outbox_move s
+            JOIN {{p}}outbox_destination d ON d.name = s.destination_name
+            WHERE NEW.destinations <> 0 AND {{p}}outbox_pattern_takes(s.type_pattern, OLD.message_type)) & ~(
             SELECT coalesce(bit_or(1::bigint << o.destination), 0)
             FROM {{p}}outbox_operation o
             WHERE o.aggregate_id = OLD.aggregate_id

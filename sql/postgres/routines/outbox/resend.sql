@@ -196,9 +196,11 @@ END
 $$;
 
 -- resent_at: a former name's first resend in the last hour and after p_destination's last one, or NULL.
--- is_forgotten: a live build runs the type's handler only at p_destination. No locks. Reads outbox_operation.
-CREATE OR REPLACE FUNCTION {{p}}outbox_resend_former_state(p_destination text, p_former text, p_pattern text)
-    RETURNS TABLE (resent_at timestamptz, is_forgotten boolean)
+-- is_forgotten: a live build runs the type's handler only at p_destination.
+-- is_declared: a live build has the move's handler under the name p_destination.
+-- No locks. Reads outbox_operation.
+CREATE OR REPLACE FUNCTION {{p}}outbox_resend_former_state(p_destination text, p_former text, p_pattern text,
+    p_move text) RETURNS TABLE (resent_at timestamptz, is_forgotten boolean, is_declared boolean, are_paused boolean)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
     WITH recent AS MATERIALIZED (
         SELECT t.name, o.at
@@ -211,7 +213,16 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_resend_former_state(p_destination text, p
         FROM {{p}}outbox_declared d
         WHERE d.type_pattern = p_pattern AND d.name = p_destination AND d.role IN ('handler', 'listener')
         GROUP BY d.build
-        HAVING count(d.move) = 0)
+        HAVING count(d.move) = 0
+    ), EXISTS (
+        SELECT
+        FROM {{p}}outbox_declared d
+        WHERE d.type_pattern = p_pattern AND d.name = p_destination AND d.move = p_move AND d.role <> 'retired'
+    ), 2 = (
+        SELECT count(*)
+        FROM {{p}}outbox_pause q
+        JOIN {{p}}outbox_destination t ON t.destination = q.destination
+        WHERE t.name IN (p_destination, p_former))
     FROM recent r
     WHERE r.name = p_former
         AND r.at > (SELECT coalesce(max(n.at), '-infinity') FROM recent n WHERE n.name = p_destination)
