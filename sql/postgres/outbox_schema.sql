@@ -916,6 +916,12 @@ CREATE FUNCTION billing.outbox_restore_unsettled(p_destination text, p_aggregate
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on';
+CREATE FUNCTION billing.outbox_retry_window() RETURNS TABLE(retry_ms bigint, forgotten_us bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_retry_window_store(p_retry_ms bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_reveal(p_message uuid, p_revision bigint, p_user text, p_reason text) RETURNS TABLE(revision bigint, payload text)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1322,12 +1328,15 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('sequence', 'outbox_highest_purged', '', 'USAGE', ''),
     ('table', 'outbox_purge_queue', '', 'SELECT', ''),
     ('table', 'outbox_purge_schedule', '', 'SELECT', ''),
+    ('table', 'outbox_retention', '', 'SELECT', ''),
     ('table', 'outbox_message_settled', '', 'SELECT', ''),
     ('function', 'outbox_purge_queue_add()', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_queue_all()', '', 'EXECUTE', ''),
     ('function', 'outbox_forgotten_before()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_never_purged(bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_purge_periods(bigint)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_retry_window()', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_retry_window_store(bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_to_us(timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_prefixes(bigint[], timestamptz, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_claim(bigint, text)', 'operator', 'EXECUTE', ''),
@@ -2655,6 +2664,12 @@ CREATE VIEW billing.outbox_restore_grant AS
   WHERE (NOT (EXISTS ( SELECT
            FROM billing.outbox_service_change n
           WHERE ((n.id > c.id) AND ((n.credential = c.credential) AND (n.destination = c.destination) AND (n.tenant_id = c.tenant_id) AND (n.company_id = c.company_id) AND (n.operation = c.operation))))));
+CREATE TABLE billing.outbox_retention (
+    id smallint NOT NULL,
+    retry_ms bigint NOT NULL,
+    CONSTRAINT outbox_retention_id_check CHECK ((id = 1)),
+    CONSTRAINT outbox_retention_retry_ms_check CHECK ((retry_ms >= 0))
+);
 CREATE TABLE billing.outbox_revision (
     message_id uuid NOT NULL,
     aggregate_id bigint NOT NULL,
@@ -2935,6 +2950,8 @@ ALTER TABLE ONLY billing.outbox_renumbered
     ADD CONSTRAINT outbox_renumbered_pkey PRIMARY KEY (aggregate_id, destination, aggregate_sequence);
 ALTER TABLE ONLY billing.outbox_restore_step
     ADD CONSTRAINT outbox_restore_step_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY billing.outbox_retention
+    ADD CONSTRAINT outbox_retention_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_revision
     ADD CONSTRAINT outbox_revision_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, revision);
 ALTER TABLE ONLY billing.outbox_route_history

@@ -1551,6 +1551,11 @@ CREATE TRIGGER billing_outbox_restore_step_no_update BEFORE UPDATE ON billing_ou
     SELECT RAISE(ABORT, 'outbox_restore_step is insert-only: UPDATE refused');
 END;
 
+CREATE TABLE billing_outbox_retention (
+    id       INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
+    retry_ms INTEGER NOT NULL CHECK (retry_ms >= 0)
+) STRICT;
+
 CREATE TABLE billing_outbox_revision (
     message_id         TEXT    NOT NULL,
     aggregate_id       INTEGER NOT NULL, -- with the sequence, which message it is of: after a purge the id may be given again

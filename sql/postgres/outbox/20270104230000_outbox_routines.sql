@@ -3102,6 +3102,29 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_retry_window ae7146c15ef4c5f3ea75a6b00dd2d27c1a52138e2750a8f352596d652499d0fa
+
+-- The stored retry window, and the time up to which purges have deleted inbox rows. Either may be NULL. No locks.
+-- Index: outbox_upkeep_purges.
+CREATE OR REPLACE FUNCTION {{p}}outbox_retry_window() RETURNS TABLE (retry_ms bigint, forgotten_us bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT (SELECT r.retry_ms FROM {{p}}outbox_retention r WHERE r.id = 1),
+        (SELECT {{p}}outbox_to_us(max(u.older_than))
+         FROM {{p}}outbox_upkeep u
+         WHERE u.action = 'trilha.inbox-message.purged')
+$$;
+
+-- source: outbox/outbox_retry_window_store d9a4566ef2f027a7827121209b79b48caf212378ff4ac62aff8ce06079195422
+
+-- Locks the row of outbox_retention.
+CREATE OR REPLACE FUNCTION {{p}}outbox_retry_window_store(p_retry_ms bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    INSERT INTO {{p}}outbox_retention AS r (id, retry_ms)
+    VALUES (1, p_retry_ms)
+    ON CONFLICT (id) DO UPDATE SET retry_ms = p_retry_ms
+    WHERE r.retry_ms <> p_retry_ms
+$$;
+
 -- source: outbox/outbox_route_add 4d66424583b3c1be58ce18644067a63881e5d8320686756ea7f0a9c7d1ea2eaf
 
 -- Messages that are in the outbox keep the destinations they were enqueued with.

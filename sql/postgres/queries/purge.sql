@@ -16,6 +16,19 @@ SELECT {{p}}outbox_purge_claim($1::int8, $2::text)::int::int8;
 -- No locks. Reads the row of outbox_purge_schedule.
 SELECT {{p}}outbox_purge_periods($1::int8);
 
+-- name: retry_window
+-- statement: reads
+-- row: retry_ms int?, forgotten_us int
+-- No locks. Reads the row of outbox_retention, and one entry of outbox_upkeep_purges.
+SELECT f.retry_ms, f.forgotten_us FROM {{p}}outbox_retry_window() f;
+
+-- name: retry_window_store
+-- statement: writes
+-- params: retry_ms int
+-- Locks the row of outbox_retention.
+/* acknowledges nothing */
+SELECT {{p}}outbox_retry_window_store($1::int8);
+
 -- name: purge_is_due
 -- statement: reads
 -- params: age_ms int, with_aggregates bool

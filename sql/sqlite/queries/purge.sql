@@ -16,6 +16,18 @@ SELECT changes();
 -- Reads one row by its key.
 SELECT settings FROM {{p}}outbox_purge_schedule WHERE id = 1 AND at_us > ?20 - ?1 * 1000;
 
+-- name: retry_window
+-- Reads the row of outbox_retention, and one entry of outbox_upkeep_purges.
+SELECT (SELECT r.retry_ms FROM {{p}}outbox_retention r WHERE r.id = 1),
+    (SELECT max(u.older_than_us) FROM {{p}}outbox_upkeep u WHERE u.action = 'trilha.inbox-message.purged');
+
+-- name: retry_window_store
+-- Writes one row, if it differs.
+INSERT INTO {{p}}outbox_retention (id, retry_ms)
+VALUES (1, ?1)
+ON CONFLICT (id) DO UPDATE SET retry_ms = ?1
+WHERE retry_ms <> ?1;
+
 -- name: purge_is_due
 -- Reads the first entry of four indexes.
 SELECT EXISTS (SELECT 1 FROM {{p}}outbox_delivery WHERE delivered_us < ?20 - ?1 * 1000)

@@ -32,16 +32,15 @@ static void add_qualifier(trilha_buffer *name, const trilha_job *outboxes, size_
 }
 
 static trilha_status add_source(trilha_mounted *mounted, trilha_job *outbox, trilha_text name, trilha_error *err) {
-  int64_t retry_ms = TRILHA_JOB_RETRY_MS;
-  if (trilha_job_text(outbox, "outboxes.retryMs").data != NULL)
-    retry_ms = trilha_job_integer(outbox, "outboxes.retryMs");
+  int64_t retry_ms = trilha_job_integer(outbox, "outboxes.retryMs");
+  if (retry_ms == 0 && trilha_job_text(outbox, "outboxes.retryMs").data != NULL) retry_ms = 1; /* 0 means none */
   const char *kept_name = trilha_arena_copy(&mounted->job->arena, name);
   if (kept_name == NULL) return trilha_error_no_memory(err);
   (void)trilha_job_required(outbox, "outboxes.url");
   mounted->sources[mounted->source_count++] =
       (trilha_mounted_source){.shown = {.name = trilha_text_of(kept_name),
                                         .schema = trilha_job_string(outbox, "outboxes.schema"),
-                                        .retry_ms = retry_ms == 0 ? 1 : retry_ms}, /* 0 would turn the window off */
+                                        .retry_ms = retry_ms},
                               .url = trilha_job_string(outbox, "outboxes.url"),
                               .has_audit_trail = trilha_job_flag(outbox, "outboxes.audited")};
   return trilha_error_copy(err, &outbox->invalid);

@@ -78,8 +78,7 @@ void trilha_job_check_outbox(const trilha_job *job, const trilha_doctor_options 
 
 /* --- retention.c --- */
 
-#define TRILHA_JOB_DAY_MS   INT64_C(86400000)
-#define TRILHA_JOB_RETRY_MS (30 * TRILHA_JOB_DAY_MS) /* the default retry window */
+#define TRILHA_JOB_DAY_MS INT64_C(86400000)
 #define TRILHA_JOB_RETENTION                                                                      \
   "retention retention.messagesMs retention.inboxMs retention.receiptsMs retention.aggregatesMs " \
   "retention.inboxMarksMs retention.retryMs retention.restoreMs "

@@ -181,7 +181,6 @@ static trilha_status resend_messages(trilha_job *job, trilha_error *error) {
                                           .reason = trilha_job_text(job, "reason"),
                                           .retry_ms = trilha_job_integer(job, "retryMs"),
                                           .allow_old = trilha_job_flag(job, "allowOld")};
-  if (options.retry_ms == 0) options.retry_ms = TRILHA_JOB_RETRY_MS;
   trilha_outbox_resend_counts counts = {0};
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_resend(job->outbox, &options, &counts, error);

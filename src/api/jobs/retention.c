@@ -19,12 +19,14 @@ bool trilha_job_retention(trilha_job *job, trilha_purge_options *ret_retention) 
   *ret_retention = (trilha_purge_options){
       .messages_ms = period(job, "retention.messagesMs", defaults ? MESSAGES_DAYS * TRILHA_JOB_DAY_MS : -1),
       .inbox_ms = period(job, "retention.inboxMs", defaults ? INBOX_DAYS * TRILHA_JOB_DAY_MS : -1),
-      .retry_ms = period(job, "retention.retryMs", TRILHA_JOB_RETRY_MS),
       .restore_ms = period(job, "retention.restoreMs", RESTORE_DAYS * TRILHA_JOB_DAY_MS),
       .receipts_ms = period(job, "retention.receiptsMs", 0),
       .aggregates_ms = period(job, "retention.aggregatesMs", 0),
       .inbox_marks_ms = period(job, "retention.inboxMarksMs", 0),
       .interval_ms = period(job, "retention.intervalMs", 0)};
+  /* A purge that leaves the inbox alone does not replace the stored window with the default. */
+  ret_retention->retry_ms =
+      period(job, "retention.retryMs", ret_retention->inbox_ms < 0 ? 0 : TRILHA_RETRY_WINDOW_DEFAULT_MS);
   if (job->invalid.status == TRILHA_OK && trilha_purge_check(ret_retention, &job->invalid) != TRILHA_OK)
     trilha_error_while(&job->invalid, "reading the option retention, which also sets the retry and restore windows");
   return true;

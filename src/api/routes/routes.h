@@ -62,7 +62,7 @@ typedef struct trilha_api_route {
 typedef struct trilha_api_source {
   trilha_text name;   /* terminated */
   const char *schema; /* may be NULL */
-  int64_t retry_ms;   /* the retry window */
+  int64_t retry_ms;   /* the host's retry window; 0: it has none */
 } trilha_api_source;
 
 typedef enum trilha_api_store { TRILHA_API_LOG, TRILHA_API_OUTBOX } trilha_api_store;

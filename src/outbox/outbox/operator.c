@@ -90,8 +90,7 @@ trilha_status trilha_outbox_reveal(trilha_outbox *outbox, trilha_text message_id
 static trilha_status operate(trilha_outbox *outbox, const trilha_outbox_operation *operation, bool discard,
                              trilha_error *error) {
   unsigned char id[16];
-  trilha_status status = trilha_outbox_check_repair(outbox, operation->user, operation->reason, error);
-  if (status == TRILHA_OK) status = trilha_outbox_check_destination(operation->destination, error);
+  trilha_status status = trilha_outbox_check_destination(operation->destination, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(operation->message_id, id, error);
   if (status != TRILHA_OK) return status;
   trilha_error own = {0};
@@ -135,6 +134,10 @@ static void selected_done(selected *s) {
   trilha_buffer_done(&s->refused);
   trilha_buffer_done(&s->lanes);
   trilha_arena_done(&s->texts);
+}
+
+static trilha_status read_window(trilha_outbox *outbox, selected *s, bool discard, trilha_error *error) {
+  return discard ? TRILHA_OK : trilha_resend_old_before(outbox, s->operation->retry_ms, &s->old_before_us, error);
 }
 
 static bool is_old(const selected *s, trilha_text created_at) {
@@ -257,6 +260,7 @@ static trilha_status operate_on_selection(trilha_outbox *outbox, selected *s, bo
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "set message_id or selection, not both");
   trilha_status status = trilha_outbox_check_repair(outbox, each.user, each.reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_destination(asked.destination, error);
+  if (status == TRILHA_OK) status = read_window(outbox, s, discard, error);
   if (status != TRILHA_OK) return status;
   bool of_removed_route = discard && trilha_text_is(asked.error_code, "ROUTE_REMOVED");
   asked.status = of_removed_route ? (trilha_text){0} : TRILHA_TEXT("DeadLettered");
@@ -284,9 +288,11 @@ static trilha_status note_age(void *user, const trilha_outbox_entry *entry) {
 
 static trilha_status operate_on_message(trilha_outbox *outbox, selected *s, bool discard, trilha_error *error) {
   const trilha_outbox_operation *operation = s->operation;
-  trilha_status status = TRILHA_OK;
-  if (operation->dry_run || s->old_before_us != 0)
-    status = trilha_outbox_message(outbox, operation->message_id, note_age, s, error);
+  trilha_status status =
+      operation->dry_run ? TRILHA_OK : trilha_outbox_check_repair(outbox, operation->user, operation->reason, error);
+  if (status == TRILHA_OK) status = read_window(outbox, s, discard, error);
+  if (status != TRILHA_OK) return status;
+  if (operation->dry_run || !discard) status = trilha_outbox_message(outbox, operation->message_id, note_age, s, error);
   if (status == TRILHA_OK) status = find_refused(outbox, operation->destination, s, error);
   s->old = s->old_ids.size > 0 && s->refused.size == 0;
   if (operation->dry_run || (status != TRILHA_OK && status != TRILHA_NOT_FOUND)) return status;
@@ -301,9 +307,7 @@ static trilha_status repair(trilha_outbox *outbox, const trilha_outbox_operation
   trilha_outbox_tally *tally = ret_tally != NULL ? ret_tally : &unwanted;
   *tally = (trilha_outbox_tally){0};
   if (outbox == NULL || operation == NULL) return trilha_outbox_missing(error, "the outbox and the operation");
-  selected s = {.operation = operation,
-                .old_before_us = discard ? 0 : trilha_resend_old_before_us(operation->retry_ms)};
-  s.leaves_old = s.old_before_us != 0 && !operation->allow_old;
+  selected s = {.operation = operation, .leaves_old = !discard && !operation->allow_old};
   const trilha_status status = operation->selection != NULL ? operate_on_selection(outbox, &s, discard, tally, error)
                                                             : operate_on_message(outbox, &s, discard, error);
   tally->old = s.old;

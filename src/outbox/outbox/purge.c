@@ -127,8 +127,9 @@ static bool is_scheduled(const purge *p) {
 static trilha_status claim(const purge *p, int64_t interval_ms, bool *ret_claimed, trilha_error *error) {
   const trilha_purge_options *r = p->retention;
   char settings[SETTINGS_SIZE];
-  snprintf(settings, sizeof settings, "%lld %lld %lld %lld %lld", (long long)r->messages_ms, (long long)r->inbox_ms,
-           (long long)r->receipts_ms, (long long)r->aggregates_ms, (long long)r->inbox_marks_ms);
+  snprintf(settings, sizeof settings, "%lld %lld %lld %lld %lld %lld", (long long)r->messages_ms,
+           (long long)r->inbox_ms, (long long)r->receipts_ms, (long long)r->aggregates_ms, (long long)r->inbox_marks_ms,
+           (long long)r->retry_ms);
   const trilha_sql_purge_claim_params params = {.interval_ms = interval_ms, .settings = trilha_text_of(settings)};
   *ret_claimed = false;
   return ask(p, trilha_sql_purge_claim_into(&params, ret_claimed), error);
@@ -266,10 +267,16 @@ static trilha_status purge_inbox_marks(purge *p, trilha_error *error) {
                    stage_of(p, p->retention->inbox_marks_ms, &p->done.inbox_marks), error);
 }
 
-/* In this order: each stage deletes what an earlier one left behind. */
+static trilha_status store_retry_window(purge *p, trilha_error *error) {
+  const trilha_purge_options *o = p->retention;
+  if (o->dry_run || (o->retry_ms == 0 && o->inbox_ms < 0)) return TRILHA_OK;
+  return ask(p, trilha_sql_retry_window_store(&(trilha_sql_retry_window_store_params){.retry_ms = o->retry_ms}), error);
+}
+
+/* In this order: the window applies before anything goes, and each stage deletes what an earlier one left behind. */
 static trilha_status run_stages(purge *p, trilha_error *error) {
-  trilha_status (*const stages[])(purge *, trilha_error *) = {purge_messages, purge_receipts, purge_aggregates,
-                                                              purge_inbox, purge_inbox_marks};
+  trilha_status (*const stages[])(purge *, trilha_error *) = {store_retry_window, purge_messages, purge_receipts,
+                                                              purge_aggregates,   purge_inbox,    purge_inbox_marks};
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && !p->stopped && i < sizeof stages / sizeof stages[0]; i++)
     status = stages[i](p, error);

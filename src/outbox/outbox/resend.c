@@ -8,6 +8,7 @@
 #include "base/uuid.h"
 #include "outbox/former_names.h"
 #include "outbox/resend.h"
+#include "trilha/purge.h"
 
 /* --- ranges --------------------------------------------------------------------------------------------------- */
 
@@ -47,9 +48,21 @@ trilha_status trilha_resend_read_since(trilha_text since, int64_t *ret_us, trilh
   return TRILHA_OK;
 }
 
-int64_t trilha_resend_old_before_us(int64_t retry_ms) {
-  const int64_t now_ms = trilha_clock_wall_us() / 1000;
-  return retry_ms <= 0 || retry_ms > now_ms ? 0 : (now_ms - retry_ms) * 1000;
+static trilha_status keep_window(void *user, const trilha_sql_retry_window_row *row, trilha_error *err) {
+  *(trilha_sql_retry_window_row *)user = *row;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_resend_old_before(trilha_outbox *outbox, int64_t retry_ms, int64_t *ret_us, trilha_error *err) {
+  trilha_sql_retry_window_row stored = {0};
+  const trilha_status status =
+      trilha_statement_on_outbox(outbox->store, trilha_sql_retry_window(keep_window, &stored), err);
+  if (retry_ms <= 0) retry_ms = stored.has_retry_ms ? stored.retry_ms : TRILHA_RETRY_WINDOW_DEFAULT_MS;
+  if (stored.has_retry_ms && stored.retry_ms < retry_ms) retry_ms = stored.retry_ms;
+  const int64_t now_us = trilha_clock_wall_us();
+  *ret_us = retry_ms > now_us / 1000 ? 0 : now_us - retry_ms * 1000;
+  if (*ret_us < stored.forgotten_us) *ret_us = stored.forgotten_us;
+  return status;
 }
 
 trilha_status trilha_resend_refuse_old(int64_t count, trilha_error *err) {
@@ -75,7 +88,7 @@ typedef struct resend {
   trilha_outbox_resend_options options;
   trilha_outbox_resend_counts counts;
   trilha_aggregate_range range;
-  int64_t since_us, now_us;
+  int64_t since_us, now_us, old_before_us;
   int64_t last_checked; /* the aggregate at which the check of ages was stopped; 0: it was not */
   planned_lane lanes[TRILHA_RESEND_AGGREGATES];
   size_t count;
@@ -144,9 +157,8 @@ static trilha_status add_risks(void *user, const trilha_sql_resend_risks_row *ro
 static trilha_status count_risks(resend *r, trilha_error *err) {
   TRILHA_BUFFER_SCOPED json = {0};
   write_lanes(r, &json);
-  const trilha_sql_resend_risks_params params = {.destination = r->range.destination,
-                                                 .lanes = trilha_buffer_text(&json),
-                                                 .old_before_us = trilha_resend_old_before_us(r->options.retry_ms)};
+  const trilha_sql_resend_risks_params params = {
+      .destination = r->range.destination, .lanes = trilha_buffer_text(&json), .old_before_us = r->old_before_us};
   const trilha_status status = trilha_buffer_check(&json, err);
   if (status != TRILHA_OK) return status;
   return trilha_statement_on_outbox(r->outbox->store, trilha_sql_resend_risks(&params, add_risks, &r->counts), err);
@@ -355,7 +367,7 @@ static bool should_stop(const resend *r, int64_t messages, bool checking) {
 
 /* Reads every range before the first one is changed. */
 static trilha_status check_age(resend *r, trilha_error *err) {
-  if (r->options.dry_run || r->options.allow_old || r->options.retry_ms <= 0) return TRILHA_OK;
+  if (r->options.dry_run || r->options.allow_old) return TRILHA_OK;
   const trilha_aggregate_range start = r->range;
   int64_t messages = 0;
   trilha_status status = trilha_aggregate_range_next(r->outbox, &r->range, err);
@@ -407,6 +419,7 @@ trilha_status trilha_outbox_resend(trilha_outbox *outbox, const trilha_outbox_re
   trilha_status status = read_options(r, options, id, error);
   if (status == TRILHA_OK) {
     status = check_former_names(r, error);
+    if (status == TRILHA_OK) status = trilha_resend_old_before(outbox, options->retry_ms, &r->old_before_us, error);
     if (status == TRILHA_OK) status = check_age(r, error);
     if (status == TRILHA_OK) status = run(r, error);
     *ret_counts = r->counts;

@@ -26,8 +26,10 @@ trilha_status trilha_former_range_next(trilha_outbox *outbox, trilha_aggregate_r
 /* USAGE (RESEND_OPTIONS) unless `since` is an ISO-8601 time. A time before 1970 gives 0. */
 trilha_status trilha_resend_read_since(trilha_text since, int64_t *ret_us, trilha_error *err) TRILHA_MUST_USE;
 
-/* The time before which a message is old; 0: none is. */
-int64_t trilha_resend_old_before_us(int64_t retry_ms);
+/* Reads the time before which a message is old. The window is the shorter of the outbox's and the caller's (0: none),
+ * or the default without either. A message is also old if a purge of this schema's inbox has gone past its time. */
+trilha_status trilha_resend_old_before(trilha_outbox *outbox, int64_t retry_ms, int64_t *ret_us,
+                                       trilha_error *err) TRILHA_MUST_USE;
 /* Returns CONFLICT (MESSAGE_TOO_OLD). */
 trilha_status trilha_resend_refuse_old(int64_t count, trilha_error *err);
 

@@ -157,7 +157,7 @@ typedef struct trilha_config_source {
 } trilha_config_source;
 /* In the order of the file; names are unique. */
 const trilha_config_source *trilha_config_outboxes(const trilha_config *config, size_t *ret_count);
-/* A source's retry_days as the retry_ms of trilha/resend.h. NULL gives the setting's default. */
+/* A source's retry_days as the retry_ms of trilha/resend.h. NULL gives 0. */
 int64_t trilha_config_retry_ms(const trilha_config_source *source);
 /* NULL: there is none of this name. */
 const trilha_config_source *trilha_config_outbox(const trilha_config *config, trilha_text name);

@@ -164,7 +164,7 @@ void trilha_config_source_show(const trilha_config_source *source, trilha_buffer
 }
 
 int64_t trilha_config_retry_ms(const trilha_config_source *source) {
-  enum { DEFAULT_DAYS = 30, MS_PER_DAY = 86400000 }; /* the default is that of docs/trilha.schema.json */
-  const int64_t days = source == NULL ? DEFAULT_DAYS : source->retry_days;
-  return days == 0 ? 1 : days * MS_PER_DAY;
+  enum { MS_PER_DAY = 86400000 };
+  if (source == NULL) return 0;
+  return source->retry_days == 0 ? 1 : source->retry_days * MS_PER_DAY;
 }

@@ -157,6 +157,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20270104190000_outbox_declarations.sql',
     '../../../sql/sqlite/outbox/20270104192000_outbox_debts.sql',
     '../../../sql/sqlite/outbox/20270104195000_outbox_route_obstacles.sql',
+    '../../../sql/sqlite/outbox/20270104196000_outbox_retry_window.sql',
     '../../../sql/sqlite/outbox/20270104235959_needs_0_7_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

@@ -57,6 +57,54 @@ def test_a_resend_of_an_old_message_needs_consent_unless_it_is_lost():
         assert statuses(db) == ["Dispatched", "Pending"]
 
 
+def test_a_resend_and_a_retry_obey_the_window_of_the_last_purge() -> None:
+    with Scene() as scene:
+        db = scene.app
+        db.install()
+
+        def purge(verb: str, *periods: str) -> None:
+            db.run("purge", verb, *BILLING, "--restore", "0s", *periods, *(WHY if verb == "run" else ()))
+
+        def old() -> int:
+            return json.loads(db.run(*RESEND).out).get("old", 0)
+
+        for key, days in (("a", 3), ("b", 40)):
+            age(db, enqueue(db, ANA, key=key), days)
+        send(db, "cat >/dev/null")
+        purge("plan", "--inbox", "2d", "--retry", "2d")
+        purge("run", "--messages", "90d")
+        assert old() == 1
+        purge("run", "--inbox", "2d", "--retry", "2d")
+        assert old() == 2 and "MESSAGE_TOO_OLD" in db.run(*RESEND, "--yes", status=1).err
+        dead = enqueue(db, ANA, key="c")
+        age(db, dead, 3)
+        send(db, "exit 1")  # which may have had an effect
+        wait_until(lambda: send(db, REFUSE) or statuses(db)[-1] == "DeadLettered", "it is dead")
+        scene.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "a", "store": db.url, "schema": "billing"}]}))
+        assert "MESSAGE_TOO_OLD" in db.run("retry", dead, *WHY, status=1).err
+        assert statuses(db) == ["Dispatched", "Dispatched", "DeadLettered"]
+        (scene.folder.path / "trilha.yaml").unlink()
+        purge("run", "--inbox", "50d", "--retry", "50d")
+        assert old() == 0
+        db.run("retry", dead, *WHY)
+
+
+def test_a_longer_window_does_not_cover_what_the_inbox_has_forgotten() -> None:
+    with Scene() as scene:
+        db = scene.app
+        db.install()
+        message = enqueue(db, ANA)
+        send(db, "cat >/dev/null")
+        accept = f"inbox_accept {'VALUES ' * db.is_sqlite}('acme', 'erp', '{message}', '{'0' * 64}')"
+        db.sql(*(f"INSERT INTO {{p}}{accept}", "DELETE FROM {p}inbox_answer") if db.is_sqlite else [f"SELECT {{p}}{accept}"])
+        for period in ("0s", "30d"):
+            db.run("purge", "run", *BILLING, "--inbox", period, "--retry", period, "--restore", "0s", *WHY)
+        assert "MESSAGE_TOO_OLD" in db.run(*RESEND, "--yes", status=1).err
+        recent = enqueue(db, ANA, key="recent")
+        send(db, "cat >/dev/null")
+        db.run("outbox", "resend", recent, *ERP, *WHY, "--yes")
+
+
 def test_a_retry_leaves_old_dead_letters_and_sends_the_others():
     with Scene() as scene:
         db = scene.app

@@ -10,6 +10,7 @@ from registry import IDLE, hook, impossible, operation
 from world import Cause
 
 REASON = ("--reason", "ticket 7")
+ANY_AGE = ("--allow-old", *REASON)  # after a purge with NO_RETENTION, every message is old
 NO_RETENTION = ("--messages", "0s", "--inbox", "0s", "--retry", "0s", "--restore", "0s", *REASON)
 BACKUPS = "back_up back_up_receiver cut_standby"
 STALE_KEYRING = "the services lack a root key"
@@ -42,7 +43,7 @@ def discard(world, destination, item):
 def retry_messages(world, outbox):
     """Retries every dead message."""
     for destination, item in (heads := some_dead_heads(world, outbox)):
-        world.run("outbox", "retry", item.id, "--source", outbox, "--destination", destination, *REASON, may_fail=bool(world.services))
+        world.run("outbox", "retry", item.id, "--source", outbox, "--destination", destination, *ANY_AGE, may_fail=bool(world.services))
     return None if heads else IDLE
 
 
@@ -88,7 +89,7 @@ def deliveries(world, item):
 def resend(world, outbox, destination):
     """Sends everything again that a destination has received."""
     sent = {item: time for item in world.model.having(COMMITTED) if item.outbox == outbox and (time := deliveries(world, item).get(destination))}
-    world.run("outbox", "resend", "--source", outbox, "--destination", destination, "--since", "1d", "--yes", *REASON)
+    world.run("outbox", "resend", "--source", outbox, "--destination", destination, "--since", "1d", "--yes", *ANY_AGE)
     world.model.allow_repeats(destination)
     left = [item for item, time in sent.items() if deliveries(world, item).get(destination) == time]
     require(not left, 1, "`trilha outbox resend` leaves out a delivered message", left)

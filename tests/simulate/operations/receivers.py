@@ -68,7 +68,7 @@ def send_all_again(world, outbox, lost):
             item.excused.add(WEBHOOK)
         world.model.done[WEBHOOK].discard(item)
     if lost:
-        world.run("outbox", "resend", "--source", outbox, "--destination", WEBHOOK, "--since", "1d", "--abandon-purged", "--yes", *REASON)
+        world.run("outbox", "resend", "--source", outbox, "--destination", WEBHOOK, "--since", "1d", "--abandon-purged", "--allow-old", "--yes", *REASON)
 
 
 @hook("check")

@@ -11,7 +11,7 @@ export interface ConsoleOutbox {
   schema?: string;
   /** The tenants whose users see it. Without it, one of several databases with the same schema is shown only to users of all tenants. */
   tenants?: readonly string[];
-  /** How long after its enqueue a message may be sent again without a confirmation. Default: that of its relay's `retention`, or 30. */
+  /** How long after its enqueue a message may be sent again without a confirmation. It can only shorten the window that a purge has stored. Default: that of its relay's `retention`. */
   retryDays?: number;
 }
 

@@ -60,13 +60,12 @@ export interface DeadMessage extends Omit<DeadMessageId, 'url'> {
 }
 
 export interface RetryDeadMessageOptions extends Audited {
-  /** Retry a message that is older than `retryDays`. Its receiver may have forgotten the id, and repeat the effect. */
+  /** Retry a message that is older than the retry window. Its receiver may have forgotten the id, and repeat the effect. */
   allowOld?: boolean;
-  /** The source's `retry_days`, if you have changed it. Default: 30. */
+  /** Can shorten the retry window that a purge has stored in the outbox. Default: that window, or 30. */
   retryDays?: number;
 }
 
-const RETRY_DAYS = 30;
 const DAY_MS = 86_400_000;
 /** @internal */
 export const RETRY_OPTIONS: OptionNames<RetryDeadMessageOptions> = {
@@ -123,9 +122,9 @@ export async function retryDeadMessage(
   const { message_id, destination } = message ?? {};
   if (typeof message_id !== 'string' || typeof destination !== 'string')
     throw invalidArgument('retryDeadMessage takes a message of listDeadMessages(), or { message_id, destination }');
-  const days = by?.retryDays ?? RETRY_DAYS;
-  if (!Number.isFinite(days) || days <= 0) throw invalidArgument('retryDays must be a positive number');
-  const age = { retryMs: Math.ceil(days * DAY_MS), allowOld: by?.allowOld };
+  const days = by?.retryDays ?? undefined;
+  if (days !== undefined && (!Number.isFinite(days) || days <= 0)) throw invalidArgument('retryDays must be a positive number');
+  const age = { retryMs: days && Math.ceil(days * DAY_MS), allowOld: by?.allowOld };
   const audit = { user: by?.user ?? session.user, reason: by?.reason };
   const outbox = locate(session, message);
   refuseDeadlock(sqliteFileOf(outbox.url), 'retryDeadMessage()');
@@ -133,7 +132,7 @@ export async function retryDeadMessage(
     .job('retryDeadMessage', { ...outbox, message_id, destination, ...audit, ...age })
     .catch((error: TrilhaError) => {
       if (error.code !== 'MESSAGE_TOO_OLD') throw error;
-      const text = `the message is older than ${days} days, so its receiver may have forgotten its id and repeat the effect: check the receiver, then pass allowOld: true`;
+      const text = `the message is older than the retry window, so its receiver may have forgotten its id and repeat the effect: check the receiver, then pass allowOld: true`;
       throw new TrilhaError({ code: error.code, kind: error.kind, message: text });
     });
 }

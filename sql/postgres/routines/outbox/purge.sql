@@ -649,3 +649,22 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_purged_page(p_destination text, p_since t
         AND p.delivered_at >= p_since
     ORDER BY 1
 $$;
+
+-- The stored retry window, and the time up to which purges have deleted inbox rows. Either may be NULL. No locks.
+-- Index: outbox_upkeep_purges.
+CREATE OR REPLACE FUNCTION {{p}}outbox_retry_window() RETURNS TABLE (retry_ms bigint, forgotten_us bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT (SELECT r.retry_ms FROM {{p}}outbox_retention r WHERE r.id = 1),
+        (SELECT {{p}}outbox_to_us(max(u.older_than))
+         FROM {{p}}outbox_upkeep u
+         WHERE u.action = 'trilha.inbox-message.purged')
+$$;
+
+-- Locks the row of outbox_retention.
+CREATE OR REPLACE FUNCTION {{p}}outbox_retry_window_store(p_retry_ms bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    INSERT INTO {{p}}outbox_retention AS r (id, retry_ms)
+    VALUES (1, p_retry_ms)
+    ON CONFLICT (id) DO UPDATE SET retry_ms = p_retry_ms
+    WHERE r.retry_ms <> p_retry_ms
+$$;

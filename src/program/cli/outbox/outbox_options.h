@@ -23,8 +23,8 @@
    {"the configuration file; default: trilha.yaml, if it exists", "a configuração; padrão: trilha.yaml, se existir"}}
 #define DESTINATION(en, pt) {"destination", 'd', TRILHA_CLI_TEXT, false, 0, "NAME", {en, pt}}
 #define ALLOW_OLD {"allow-old", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
-    {"also messages older than the source's retry_days (default 30), whose effects the receiver may repeat", \
-     "também mensagens mais antigas que o retry_days da fonte (padrão 30), cujos efeitos o destino pode repetir"}}
+    {"also messages older than the outbox's retry window (default 30 days), whose effects the receiver may repeat", \
+     "também mensagens mais antigas que a janela de repetição do outbox (padrão 30 dias), cujos efeitos o destino pode repetir"}}
 #define REASON {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail (required)", "o motivo, para a trilha de auditoria (obrigatório)"}}
 #define WHOLE_GROUP                                                                                                \
   {"cause", 0, TRILHA_CLI_TEXT, false, 0, "ID",                                                                    \

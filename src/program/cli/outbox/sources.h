@@ -20,7 +20,7 @@ int trilha_cli_source_unknown(trilha_cli *cli, const char *name);
 bool trilha_cli_source_serves(const trilha_config_source *source, trilha_text destination);
 /* The section `sources`; NULL if there is no file, or it has a fault. */
 trilha_config *trilha_cli_load_sources_quietly(const trilha_cli *cli);
-/* The retry_days of the outbox that the command works on, in milliseconds; the default if it is not registered. */
+/* The retry_days of the outbox that the command works on, in milliseconds; 0 if it is not registered. */
 int64_t trilha_cli_retry_ms(trilha_cli *cli, const trilha_cli_args *args);
 
 #endif

@@ -38,7 +38,7 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
     public OutboxTarget Target(string outbox, string? connectionString)
     {
         var schema = Options.SchemaOf(host, outbox);
-        return new(this, schema, connectionString, Options.Of(host, schema).Retention ?? Options.Retention ?? new());
+        return new(this, schema, connectionString, Options.Of(host, schema).Retention ?? Options.Retention);
     }
 
     /// <summary>The arguments' members have the library's own names. A cancellation does not stop a job that has begun.</summary>

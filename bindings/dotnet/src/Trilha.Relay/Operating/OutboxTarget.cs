@@ -8,10 +8,10 @@ internal sealed record OutboxTarget(
     OutboxJobs Jobs,
     string Schema,
     string? ConnectionString,
-    RetentionOptions Retention
+    RetentionOptions? Retention
 )
 {
-    public long? RetryMs => Retention.ToArguments().RetryMs;
+    public long? RetryMs => Retention?.ToArguments().RetryMs;
 
     public static string? TimeText(DateTimeOffset? time) =>
         time?.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
