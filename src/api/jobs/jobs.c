@@ -21,6 +21,8 @@ static trilha_status refuse_name(const char *name, trilha_error *err) {
   for (const trilha_job_kind *const *table = TABLES; *table != NULL; table++)
     for (const trilha_job_kind *kind = *table; kind->name != NULL; kind++)
       trilha_buffer_add_format(&names, " %s", kind->name);
+  for (const trilha_operation *o = trilha_operations; o->name != NULL; o++)
+    trilha_buffer_add_format(&names, " %s", o->name);
   return trilha_error_set(err, TRILHA_USAGE, "JOB_UNKNOWN", "there is no job '%s'; this library has:%s", name,
                           trilha_buffer_text(&names).data);
 }
@@ -37,7 +39,11 @@ trilha_status trilha_job_send_part(trilha_job *job, trilha_error *err) {
 trilha_status trilha_jobs_run(const trilha_job_caller *caller, const char *name, const char *arguments, char **ret_json,
                               trilha_error *err) {
   trilha_job job = {.caller = *caller, .handle = trilha_async_handle(caller->async)};
-  const trilha_job_kind *kind = find(name);
+  TRILHA_BUFFER_SCOPED names = {0};
+  job.operation = trilha_operation_find(name);
+  if (job.operation != NULL) trilha_job_operation_arguments(&names, job.operation);
+  const trilha_job_kind operation = {name, trilha_job_operate, trilha_buffer_text(&names).data, .without_log = true};
+  const trilha_job_kind *kind = job.operation != NULL ? &operation : find(name);
   if (kind == NULL) return refuse_name(name, err);
   if (job.handle == NULL && !kind->without_log) return trilha_async_refuse_without_log(err);
   trilha_error own = {0}; /* jobs read it, and some succeed after setting it */

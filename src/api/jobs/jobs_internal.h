@@ -6,13 +6,15 @@
 #include "base/error.h"
 #include "doctor/picture.h"
 #include "jobs/jobs.h"
+#include "operations/operations.h"
 #include "trilha/purge.h"
 #include "view/object.h"
 
 typedef struct trilha_job {
   trilha_job_caller caller;
   trilha *handle;
-  trilha_outbox *outbox; /* of trilha_job_open_outbox() */
+  trilha_outbox *outbox;             /* of trilha_job_open_outbox() */
+  const trilha_operation *operation; /* if the job is one */
   trilha_arena arena;
   struct trilha_job_argument *arguments;
   size_t argument_count;
@@ -67,6 +69,11 @@ bool trilha_job_is_object(const trilha_job *job, const char *name);
 trilha_outbox_options trilha_job_outbox_options(trilha_job *job);
 /* Call it after reading the other arguments, because it reports their failure too. The outbox closes with the job. */
 trilha_status trilha_job_open_outbox(trilha_job *job, trilha_error *error) TRILHA_MUST_USE;
+
+/* --- operation.c --- */
+
+void trilha_job_operation_arguments(trilha_buffer *out, const trilha_operation *operation);
+trilha_status trilha_job_operate(trilha_job *job, trilha_error *error);
 
 /* --- health.c: these only read the job, so several threads may call them --- */
 

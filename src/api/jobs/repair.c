@@ -6,47 +6,6 @@
 #include "view/breaker.h"
 #include "view/operator.h"
 #include "view/outbox.h"
-#include "view/resend.h"
-
-static trilha_status add_lane(void *out, const trilha_outbox_lane *lane) {
-  TRILHA_JSON_PUT_OBJECT(out, trilha_view_lane, lane);
-  return TRILHA_OK;
-}
-
-static trilha_status list_with_status(trilha_job *job, trilha_text lane_status, trilha_error *error) {
-  const trilha_outbox_lanes_filter filter = {.tenant_id = trilha_job_text(job, "tenant_id"),
-                                             .destination = trilha_job_text(job, "destination"),
-                                             .status = lane_status,
-                                             .error_code = trilha_job_text(job, "error_code"),
-                                             .limit = trilha_job_integer(job, "limit"),
-                                             .by_place = true,
-                                             .after_place = trilha_job_integer(job, "after")};
-  trilha_status status = trilha_job_open_outbox(job, error);
-  trilha_buffer_add_char(&job->out, '[');
-  if (status == TRILHA_OK) status = trilha_outbox_lanes(job->outbox, &filter, add_lane, &job->out, error);
-  trilha_buffer_add_char(&job->out, ']');
-  return status;
-}
-
-static trilha_status list_lanes(trilha_job *job, trilha_error *error) {
-  return list_with_status(job, trilha_job_text(job, "status"), error);
-}
-
-static trilha_status list_dead_messages(trilha_job *job, trilha_error *error) {
-  return list_with_status(job, TRILHA_TEXT("DeadLettered"), error);
-}
-
-static trilha_status retry_dead_message(trilha_job *job, trilha_error *error) {
-  const trilha_outbox_operation operation = {.message_id = trilha_job_text(job, "message_id"),
-                                             .destination = trilha_job_text(job, "destination"),
-                                             .user = trilha_job_text(job, "user"),
-                                             .reason = trilha_job_text(job, "reason"),
-                                             .retry_ms = trilha_job_integer(job, "retryMs"),
-                                             .allow_old = trilha_job_flag(job, "allowOld")};
-  trilha_status status = trilha_job_open_outbox(job, error);
-  if (status == TRILHA_OK) status = trilha_outbox_retry(job->outbox, &operation, NULL, error);
-  return status;
-}
 
 static trilha_status add_delivery(void *user, const trilha_outbox_entry *entry) {
   trilha_buffer *out = user;
@@ -158,63 +117,6 @@ static trilha_status correct_message(trilha_job *job, trilha_error *error) {
   return TRILHA_OK;
 }
 
-static trilha_status discard_message(trilha_job *job, trilha_error *error) {
-  const trilha_outbox_operation operation = {.message_id = trilha_job_required(job, "message_id"),
-                                             .destination = trilha_job_required(job, "destination"),
-                                             .user = trilha_job_required(job, "user"),
-                                             .reason = trilha_job_required(job, "reason"),
-                                             .reconciliation = trilha_job_text(job, "reconciliation"),
-                                             .override_reconciliation = trilha_job_flag(job, "override")};
-  trilha_status status = trilha_job_open_outbox(job, error);
-  if (status == TRILHA_OK) status = trilha_outbox_discard(job->outbox, &operation, NULL, error);
-  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_operated, &operation, true);
-  return status;
-}
-
-static trilha_status resend_messages(trilha_job *job, trilha_error *error) {
-  trilha_outbox_resend_options options = {.destination = trilha_job_required(job, "destination"),
-                                          .message_id = trilha_job_text(job, "message_id"),
-                                          .since = trilha_job_text(job, "since"),
-                                          .tenant_id = trilha_job_text(job, "tenant_id"),
-                                          .dry_run = trilha_job_flag(job, "dryRun"),
-                                          .user = trilha_job_text(job, "user"),
-                                          .reason = trilha_job_text(job, "reason"),
-                                          .retry_ms = trilha_job_integer(job, "retryMs"),
-                                          .allow_old = trilha_job_flag(job, "allowOld")};
-  trilha_outbox_resend_counts counts = {0};
-  trilha_status status = trilha_job_open_outbox(job, error);
-  if (status == TRILHA_OK) status = trilha_outbox_resend(job->outbox, &options, &counts, error);
-  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_resend, &options, &counts);
-  return status;
-}
-
-static trilha_status set_paused(trilha_job *job, bool paused, trilha_error *error) {
-  const trilha_text tenant = trilha_job_text(job, "tenant_id"), destination = trilha_job_text(job, "destination");
-  if (tenant.data == NULL && destination.data == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "destination or tenant_id is required");
-  const trilha_text user = trilha_job_required(job, "user"), reason = trilha_job_required(job, "reason");
-  bool changed = false, known = false;
-  trilha_status status = trilha_job_open_outbox(job, error);
-  if (status != TRILHA_OK) return status;
-  if (tenant.data == NULL) {
-    status = trilha_outbox_set_paused(job->outbox, destination, paused, user, reason, &changed, error);
-    TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_pause_change, destination, paused, changed);
-  } else {
-    status = trilha_outbox_set_tenant_paused(job->outbox, tenant, destination, paused, user, reason, &changed, &known,
-                                             error);
-    TRILHA_JSON_PUT_OBJECT(&job->out, trilha_view_tenant_pause_change, tenant, paused, changed, known);
-  }
-  return status;
-}
-
-static trilha_status pause_delivery(trilha_job *job, trilha_error *error) {
-  return set_paused(job, true, error);
-}
-
-static trilha_status resume_delivery(trilha_job *job, trilha_error *error) {
-  return set_paused(job, false, error);
-}
-
 static trilha_status probe_destination(trilha_job *job, trilha_error *error) {
   const trilha_text destination = trilha_job_required(job, "destination"), user = trilha_job_required(job, "user");
   bool asked = false;
@@ -258,26 +160,11 @@ static trilha_status complete_advice(trilha_job *job, trilha_error *error) {
 
 const trilha_job_kind trilha_repair_jobs[] = {
     {"completeAdvice", complete_advice, .arguments = "text host schema code", .without_log = true},
-    {"listLanes", list_lanes, .arguments = TRILHA_JOB_OUTBOX "destination tenant_id status error_code after limit",
-     .without_log = true},
-    {"listDeadMessages", list_dead_messages,
-     .arguments = TRILHA_JOB_OUTBOX "destination tenant_id error_code after limit", .without_log = true},
-    {"retryDeadMessage", retry_dead_message,
-     .arguments = TRILHA_JOB_OUTBOX "message_id destination user reason retryMs allowOld", .without_log = true},
     {"inspectMessage", inspect_message, .arguments = TRILHA_JOB_OUTBOX "message_id", .without_log = true},
     {"revealMessage", reveal_message, .arguments = TRILHA_JOB_OUTBOX "message_id revision user reason",
      .without_log = true},
     {"revealErrors", reveal_errors, .arguments = TRILHA_JOB_OUTBOX "message_id user reason", .without_log = true},
     {"correctMessage", correct_message, .arguments = TRILHA_JOB_OUTBOX "message_id payload revision dryRun user reason",
-     .without_log = true},
-    {"discardMessage", discard_message,
-     .arguments = TRILHA_JOB_OUTBOX "message_id destination reconciliation override user reason", .without_log = true},
-    {"resendMessages", resend_messages,
-     .arguments = TRILHA_JOB_OUTBOX "destination message_id since tenant_id retryMs allowOld dryRun user reason",
-     .without_log = true},
-    {"pauseDelivery", pause_delivery, .arguments = TRILHA_JOB_OUTBOX "destination tenant_id user reason",
-     .without_log = true},
-    {"resumeDelivery", resume_delivery, .arguments = TRILHA_JOB_OUTBOX "destination tenant_id user reason",
      .without_log = true},
     {"probeDestination", probe_destination, .arguments = TRILHA_JOB_OUTBOX "destination user reason",
      .without_log = true},

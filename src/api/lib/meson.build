@@ -45,6 +45,7 @@ rooms_of_library = [
   lib_typefile,
   lib_exchange,
   lib_story,
+  lib_operations,
   lib_routes,
   lib_jobs,
 ]

@@ -6,7 +6,7 @@
 #include "view/kafka.h"
 #include "view/operator.h"
 
-enum { COLONY_CHARS = 100, TYPE_CHARS = 300, POSITION_CHARS = 40, GROUP_ERROR_CHARS = 200, NUMBER_DIGITS = 18 };
+enum { COLONY_CHARS = 100, TYPE_CHARS = 300, POSITION_CHARS = 40, GROUP_ERROR_CHARS = 200 };
 
 void trilha_api_act_on_log(trilha_call *call, trilha_member *members, size_t count, trilha_log_work work) {
   trilha_json_document *document = NULL;
@@ -29,22 +29,6 @@ bool trilha_api_is_dry_run(const trilha_member *dry_run) {
   return !dry_run->given || dry_run->truth;
 }
 
-bool trilha_api_read_digits(trilha_text text, int64_t *ret_number) {
-  *ret_number = 0;
-  if (text.size == 0 || text.size > NUMBER_DIGITS) return false;
-  for (size_t i = 0; i < text.size; i++) {
-    if (text.data[i] < '0' || text.data[i] > '9') return false;
-    *ret_number = *ret_number * 10 + (text.data[i] - '0');
-  }
-  return true;
-}
-
-trilha_status trilha_api_read_after(trilha_text after, int64_t *ret_number, trilha_error *error) {
-  if (trilha_api_read_digits(after, ret_number) || after.data == NULL) return TRILHA_OK;
-  return trilha_error_set(error, TRILHA_INVALID, "REQUEST_INVALID",
-                          "after must be \"0\", or `next` of the previous response");
-}
-
 /* --- dead letters ------------------------------------------------------------------------------------------------- */
 
 static trilha_status retry(trilha_call *call, trilha_dead_letters_retry_options options, trilha_error *error) {
@@ -59,7 +43,7 @@ enum { RETRY_COLONY, RETRY_ERROR, RETRY_CAUSE, RETRY_AFTER, RETRY_LIMIT, RETRY_R
 
 static trilha_status retry_many(trilha_call *call, const trilha_member *m, trilha_error *error) {
   int64_t after = 0;
-  const trilha_status status = trilha_api_read_after(m[RETRY_AFTER].text, &after, error);
+  const trilha_status status = trilha_operation_read_after(m[RETRY_AFTER].text, &after, error);
   if (status != TRILHA_OK) return status;
   return retry(call,
                (trilha_dead_letters_retry_options){.colonia = m[RETRY_COLONY].text,
@@ -85,7 +69,7 @@ void trilha_api_letters_retry(trilha_call *call) {
 
 static trilha_status retry_one(trilha_call *call, const trilha_member *reason, trilha_error *error) {
   int64_t id = 0;
-  if (!trilha_api_read_digits(call->operands[0], &id) || id == 0)
+  if (!trilha_operation_read_digits(call->operands[0], &id) || id == 0)
     return trilha_error_set(error, TRILHA_INVALID, "ID_INVALID", "a dead letter's id is a number from 1");
   return retry(call, (trilha_dead_letters_retry_options){.id = id, .reason = reason->text}, error);
 }
@@ -128,7 +112,7 @@ enum { MOVE_TYPE, MOVE_AFTER, MOVE_REASON, MOVE_DRY_RUN, MOVE_GROUP, MOVE_MEMBER
 
 static trilha_status read_position(trilha *handle, trilha_text text, int64_t *ret_after, trilha_error *error) {
   if (trilha_text_is(text, "end")) return trilha_last_sequence(handle, ret_after, error);
-  if (trilha_text_is(text, "start") || trilha_api_read_digits(text, ret_after)) return TRILHA_OK;
+  if (trilha_text_is(text, "start") || trilha_operation_read_digits(text, ret_after)) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_INVALID, "REQUEST_INVALID",
                           "after must be a sequence in a string, start or end");
 }

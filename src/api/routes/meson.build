@@ -1,7 +1,7 @@
 console_assets = custom_target('console_assets', output : ['console_assets.c', 'console_assets.h'], input : console_files,
   command : [tool_embed_file, 'trilha_console', '@OUTPUT0@', '@OUTPUT1@', '--root', console_root, '@INPUT@'])
 
-routes_modules = [dep_base, dep_json, dep_access, dep_exchange, dep_cloudevent, dep_view, dep_doctor, dep_story]
+routes_modules = [dep_base, dep_json, dep_access, dep_exchange, dep_cloudevent, dep_view, dep_doctor, dep_story, dep_operations]
 lib_routes = static_library('trilha_routes',
   files(
     'aliases.c',
@@ -17,6 +17,7 @@ lib_routes = static_library('trilha_routes',
     'log_browse.c',
     'me.c',
     'operate.c',
+    'operation.c',
     'outbox_act.c',
     'outbox_breakers.c',
     'outbox_browse.c',

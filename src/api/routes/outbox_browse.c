@@ -1,4 +1,4 @@
-/* routes/outbox_browse: what is stuck in a registered outbox and why, and pausing its destinations. Never a payload. */
+/* routes/outbox_browse: what is stuck in a registered outbox and why. Never a payload. */
 #include <stdio.h>
 
 #include "base/error.h"
@@ -53,77 +53,6 @@ static trilha_status list_destinations(trilha_call *call, trilha_outbox *outbox,
 void trilha_api_outbox_destinations(trilha_call *call) {
   if (trilha_api_no_parameters(call) && trilha_api_all_tenants(call))
     trilha_api_with_outbox(call, list_destinations, NULL);
-}
-
-typedef struct pause_request {
-  trilha_member reason;
-  bool paused;
-} pause_request;
-
-static trilha_status set_paused(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const pause_request *request = user;
-  bool changed = false;
-  trilha_status status =
-      trilha_outbox_set_paused(outbox, call->operands[1], request->paused,
-                               trilha_text_of(call->caller.identity.subject), request->reason.text, &changed, error);
-  if (status == TRILHA_OK)
-    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_pause_change, call->operands[1], request->paused, changed);
-  return status;
-}
-
-static void change_pause(trilha_call *call, bool paused) {
-  pause_request request = {.reason = {.name = "reason", .needed = true}, .paused = paused};
-  trilha_json_document *document = NULL;
-  if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
-  if (trilha_api_body(call, &request.reason, 1, &document)) trilha_api_with_outbox(call, set_paused, &request);
-  trilha_json_document_free(document);
-}
-
-void trilha_api_outbox_pause(trilha_call *call) {
-  change_pause(call, true);
-}
-
-void trilha_api_outbox_resume(trilha_call *call) {
-  change_pause(call, false);
-}
-
-typedef struct tenant_pause_request {
-  trilha_member members[3]; /* tenant, destination, reason */
-  bool paused;
-} tenant_pause_request;
-
-static trilha_status set_tenant_paused(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const tenant_pause_request *request = user;
-  const trilha_member *m = request->members;
-  bool changed = false, known = false;
-  trilha_status status = trilha_outbox_set_tenant_paused(outbox, m[0].text, m[1].text, request->paused,
-                                                         trilha_text_of(call->caller.identity.subject), m[2].text,
-                                                         &changed, &known, error);
-  if (status == TRILHA_OK)
-    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_tenant_pause_change, m[0].text, request->paused, changed,
-                           known);
-  return status;
-}
-
-/* A tenant's own token could otherwise end an operator's pause. */
-static void change_tenant_pause(trilha_call *call, bool paused) {
-  enum { NAME_CHARS = 255 };
-  tenant_pause_request request = {{{.name = "tenant", .needed = true, .chars_max = NAME_CHARS},
-                                   {.name = "destination", .chars_max = NAME_CHARS},
-                                   {.name = "reason", .needed = true}},
-                                  paused};
-  trilha_json_document *document = NULL;
-  if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
-  if (trilha_api_body(call, request.members, 3, &document)) trilha_api_with_outbox(call, set_tenant_paused, &request);
-  trilha_json_document_free(document);
-}
-
-void trilha_api_tenant_pause(trilha_call *call) {
-  change_tenant_pause(call, true);
-}
-
-void trilha_api_tenant_resume(trilha_call *call) {
-  change_tenant_pause(call, false);
 }
 
 /* --- lanes -------------------------------------------------------------------------------------------------------- */

@@ -1,13 +1,12 @@
 /* routes: what operators see of registered outboxes. Never a payload: that is another route, which says who and why. */
 #include "routes/routes_internal.h"
-#include "view/cause.h"
 #include "view/outbox.h"
 #include "view/quota_holders.h"
 
 /* The rows of an answer, and where a next page goes on. */
 typedef struct rows {
   trilha_buffer *out;
-  int64_t count, last;
+  int64_t count;
   trilha_buffer *place; /* of the last row, where it is a text */
 } rows;
 
@@ -40,61 +39,6 @@ static trilha_status standing(trilha_call *call, trilha_outbox *outbox, void *us
 
 void trilha_api_outbox_status(trilha_call *call) {
   if (trilha_api_no_parameters(call) && trilha_api_all_tenants(call)) trilha_api_with_outbox(call, standing, NULL);
-}
-
-/* --- lanes ------------------------------------------------------------------------------------------------------- */
-
-static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
-  rows *r = user;
-  r->count++;
-  r->last = lane->place;
-  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_lane_with_cause, lane);
-  return TRILHA_OK;
-}
-
-/* A page that was full has a next one, which may be empty. */
-static trilha_status lanes(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const trilha_outbox_lanes_filter *filter = user;
-  rows r = rows_begin(call);
-  trilha_status status = trilha_outbox_lanes(outbox, filter, add_lane, &r, error);
-  trilha_json_close_array(r.out);
-  trilha_view_next(r.out, filter->by_place && r.count == filter->limit ? r.last : 0);
-  trilha_json_close(r.out);
-  return status;
-}
-
-/* The default and the most of the library. */
-static int64_t limit_of(const trilha_parameter *parameter, int64_t most) {
-  enum { ROWS_DEFAULT = 100 };
-  if (!parameter->given) return ROWS_DEFAULT;
-  return parameter->number > most ? most : parameter->number;
-}
-
-void trilha_api_outbox_lanes(trilha_call *call) {
-  enum { TENANT, DESTINATION, STATUS, CODE, CAUSE, LIMITE, APOS, COUNT };
-  trilha_parameter p[COUNT] = {
-      [TENANT] = {.name = "tenant"},
-      [DESTINATION] = {.name = "destination"},
-      [STATUS] = {.name = "status"},
-      [CODE] = {.name = "code"},
-      [CAUSE] = {.name = "cause"},
-      [LIMITE] = {.name = "limite", .is_number = true, .least = 1},
-      [APOS] = {.name = "apos", .is_number = true},
-  };
-  TRILHA_BUFFER_SCOPED memory;
-  trilha_buffer_init(&memory, 0);
-  if (!trilha_api_parameters(call, p, COUNT, &memory) ||
-      !trilha_api_tenant(call, &p[TENANT].text, "trilha.outbox-lane.viewed"))
-    return;
-  trilha_outbox_lanes_filter filter = {.tenant_id = p[TENANT].text,
-                                       .destination = p[DESTINATION].text,
-                                       .status = p[STATUS].text,
-                                       .error_code = p[CODE].text,
-                                       .limit = limit_of(&p[LIMITE], TRILHA_OUTBOX_LANES_MAX),
-                                       .by_place = p[APOS].given,
-                                       .after_place = p[APOS].number,
-                                       .cause = p[CAUSE].text};
-  trilha_api_with_outbox(call, lanes, &filter);
 }
 
 /* --- one message ---------------------------------------------------------------------------------------------------
@@ -220,6 +164,13 @@ static trilha_status conflicts(trilha_call *call, trilha_outbox *outbox, void *u
   trilha_status status = trilha_inbox_conflicts(outbox, filter, add_conflict, &r, error);
   end_inbox(&r, filter->limit);
   return status;
+}
+
+/* The default and the most of the library. */
+static int64_t limit_of(const trilha_parameter *parameter, int64_t most) {
+  enum { ROWS_DEFAULT = 100 };
+  if (!parameter->given) return ROWS_DEFAULT;
+  return parameter->number > most ? most : parameter->number;
 }
 
 static void look_into_inbox(trilha_call *call, trilha_outbox_work work, const char *action) {

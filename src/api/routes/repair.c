@@ -1,13 +1,10 @@
-/* routes/repair: dismissing dead letters, retiring consumers, sending delivered messages again, and revealing answers.
+/* routes/repair: dismissing dead letters, retiring consumers, and revealing answers.
  * The library writes each audit row in the transaction of its change. */
 #include "view/repair.h"
 
-#include "base/clock.h"
 #include "base/error.h"
-#include "base/moment.h"
 #include "routes/routes_internal.h"
 #include "view/operator.h"
-#include "view/resend.h"
 
 enum { COLONY_CHARS = 100, NAME_CHARS = 300, GROUP_ERROR_CHARS = 200, SHORT_CHARS = 64 };
 
@@ -49,7 +46,7 @@ static trilha_status dismiss_many(trilha_call *call, const trilha_member *m, tri
                                     .reason = m[DISMISS_REASON].text,
                                     .dry_run = trilha_api_is_dry_run(&m[DISMISS_DRY_RUN])};
   if (m[DISMISS_NEWEST].given &&
-      (!trilha_api_read_digits(m[DISMISS_NEWEST].text, &options.newest_id) || options.newest_id == 0))
+      (!trilha_operation_read_digits(m[DISMISS_NEWEST].text, &options.newest_id) || options.newest_id == 0))
     return trilha_error_set(error, TRILHA_INVALID, "REQUEST_INVALID",
                             "newest_id must be a dead letter's id in a string");
   return dismiss(call, options, error);
@@ -68,7 +65,7 @@ void trilha_api_letters_dismiss(trilha_call *call) {
 
 static trilha_status dismiss_one(trilha_call *call, const trilha_member *m, trilha_error *error) {
   trilha_dismiss_options options = {.reason = m[DISMISS_REASON].text, .dry_run = m[DISMISS_DRY_RUN].truth};
-  if (!trilha_api_read_digits(call->operands[0], &options.id) || options.id == 0)
+  if (!trilha_operation_read_digits(call->operands[0], &options.id) || options.id == 0)
     return trilha_error_set(error, TRILHA_INVALID, "ID_INVALID", "a dead letter's id is a number from 1");
   return dismiss(call, options, error);
 }
@@ -104,74 +101,6 @@ void trilha_api_consumer_retire(trilha_call *call) {
 }
 
 /* --- messages ----------------------------------------------------------------------------------------------------- */
-
-enum {
-  RESEND_REASON,
-  RESEND_DRY_RUN,
-  RESEND_MESSAGE,
-  RESEND_SINCE,
-  RESEND_LOST,
-  RESEND_TENANT,
-  RESEND_ABANDON,
-  RESEND_ALLOW_OLD,
-  RESEND_AFTER,
-  RESEND_MEMBERS
-};
-
-enum { RESEND_PAGE_MESSAGES = 20000, RESEND_PAGE_MS = 3000 };
-
-static bool is_page_full(void *context, int64_t messages, bool checking) {
-  trilha_deadline *ends = context;
-  const bool is_full = messages >= RESEND_PAGE_MESSAGES || trilha_deadline_passed(*ends);
-  if (is_full && checking) *ends = trilha_deadline_in_ms(RESEND_PAGE_MS);
-  return is_full;
-}
-
-static trilha_status resend(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const trilha_member *m = user;
-  char since[TRILHA_TIMESTAMP_SIZE];
-  int64_t since_us = 0;
-  if (m[RESEND_SINCE].given && !trilha_moment_parse(m[RESEND_SINCE].text, trilha_clock_wall_us(), &since_us))
-    return trilha_error_set(error, TRILHA_USAGE, "RESEND_OPTIONS", "since must be %s",
-                            trilha_moment_expected(m[RESEND_SINCE].text));
-  trilha_timestamp_format(since_us < 0 ? 0 : since_us, since);
-  trilha_deadline page_ends = trilha_deadline_in_ms(RESEND_PAGE_MS);
-  trilha_outbox_resend_options options = {.destination = call->operands[1],
-                                          .message_id = m[RESEND_MESSAGE].text,
-                                          .since = trilha_text_of(m[RESEND_SINCE].given ? since : NULL),
-                                          .lost = m[RESEND_LOST].truth,
-                                          .tenant_id = m[RESEND_TENANT].text,
-                                          .abandon_purged = m[RESEND_ABANDON].truth,
-                                          .retry_ms = trilha_api_source_named(call, call->operands[0]).retry_ms,
-                                          .allow_old = m[RESEND_ALLOW_OLD].truth,
-                                          .dry_run = trilha_api_is_dry_run(&m[RESEND_DRY_RUN]),
-                                          .user = subject_of(call),
-                                          .reason = m[RESEND_REASON].text,
-                                          .should_stop = m[RESEND_AFTER].given ? is_page_full : NULL,
-                                          .context = &page_ends};
-  trilha_outbox_resend_counts counts = {0};
-  trilha_status status = trilha_api_read_after(m[RESEND_AFTER].text, &options.after, error);
-  if (status == TRILHA_OK) status = trilha_outbox_resend(outbox, &options, &counts, error);
-  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_resend, &options, &counts);
-  return status;
-}
-
-void trilha_api_outbox_resend(trilha_call *call) {
-  trilha_member m[RESEND_MEMBERS] = {[RESEND_REASON] = REASON,
-                                     [RESEND_DRY_RUN] = DRY_RUN,
-                                     [RESEND_MESSAGE] = {.name = "message_id", .chars_max = SHORT_CHARS},
-                                     [RESEND_SINCE] = {.name = "since", .chars_max = SHORT_CHARS},
-                                     [RESEND_AFTER] = {.name = "after"},
-                                     [RESEND_LOST] = {.name = "lost", .kind = TRILHA_MEMBER_BOOLEAN},
-                                     [RESEND_TENANT] = {.name = "tenant", .chars_max = NAME_CHARS},
-                                     [RESEND_ALLOW_OLD] = {.name = "allow_old", .kind = TRILHA_MEMBER_BOOLEAN},
-                                     [RESEND_ABANDON] = {.name = "abandon_purged", .kind = TRILHA_MEMBER_BOOLEAN}};
-  trilha_json_document *document = NULL;
-  if (trilha_api_no_parameters(call) && trilha_api_body(call, m, RESEND_MEMBERS, &document) &&
-      trilha_api_tenant(call, &m[RESEND_TENANT].text, NULL))
-    trilha_api_with_outbox(call, resend, m);
-  trilha_json_document_free(document);
-}
 
 typedef struct revealed {
   trilha_buffer *attempts;

@@ -2,10 +2,14 @@
 #ifndef TRILHA_ROUTES_ROUTES_INTERNAL_H
 #define TRILHA_ROUTES_ROUTES_INTERNAL_H
 
+#include "operations/operations.h"
 #include "routes/routes.h"
 
 /* sources.c. All zero if the host has no source of this name. */
 trilha_api_source trilha_api_source_named(const trilha_call *call, trilha_text name);
+
+/* operation.c */
+void trilha_api_operate(trilha_call *call, const trilha_api_route *route);
 
 void trilha_api_me(trilha_call *call);
 void trilha_api_events(trilha_call *call);
@@ -21,7 +25,6 @@ void trilha_api_error_codes(trilha_call *call);
 void trilha_api_log(trilha_call *call);
 /* Of registered outboxes (outbox_look.c, outbox_act.c): the same calls of the library as the command line's. */
 void trilha_api_outbox_status(trilha_call *call);
-void trilha_api_outbox_lanes(trilha_call *call);
 void trilha_api_outbox_inbox(trilha_call *call);
 void trilha_api_outbox_conflicts(trilha_call *call);
 void trilha_api_outbox_workers(trilha_call *call);
@@ -30,11 +33,7 @@ void trilha_api_outbox_revisions(trilha_call *call);
 void trilha_api_outbox_receipts(trilha_call *call);
 void trilha_api_outbox_record(trilha_call *call);
 void trilha_api_outbox_reveal(trilha_call *call);
-void trilha_api_outbox_retry(trilha_call *call);
-void trilha_api_outbox_discard(trilha_call *call);
 void trilha_api_outbox_correct(trilha_call *call);
-void trilha_api_outbox_retry_many(trilha_call *call);
-void trilha_api_outbox_discard_many(trilha_call *call);
 void trilha_api_outbox_drain(trilha_call *call);
 void trilha_api_outbox_breakers(trilha_call *call);
 void trilha_api_outbox_probe(trilha_call *call);
@@ -51,8 +50,6 @@ void trilha_api_events_search(trilha_call *call);
 void trilha_api_audit_search(trilha_call *call);
 void trilha_api_letters_search(trilha_call *call);
 void trilha_api_letter_groups(trilha_call *call);
-/* Reads the cursor of a bulk action, 0 if it is absent. INVALID (REQUEST_INVALID). */
-trilha_status trilha_api_read_after(trilha_text after, int64_t *ret_number, trilha_error *error) TRILHA_MUST_USE;
 /* USAGE (PARAMETER_INVALID) unless the parameter `by` of a list of groups is absent or "cause". */
 trilha_status trilha_api_check_grouping(trilha_text by, trilha_error *error) TRILHA_MUST_USE;
 void trilha_api_handlers(trilha_call *call);
@@ -66,8 +63,6 @@ typedef trilha_status (*trilha_log_work)(trilha_call *call, const trilha_member 
 void trilha_api_act_on_log(trilha_call *call, trilha_member *members, size_t count, trilha_log_work work);
 /* An action on many rows is a dry run unless the request has "dry_run": false. */
 bool trilha_api_is_dry_run(const trilha_member *dry_run);
-/* Reads 1 to 18 decimal digits. */
-bool trilha_api_read_digits(trilha_text text, int64_t *ret_number);
 void trilha_api_letters_retry(trilha_call *call);
 void trilha_api_letter_retry(trilha_call *call);
 void trilha_api_consumer_pause(trilha_call *call);
@@ -81,10 +76,6 @@ void trilha_api_outbox_cancel(trilha_call *call);
 /* outbox_browse.c */
 void trilha_api_outbox_routes(trilha_call *call);
 void trilha_api_outbox_destinations(trilha_call *call);
-void trilha_api_outbox_pause(trilha_call *call);
-void trilha_api_outbox_resume(trilha_call *call);
-void trilha_api_tenant_pause(trilha_call *call);
-void trilha_api_tenant_resume(trilha_call *call);
 void trilha_api_outbox_blocked(trilha_call *call);
 void trilha_api_outbox_lane(trilha_call *call);
 void trilha_api_outbox_tenants(trilha_call *call);
@@ -97,7 +88,6 @@ void trilha_api_outbox_message_operations(trilha_call *call);
 void trilha_api_letters_dismiss(trilha_call *call);
 void trilha_api_letter_dismiss(trilha_call *call);
 void trilha_api_consumer_retire(trilha_call *call);
-void trilha_api_outbox_resend(trilha_call *call);
 void trilha_api_outbox_attempts_reveal(trilha_call *call);
 
 /* --- CloudEvents (cloudevents.c)

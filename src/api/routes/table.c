@@ -42,9 +42,9 @@ static const route ROUTES[] = {
     {"/api/v1/outbox/find", "GET", TRILHA_ROUTE_OUTBOX_FIND, trilha_api_outbox_find},
     {"/api/v1/outbox/story", "GET", TRILHA_ROUTE_OUTBOX_STORY, trilha_api_outbox_story},
     {OUTBOX "/status", "GET", TRILHA_ROUTE_OUTBOX_STATUS, trilha_api_outbox_status},
-    {OUTBOX "/lanes", "GET", TRILHA_ROUTE_OUTBOX_LANES, trilha_api_outbox_lanes},
-    {OUTBOX "/retry", "POST", TRILHA_ROUTE_OUTBOX_RETRY_MANY, trilha_api_outbox_retry_many},
-    {OUTBOX "/discard", "POST", TRILHA_ROUTE_OUTBOX_DISCARD_MANY, trilha_api_outbox_discard_many},
+    {OUTBOX "/lanes", "GET", TRILHA_ROUTE_OUTBOX_LANES, .operation = "listLanes"},
+    {OUTBOX "/retry", "POST", TRILHA_ROUTE_OUTBOX_RETRY_MANY, .operation = "retryMessages"},
+    {OUTBOX "/discard", "POST", TRILHA_ROUTE_OUTBOX_DISCARD_MANY, .operation = "discardMessages"},
     {OUTBOX "/inbox", "GET", TRILHA_ROUTE_OUTBOX_INBOX, trilha_api_outbox_inbox},
     {OUTBOX "/inbox/conflicts", "GET", TRILHA_ROUTE_OUTBOX_CONFLICTS, trilha_api_outbox_conflicts},
     {OUTBOX "/workers", "GET", TRILHA_ROUTE_OUTBOX_WORKERS, trilha_api_outbox_workers},
@@ -53,16 +53,19 @@ static const route ROUTES[] = {
     {OUTBOX "/probe", "POST", TRILHA_ROUTE_OUTBOX_PROBE, trilha_api_outbox_probe},
     {OUTBOX "/routes", "GET", TRILHA_ROUTE_OUTBOX_ROUTES, trilha_api_outbox_routes},
     {OUTBOX "/destinations", "GET", TRILHA_ROUTE_OUTBOX_DESTINATIONS, trilha_api_outbox_destinations},
-    {OUTBOX "/destinations/*/pause", "POST", TRILHA_ROUTE_OUTBOX_PAUSE, trilha_api_outbox_pause},
-    {OUTBOX "/destinations/*/resume", "POST", TRILHA_ROUTE_OUTBOX_RESUME, trilha_api_outbox_resume},
-    {OUTBOX "/destinations/*/resend", "POST", TRILHA_ROUTE_OUTBOX_RESEND, trilha_api_outbox_resend},
+    {OUTBOX "/destinations/*/pause", "POST", TRILHA_ROUTE_OUTBOX_PAUSE, .operation = "pauseDelivery",
+     .operand = "destination", .omits = "tenant"},
+    {OUTBOX "/destinations/*/resume", "POST", TRILHA_ROUTE_OUTBOX_RESUME, .operation = "resumeDelivery",
+     .operand = "destination", .omits = "tenant"},
+    {OUTBOX "/destinations/*/resend", "POST", TRILHA_ROUTE_OUTBOX_RESEND, .operation = "resendMessages",
+     .operand = "destination", .needs = "reason"},
     {MESSAGE "/attempts/reveal", "POST", TRILHA_ROUTE_OUTBOX_ATTEMPTS_REVEAL, trilha_api_outbox_attempts_reveal},
     {OUTBOX "/blocked", "GET", TRILHA_ROUTE_OUTBOX_BLOCKED, trilha_api_outbox_blocked},
     {OUTBOX "/delayed", "GET", TRILHA_ROUTE_OUTBOX_DELAYED, trilha_api_outbox_delayed},
     {OUTBOX "/lane", "GET", TRILHA_ROUTE_OUTBOX_LANE, trilha_api_outbox_lane},
     {OUTBOX "/tenants", "GET", TRILHA_ROUTE_OUTBOX_TENANTS, trilha_api_outbox_tenants},
-    {OUTBOX "/tenants/pause", "POST", TRILHA_ROUTE_OUTBOX_PAUSE, trilha_api_tenant_pause},
-    {OUTBOX "/tenants/resume", "POST", TRILHA_ROUTE_OUTBOX_RESUME, trilha_api_tenant_resume},
+    {OUTBOX "/tenants/pause", "POST", TRILHA_ROUTE_OUTBOX_PAUSE, .operation = "pauseDelivery", .needs = "tenant"},
+    {OUTBOX "/tenants/resume", "POST", TRILHA_ROUTE_OUTBOX_RESUME, .operation = "resumeDelivery", .needs = "tenant"},
     {OUTBOX "/operations", "GET", TRILHA_ROUTE_OUTBOX_OPERATIONS, trilha_api_outbox_operations},
     {OUTBOX "/messages", "GET", TRILHA_ROUTE_OUTBOX_MESSAGES, trilha_api_outbox_messages},
     {MESSAGE "/attempts", "GET", TRILHA_ROUTE_OUTBOX_ATTEMPTS, trilha_api_outbox_attempts},
@@ -72,9 +75,9 @@ static const route ROUTES[] = {
     {MESSAGE "/receipts", "GET", TRILHA_ROUTE_OUTBOX_RECEIPTS, trilha_api_outbox_receipts},
     {MESSAGE "/receipts", "POST", TRILHA_ROUTE_OUTBOX_RECORD, trilha_api_outbox_record},
     {MESSAGE "/reveal", "POST", TRILHA_ROUTE_OUTBOX_REVEAL, trilha_api_outbox_reveal},
-    {MESSAGE "/retry", "POST", TRILHA_ROUTE_OUTBOX_RETRY, trilha_api_outbox_retry},
+    {MESSAGE "/retry", "POST", TRILHA_ROUTE_OUTBOX_RETRY, .operation = "retryDeadMessage", .operand = "message_id"},
     {MESSAGE "/cancel", "POST", TRILHA_ROUTE_OUTBOX_CANCEL, trilha_api_outbox_cancel},
-    {MESSAGE "/discard", "POST", TRILHA_ROUTE_OUTBOX_DISCARD, trilha_api_outbox_discard},
+    {MESSAGE "/discard", "POST", TRILHA_ROUTE_OUTBOX_DISCARD, .operation = "discardMessage", .operand = "message_id"},
     {MESSAGE "/correct", "POST", TRILHA_ROUTE_OUTBOX_CORRECT, trilha_api_outbox_correct},
     {0},
 };
@@ -159,7 +162,9 @@ static void run(trilha_call *call, const route *r) {
     return;
   }
   if (!trilha_api_resolve_path(call, r->path)) return;
-  if (reads_events(r) && call->log != NULL && call->host->read_events != NULL)
+  if (r->operation != NULL)
+    trilha_api_operate(call, r);
+  else if (reads_events(r) && call->log != NULL && call->host->read_events != NULL)
     call->host->read_events(call, r);
   else
     r->run(call);

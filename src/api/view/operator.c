@@ -43,11 +43,6 @@ void trilha_view_pause_change(trilha_buffer *out, trilha_text name, bool paused,
   trilha_json_put_bool(out, "changed", changed);
 }
 
-void trilha_view_tenant_pause_change(trilha_buffer *out, trilha_text tenant, bool paused, bool changed, bool known) {
-  trilha_view_pause_change(out, tenant, paused, changed);
-  trilha_json_put_bool(out, "known", known);
-}
-
 void trilha_view_cursor_move(trilha_buffer *out, trilha_text colonia, trilha_text tipo, int64_t after,
                              const trilha_cursor_preview *preview, bool dry_run) {
   trilha_json_put_text(out, "colonia", colonia);

@@ -13,7 +13,6 @@ void trilha_view_dead_letter_group(trilha_buffer *out, const trilha_dead_letter_
 void trilha_view_retried(trilha_buffer *out, const trilha_dead_letters_retried *retried, bool dry_run);
 void trilha_view_handler(trilha_buffer *out, const trilha_handler_guarantee *handler);
 void trilha_view_pause_change(trilha_buffer *out, trilha_text name, bool paused, bool changed);
-void trilha_view_tenant_pause_change(trilha_buffer *out, trilha_text tenant, bool paused, bool changed, bool known);
 void trilha_view_cursor_move(trilha_buffer *out, trilha_text colonia, trilha_text tipo, int64_t after,
                              const trilha_cursor_preview *preview, bool dry_run);
 void trilha_view_route(trilha_buffer *out, trilha_text type_pattern, trilha_text destination);

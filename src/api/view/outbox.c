@@ -125,13 +125,6 @@ void trilha_view_declared_handler(trilha_buffer *out, const trilha_declared_hand
   trilha_json_put_text(out, "workers", handler->workers);
 }
 
-void trilha_view_operated(trilha_buffer *out, const trilha_outbox_operation *operation, bool discarded) {
-  trilha_json_put_text(out, "message_id", operation->message_id);
-  trilha_json_put_text(out, "destination", operation->destination);
-  trilha_json_put_string(out, "done", discarded ? "discarded" : "retried");
-  trilha_json_put_bool(out, "dry_run", false);
-}
-
 void trilha_view_tally(trilha_buffer *out, const trilha_outbox_tally *tally, bool dry_run) {
   trilha_json_put_number(out, "selected", tally->selected);
   trilha_json_put_number(out, "done", tally->done);

@@ -21,8 +21,6 @@ void trilha_view_revision(trilha_buffer *out, const trilha_outbox_revision *revi
 void trilha_view_receipt(trilha_buffer *out, const trilha_outbox_receipt *receipt);
 void trilha_view_worker(trilha_buffer *out, const trilha_outbox_worker *worker);
 void trilha_view_declared_handler(trilha_buffer *out, const trilha_declared_handler *handler);
-/* The result of retrying or discarding one message. */
-void trilha_view_operated(trilha_buffer *out, const trilha_outbox_operation *operation, bool discarded);
 /* The result of a bulk retry or discard. `count` repeats `done`. */
 void trilha_view_tally(trilha_buffer *out, const trilha_outbox_tally *tally, bool dry_run);
 void trilha_view_corrected(trilha_buffer *out, const trilha_outbox_corrected *corrected, bool dry_run);

@@ -130,6 +130,7 @@ lib_cli = static_library('trilha_cli',
     'outbox/story.c',
     'outbox/story_print.c',
     'outbox/standing.c',
+    'outbox/operation.c',
     'outbox/outbox_ask.c',
     'outbox/outbox_moving.c',
     'outbox/causes.c',
@@ -183,5 +184,5 @@ lib_cli = static_library('trilha_cli',
     'service/transports.c',
     'service/worker_part.c',
   ), demo_types, error_page, demo_queries, starter_files,
-  include_directories : [include_public, include_modules], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_yaml, dep_typefile, dep_bus, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_story, dep_console, dep_serve, dep_transport_exec, dep_sqlite, dep_utf8proc])
+  include_directories : [include_public, include_modules], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_yaml, dep_typefile, dep_bus, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_story, dep_operations, dep_console, dep_serve, dep_transport_exec, dep_sqlite, dep_utf8proc])
 dep_cli = declare_dependency(link_with : lib_cli, include_directories : [include_public, include_modules], dependencies : [dep_base])

@@ -132,7 +132,7 @@ static void a_dead_message_is_inspected_corrected_retried_and_discarded(void **s
   expect_of(a, &m, "correctMessage", ",'payload':'{\\'total\\':5}'" WHO, "'revision':2");
   assert_string_equal(refuse_next(a)->payload.data, "{\"total\":5}");
   expect_of(a, &m, "revealMessage", WHO, "total");
-  expect_of(a, &m, "retryDeadMessage", ERP WHO, "null");
+  expect_of(a, &m, "retryDeadMessage", ERP WHO, "'done':'retried'");
   refuse_next(a);
   expect_of(a, &m, "recordReceipt", ERP ",'fact':'Unknown','user':'ana'", "'recorded':true");
   expect_of(a, &m, "discardMessage", ERP WHO, m.message_id);

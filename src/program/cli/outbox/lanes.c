@@ -1,16 +1,13 @@
 /* cli/outbox/lanes: `trilha outbox lanes`. */
 #include "cli/core/advice.h"
 #include "cli/core/messages.h"
-#include "cli/core/record.h"
 #include "cli/outbox/causes.h"
 #include "cli/outbox/lanes_table.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/restore/notice.h"
-#include "view/cause.h"
-
-enum { LANES_DEFAULT = 100 };
 
 /* The rows of a list of lanes, where it ends, and which holds were among them. */
 typedef struct lane_rows {
@@ -58,19 +55,16 @@ static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *
   if (l->other) trilha_cli_hint(cli, SAY_HELD_OTHER);
 }
 
-static trilha_status put_lane(void *user, const trilha_outbox_lane *lane) {
-  lane_rows *l = user;
+static void add_lane(trilha_cli_operation *o, const void *record) {
+  const trilha_outbox_lane *lane = record;
+  lane_rows *l = o->context;
   trilha_cli_rows *r = &l->rows;
   r->count++;
   l->last = lane->place;
   note_hold(l, lane->held);
-  if (r->cli->json) {
-    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_lane_with_cause, lane);
-    return TRILHA_OK;
-  }
   if (l->narrow != NULL) {
     trilha_cli_lanes_table_add(r->cli, l->narrow, lane);
-    return TRILHA_OK;
+    return;
   }
   trilha_cli_table_add(&r->table, lane->status);
   trilha_cli_table_add(&r->table, lane->destination);
@@ -88,43 +82,33 @@ static trilha_status put_lane(void *user, const trilha_outbox_lane *lane) {
   if (lane->cause != NULL) trilha_buffer_add_string(&cause, ": ");
   trilha_cli_add_error_of(&cause, lane->message_id, lane->error_text);
   trilha_cli_table_add(&r->table, cause.size == 0 ? lane->error_text : trilha_buffer_text(&cause));
-  return TRILHA_OK;
 }
 
-static trilha_status lanes(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  static const char *const headings[] = {"STATUS", "DESTINATION", "TENANT",     "AGGREGATE", "KEY",  "HEAD",
-                                         "BEHIND", "ATTEMPTS",    "MESSAGE_ID", "HELD",      "CODE", "ERROR"};
-  const trilha_outbox_lanes_filter filter = {.tenant_id = trilha_cli_text(args, "tenant"),
-                                             .destination = trilha_cli_text(args, "destination"),
-                                             .status = trilha_cli_text(args, "status"),
-                                             .error_code = trilha_cli_text(args, "code"),
-                                             .limit = trilha_cli_number(args, "limit", LANES_DEFAULT),
-                                             .by_place = trilha_cli_has(args, "after"),
-                                             .after_place = trilha_cli_number(args, "after", 0),
-                                             .cause = trilha_cli_text(args, "cause")};
-  trilha_cli_table narrow;
-  trilha_cli_lanes_table_init(&narrow);
-  lane_rows l = {.narrow = cli->json || trilha_cli_has(args, "wide") ? NULL : &narrow};
-  trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
-  l.rows.table.right[5] = l.rows.table.right[6] = l.rows.table.right[7] = l.rows.table.firm[8] = true;
-  trilha_status status = trilha_outbox_lanes(outbox, &filter, put_lane, &l, error);
-  if (status == TRILHA_OK && l.narrow != NULL && l.rows.count > 0) {
-    trilha_cli_lanes_table_print(cli, outbox, &narrow);
-    trilha_cli_table_done(&l.rows.table);
-  } else {
-    trilha_cli_rows_end(&l.rows, status, (trilha_cli_words){SAY_NO_LANES});
-  }
-  trilha_cli_table_done(&narrow);
-  if (status != TRILHA_OK || cli->json) return status;
-  tell_holds(cli, outbox, &l);
-  int64_t most = filter.limit < TRILHA_OUTBOX_LANES_MAX ? filter.limit : TRILHA_OUTBOX_LANES_MAX;
-  if ((int64_t)l.rows.count >= most) trilha_cli_hint(cli, SAY_LANES_NEXT, (long long)(filter.by_place ? l.last : 0));
-  return status;
+static void print(trilha_cli_operation *o) {
+  lane_rows *l = o->context;
+  const int64_t limit = o->call.in.limit == 0 ? TRILHA_OPERATION_ROWS_DEFAULT : o->call.in.limit;
+  if (l->narrow != NULL && l->rows.count > 0)
+    trilha_cli_lanes_table_print(o->cli, o->call.outbox, l->narrow);
+  else
+    trilha_cli_rows_end(&l->rows, TRILHA_OK, (trilha_cli_words){SAY_NO_LANES});
+  tell_holds(o->cli, o->call.outbox, l);
+  if ((int64_t)l->rows.count >= limit || l->rows.count >= TRILHA_OUTBOX_LANES_MAX)
+    trilha_cli_hint(o->cli, SAY_LANES_NEXT, (long long)(o->call.in.after.data != NULL ? l->last : 0));
 }
 
 static int trilha_cli_run_outbox_lanes(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const headings[] = {"STATUS", "DESTINATION", "TENANT",     "AGGREGATE", "KEY",  "HEAD",
+                                         "BEHIND", "ATTEMPTS",    "MESSAGE_ID", "HELD",      "CODE", "ERROR"};
   if (trilha_cli_has(args, "by-cause")) return trilha_cli_list_outbox_causes(cli, args);
-  return trilha_cli_with_outbox(cli, args, lanes);
+  trilha_cli_table narrow;
+  trilha_cli_lanes_table_init(&narrow);
+  lane_rows l = {.narrow = trilha_cli_has(args, "wide") ? NULL : &narrow};
+  trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
+  l.rows.table.right[5] = l.rows.table.right[6] = l.rows.table.right[7] = l.rows.table.firm[8] = true;
+  const int code = trilha_cli_operate(&(trilha_cli_operation){cli, print, add_lane, .context = &l}, args, "listLanes");
+  trilha_cli_table_done(&l.rows.table);
+  trilha_cli_table_done(&narrow);
+  return code;
 }
 
 /* clang-format off */

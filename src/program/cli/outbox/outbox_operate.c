@@ -1,19 +1,17 @@
 /* cli/outbox/outbox_operate: retry, discard and correct, and what destinations say. */
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
+#include "base/uuid.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/outbox/discard_type.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
-#include "cli/outbox/sources.h"
-#include "trilha/resend.h"
 #include "view/outbox.h"
-#include "view/repair.h"
 
 enum { PAYLOAD_BYTES_MAX = 1048576, ASK_SECONDS_MAX = 3600 };
 
@@ -25,284 +23,115 @@ static int check_needed(trilha_cli *cli, const trilha_cli_args *args, const char
 
 /* --- retry and discard ------------------------------------------------------------------------------------------- */
 
-typedef struct sought {
-  trilha_text destination;
-  char status[24];
-  trilha_text message_id;
-  int64_t place, rows; /* of the last page of lanes */
-  bool would;
-  bool must_have_failed;
-} sought;
-
-static trilha_status find_status(void *user, const trilha_outbox_entry *e) {
-  sought *s = user;
-  if (trilha_text_equal(e->destination, s->destination))
-    snprintf(s->status, sizeof s->status, "%.*s", (int)e->status.size, e->status.data);
-  return TRILHA_OK;
-}
-
-static trilha_status find_head(void *user, const trilha_outbox_lane *lane) {
-  sought *s = user;
-  s->place = lane->place;
-  s->rows++;
-  const bool has_failed =
-      (lane->failed_at.data != NULL || lane->attempts > 0) && lane->due_at.data != NULL && lane->owner.data == NULL;
-  if (lane->message_id.size == s->message_id.size &&
-      strncasecmp(lane->message_id.data, s->message_id.data, s->message_id.size) == 0)
-    s->would = !trilha_text_is(lane->status, "Dispatching") && (has_failed || !s->must_have_failed);
-  return TRILHA_OK;
-}
-
-/* A message that waits can be discarded if it is the head of its lane, and retried if it has also failed. */
-static trilha_status find_waiting_head(trilha_outbox *outbox, sought *s, trilha_error *error) {
-  trilha_outbox_lanes_filter page = {.destination = s->destination, .limit = TRILHA_OUTBOX_LANES_MAX, .by_place = true};
-  trilha_status status = TRILHA_OK;
-  do {
-    page.after_place = s->place;
-    s->rows = 0;
-    status = trilha_outbox_lanes(outbox, &page, find_head, s, error);
-  } while (status == TRILHA_OK && !s->would && s->rows == page.limit);
-  return status;
-}
-
-static void dry_run_members(trilha_buffer *out, const trilha_outbox_operation *o, const char *status, bool would) {
-  trilha_json_put_text(out, "message_id", o->message_id);
-  trilha_json_put_text(out, "destination", o->destination);
-  trilha_json_put_string(out, "status", status[0] == '\0' ? NULL : status);
-  trilha_json_put_bool(out, "dry_run", true);
-  trilha_json_put_bool(out, "would", would);
-}
-
-/* Adds the heads whose discard needs a reconciliation to *count, unless the command already has one. */
-static trilha_status count_needs(const trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o,
-                                 const trilha_view_heads *heads, int64_t *count, trilha_error *error) {
-  int64_t more = 0;
-  if (cli->json || o->reconciliation.size > 0 || o->override_reconciliation) return TRILHA_OK;
-  trilha_status status =
-      trilha_outbox_count_unreconciled(outbox, o->destination, heads->ids, heads->count, &more, error);
-  *count += more;
-  return status;
-}
-
-static void print_needs(trilha_cli *cli, int64_t count) {
-  if (count > 0)
-    trilha_cli_tell(cli,
-                    "The destination may already have %lld of these: ask it, and add --reconciliation with its answer, "
-                    "or add --override.\n",
-                    "O destino pode já ter %lld destas: consulte-o e acrescente --reconciliation com a resposta, ou "
-                    "acrescente --override.\n",
-                    (long long)count);
-}
-
-static void print_old(trilha_cli *cli, const trilha_cli_args *args, int64_t old) {
-  if (old > 0 && !trilha_cli_has(args, "allow-old"))
-    trilha_cli_say(cli,
+static void warn_of_old(trilha_cli_operation *o) {
+  if (trilha_cli_result(o, "old") > 0 && !o->call.in.allow_old)
+    trilha_cli_say(o->cli,
                    "messages older than retry_days: %lld. They stay dead without --allow-old, because the receiver may "
                    "repeat their effects",
                    "mensagens mais antigas que retry_days: %lld. Continuam mortas sem --allow-old, pois o destino pode "
                    "repetir seus efeitos",
-                   (long long)old);
+                   trilha_cli_result(o, "old"));
 }
 
-static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o, bool discard,
-                              bool too_old, trilha_error *error) {
-  sought s = {.destination = o->destination, .message_id = o->message_id, .must_have_failed = !discard};
-  trilha_status status = trilha_outbox_message(outbox, o->message_id, find_status, &s, error);
-  s.would = strcmp(s.status, "DeadLettered") == 0 && !too_old;
-  if (status == TRILHA_OK && (strcmp(s.status, "Pending") == 0 || strcmp(s.status, "Failed") == 0))
-    status = find_waiting_head(outbox, &s, error);
-  if (status != TRILHA_OK) return status;
-  const char *id = o->message_id.data, *destination = o->destination.data;
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, dry_run_members, o, s.status, s.would);
-    return TRILHA_OK;
-  }
-  if (too_old) return TRILHA_OK; /* print_old() has said so */
+static void print_unreconciled(trilha_cli_operation *o) {
+  if (trilha_cli_result(o, "unreconciled") > 0 && o->call.in.reconciliation.size == 0 && !o->call.in.override)
+    trilha_cli_tell(o->cli,
+                    "The destination may already have %lld of these: ask it, and add --reconciliation with its answer, "
+                    "or add --override.\n",
+                    "O destino pode já ter %lld destas: consulte-o e acrescente --reconciliation com a resposta, ou "
+                    "acrescente --override.\n",
+                    trilha_cli_result(o, "unreconciled"));
+}
+
+static void print_one(trilha_cli_operation *o) {
+  const char *id = o->call.in.message_id.data, *destination = o->call.in.destination.data;
+  const trilha_text status = trilha_json_member_string(o->result, "status");
   TRILHA_BUFFER_SCOPED state = {0};
-  trilha_cli_add_state(cli, &state, trilha_text_of(s.status));
-  if (s.status[0] == '\0')
-    trilha_cli_tell(cli, SAY_NOT_FOR_DESTINATION, id, destination);
-  else if (s.would)
-    trilha_cli_tell(cli, SAY_LANE_WOULD, id, destination, trilha_buffer_text(&state).data);
+  if (status.data != NULL) trilha_cli_add_state(o->cli, &state, status);
+  if (trilha_json_is(trilha_json_member(o->result, "done"), "discarded"))
+    trilha_cli_tell(o->cli, SAY_LANE_DISCARDED, id, destination);
+  else if (!o->call.in.dry_run)
+    trilha_cli_tell(o->cli, SAY_LANE_RETRIED, id, destination);
+  else if (trilha_cli_result(o, "would"))
+    trilha_cli_tell(o->cli, SAY_LANE_WOULD, id, destination, trilha_buffer_text(&state).data);
+  else if (trilha_cli_result(o, "old") > 0)
+    return; /* the warning says so */
+  else if (status.data == NULL)
+    trilha_cli_tell(o->cli, SAY_NOT_FOR_DESTINATION, id, destination);
   else
-    trilha_cli_tell(cli, SAY_LANE_WOULD_NOT, id, destination, trilha_buffer_text(&state).data);
-  trilha_cli_puts(&cli->out, "\n");
-  const trilha_view_heads head = {.ids = {o->message_id}, .count = 1};
-  int64_t unreconciled = 0;
-  if (discard && s.would) status = count_needs(cli, outbox, o, &head, &unreconciled, error);
-  print_needs(cli, unreconciled);
-  return status;
+    trilha_cli_tell(o->cli, SAY_LANE_WOULD_NOT, id, destination, trilha_buffer_text(&state).data);
+  trilha_cli_puts(&o->cli->out, "\n");
+  print_unreconciled(o);
 }
 
-static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
-                                 const trilha_outbox_operation *operation, bool discard, trilha_error *error) {
-  trilha_outbox_tally tally;
-  const trilha_status status =
-      (discard ? trilha_outbox_discard : trilha_outbox_retry)(outbox, operation, &tally, error);
-  if (status != TRILHA_OK) return status;
-  print_old(cli, args, tally.old);
-  if (operation->dry_run)
-    return foretell(cli, outbox, operation, discard, tally.old > 0 && !operation->allow_old, error);
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_operated, operation, discard);
-    return TRILHA_OK;
-  }
-  if (discard)
-    trilha_cli_tell(cli, SAY_LANE_DISCARDED, args->operands[0], operation->destination.data);
+static void print_selected(trilha_cli_operation *o, const void *record) {
+  const trilha_outbox_lane *lane = record;
+  if (o->call.in.all) return; /* a whole group is too long to list */
+  trilha_cli_put_safe(&o->cli->out, lane->message_id);
+  trilha_cli_puts(&o->cli->out, " ");
+  trilha_cli_put_safe(&o->cli->out, lane->error_code);
+  trilha_cli_puts(&o->cli->out, "\n");
+}
+
+static void print_tally(trilha_cli_operation *o) {
+  trilha_cli *cli = o->cli;
+  if (o->call.in.dry_run)
+    trilha_cli_tell(cli, SAY_LANES_WOULD, trilha_cli_result(o, "done"));
   else
-    trilha_cli_tell(cli, SAY_LANE_RETRIED, args->operands[0], operation->destination.data);
-  trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_OK;
-}
-
-typedef struct selection_printer {
-  trilha_cli *cli;
-  trilha_view_heads heads;
-  bool only_counts; /* a whole group is too long to list for people */
-} selection_printer;
-
-static trilha_status put_selected(void *user, const trilha_outbox_lane *lane) {
-  selection_printer *printer = user;
-  trilha_cli *cli = printer->cli;
-  trilha_view_heads_add(&printer->heads, lane);
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_lane, lane);
-    return TRILHA_OK;
+    trilha_cli_tell(cli, SAY_LANES_CHANGED, trilha_cli_result(o, "done"));
+  if (trilha_cli_result(o, "passed") > 0) trilha_cli_tell(cli, SAY_LANES_PASSED, trilha_cli_result(o, "passed"));
+  if (trilha_cli_result(o, "failed") > 0) {
+    const trilha_text first = trilha_json_member_string(o->result, "first_failed");
+    char id[TRILHA_UUID_TEXT_SIZE];
+    snprintf(id, sizeof id, "%.*s", (int)first.size, first.data);
+    trilha_cli_tell(cli, SAY_LANES_FAILED, trilha_cli_result(o, "failed"), id, trilha_cli_result(o, "untried"));
   }
-  if (printer->only_counts) return TRILHA_OK;
-  trilha_cli_put_safe(&cli->out, lane->message_id);
-  trilha_cli_puts(&cli->out, " ");
-  trilha_cli_put_safe(&cli->out, lane->error_code);
   trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_OK;
-}
-
-static void tally_members(trilha_buffer *out, const trilha_outbox_tally *t, bool dry_run) {
-  trilha_view_tally(out, t, dry_run);
-  if (t->old != 0) trilha_json_put_number(out, "old", t->old);
-}
-
-/* What was done and what not, also when it ends with an error, which follows. */
-static void tell_tally(trilha_cli *cli, const trilha_outbox_tally *t, bool dry_run) {
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, tally_members, t, dry_run);
-    return;
-  }
-  if (dry_run)
-    trilha_cli_tell(cli, SAY_LANES_WOULD, (long long)t->done);
-  else
-    trilha_cli_tell(cli, SAY_LANES_CHANGED, (long long)t->done);
-  if (t->passed > 0) trilha_cli_tell(cli, SAY_LANES_PASSED, (long long)t->passed);
-  if (t->failed > 0)
-    trilha_cli_tell(cli, SAY_LANES_FAILED, (long long)t->failed, t->first_failed, (long long)t->untried);
-  trilha_cli_puts(&cli->out, "\n");
-}
-
-static void add_tally(trilha_outbox_tally *sum, const trilha_outbox_tally *page) {
-  sum->selected += page->selected;
-  sum->done += page->done;
-  sum->passed += page->passed;
-  sum->failed += page->failed;
-  sum->untried += page->untried;
-  sum->old += page->old;
-  memcpy(sum->first_failed, page->first_failed, sizeof sum->first_failed); /* a failure ends the run */
-}
-
-/* Without --yes only what would be done. */
-static trilha_status operate_many(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
-                                  const trilha_outbox_operation *operation, bool discard, trilha_error *error) {
-  const bool whole = trilha_cli_has(args, "cause") || trilha_cli_has(args, "all");
-  const bool dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
-  trilha_outbox_lanes_filter selection = {.destination = operation->destination,
-                                          .error_code = trilha_cli_text(args, "code"),
-                                          .failed_before = trilha_cli_text(args, "before"),
-                                          .by_place = whole,
-                                          .cause = trilha_cli_text(args, "cause")};
-  selection_printer printer = {.cli = cli, .only_counts = whole};
-  trilha_outbox_operation many = *operation;
-  many.dry_run = dry_run;
-  many.selection = &selection;
-  many.visit = put_selected;
-  many.context = &printer;
-  trilha_outbox_tally tally = {0};
-  int64_t unreconciled = 0;
-  trilha_status status;
-  trilha_cli_progress_begin(cli);
-  do {
-    trilha_outbox_tally page;
-    printer.heads.count = 0;
-    status = (discard ? trilha_outbox_discard : trilha_outbox_retry)(outbox, &many, &page, error);
-    add_tally(&tally, &page);
-    selection.after_place = page.next_place;
-    if (status == TRILHA_OK && discard && dry_run)
-      status = count_needs(cli, outbox, operation, &printer.heads, &unreconciled, error);
-    if (whole && !cli->json) trilha_cli_progress_show(cli, tally.done, (trilha_cli_words){"messages", "mensagens"});
-  } while (status == TRILHA_OK && selection.after_place != 0);
-  trilha_cli_progress_hide(cli);
-  if (status == TRILHA_OK) print_old(cli, args, tally.old);
-  if (status == TRILHA_OK || (tally.selected > 0 && !dry_run)) tell_tally(cli, &tally, dry_run);
-  if (status != TRILHA_OK) return status;
-  print_needs(cli, unreconciled);
+  print_unreconciled(o);
   trilha_cli_flush(&cli->out);
-  if (!whole && !cli->json && tally.selected + tally.old >= TRILHA_OUTBOX_LANES_MAX)
+  if (!o->call.in.all && !o->call.is_partial &&
+      trilha_cli_result(o, "selected") + trilha_cli_result(o, "old") >= TRILHA_OUTBOX_LANES_MAX)
     trilha_cli_hint(cli, "there may be more; add --all to take them all",
                     "pode haver mais; acrescente --all para incluir todas");
-  return TRILHA_OK;
 }
 
-static trilha_status operate(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, bool discard,
-                             trilha_error *error) {
-  char user[256];
-  const trilha_outbox_operation operation = {
-      .message_id = args->operand_count > 0 ? trilha_text_of(args->operands[0]) : (trilha_text){0},
-      .destination = trilha_cli_text(args, "destination"),
-      .user = trilha_cli_user(user, sizeof user),
-      .reason = trilha_cli_text(args, "reason"),
-      .reconciliation = discard ? trilha_cli_text(args, "reconciliation") : (trilha_text){0},
-      .override_reconciliation = discard && trilha_cli_has(args, "override"),
-      .retry_ms = discard ? 0 : trilha_cli_retry_ms(cli, args),
-      .allow_old = !discard && trilha_cli_has(args, "allow-old"),
-      .dry_run = cli->dry_run};
-  if (discard && trilha_cli_has(args, "all-of-type"))
-    return trilha_cli_discard_type(cli, args, outbox, &operation, error);
-  return args->operand_count > 0 ? operate_one(cli, args, outbox, &operation, discard, error)
-                                 : operate_many(cli, args, outbox, &operation, discard, error);
-}
-
-static trilha_status retry(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  return operate(cli, args, outbox, false, error);
-}
-
-static trilha_status discard(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  return operate(cli, args, outbox, true, error);
-}
-
-static int run_operation(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_outbox_work work) {
-  static const char *const needed[] = {"destination", "reason"};
-  bool selects = trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") || trilha_cli_has(args, "before");
-  int status = check_needed(cli, args, needed, 2);
-  if (status != TRILHA_EXIT_OK) return status;
+static int operate(trilha_cli *cli, const trilha_cli_args *args, const char *on_one, const char *on_many) {
+  const bool selects = trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") || trilha_cli_has(args, "before");
   if ((args->operand_count > 0) == selects)
     return trilha_cli_usage(cli, "name one message, or select dead ones by --cause, --code or --before",
                             "indique uma mensagem, ou selecione dead letters com --cause, --code ou --before");
-  return trilha_cli_with_outbox(cli, args, work);
+  trilha_cli_operation o = {cli, selects ? print_tally : print_one, print_selected, warn_of_old,
+                            .call.in.all = trilha_cli_has(args, "cause")};
+  return trilha_cli_operate(&o, args, selects ? on_many : on_one);
 }
 
 static int trilha_cli_run_outbox_retry(trilha_cli *cli, const trilha_cli_args *args) {
-  return run_operation(cli, args, retry);
+  return operate(cli, args, "retryDeadMessage", "retryMessages");
+}
+
+static trilha_status discard_type(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
+                                  trilha_error *error) {
+  char user[256];
+  const trilha_outbox_operation operation = {.destination = trilha_cli_text(args, "destination"),
+                                             .user = trilha_cli_user(user, sizeof user),
+                                             .reason = trilha_cli_text(args, "reason"),
+                                             .reconciliation = trilha_cli_text(args, "reconciliation"),
+                                             .override_reconciliation = trilha_cli_has(args, "override"),
+                                             .dry_run = cli->dry_run};
+  return trilha_cli_discard_type(cli, args, outbox, &operation, error);
 }
 
 static int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const needed[] = {"all-of-type", "reason"};
   if (!trilha_cli_has(args, "all-of-type") && !trilha_cli_has(args, "type-version"))
-    return run_operation(cli, args, discard);
+    return operate(cli, args, "discardMessage", "discardMessages");
   const int status = check_needed(cli, args, needed, 2);
   if (status != TRILHA_EXIT_OK) return status;
   if (args->operand_count > 0 || trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") ||
       trilha_cli_has(args, "before"))
     return trilha_cli_usage(cli, "--all-of-type takes no message id, --cause, --code or --before",
                             "--all-of-type não aceita id de mensagem, --cause, --code nem --before");
-  return trilha_cli_with_outbox(cli, args, discard);
+  return trilha_cli_with_outbox(cli, args, discard_type);
 }
 
 /* --- correct ----------------------------------------------------------------------------------------------------- */

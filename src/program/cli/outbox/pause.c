@@ -1,9 +1,6 @@
 /* cli/outbox/pause: `trilha outbox pause` and `trilha outbox resume`. */
-#include "cli/core/messages.h"
-#include "cli/core/record.h"
-#include "cli/outbox/outbox_internal.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_options.h"
-#include "view/operator.h"
 
 /* clang-format off */
 #define SAY_PAUSED ": paused; workers finish the lanes that they have claimed\n", ": pausado; os workers terminam as faixas que já pegaram\n"
@@ -13,40 +10,22 @@
 #define SAY_UNKNOWN_TENANT "warning: this outbox has no message of that tenant; check the spelling", "aviso: este outbox não tem mensagens desse tenant; confira a grafia"
 /* clang-format on */
 
-static trilha_status set_paused(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
-                                trilha_error *error) {
-  const trilha_text destination = trilha_cli_text(args, "destination");
-  const bool paused = strcmp(cli->verb->name, "pause") == 0;
-  const trilha_text tenant = trilha_cli_text(args, "tenant"), reason = trilha_cli_text(args, "reason");
-  const bool of_tenant = trilha_cli_has(args, "tenant");
-  bool changed = false, known = true;
-  char name[256];
-  const trilha_text user = trilha_cli_user(name, sizeof name);
-  const trilha_status status =
-      of_tenant
-          ? trilha_outbox_set_tenant_paused(outbox, tenant, destination, paused, user, reason, &changed, &known, error)
-          : trilha_outbox_set_paused(outbox, destination, paused, user, reason, &changed, error);
-  if (status != TRILHA_OK) return status;
-  if (!known && (paused || !changed)) trilha_cli_say(cli, SAY_UNKNOWN_TENANT);
-  if (cli->json && of_tenant) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_tenant_pause_change, tenant, paused, changed, known);
-    return TRILHA_OK;
-  }
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_pause_change, destination, paused, changed);
-    return TRILHA_OK;
-  }
+static void warn(trilha_cli_operation *o) {
+  if (o->call.in.tenant.data != NULL && !trilha_cli_result(o, "known") &&
+      (trilha_cli_result(o, "paused") || !trilha_cli_result(o, "changed")))
+    trilha_cli_say(o->cli, SAY_UNKNOWN_TENANT);
+}
+
+static void print(trilha_cli_operation *o) {
   const trilha_cli_words texts[2][2] = {{{SAY_NOT_PAUSED}, {SAY_RESUMED}}, {{SAY_ALREADY_PAUSED}, {SAY_PAUSED}}};
-  trilha_cli_put_safe(&cli->out, of_tenant ? tenant : destination);
-  trilha_cli_puts(&cli->out, trilha_cli_choose(cli, texts[paused][changed]));
-  return TRILHA_OK;
+  const trilha_cli_words text = texts[trilha_cli_result(o, "paused")][trilha_cli_result(o, "changed")];
+  trilha_cli_put_safe(&o->cli->out, trilha_json_member_string(o->result, "name"));
+  trilha_cli_puts(&o->cli->out, trilha_cli_choose(o->cli, text));
 }
 
 static int run(trilha_cli *cli, const trilha_cli_args *args) {
-  if (trilha_cli_text(args, "destination").size == 0 && !trilha_cli_has(args, "tenant"))
-    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
-  if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
-  return trilha_cli_with_outbox(cli, args, set_paused);
+  const char *name = strcmp(cli->verb->name, "pause") == 0 ? "pauseDelivery" : "resumeDelivery";
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print, .warn = warn}, args, name);
 }
 
 /* clang-format off */

@@ -1,11 +1,6 @@
 /* cli/outbox/resend: `trilha outbox resend`. */
-#include "view/resend.h"
-
-#include "cli/core/messages.h"
-#include "cli/core/record.h"
-#include "cli/outbox/outbox_internal.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_options.h"
-#include "cli/outbox/sources.h"
 
 /* clang-format off */
 #define SAY_SELECT    "give either a message id, or --lost or --since", "indique um id de mensagem, ou --lost ou --since"
@@ -32,69 +27,37 @@
 #define SAY_NONE_LOST "no message is known to be lost; `trilha restore reconcile` finds them", "nenhuma mensagem consta como perdida; `trilha restore reconcile` as encontra"
 /* clang-format on */
 
-static void print_counts(trilha_cli *cli, const trilha_outbox_resend_options *o, const trilha_outbox_resend_counts *c) {
-  if (o->dry_run)
-    trilha_cli_tell(cli, SAY_WOULD, (long long)c->messages, (long long)c->lanes);
+static void print(trilha_cli_operation *o) {
+  trilha_cli *cli = o->cli;
+  const trilha_arguments *in = &o->call.in;
+  const long long messages = trilha_cli_result(o, "messages"), lanes = trilha_cli_result(o, "lanes"),
+                  following = messages - trilha_cli_result(o, "selected"), erased = trilha_cli_result(o, "erased"),
+                  corrected = trilha_cli_result(o, "corrected") - erased, purged = trilha_cli_result(o, "purged"),
+                  old = trilha_cli_result(o, "old"), dead = trilha_cli_result(o, "dead"),
+                  leased = trilha_cli_result(o, "leased");
+  if (in->dry_run)
+    trilha_cli_tell(cli, SAY_WOULD, messages, lanes);
   else
-    trilha_cli_tell(cli, SAY_WILL, (long long)c->messages, (long long)c->lanes);
-  if (c->messages > c->selected) trilha_cli_tell(cli, SAY_FOLLOWING, (long long)(c->messages - c->selected));
-  if (c->corrected > c->erased) trilha_cli_tell(cli, SAY_CORRECTED, (long long)(c->corrected - c->erased));
-  if (c->erased > 0) trilha_cli_tell(cli, SAY_ERASED, (long long)c->erased);
-  if (c->old > 0 && o->dry_run) trilha_cli_tell(cli, SAY_OLD, (long long)c->old);
-  if (c->dead > 0) trilha_cli_tell(cli, SAY_DEAD, (long long)c->dead);
-  if (c->leased > 0) trilha_cli_tell(cli, SAY_LEASED, (long long)c->leased);
-  if (c->purged > 0 && o->abandon_purged) trilha_cli_tell(cli, SAY_ABANDONED, (long long)c->purged);
-  if (c->purged > 0 && !o->abandon_purged) trilha_cli_tell(cli, SAY_PURGED, (long long)c->purged);
-  if (c->incomplete) trilha_cli_tell(cli, SAY_INCOMPLETE);
-  if (o->dry_run && c->messages > 0) trilha_cli_tell(cli, SAY_INBOX);
-}
-
-static bool show_progress(void *cli, int64_t messages, bool checking) {
-  static const trilha_cli_words checked = {"messages checked", "mensagens conferidas"},
-                                done = {"messages", "mensagens"};
-  trilha_cli_progress_show(cli, messages, checking ? checked : done);
-  return false;
-}
-
-static trilha_status resend(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  char name[256];
-  const trilha_outbox_resend_options options = {
-      .destination = trilha_cli_text(args, "destination"),
-      .message_id = trilha_text_of(args->operand_count > 0 ? args->operands[0] : NULL),
-      .since = trilha_cli_text(args, "since"),
-      .lost = trilha_cli_has(args, "lost"),
-      .tenant_id = trilha_cli_text(args, "tenant"),
-      .abandon_purged = trilha_cli_has(args, "abandon-purged"),
-      .retry_ms = trilha_cli_retry_ms(cli, args),
-      .allow_old = trilha_cli_has(args, "allow-old"),
-      .dry_run = !trilha_cli_has(args, "yes"),
-      .user = trilha_cli_user(name, sizeof name),
-      .reason = trilha_cli_text(args, "reason"),
-      .should_stop = show_progress,
-      .context = cli};
-  trilha_outbox_resend_counts counts = {0};
-  trilha_cli_progress_begin(cli);
-  trilha_status status = trilha_outbox_resend(outbox, &options, &counts, error);
-  trilha_cli_progress_hide(cli);
-  if (status != TRILHA_OK && (options.dry_run || counts.lanes == 0)) return status;
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_resend, &options, &counts);
-    return status;
-  }
-  print_counts(cli, &options, &counts);
+    trilha_cli_tell(cli, SAY_WILL, messages, lanes);
+  if (following > 0) trilha_cli_tell(cli, SAY_FOLLOWING, following);
+  if (corrected > 0) trilha_cli_tell(cli, SAY_CORRECTED, corrected);
+  if (erased > 0) trilha_cli_tell(cli, SAY_ERASED, erased);
+  if (old > 0 && in->dry_run) trilha_cli_tell(cli, SAY_OLD, old);
+  if (dead > 0) trilha_cli_tell(cli, SAY_DEAD, dead);
+  if (leased > 0) trilha_cli_tell(cli, SAY_LEASED, leased);
+  if (purged > 0 && in->abandon_purged) trilha_cli_tell(cli, SAY_ABANDONED, purged);
+  if (purged > 0 && !in->abandon_purged) trilha_cli_tell(cli, SAY_PURGED, purged);
+  if (trilha_cli_result(o, "incomplete")) trilha_cli_tell(cli, SAY_INCOMPLETE);
+  if (in->dry_run && messages > 0) trilha_cli_tell(cli, SAY_INBOX);
   trilha_cli_flush(&cli->out); /* before the hints */
-  if (counts.lanes + counts.purged == 0 && options.lost) trilha_cli_hint(cli, SAY_NONE_LOST);
-  if (counts.lanes + counts.purged > 0 && options.dry_run) trilha_cli_hint(cli, SAY_CONFIRM);
-  return status;
+  if (lanes + purged == 0 && in->lost) trilha_cli_hint(cli, SAY_NONE_LOST);
+  if (lanes + purged > 0 && in->dry_run) trilha_cli_hint(cli, SAY_CONFIRM);
 }
 
 static int run(trilha_cli *cli, const trilha_cli_args *args) {
-  if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
   if ((args->operand_count > 0) == (trilha_cli_has(args, "lost") || trilha_cli_has(args, "since")))
     return trilha_cli_usage(cli, SAY_SELECT);
-  if (trilha_cli_has(args, "yes") && trilha_cli_text(args, "reason").size == 0)
-    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
-  return trilha_cli_with_outbox(cli, args, resend);
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print}, args, "resendMessages");
 }
 
 /* clang-format off */

@@ -1,0 +1,67 @@
+/* operations/lanes: listing, pausing and resuming an outbox's lanes. */
+#include "operations/operations_internal.h"
+#include "view/cause.h"
+#include "view/operator.h"
+
+void trilha_operation_put_lane(trilha_operation_call *call, const trilha_outbox_lane *lane) {
+  TRILHA_JSON_PUT_OBJECT(&call->rows, trilha_view_lane_with_cause, lane);
+  if (call->on_row != NULL) call->on_row(call, lane);
+}
+
+typedef struct page {
+  trilha_operation_call *call;
+  int64_t count, last;
+} page;
+
+static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
+  page *p = user;
+  p->count++;
+  p->last = lane->place;
+  trilha_operation_put_lane(p->call, lane);
+  return TRILHA_OK;
+}
+
+/* A page that was full has a next one, which may be empty. */
+trilha_status trilha_operation_lanes(trilha_operation_call *call, trilha_error *error) {
+  const trilha_arguments *in = &call->in;
+  trilha_outbox_lanes_filter filter = {.tenant_id = in->tenant,
+                                       .destination = in->destination,
+                                       .status = in->status,
+                                       .error_code = in->code,
+                                       .cause = in->cause,
+                                       .limit = in->limit == 0 ? TRILHA_OPERATION_ROWS_DEFAULT : in->limit,
+                                       .by_place = in->after.data != NULL};
+  if (filter.limit > TRILHA_OUTBOX_LANES_MAX) filter.limit = TRILHA_OUTBOX_LANES_MAX;
+  page p = {.call = call};
+  trilha_status status = trilha_operation_read_after(in->after, &filter.after_place, error);
+  if (status == TRILHA_OK) status = trilha_outbox_lanes(call->outbox, &filter, add_lane, &p, error);
+  trilha_view_next(&call->members, filter.by_place && p.count == filter.limit ? p.last : 0);
+  return status;
+}
+
+trilha_status trilha_operation_dead_lanes(trilha_operation_call *call, trilha_error *error) {
+  call->in.status = TRILHA_TEXT("DeadLettered");
+  return trilha_operation_lanes(call, error);
+}
+
+static trilha_status set_paused(trilha_operation_call *call, bool paused, trilha_error *error) {
+  const trilha_arguments *in = &call->in;
+  const bool of_tenant = in->tenant.data != NULL;
+  bool changed = false, known = false;
+  const trilha_status status =
+      of_tenant
+          ? trilha_outbox_set_tenant_paused(call->outbox, in->tenant, in->destination, paused, in->user, in->reason,
+                                            &changed, &known, error)
+          : trilha_outbox_set_paused(call->outbox, in->destination, paused, in->user, in->reason, &changed, error);
+  trilha_view_pause_change(&call->members, of_tenant ? in->tenant : in->destination, paused, changed);
+  if (of_tenant) trilha_json_put_bool(&call->members, "known", known);
+  return status;
+}
+
+trilha_status trilha_operation_pause(trilha_operation_call *call, trilha_error *error) {
+  return set_paused(call, true, error);
+}
+
+trilha_status trilha_operation_resume(trilha_operation_call *call, trilha_error *error) {
+  return set_paused(call, false, error);
+}

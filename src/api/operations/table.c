@@ -1,0 +1,34 @@
+/* operations/table: one row for each operation. tests/api/operations has a case for each, and fails without one. */
+#include "operations/operations_internal.h"
+
+#define ONE       "message_id destination user reason"
+#define MANY      "destination user reason cause|code|before"
+#define SELECTION "tenant limit after all dry_run "
+#define AGE       "retry_ms allow_old "
+#define RECONCILE "reconciliation override "
+#define LANES     "tenant destination code cause limit after "
+
+/* clang-format off */
+const trilha_operation trilha_operations[] = {
+    {"retryDeadMessage", trilha_operation_retry, .needs = ONE, .takes = AGE "dry_run",
+     .right = TRILHA_RIGHT_MESSAGE, .audit = "trilha.outbox-message.retried"},
+    {"discardMessage", trilha_operation_discard, .needs = ONE, .takes = RECONCILE "dry_run",
+     .right = TRILHA_RIGHT_MESSAGE, .audit = "trilha.outbox-message.discarded"},
+    {"retryMessages", trilha_operation_retry, .needs = MANY, .takes = SELECTION AGE, .previews = true,
+     .right = TRILHA_RIGHT_TENANT, .audit = "trilha.outbox-message.retried", .has_rows = true, .partial = "tally"},
+    {"discardMessages", trilha_operation_discard, .needs = MANY, .takes = SELECTION RECONCILE, .previews = true,
+     .right = TRILHA_RIGHT_TENANT, .audit = "trilha.outbox-message.discarded", .has_rows = true, .partial = "tally"},
+    {"resendMessages", trilha_operation_resend, .needs = "destination", .needs_unless_dry = "user reason",
+     .takes = AGE "message_id since lost tenant abandon_purged after dry_run", .previews = true,
+     .right = TRILHA_RIGHT_TENANT, .audit = "trilha.outbox-message.resent", .partial = "resent"},
+    /* A tenant's own token could otherwise end an operator's pause. */
+    {"pauseDelivery", trilha_operation_pause, .needs = "destination|tenant user reason",
+     .right = TRILHA_RIGHT_ALL_TENANTS, .audit = "trilha.outbox-destination.paused"},
+    {"resumeDelivery", trilha_operation_resume, .needs = "destination|tenant user reason",
+     .right = TRILHA_RIGHT_ALL_TENANTS, .audit = "trilha.outbox-destination.resumed"},
+    {"listLanes", trilha_operation_lanes, .takes = LANES "status",
+     .right = TRILHA_RIGHT_TENANT, .audit = "trilha.outbox-lane.viewed", .has_rows = true, .is_list = true},
+    {"listDeadMessages", trilha_operation_dead_lanes, .takes = LANES, .has_rows = true, .is_list = true},
+    {0},
+};
+/* clang-format on */

@@ -1,0 +1,85 @@
+/* cli/outbox/operation: see operation.h. */
+#include "cli/outbox/operation.h"
+
+#include "cli/core/messages.h"
+#include "cli/core/outbox.h"
+#include "cli/core/record.h"
+#include "cli/outbox/sources.h"
+
+static void spell(trilha_buffer *out, const trilha_argument *a) {
+  trilha_buffer_add_string(out, out->size > 0 ? " / --" : "");
+  for (const char *c = a->name; *c != '\0'; c++) trilha_buffer_add_char(out, *c == '_' ? '-' : *c);
+}
+
+static void read_arguments(trilha_cli_operation *o, const trilha_cli_args *args) {
+  trilha_arguments *in = &o->call.in;
+  for (const trilha_argument *a = NULL; (a = trilha_operation_next(o->call.operation, a)) != NULL;) {
+    TRILHA_BUFFER_SCOPED spelled = {0};
+    spell(&spelled, a);
+    const char *name = trilha_buffer_text(&spelled).data;
+    if (strcmp(a->name, "retry_ms") == 0) in->retry_ms = trilha_cli_retry_ms(o->cli, args);
+    if (trilha_cli_has(args, name))
+      trilha_operation_set(&o->call, a, trilha_cli_text(args, name),
+                           a->type == TRILHA_ARGUMENT_NUMBER ? trilha_cli_number(args, name, 0) : 1);
+  }
+  if (args->operand_count > 0) in->message_id = trilha_text_of(args->operands[0]);
+  in->dry_run = o->cli->dry_run || (o->call.operation->previews && !trilha_cli_has(args, "yes"));
+}
+
+static void on_row(trilha_operation_call *call, const void *record) {
+  trilha_cli_operation *o = call->context;
+  if (o->cli->json)
+    trilha_cli_put_record(o->cli, &call->rows);
+  else if (o->print_row != NULL)
+    o->print_row(o, record);
+  trilha_buffer_clear(&call->rows);
+}
+
+static void on_progress(trilha_operation_call *call, int64_t messages, bool checking) {
+  static const trilha_cli_words words[] = {{"messages", "mensagens"}, {"messages checked", "mensagens conferidas"}};
+  trilha_cli_progress_show(((trilha_cli_operation *)call->context)->cli, messages, words[checking]);
+}
+
+static trilha_status report(trilha_cli_operation *o, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_json_document *document = NULL;
+  trilha_operation_write(&json, &o->call, false);
+  const trilha_status status =
+      trilha_json_parse(trilha_buffer_text(&json), &TRILHA_JSON_LIMITS, &document, NULL, error);
+  if (status != TRILHA_OK) return status;
+  o->result = document->values;
+  if (o->warn != NULL) o->warn(o);
+  if (!o->cli->json) o->print(o);
+  if (o->cli->json && !o->call.operation->is_list) trilha_cli_put_record(o->cli, &json);
+  trilha_json_document_free(document);
+  return TRILHA_OK;
+}
+
+int trilha_cli_operate(trilha_cli_operation *o, const trilha_cli_args *args, const char *name) {
+  char user[256];
+  TRILHA_BUFFER_SCOPED missing = {0};
+  trilha_operation_call *call = &o->call;
+  call->operation = trilha_operation_find(name);
+  call->in.user = trilha_cli_user(user, sizeof user);
+  read_arguments(o, args);
+  if (trilha_operation_lacks(call, NULL, spell, &missing))
+    return trilha_cli_usage(o->cli, SAY_OPTION_MISSING, trilha_buffer_text(&missing).data);
+  call->context = o;
+  call->on_row = on_row;
+  call->on_progress = o->cli->json && call->operation->has_rows ? NULL : on_progress;
+  const trilha_outbox_options where = trilha_cli_outbox_options(o->cli, args);
+  trilha_error error = {0};
+  trilha_cli_progress_begin(o->cli);
+  trilha_status status = trilha_outbox_open(&where, &call->outbox, &error);
+  if (status == TRILHA_OK) status = trilha_operation_run(call, &error);
+  trilha_cli_progress_hide(o->cli);
+  if ((status == TRILHA_OK || call->is_partial) && report(o, &error) != TRILHA_OK) status = error.status;
+  trilha_outbox_close(call->outbox);
+  trilha_operation_done(call);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(o->cli, &error);
+}
+
+long long trilha_cli_result(const trilha_cli_operation *o, const char *name) {
+  const trilha_json_value *v = trilha_json_member(o->result, name);
+  return v == NULL ? 0 : v->type == TRILHA_JSON_NUMBER ? trilha_json_small(v) : v->type == TRILHA_JSON_TRUE;
+}
