@@ -664,7 +664,7 @@ paths:
         '200':
           description: The message is due for delivery
           content:
-            application/json: {schema: {$ref: '#/components/schemas/OutboxDone'}}
+            application/json: {schema: {oneOf: [{$ref: '#/components/schemas/OutboxDone'}, {$ref: '#/components/schemas/OutboxPreview'}]}}
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
@@ -689,7 +689,7 @@ paths:
         '200':
           description: The message is discarded and its lane continues
           content:
-            application/json: {schema: {$ref: '#/components/schemas/OutboxDone'}}
+            application/json: {schema: {oneOf: [{$ref: '#/components/schemas/OutboxDone'}, {$ref: '#/components/schemas/OutboxPreview'}]}}
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
@@ -2310,7 +2310,7 @@ components:
         before: {$ref: '#/components/schemas/Moment'}
         limit: {type: integer, minimum: 1}
         dry_run: {type: boolean, default: true}
-        allow_old: {type: boolean, description: "also messages older than the source's retry_days, whose effects the receiver may repeat"}
+        allow_old: {type: boolean, description: "also messages older than the retry window, whose effects the receiver may repeat"}
         cause: {$ref: '#/components/schemas/Cause'}
         after: {type: string, pattern: '^[0-9]{1,18}$', description: 'to take a large selection once: 0, then next of the previous response'}
     OutboxDiscardMany:
@@ -2605,7 +2605,8 @@ components:
       properties:
         destination: {$ref: '#/components/schemas/Source'}
         reason: {type: string, minLength: 1, maxLength: 2000}
-        allow_old: {type: boolean, description: "also messages older than the source's retry_days, whose effects the receiver may repeat"}
+        allow_old: {type: boolean, description: "also messages older than the retry window, whose effects the receiver may repeat"}
+        dry_run: {type: boolean, default: false}
     OutboxDiscard:
       type: object
       required: [destination, reason]
@@ -2615,6 +2616,20 @@ components:
         reason: {type: string, minLength: 1, maxLength: 2000}
         reconciliation: {type: string, minLength: 1, maxLength: 2000}
         override: {type: boolean, default: false}
+        dry_run: {type: boolean, default: false}
+    OutboxPreview:
+      description: The dry run of one retry or discard
+      type: object
+      required: [message_id, destination, status, would, dry_run]
+      additionalProperties: false
+      properties:
+        message_id: {type: string}
+        destination: {type: string}
+        status: {type: [string, 'null'], description: null if the message does not go to this destination}
+        would: {type: boolean, description: whether the message's state and age allow the change}
+        dry_run: {const: true}
+        old: {const: 1, description: 'of a retry: it is older than the retry window, and needs allow_old'}
+        unreconciled: {enum: [0, 1], description: 'of a discard: 1 if it needs a reconciliation or an override'}
     OutboxDone:
       type: object
       required: [message_id, destination, done, dry_run]
@@ -2663,6 +2678,7 @@ components:
         detail: {type: string}
         localized_detail: {type: string, description: 'detail in the language of Accept-Language, where that differs'}
         result: {$ref: '#/components/schemas/SubjectResult'}
+        resent: {$ref: '#/components/schemas/OutboxResent', description: what a resend had done before it failed}
         tally:
           type: object
           description: A bulk operation that failed partway. Completed changes stay and are audited; repeat the request for the rest
@@ -2970,7 +2986,7 @@ components:
         tenant: {type: string, minLength: 1, maxLength: 300}
         abandon_purged: {type: boolean}
         dry_run: {type: boolean, default: true}
-        allow_old: {type: boolean, description: "also messages older than the source's retry_days, whose effects the receiver may repeat"}
+        allow_old: {type: boolean, description: "also messages older than the retry window, whose effects the receiver may repeat"}
     OutboxResent:
       type: object
       required: [destination, dry_run, selected, messages, lanes, corrected, dead, leased, purged]

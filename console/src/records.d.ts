@@ -729,6 +729,21 @@ export interface OutboxRevealed {
   payload: string;
 }
 
+/** The dry run of one retry or discard */
+export interface OutboxPreview {
+  message_id: string;
+  destination: string;
+  /** null if the message does not go to this destination */
+  status: string | null;
+  /** whether the message's state and age allow the change */
+  would: boolean;
+  dry_run: true;
+  /** of a retry: it is older than the retry window, and needs allow_old */
+  old?: 1;
+  /** of a discard: 1 if it needs a reconciliation or an override */
+  unreconciled?: 0 | 1;
+}
+
 export interface OutboxDone {
   message_id: string;
   destination: string;

@@ -282,7 +282,7 @@ export const TEXTS = [
   ['too many slow reads of events; retry later', 'há leituras lentas de eventos demais; tente mais tarde'],
   ['other retries are waiting', 'outras repetições estão à espera'],
   ['other requests about subjects are running', 'outras requisições sobre titulares estão em andamento'],
-  ['select the dead letters with code, before or both', 'selecione as dead letters com code, before ou ambos'],
+  ['code or cause or before is required in the body', 'code, cause ou before é obrigatório no corpo'],
   ['a time must be ISO-8601 with Z or an offset', 'um horário deve ser ISO-8601 com Z ou fuso'],
   [
     'id_prefix must be the start of a UUID, with its hyphens',

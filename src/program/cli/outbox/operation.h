@@ -1,4 +1,4 @@
-/* cli/outbox/operation: runs a row of the table of operations as a subcommand. */
+/* cli/operation: runs a row of the table of operations as a subcommand. */
 #ifndef TRILHA_CLI_OUTBOX_OPERATION_H
 #define TRILHA_CLI_OUTBOX_OPERATION_H
 
