@@ -309,7 +309,7 @@ CREATE FUNCTION billing.outbox_crashes_allowed(p_worker text) RETURNS integer
 CREATE FUNCTION billing.outbox_debts_follow() RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_declarations(p_settled_ms bigint) RETURNS TABLE(kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean, is_shared boolean, has_work boolean)
+CREATE FUNCTION billing.outbox_declarations(p_settled_ms bigint) RETURNS TABLE(kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean, is_shared boolean, has_work boolean, lineage text, inbox text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
@@ -1012,6 +1012,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_handler_count', '', 'SELECT', ''),
     ('table', 'outbox_route_named', '', 'SELECT', ''),
     ('table', 'outbox_destination_undeclared', '', 'SELECT', ''),
+    ('table', 'outbox_handler_end_due', '', 'SELECT', ''),
+    ('table', 'outbox_retiring', '', 'SELECT', ''),
     ('table', 'outbox_route_due', '', 'SELECT', ''),
     ('table', 'outbox_move_due', '', 'SELECT', ''),
     ('table', 'outbox_transition_due', '', 'SELECT', ''),
@@ -1726,7 +1728,7 @@ CREATE FUNCTION billing.outbox_transition_owe(p_messages jsonb) RETURNS void
     SET enable_bitmapscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_transition_rows(p_destination text, p_runs jsonb) RETURNS TABLE(run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean, owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean, ran_until bigint)
+CREATE FUNCTION billing.outbox_transition_rows(p_destination text, p_runs jsonb) RETURNS TABLE(run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean, owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean, ran_until bigint, place text, retired_at bigint)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -1974,6 +1976,7 @@ CREATE TABLE billing.outbox_declared (
     type_pattern text NOT NULL,
     name text NOT NULL,
     place text NOT NULL,
+    lineage text NOT NULL,
     role text NOT NULL,
     move text,
     label text,
@@ -1984,9 +1987,9 @@ CREATE TABLE billing.outbox_ended_listener (
     destination_name text NOT NULL,
     build text NOT NULL,
     place text NOT NULL,
-    is_retired boolean NOT NULL,
+    lineage text NOT NULL,
     move text,
-    label text,
+    label text NOT NULL,
     ended_at timestamp with time zone NOT NULL
 );
 CREATE TABLE billing.outbox_move (
@@ -2004,8 +2007,10 @@ CREATE VIEW billing.outbox_runs_at AS
     COALESCE(m.destination_name, d.name) AS destination_name,
     d.place,
     d.role,
+    d.lineage,
     d.move,
-    d.label
+    d.label,
+    d.name
    FROM (billing.outbox_declared d
      LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (m.since IS NOT NULL))))
   WHERE (d.role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text]));
@@ -2013,8 +2018,7 @@ CREATE VIEW billing.outbox_build_heir AS
  SELECT r.build,
     max(e.ended_at) AS ended_at
    FROM (billing.outbox_ended_listener e
-     JOIN billing.outbox_runs_at r USING (type_pattern, destination_name, place))
-  WHERE (NOT e.is_retired)
+     JOIN billing.outbox_runs_at r USING (type_pattern, destination_name, lineage))
   GROUP BY r.build;
 CREATE TABLE billing.outbox_debt (
     type_pattern text NOT NULL,
@@ -2022,6 +2026,7 @@ CREATE TABLE billing.outbox_debt (
     shared_name text NOT NULL,
     move text NOT NULL,
     place text NOT NULL,
+    lineage text NOT NULL,
     owed_until timestamp with time zone NOT NULL
 );
 CREATE VIEW billing.outbox_debt_absent AS
@@ -2030,11 +2035,12 @@ CREATE VIEW billing.outbox_debt_absent AS
     b.shared_name,
     b.move,
     b.place,
+    b.lineage,
     b.owed_until
    FROM billing.outbox_debt b
   WHERE (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_declared d
-          WHERE ((d.type_pattern = b.type_pattern) AND ((d.move = b.move) OR ((d.move IS NULL) AND (d.name = b.shared_name) AND (d.place = b.place)))))));
+          WHERE ((d.type_pattern = b.type_pattern) AND ((d.move = b.move) OR ((d.move IS NULL) AND (d.name = b.shared_name) AND (d.lineage = b.lineage)))))));
 CREATE TABLE billing.outbox_lane (
     aggregate_id bigint NOT NULL,
     destination smallint NOT NULL,
@@ -2081,47 +2087,34 @@ CREATE TABLE billing.outbox_message (
 );
 ALTER TABLE ONLY billing.outbox_message ALTER COLUMN payload SET STATISTICS 0;
 CREATE VIEW billing.outbox_debt_due AS
- WITH ended AS (
+ WITH absent AS MATERIALIZED (
          SELECT e.type_pattern,
             e.destination_name,
             e.build,
             e.place,
-            e.is_retired,
+            e.lineage,
             e.move,
             e.label,
             e.ended_at,
-            count(*) OVER (PARTITION BY e.type_pattern, e.destination_name, e.build) AS handlers
-           FROM billing.outbox_ended_listener e
-        ), absent AS MATERIALIZED (
-         SELECT e.type_pattern,
-            e.destination_name,
-            e.build,
-            e.place,
-            e.is_retired,
-            e.move,
-            e.label,
-            e.ended_at,
-            e.handlers,
             ((substr(e.destination_name, 1, 24) || '-'::text) || e.label) AS own_name
-           FROM ended e
-          WHERE ((NOT e.is_retired) AND (e.label IS NOT NULL) AND (EXISTS ( SELECT 1
+           FROM billing.outbox_ended_listener e
+          WHERE ((EXISTS ( SELECT 1
                    FROM billing.outbox_runs_at r
                   WHERE ((r.type_pattern = e.type_pattern) AND (r.destination_name = e.destination_name)))) AND (NOT (EXISTS ( SELECT 1
                    FROM billing.outbox_runs_at r
-                  WHERE ((r.type_pattern = e.type_pattern) AND (r.destination_name = e.destination_name) AND (NOT (EXISTS ( SELECT 1
-                           FROM ended o
-                          WHERE ((o.type_pattern = e.type_pattern) AND (o.destination_name = e.destination_name) AND (o.build = e.build) AND (o.place <> e.place) AND ((o.place = r.place) OR (o.move = r.move)))))))))) AND (NOT (EXISTS ( SELECT 1
-                   FROM ended o
-                  WHERE ((o.type_pattern = e.type_pattern) AND (o.destination_name = e.destination_name) AND (ROW(o.ended_at, o.build) > ROW(e.ended_at, e.build)) AND ((o.handlers >= e.handlers) OR (o.place = e.place)))))))
+                  WHERE ((r.type_pattern = e.type_pattern) AND (r.destination_name = e.destination_name) AND ((r.lineage = e.lineage) OR (r.move = e.move)))))) AND (NOT (EXISTS ( SELECT 1
+                   FROM billing.outbox_ended_listener o
+                  WHERE ((o.type_pattern = e.type_pattern) AND (o.destination_name = e.destination_name) AND (o.lineage = e.lineage) AND (ROW(o.ended_at, o.build) > ROW(e.ended_at, e.build)))))))
         )
  SELECT a.type_pattern,
     a.own_name AS destination_name,
     a.destination_name AS shared_name,
     a.place,
+    a.lineage,
     a.ended_at AS owed_until,
     COALESCE(( SELECT min(m.move) AS min
            FROM billing.outbox_move m
-          WHERE ((m.type_pattern = a.type_pattern) AND ((m.move = a.move) OR ((a.move IS NULL) AND (m.destination_name = a.destination_name) AND (strpos((chr(10) || m.places), ((chr(10) || a.place) || chr(10))) > 0))))), ((a.own_name || '>'::text) || a.destination_name)) AS move
+          WHERE ((m.type_pattern = a.type_pattern) AND ((m.move = a.move) OR ((a.move IS NULL) AND (m.destination_name = a.destination_name) AND (strpos((chr(10) || m.places), ((chr(10) || a.lineage) || chr(10))) > 0))))), ((a.own_name || '>'::text) || a.destination_name)) AS move
    FROM absent a
   WHERE (EXISTS ( SELECT 1
            FROM ((billing.outbox_destination t
@@ -2319,6 +2312,28 @@ CREATE VIEW billing.outbox_handler_count AS
    FROM billing.outbox_declared_at d
   WHERE (d.role = ANY (ARRAY['handler'::text, 'listener'::text]))
   GROUP BY d.build, d.type_pattern, d.destination_name;
+CREATE TABLE billing.outbox_known_handler (
+    type_pattern text NOT NULL,
+    name text NOT NULL,
+    place text NOT NULL,
+    is_latest boolean NOT NULL,
+    lineage text NOT NULL,
+    ordinal bigint DEFAULT 0 NOT NULL,
+    inbox text DEFAULT ''::text NOT NULL,
+    is_retired boolean DEFAULT false NOT NULL,
+    ended_at timestamp with time zone
+);
+CREATE VIEW billing.outbox_handler_end_due AS
+ SELECT k.type_pattern,
+    k.name,
+    k.place
+   FROM billing.outbox_known_handler k
+  WHERE ((k.ended_at IS NULL) AND (EXISTS ( SELECT 1
+           FROM billing.outbox_declared d
+          WHERE ((d.type_pattern = k.type_pattern) AND (d.name = k.name) AND (d.role = ANY (ARRAY['listener'::text, 'retired'::text]))))) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_declared d
+          WHERE ((d.type_pattern = k.type_pattern) AND (d.lineage = k.lineage) AND (d.role = ANY (ARRAY['handler'::text, 'listener'::text])) AND ((d.name = k.name) OR (d.move IS NOT NULL)))))) AND (NOT (k.name IN ( SELECT u.destination_name
+           FROM billing.outbox_destination_undeclared u))));
 CREATE TABLE billing.outbox_handler_place (
     module text NOT NULL,
     message_type text NOT NULL,
@@ -2376,12 +2391,6 @@ CREATE TABLE billing.outbox_jump_rule (
     user_name text NOT NULL,
     reason text NOT NULL,
     CONSTRAINT outbox_jump_rule_distance CHECK ((distance > 0))
-);
-CREATE TABLE billing.outbox_known_handler (
-    type_pattern text NOT NULL,
-    name text NOT NULL,
-    place text NOT NULL,
-    is_latest boolean NOT NULL
 );
 CREATE TABLE billing.outbox_lane_key (
     aggregate_id bigint NOT NULL,
@@ -2670,6 +2679,15 @@ CREATE TABLE billing.outbox_retention (
     CONSTRAINT outbox_retention_id_check CHECK ((id = 1)),
     CONSTRAINT outbox_retention_retry_ms_check CHECK ((retry_ms >= 0))
 );
+CREATE VIEW billing.outbox_retiring AS
+ SELECT d.build,
+    d.type_pattern,
+    d.name,
+    d.place,
+    k.ended_at
+   FROM (billing.outbox_declared d
+     LEFT JOIN billing.outbox_known_handler k ON (((k.type_pattern = d.type_pattern) AND (k.name = d.name) AND (k.place = d.place))))
+  WHERE ((d.role = 'retired'::text) AND (d.label IS NOT NULL));
 CREATE TABLE billing.outbox_revision (
     message_id uuid NOT NULL,
     aggregate_id bigint NOT NULL,
@@ -2709,7 +2727,7 @@ CREATE VIEW billing.outbox_route_due AS
            FROM ((billing.outbox_declared d
              JOIN billing.outbox_build b ON (((b.build = d.build) AND b.changes_routes)))
              LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (m.since IS NOT NULL))))
-          WHERE ((d.role = ANY (ARRAY['retired'::text, 'owner'::text])) OR ((d.role = 'handler'::text) AND (d.move IS NOT NULL)))) asked
+          WHERE (((d.role = ANY (ARRAY['retired'::text, 'owner'::text])) AND (d.label IS NULL)) OR ((d.role = 'handler'::text) AND (d.move IS NOT NULL)))) asked
      JOIN billing.outbox_route_named r ON (((r.destination_name = asked.destination_name) AND (asked.every_type OR (r.type_pattern = asked.type_pattern)))))
   WHERE ((NOT (EXISTS ( SELECT 1
            FROM billing.outbox_route_wanted w
@@ -2808,6 +2826,9 @@ UNION
 UNION
  SELECT b.shared_name AS destination_name
    FROM billing.outbox_debt b
+UNION
+ SELECT r.name AS destination_name
+   FROM billing.outbox_retiring r
 UNION
  SELECT c.destination_name
    FROM billing.outbox_handler_count c

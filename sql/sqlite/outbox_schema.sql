@@ -339,8 +339,7 @@ CREATE TABLE billing_outbox_build (
 CREATE VIEW billing_outbox_build_heir AS
 SELECT r.build, max(e.ended_us) AS ended_us
 FROM billing_outbox_ended_listener e
-JOIN billing_outbox_runs_at r USING (type_pattern, destination_name, place)
-WHERE NOT e.is_retired
+JOIN billing_outbox_runs_at r USING (type_pattern, destination_name, lineage)
 GROUP BY r.build;
 
 CREATE VIEW billing_outbox_conflict AS
@@ -380,6 +379,7 @@ CREATE TABLE billing_outbox_debt (
     shared_name      TEXT NOT NULL,
     move             TEXT NOT NULL,
     place            TEXT NOT NULL,
+    lineage          TEXT NOT NULL,
     until_us         INTEGER NOT NULL,
     CONSTRAINT outbox_debt_pkey PRIMARY KEY (type_pattern, destination_name)
 ) STRICT, WITHOUT ROWID;
@@ -391,41 +391,34 @@ WHERE NOT EXISTS (
     SELECT 1
     FROM billing_outbox_declared d
     WHERE d.type_pattern = b.type_pattern
-        AND (d.move = b.move OR (d.move IS NULL AND d.name = b.shared_name AND d.place = b.place)));
+        AND (d.move = b.move OR (d.move IS NULL AND d.name = b.shared_name AND d.lineage = b.lineage)));
 
 CREATE VIEW billing_outbox_debt_due AS
-WITH ended AS (
-    SELECT e.*, count(*) OVER (PARTITION BY e.type_pattern, e.destination_name, e.build) AS handlers
-    FROM billing_outbox_ended_listener e
-), absent AS MATERIALIZED (
+WITH absent AS MATERIALIZED (
     SELECT e.*, substr(e.destination_name, 1, 24) || '-' || e.label AS own_name
-    FROM ended e
-    WHERE NOT e.is_retired AND e.label IS NOT NULL
-        AND EXISTS (
+    FROM billing_outbox_ended_listener e
+    WHERE EXISTS (
             SELECT 1
             FROM billing_outbox_runs_at r
             WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name)
         AND NOT EXISTS (
             SELECT 1
             FROM billing_outbox_runs_at r
-            WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name AND NOT EXISTS (
-                SELECT 1
-                FROM ended o
-                WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name AND o.build = e.build
-                    AND o.place <> e.place AND (o.place = r.place OR o.move = r.move)))
+            WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name
+                AND (r.lineage = e.lineage OR r.move = e.move))
         AND NOT EXISTS (
             SELECT 1
-            FROM ended o
-            WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name
-                AND (o.ended_us, o.build) > (e.ended_us, e.build) AND (o.handlers >= e.handlers OR o.place = e.place))
+            FROM billing_outbox_ended_listener o
+            WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name AND o.lineage = e.lineage
+                AND (o.ended_us, o.build) > (e.ended_us, e.build))
 )
-SELECT a.type_pattern, a.own_name AS destination_name, a.destination_name AS shared_name, a.place,
+SELECT a.type_pattern, a.own_name AS destination_name, a.destination_name AS shared_name, a.place, a.lineage,
     a.ended_us AS until_us, coalesce(
         (SELECT min(m.move)
         FROM billing_outbox_move m
         WHERE m.type_pattern = a.type_pattern AND (m.move = a.move OR (a.move IS NULL
             AND m.destination_name = a.destination_name
-            AND instr(char(10) || m.places, char(10) || a.place || char(10)) > 0))),
+            AND instr(char(10) || m.places, char(10) || a.lineage || char(10)) > 0))),
         a.own_name || '>' || a.destination_name) AS move
 FROM absent a
 WHERE EXISTS (
@@ -468,9 +461,10 @@ CREATE TABLE billing_outbox_declared (
     type_pattern TEXT NOT NULL,
     name         TEXT NOT NULL, -- the destination, as the code names it
     place        TEXT NOT NULL,
+    lineage      TEXT NOT NULL, -- as in outbox_known_handler
     role         TEXT NOT NULL,
     move         TEXT,          -- the handler's rows of outbox_move, while it runs at several destinations
-    label        TEXT,          -- ends the name of a destination of the handler's own
+    label        TEXT,          -- of one that may share its destination: ends the name of one of its own
     CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role),
     CONSTRAINT outbox_declared_role_known CHECK (role IN ('handler', 'listener', 'retired', 'route', 'owner'))
 ) STRICT, WITHOUT ROWID;
@@ -627,9 +621,9 @@ CREATE TABLE billing_outbox_ended_listener (
     destination_name TEXT NOT NULL,
     build            TEXT NOT NULL,
     place            TEXT NOT NULL,
-    is_retired       INTEGER NOT NULL,
+    lineage          TEXT NOT NULL,
     move             TEXT,
-    label            TEXT,
+    label            TEXT NOT NULL,
     ended_us         INTEGER NOT NULL,
     CONSTRAINT outbox_ended_listener_pkey PRIMARY KEY (type_pattern, destination_name, build, place)
 ) STRICT, WITHOUT ROWID;
@@ -873,6 +867,21 @@ FROM billing_outbox_declared_at d
 WHERE d.role IN ('handler', 'listener')
 GROUP BY d.build, d.type_pattern, d.destination_name;
 
+CREATE VIEW billing_outbox_handler_end_due AS
+SELECT k.type_pattern, k.name, k.place
+FROM billing_outbox_known_handler k
+WHERE k.ended_us IS NULL
+    AND EXISTS (
+        SELECT 1
+        FROM billing_outbox_declared d
+        WHERE d.type_pattern = k.type_pattern AND d.name = k.name AND d.role IN ('listener', 'retired'))
+    AND NOT EXISTS (
+        SELECT 1
+        FROM billing_outbox_declared d
+        WHERE d.type_pattern = k.type_pattern AND d.lineage = k.lineage AND d.role IN ('handler', 'listener')
+            AND (d.name = k.name OR d.move IS NOT NULL))
+    AND k.name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u);
+
 CREATE TABLE billing_outbox_handler_place (
     module       TEXT NOT NULL,
     message_type TEXT NOT NULL,
@@ -929,6 +938,11 @@ CREATE TABLE billing_outbox_known_handler (
     name         TEXT NOT NULL,
     place        TEXT NOT NULL,
     is_latest    INTEGER NOT NULL, -- the last build with that type and name had it
+    lineage      TEXT NOT NULL, -- a listener's first place, which its renamed classes keep
+    ordinal      INTEGER NOT NULL DEFAULT 0, -- among the items of its last build
+    inbox        TEXT NOT NULL DEFAULT '', -- the module with whose inbox it commits, if that is known
+    is_retired   INTEGER NOT NULL DEFAULT 0,
+    ended_us     INTEGER, -- since then its destination has been served without it, or with it retired
     CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place)
 ) STRICT, WITHOUT ROWID;
 
@@ -1166,7 +1180,7 @@ CREATE TABLE billing_outbox_move (
     move             TEXT NOT NULL,
     step             INTEGER NOT NULL,
     destination_name TEXT NOT NULL,
-    places           TEXT NOT NULL,    -- the handler's places in the code, each followed by a line feed
+    places           TEXT NOT NULL,    -- the handler's lineages, each followed by a line feed
     shared           INTEGER NOT NULL, -- the destination has other handlers of the type
     since_us         INTEGER,          -- NULL: an older build still runs the handler at the previous step
     CONSTRAINT outbox_move_pkey PRIMARY KEY (type_pattern, move, step, destination_name)
@@ -1556,6 +1570,12 @@ CREATE TABLE billing_outbox_retention (
     retry_ms INTEGER NOT NULL CHECK (retry_ms >= 0)
 ) STRICT;
 
+CREATE VIEW billing_outbox_retiring AS
+SELECT d.build, d.type_pattern, d.name, d.place, k.ended_us
+FROM billing_outbox_declared d
+LEFT JOIN billing_outbox_known_handler k ON k.type_pattern = d.type_pattern AND k.name = d.name AND k.place = d.place
+WHERE d.role = 'retired' AND d.label IS NOT NULL;
+
 CREATE TABLE billing_outbox_revision (
     message_id         TEXT    NOT NULL,
     aggregate_id       INTEGER NOT NULL, -- with the sequence, which message it is of: after a purge the id may be given again
@@ -1639,7 +1659,7 @@ FROM (
     FROM billing_outbox_declared d
     JOIN billing_outbox_build b ON b.build = d.build AND b.changes_routes
     LEFT JOIN billing_outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move AND m.since_us IS NOT NULL
-    WHERE d.role IN ('retired', 'owner') OR (d.role = 'handler' AND d.move IS NOT NULL)) asked
+    WHERE (d.role IN ('retired', 'owner') AND d.label IS NULL) OR (d.role = 'handler' AND d.move IS NOT NULL)) asked
 JOIN billing_outbox_route_named r
     ON r.destination_name = asked.destination_name AND (asked.every_type OR r.type_pattern = asked.type_pattern)
 WHERE NOT EXISTS (
@@ -1740,7 +1760,7 @@ WHERE d.role IN ('handler', 'route');
 
 CREATE VIEW billing_outbox_runs_at AS
 SELECT DISTINCT d.build, d.type_pattern, coalesce(m.destination_name, d.name) AS destination_name, d.place, d.role,
-    d.move, d.label
+    d.lineage, d.move, d.label, d.name
 FROM billing_outbox_declared d
 LEFT JOIN billing_outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move AND m.since_us IS NOT NULL
 WHERE d.role IN ('handler', 'listener', 'retired');
@@ -1897,6 +1917,8 @@ UNION
 SELECT b.destination_name FROM billing_outbox_debt b
 UNION
 SELECT b.shared_name FROM billing_outbox_debt b
+UNION
+SELECT r.name FROM billing_outbox_retiring r
 UNION
 SELECT c.destination_name
 FROM billing_outbox_handler_count c

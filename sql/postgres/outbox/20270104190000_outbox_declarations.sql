@@ -14,9 +14,10 @@ CREATE TABLE {{p}}outbox_declared (
     type_pattern text NOT NULL,
     name         text NOT NULL, -- the destination, as the code names it
     place        text NOT NULL,
+    lineage      text NOT NULL, -- as in outbox_known_handler
     role         text NOT NULL,
     move         text,          -- the handler's rows of outbox_move, while it runs at several destinations
-    label        text,          -- ends the name of a destination of the handler's own
+    label        text,          -- of one that may share its destination: ends the name of one of its own
     CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role),
     CONSTRAINT outbox_declared_role_known CHECK (role IN ('handler', 'listener', 'retired', 'route', 'owner'))
 );
@@ -27,7 +28,7 @@ CREATE TABLE {{p}}outbox_move (
     move             text NOT NULL,
     step             bigint NOT NULL,
     destination_name text NOT NULL,
-    places           text NOT NULL,    -- the handler's places in the code, each followed by a line feed
+    places           text NOT NULL,    -- the handler's lineages, each followed by a line feed
     shared           boolean NOT NULL, -- the destination has other handlers of the type
     since            timestamptz,      -- NULL: an older build still runs the handler at the previous step
     CONSTRAINT outbox_move_pkey PRIMARY KEY (type_pattern, move, step, destination_name)
@@ -41,6 +42,7 @@ CREATE TABLE {{p}}outbox_debt (
     shared_name      text NOT NULL,
     move             text NOT NULL,
     place            text NOT NULL,
+    lineage          text NOT NULL,
     owed_until       timestamptz NOT NULL,
     CONSTRAINT outbox_debt_pkey PRIMARY KEY (type_pattern, destination_name)
 );
@@ -51,16 +53,21 @@ CREATE TABLE {{p}}outbox_known_handler (
     name         text NOT NULL,
     place        text NOT NULL,
     is_latest    boolean NOT NULL, -- the last build with that type and name had it
+    lineage      text NOT NULL, -- a listener's first place, which its renamed classes keep
+    ordinal      bigint NOT NULL DEFAULT 0, -- among the items of its last build
+    inbox        text NOT NULL DEFAULT '', -- the module with whose inbox it commits, if that is known
+    is_retired   boolean NOT NULL DEFAULT false,
+    ended_at     timestamptz, -- since then its destination has been served without it, or with it retired
     CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place)
 );
 
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
-SELECT DISTINCT p.message_type, coalesce(nullif(p.moving_from, ''), p.destination), p.handler, true
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, lineage, is_latest)
+SELECT DISTINCT p.message_type, coalesce(nullif(p.moving_from, ''), p.destination), p.handler, p.handler, true
 FROM {{p}}outbox_handler_place p;
 
 -- A handler that was moving, and had its new route, may drop its former name next.
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
-SELECT DISTINCT p.message_type, p.destination, p.handler, false
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, lineage, is_latest)
+SELECT DISTINCT p.message_type, p.destination, p.handler, p.handler, false
 FROM {{p}}outbox_handler_place p
 JOIN {{p}}outbox_destination t ON t.name = p.destination
 JOIN {{p}}outbox_route r ON r.type_pattern = p.message_type AND r.destination = t.destination
@@ -117,6 +124,29 @@ FROM {{p}}outbox_worker w
 JOIN {{p}}outbox_destination t ON t.name = ANY (string_to_array(w.destinations, ', '))
 WHERE w.build IS NULL;
 
+-- The handlers that have gone out of service.
+CREATE VIEW {{p}}outbox_handler_end_due AS
+SELECT k.type_pattern, k.name, k.place
+FROM {{p}}outbox_known_handler k
+WHERE k.ended_at IS NULL
+    AND EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_declared d
+        WHERE d.type_pattern = k.type_pattern AND d.name = k.name AND d.role IN ('listener', 'retired'))
+    AND NOT EXISTS (
+        SELECT 1
+        FROM {{p}}outbox_declared d
+        WHERE d.type_pattern = k.type_pattern AND d.lineage = k.lineage AND d.role IN ('handler', 'listener')
+            AND (d.name = k.name OR d.move IS NOT NULL))
+    AND k.name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u);
+
+-- The retired handlers that share their destination. Each gets only the messages that were enqueued until its end.
+CREATE VIEW {{p}}outbox_retiring AS
+SELECT d.build, d.type_pattern, d.name, d.place, k.ended_at
+FROM {{p}}outbox_declared d
+LEFT JOIN {{p}}outbox_known_handler k ON k.type_pattern = d.type_pattern AND k.name = d.name AND k.place = d.place
+WHERE d.role = 'retired' AND d.label IS NOT NULL;
+
 -- The routes that somebody asked to remove, and that no build needs.
 CREATE VIEW {{p}}outbox_route_due AS
 SELECT r.type_pattern, r.destination, r.destination_name
@@ -129,7 +159,7 @@ FROM (
     FROM {{p}}outbox_declared d
     JOIN {{p}}outbox_build b ON b.build = d.build AND b.changes_routes
     LEFT JOIN {{p}}outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move AND m.since IS NOT NULL
-    WHERE d.role IN ('retired', 'owner') OR (d.role = 'handler' AND d.move IS NOT NULL)) asked
+    WHERE (d.role IN ('retired', 'owner') AND d.label IS NULL) OR (d.role = 'handler' AND d.move IS NOT NULL)) asked
 JOIN {{p}}outbox_route_named r
     ON r.destination_name = asked.destination_name AND (asked.every_type OR r.type_pattern = asked.type_pattern)
 WHERE NOT EXISTS (
@@ -188,6 +218,8 @@ UNION
 SELECT b.destination_name FROM {{p}}outbox_debt b
 UNION
 SELECT b.shared_name FROM {{p}}outbox_debt b
+UNION
+SELECT r.name FROM {{p}}outbox_retiring r
 UNION
 SELECT c.destination_name
 FROM {{p}}outbox_handler_count c

@@ -1734,7 +1734,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_debts_follow b6e360f08e451a95b59c301649e43d06125b0a671565dab5d9128b88f99e7b32
+-- source: outbox/outbox_debts_follow b03559b15ef561f4d3ee5631d15f7eaa037af598fe01ec59d3f73d748aa7e61f
 
 -- Part of outbox_follow_builds: records what the ended listeners are owed, and forgets the debts that are paid.
 -- A debt adds two steps to its handler's move: the handler's own destination, and from now on the current one again. So
@@ -1747,10 +1747,11 @@ DECLARE
 BEGIN
     IF EXISTS (SELECT FROM {{p}}outbox_ended_listener) THEN
         FOR due IN SELECT * FROM {{p}}outbox_debt_due LOOP
-            INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, owed_until)
-            VALUES (due.type_pattern, due.destination_name, due.shared_name, due.move, due.place, due.owed_until)
+            INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, lineage, owed_until)
+            VALUES (due.type_pattern, due.destination_name, due.shared_name, due.move, due.place, due.lineage,
+                due.owed_until)
             ON CONFLICT (type_pattern, destination_name) DO UPDATE
-            SET move = excluded.move, owed_until = excluded.owed_until;
+            SET move = excluded.move, place = excluded.place, owed_until = excluded.owed_until;
             SELECT coalesce(max(c.step), -1) AS step, coalesce(max(c.destination_name), due.shared_name) AS name,
                 bool_or(m.shared) IS TRUE AS shared
             INTO latest
@@ -1759,7 +1760,7 @@ BEGIN
             WHERE c.type_pattern = due.type_pattern AND c.move = due.move;
             INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since)
             VALUES (due.type_pattern, due.move, latest.step + 1, due.destination_name, '', false, 'epoch'),
-                (due.type_pattern, due.move, latest.step + 2, latest.name, due.place || chr(10),
+                (due.type_pattern, due.move, latest.step + 2, latest.name, due.lineage || chr(10),
                     latest.shared OR latest.name = due.shared_name,
                     greatest(clock_timestamp(), due.owed_until + interval '1 microsecond'));
         END LOOP;
@@ -1819,7 +1820,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_declare_build 8c0f21de3cdf19ba79ce39ca0e36a705acdb31c0082138cfc25ee023ac23e0a5
+-- source: outbox/outbox_declare_build 879d6d20786942b453dbd1ad027efa3ef38ac9d27e3e715c165cf7145dafb79f
 
 -- The part of outbox_declare that changes no route. Locks outbox_destination, like every change of routes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declare_build(p_build text, p_declaration jsonb, p_steps bigint,
@@ -1832,10 +1833,10 @@ BEGIN
     VALUES (p_build, false, clock_timestamp() + p_start_ms * interval '1 ms')
     ON CONFLICT (build) DO UPDATE
     SET starts_until = excluded.starts_until;
-    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move, label)
-    SELECT p_build, d.type, d.name, d.place, d.role, d.move, d.label
+    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, lineage, role, move, label)
+    SELECT p_build, d.type, d.name, d.place, d.lineage, d.role, d.move, d.label
     FROM jsonb_to_recordset(p_declaration -> 'declared')
-        d (type text, name text, place text, role text, move text, label text)
+        d (type text, name text, place text, lineage text, role text, move text, label text)
     ON CONFLICT DO NOTHING;
     -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
     UPDATE {{p}}outbox_declared d
@@ -1852,8 +1853,9 @@ BEGIN
     ON CONFLICT (type_pattern, move, step, destination_name) DO UPDATE
     SET shared = m.shared OR excluded.shared, places = excluded.places;
     WITH latest AS (
-        SELECT DISTINCT k.type, k.name, k.place
-        FROM jsonb_to_recordset(p_declaration -> 'known') k (type text, name text, place text)
+        SELECT DISTINCT ON (k.type, k.name, k.place) k.*
+        FROM jsonb_to_recordset(p_declaration -> 'known')
+            k (type text, name text, place text, lineage text, role text, inbox text, ordinal bigint)
     ), replaced AS (
         UPDATE {{p}}outbox_known_handler k
         SET is_latest = false
@@ -1861,15 +1863,21 @@ BEGIN
             AND (k.type_pattern, k.name) IN (SELECT l.type, l.name FROM latest l)
             AND (k.type_pattern, k.name, k.place) NOT IN (SELECT l.type, l.name, l.place FROM latest l)
     )
-    INSERT INTO {{p}}outbox_known_handler AS k (type_pattern, name, place, is_latest)
-    SELECT l.type, l.name, l.place, true
+    INSERT INTO {{p}}outbox_known_handler AS k
+        (type_pattern, name, place, is_latest, lineage, ordinal, inbox, is_retired)
+    SELECT l.type, l.name, l.place, true, l.lineage, l.ordinal, l.inbox, l.role = 'retired'
     FROM latest l
     ON CONFLICT (type_pattern, name, place) DO UPDATE
-    SET is_latest = true
-    WHERE NOT k.is_latest;
-    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
-    SELECT k.type, k.name, k.place, false
-    FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text)
+    SET is_latest = true, lineage = excluded.lineage, ordinal = excluded.ordinal, inbox = excluded.inbox,
+        is_retired = excluded.is_retired;
+    UPDATE {{p}}outbox_known_handler k
+    SET ended_at = NULL, is_retired = false
+    FROM {{p}}outbox_declared d
+    WHERE d.build = p_build AND d.role = 'listener' AND (k.ended_at IS NOT NULL OR k.is_retired)
+        AND (k.type_pattern, k.name, k.lineage) = (d.type_pattern, d.name, d.lineage);
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage)
+    SELECT k.type, k.name, k.place, false, k.lineage
+    FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text, lineage text)
     ON CONFLICT DO NOTHING;
     RETURN true;
 END
@@ -2131,7 +2139,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_follow_builds 8aeb2a1e790d3f0ad4d8cea175fad6592ee3ed716b4b600ade2b1c51695c55bf
+-- source: outbox/outbox_follow_builds 1c9e2613da1195f7d6c5f8e5d0da443e81b63db5b3d519db56eea3894099158e
 
 -- Forgets the builds that have ended, begins the moves that waited for them, and removes the routes that they kept.
 -- Locks outbox_destination. Without p_waits it does nothing while a migration holds that lock.
@@ -2158,16 +2166,21 @@ BEGIN
         RETURNING b.build, b.ended_at
     ), remembered AS (
         INSERT INTO {{p}}outbox_ended_listener
-            (type_pattern, destination_name, build, place, is_retired, move, label, ended_at)
-        SELECT r.type_pattern, r.destination_name, r.build, r.place, r.role = 'retired', r.move, r.label,
-            least(g.ended_at, statement_timestamp())
+            (type_pattern, destination_name, build, place, lineage, move, label, ended_at)
+        SELECT r.type_pattern, r.destination_name, r.build, r.place, r.lineage, r.move, r.label,
+            least(g.ended_at, statement_timestamp(), k.ended_at)
         FROM gone g
         JOIN {{p}}outbox_runs_at r ON r.build = g.build
-        WHERE g.ended_at IS NOT NULL AND r.role <> 'handler'
+        LEFT JOIN {{p}}outbox_retiring k
+            ON (k.build, k.type_pattern, k.name, k.place) = (r.build, r.type_pattern, r.name, r.place)
+        WHERE g.ended_at IS NOT NULL AND r.label IS NOT NULL
         ON CONFLICT DO NOTHING
     )
     DELETE FROM {{p}}outbox_declared d
     WHERE d.build IN (SELECT g.build FROM gone g);
+    UPDATE {{p}}outbox_known_handler k
+    SET ended_at = clock_timestamp()
+    WHERE (k.type_pattern, k.name, k.place) IN (TABLE {{p}}outbox_handler_end_due);
     IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
         DELETE FROM {{p}}outbox_move m
         WHERE m.since IS NULL AND NOT EXISTS (
@@ -3279,6 +3292,51 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_service_may d0aeed10a0640fee45d1a9baa33e55b717dc409ea59bcd8c4a9989ac7950406e
+
+-- Whether each of these messages may be dispatched now, in their order. A name proves nothing: the session has logged
+-- in as the credential, or as a member of it (p_credential NULL: as itself).
+-- Index: one entry of outbox_service_change_key a message, in the snapshot of this statement, so a revocation binds the
+-- next message.
+CREATE OR REPLACE FUNCTION {{p}}outbox_service_may(p_credential text, p_destination smallint, p_tenants text[],
+    p_companies text[], p_operations text[]) RETURNS TABLE (credential text, proven boolean, granted boolean)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    asked text := coalesce(p_credential, session_user);
+    is_proven boolean := EXISTS (
+        SELECT 1
+        FROM pg_roles r
+        WHERE r.rolname = asked AND pg_has_role(session_user, r.oid, 'MEMBER'));
+    -- A debt's own destination has the grants of the shared one.
+    granting smallint := coalesce(
+        (SELECT min(shared.destination)
+        FROM {{p}}outbox_destination own
+        JOIN {{p}}outbox_debt b ON b.destination_name = own.name
+        JOIN {{p}}outbox_destination shared ON shared.name = b.shared_name
+        WHERE own.destination = p_destination),
+        p_destination);
+BEGIN
+    RETURN QUERY
+        SELECT asked, is_proven,
+            is_proven
+                AND coalesce((
+                    SELECT c.action = 'trilha.service-grant.granted'
+                    FROM {{p}}outbox_service_change c
+                    WHERE c.credential = asked
+                        AND c.destination = granting
+                        AND c.tenant_id = x.tenant_id
+                        AND c.company_id = coalesce(x.company_id, '')
+                        AND c.operation = x.operation
+                    ORDER BY c.id DESC
+                    LIMIT 1),
+                    false)
+        FROM unnest(p_tenants, p_companies, p_operations) WITH ORDINALITY x (tenant_id, company_id, operation, place)
+        ORDER BY x.place;
+END
+$$;
+
 -- source: outbox/outbox_set_paused ef157c25e6908f1d24f864f29dba8f62c6ca143263663571ad9e859fde0454bb
 
 -- Pauses or resumes a destination.
@@ -3951,7 +4009,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_transition_rows 21b0d35602c21daeb329990deb34bbc620948c06b318d346fede71a11f22457f
+-- source: outbox/outbox_transition_rows 28c923028c7a63bfdac339a210d7bb8dca417fdeea9c1414894c57ca4b2872a3
 
 -- Where the handlers get the messages that a relay has read. src/outbox/relay/transition.c has the rules, and
 -- transition.sql in sql/postgres/queries describes the arguments and rows.
@@ -3960,7 +4018,7 @@ $$;
 CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_runs jsonb)
     RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
         owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean,
-        ran_until bigint)
+        ran_until bigint, place text, retired_at bigint)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
     SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
@@ -4158,7 +4216,8 @@ BEGIN
             GROUP BY p.run, p.aggregate_sequence
         )
         SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, j.owed_to, NULL::text,
-            NULL::text, NULL::text, NULL::text, false, 0::bigint
+            NULL::text, NULL::text, NULL::text, false, 0::bigint,
+            NULL::text, 0::bigint
         FROM judged j
         WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited OR j.owed_to <> 0
         UNION ALL
@@ -4168,15 +4227,18 @@ BEGIN
                 (SELECT max(w.expected_by) FROM {{p}}outbox_worker w WHERE w.build = d.build),
                 (SELECT b.ended_at FROM {{p}}outbox_build b WHERE b.build = d.build AND isfinite(b.ended_at)),
                 (SELECT max(b.owed_until) FROM debt b WHERE b.type_pattern = d.type_pattern))),
-                0)
+                0),
+            d.place, coalesce({{p}}outbox_to_us(k.ended_at), 0)
         FROM (SELECT DISTINCT p.message_type FROM placed p) t
         JOIN {{p}}outbox_declared d ON {{p}}outbox_pattern_takes(d.type_pattern, t.message_type)
+        LEFT JOIN {{p}}outbox_retiring k
+            ON (k.build, k.type_pattern, k.name, k.place) = (d.build, d.type_pattern, d.name, d.place)
         LEFT JOIN moving v ON v.type_pattern = d.type_pattern
             AND (v.move = d.move
                 OR (d.move IS NULL
                     AND v.has_begun
                     AND (v.is_owed OR NOT v.is_current)
-                    AND strpos(v.places, chr(10) || d.place || chr(10)) > 0))
+                    AND strpos(v.places, chr(10) || d.lineage || chr(10)) > 0))
         WHERE d.role IN ('handler', 'listener', 'retired')
             AND (d.name = p_destination OR (v.move = d.move AND v.has_begun));
 END
@@ -4310,7 +4372,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_worker_build f997daa26450c6ac82aabf6986ea3b01ab1274c891a35342235ca65b426a00ba
+-- source: outbox/outbox_worker_build d9b4360fba944cb6493183e7adabc942ae558a37e16a02838d44cba7f1b272f8
 
 -- Part of a heartbeat: records the worker's build. Returns 2 if that build must be declared again, 1 if
 -- outbox_follow_builds has work, and otherwise 0. Writes only at a worker's first heartbeat.
@@ -4340,6 +4402,7 @@ BEGIN
     IF EXISTS (SELECT FROM {{p}}outbox_route_history h WHERE h.unwanted) OR EXISTS (
             SELECT FROM {{p}}outbox_declared d WHERE d.role IN ('retired', 'owner') OR d.move IS NOT NULL) THEN
         IF EXISTS (SELECT FROM {{p}}outbox_route_due) THEN RETURN 1; END IF;
+        IF EXISTS (SELECT FROM {{p}}outbox_handler_end_due) THEN RETURN 1; END IF;
     END IF;
     IF EXISTS (SELECT FROM {{p}}outbox_debt) THEN
         IF EXISTS (SELECT FROM {{p}}outbox_debt_paid) THEN RETURN 1; END IF;
@@ -4827,14 +4890,14 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_states(p_tenant text, p_limit bigi
     ORDER BY x.paused_at, x.opened_at, x.tenant_id, x.destination
 $$;
 
--- source: outbox/outbox_declarations f4d75bb3612bd039fb0b31b1cae29b903affd6f2d6b74da7bc39f9a06351a8ef
+-- source: outbox/outbox_declarations 271044c85f1474d8888c80ae4c8e889e2566649a6cf9a805bd6e7921b5c20a35
 
 -- What a starting process compares its handlers with; declarations.sql in sql/postgres/queries describes the rows.
 -- No locks. Reads the lanes of a move's destinations, until one is older than the move, and then a former one's
 -- backlog.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
     RETURNS TABLE (kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean,
-        is_shared boolean, has_work boolean)
+        is_shared boolean, has_work boolean, lineage text, inbox text)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
     SELECT 'route', coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
         '', 0, r.type_pattern IS NOT NULL,
@@ -4843,14 +4906,16 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
             SELECT
             FROM {{p}}outbox_lane l
             WHERE l.destination = (
-                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name))
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name)),
+        '', ''
     FROM {{p}}outbox_route_named r
     FULL JOIN {{p}}outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination_name
     UNION ALL
-    SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, false, false
+    SELECT 'known', k.type_pattern, k.name, k.place, '', k.ordinal, k.is_latest, k.is_retired, k.ended_at IS NULL,
+        k.lineage, k.inbox
     FROM {{p}}outbox_known_handler k
     UNION ALL
-    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false
+    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false, b.lineage, ''
     FROM {{p}}outbox_debt b
     UNION ALL
     SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
@@ -4871,7 +4936,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
                     AND {{p}}outbox_pattern_takes(m.type_pattern, g.message_type)
                 LIMIT 1) g
             WHERE l.destination = (
-                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = m.destination_name)))
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = m.destination_name))),
+        '', ''
     FROM {{p}}outbox_move m
     CROSS JOIN LATERAL (
         SELECT max(n.since) + p_settled_ms * interval '1 ms' AS settled_at,

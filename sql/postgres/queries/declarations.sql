@@ -4,16 +4,17 @@
 -- statement: reads
 -- params: settled_ms int
 -- row: kind text, type_pattern text, name text, place text, move text, step int,
--- row: is_active bool, is_shared bool, has_work bool
+-- row: is_active bool, is_shared bool, has_work bool, lineage text, inbox text
 -- A route that the outbox has had: is_active if it is installed, and else has_work if its destination has lanes.
 -- Here is_shared means that a relay has run for its destination.
--- A known handler: is_active if it is the latest of its type and name.
--- A debt: the shared destination, the handler's place and its move.
+-- A known handler: is_active if it is the latest of its type and name, is_shared if it is retired, and has_work
+-- until it has ended. Its step is its ordinal.
+-- A debt: the shared destination, the handler's place, its move and its lineage.
 -- A step of a move: is_active if it has begun, and has_work until its destination has passed the time settled_ms after
 -- the move. A destination that the handler has left also has_work while a message of its type waits there.
--- Its place lists the handler's places.
+-- Its place lists the handler's lineages.
 SELECT f.kind, f.type_pattern, f.name, f.place, f.move, f.step, f.is_active::int::int8, f.is_shared::int::int8,
-    f.has_work::int::int8
+    f.has_work::int::int8, f.lineage, f.inbox
 FROM {{p}}outbox_declarations($1::int8) f
 ORDER BY f.type_pattern, f.move, f.step, f.name, f.place;
 

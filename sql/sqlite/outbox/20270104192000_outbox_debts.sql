@@ -6,9 +6,9 @@ CREATE TABLE {{p}}outbox_ended_listener (
     destination_name TEXT NOT NULL,
     build            TEXT NOT NULL,
     place            TEXT NOT NULL,
-    is_retired       INTEGER NOT NULL,
+    lineage          TEXT NOT NULL,
     move             TEXT,
-    label            TEXT,
+    label            TEXT NOT NULL,
     ended_us         INTEGER NOT NULL,
     CONSTRAINT outbox_ended_listener_pkey PRIMARY KEY (type_pattern, destination_name, build, place)
 ) STRICT, WITHOUT ROWID;
@@ -16,47 +16,38 @@ CREATE TABLE {{p}}outbox_ended_listener (
 -- Every destination at which a build runs each of its handlers.
 CREATE VIEW {{p}}outbox_runs_at AS
 SELECT DISTINCT d.build, d.type_pattern, coalesce(m.destination_name, d.name) AS destination_name, d.place, d.role,
-    d.move, d.label
+    d.lineage, d.move, d.label, d.name
 FROM {{p}}outbox_declared d
 LEFT JOIN {{p}}outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move AND m.since_us IS NOT NULL
 WHERE d.role IN ('handler', 'listener', 'retired');
 
--- The ended listeners that are owed waiting messages. The live builds have some of the ended build's other handlers,
--- and no further one, which could be this one under another name. Of several ended builds, the last speaks for those
--- that had no more handlers.
+-- The ended listeners that are owed waiting messages: other handlers of their type go on at their destination.
 CREATE VIEW {{p}}outbox_debt_due AS
-WITH ended AS (
-    SELECT e.*, count(*) OVER (PARTITION BY e.type_pattern, e.destination_name, e.build) AS handlers
-    FROM {{p}}outbox_ended_listener e
-), absent AS MATERIALIZED (
+WITH absent AS MATERIALIZED (
     SELECT e.*, substr(e.destination_name, 1, 24) || '-' || e.label AS own_name
-    FROM ended e
-    WHERE NOT e.is_retired AND e.label IS NOT NULL
-        AND EXISTS (
+    FROM {{p}}outbox_ended_listener e
+    WHERE EXISTS (
             SELECT 1
             FROM {{p}}outbox_runs_at r
             WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name)
         AND NOT EXISTS (
             SELECT 1
             FROM {{p}}outbox_runs_at r
-            WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name AND NOT EXISTS (
-                SELECT 1
-                FROM ended o
-                WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name AND o.build = e.build
-                    AND o.place <> e.place AND (o.place = r.place OR o.move = r.move)))
+            WHERE r.type_pattern = e.type_pattern AND r.destination_name = e.destination_name
+                AND (r.lineage = e.lineage OR r.move = e.move))
         AND NOT EXISTS (
             SELECT 1
-            FROM ended o
-            WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name
-                AND (o.ended_us, o.build) > (e.ended_us, e.build) AND (o.handlers >= e.handlers OR o.place = e.place))
+            FROM {{p}}outbox_ended_listener o
+            WHERE o.type_pattern = e.type_pattern AND o.destination_name = e.destination_name AND o.lineage = e.lineage
+                AND (o.ended_us, o.build) > (e.ended_us, e.build))
 )
-SELECT a.type_pattern, a.own_name AS destination_name, a.destination_name AS shared_name, a.place,
+SELECT a.type_pattern, a.own_name AS destination_name, a.destination_name AS shared_name, a.place, a.lineage,
     a.ended_us AS until_us, coalesce(
         (SELECT min(m.move)
         FROM {{p}}outbox_move m
         WHERE m.type_pattern = a.type_pattern AND (m.move = a.move OR (a.move IS NULL
             AND m.destination_name = a.destination_name
-            AND instr(char(10) || m.places, char(10) || a.place || char(10)) > 0))),
+            AND instr(char(10) || m.places, char(10) || a.lineage || char(10)) > 0))),
         a.own_name || '>' || a.destination_name) AS move
 FROM absent a
 WHERE EXISTS (
@@ -76,14 +67,13 @@ WHERE NOT EXISTS (
     SELECT 1
     FROM {{p}}outbox_declared d
     WHERE d.type_pattern = b.type_pattern
-        AND (d.move = b.move OR (d.move IS NULL AND d.name = b.shared_name AND d.place = b.place)));
+        AND (d.move = b.move OR (d.move IS NULL AND d.name = b.shared_name AND d.lineage = b.lineage)));
 
 -- The live builds that have an ended listener.
 CREATE VIEW {{p}}outbox_build_heir AS
 SELECT r.build, max(e.ended_us) AS ended_us
 FROM {{p}}outbox_ended_listener e
-JOIN {{p}}outbox_runs_at r USING (type_pattern, destination_name, place)
-WHERE NOT e.is_retired
+JOIN {{p}}outbox_runs_at r USING (type_pattern, destination_name, lineage)
 GROUP BY r.build;
 
 CREATE VIEW {{p}}outbox_debt_paid AS

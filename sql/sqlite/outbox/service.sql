@@ -2,6 +2,14 @@
 -- Whether dispatching needs a grant: from the first one on. One entry.
 SELECT 1 FROM {{p}}outbox_service_change WHERE id > 0 LIMIT 1;
 
+-- name: service_destination
+-- ?1 destination. The one whose grants apply: a debt's own destination has those of the shared one. Reads the debts.
+SELECT t.destination
+FROM {{p}}outbox_debt b
+JOIN {{p}}outbox_destination t ON t.name = b.shared_name
+WHERE b.destination_name = ?1
+LIMIT 1;
+
 -- name: service_stands
 -- ?1 credential, ?2 destination, ?3 tenant, ?4 company ('': none), ?5 operation. No row: never granted.
 -- Index: outbox_service_change_key, one entry.

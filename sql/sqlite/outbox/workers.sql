@@ -117,6 +117,7 @@ SELECT CASE
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE ?2 AND w.build IS NULL AND w.expected_us <= ?3) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_move_due) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_route_due) THEN 1
+    WHEN EXISTS (SELECT 1 FROM {{p}}outbox_retiring) AND EXISTS (SELECT 1 FROM {{p}}outbox_handler_end_due) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_debt_paid) THEN 1
     ELSE 0 END,
     EXISTS (SELECT 1 FROM {{p}}outbox_backfill k WHERE k.state <> 'ended');

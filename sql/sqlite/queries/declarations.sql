@@ -8,14 +8,16 @@ SELECT 'route', h.type_pattern, h.destination_name, '', '', 0, r.type_pattern IS
         SELECT 1
         FROM {{p}}outbox_destination t
         JOIN {{p}}outbox_lane l ON l.destination = t.destination
-        WHERE t.name = h.destination_name)
+        WHERE t.name = h.destination_name),
+    '', ''
 FROM {{p}}outbox_route_history h
 LEFT JOIN {{p}}outbox_route_named r ON r.type_pattern = h.type_pattern AND r.destination_name = h.destination_name
 UNION ALL
-SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, 0, 0
+SELECT 'known', k.type_pattern, k.name, k.place, '', k.ordinal, k.is_latest, k.is_retired, k.ended_us IS NULL,
+    k.lineage, k.inbox
 FROM {{p}}outbox_known_handler k
 UNION ALL
-SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, 0, 0, 0
+SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, 0, 0, 0, b.lineage, ''
 FROM {{p}}outbox_debt b
 UNION ALL
 SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since_us IS NOT NULL, m.shared,
@@ -39,7 +41,8 @@ SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.s
                 WHERE g.aggregate_id = l.aggregate_id AND g.aggregate_sequence >= l.head_sequence
                     AND (g.destinations >> l.destination) & 1 = 1
                     AND (m.type_pattern = g.message_type OR (substr(m.type_pattern, -1) = '*'
-                        AND substr(g.message_type, 1, length(m.type_pattern) - 1) || '*' = m.type_pattern)))))
+                        AND substr(g.message_type, 1, length(m.type_pattern) - 1) || '*' = m.type_pattern))))),
+    '', ''
 FROM {{p}}outbox_move m
 JOIN (
     SELECT n.type_pattern, n.move, max(n.since_us) + ?1 * 1000 AS settled_us
@@ -54,9 +57,10 @@ INSERT INTO {{p}}outbox_build (build, changes_routes, starts_us)
 VALUES (?1, json_extract(?2, '$.routes') = 'change', ?20 + ?4 * 1000)
 ON CONFLICT (build) DO UPDATE
 SET starts_us = excluded.starts_us;
-INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move, label)
+INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, lineage, role, move, label)
 SELECT ?1, json_extract(d.value, '$.type'), json_extract(d.value, '$.name'), json_extract(d.value, '$.place'),
-    json_extract(d.value, '$.role'), json_extract(d.value, '$.move'), json_extract(d.value, '$.label')
+    json_extract(d.value, '$.lineage'), json_extract(d.value, '$.role'), json_extract(d.value, '$.move'),
+    json_extract(d.value, '$.label')
 FROM json_each(?2, '$.declared') d
 WHERE true
 ON CONFLICT DO NOTHING;
@@ -79,14 +83,22 @@ UPDATE {{p}}outbox_known_handler
 SET is_latest = 0
 WHERE (type_pattern, name) IN (
     SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name') FROM json_each(?2, '$.known') k);
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
-SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_extract(k.value, '$.place'), 1
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, ordinal, inbox, is_retired)
+SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_extract(k.value, '$.place'), 1,
+    json_extract(k.value, '$.lineage'), json_extract(k.value, '$.ordinal'), json_extract(k.value, '$.inbox'),
+    json_extract(k.value, '$.role') = 'retired'
 FROM json_each(?2, '$.known') k
 WHERE true
 ON CONFLICT (type_pattern, name, place) DO UPDATE
-SET is_latest = 1;
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
-SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_extract(k.value, '$.place'), 0
+SET is_latest = 1, lineage = excluded.lineage, ordinal = excluded.ordinal, inbox = excluded.inbox,
+    is_retired = excluded.is_retired;
+UPDATE {{p}}outbox_known_handler
+SET ended_us = NULL, is_retired = 0
+WHERE (type_pattern, name, lineage) IN (
+    SELECT d.type_pattern, d.name, d.lineage FROM {{p}}outbox_declared d WHERE d.build = ?1 AND d.role = 'listener');
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage)
+SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_extract(k.value, '$.place'), 0,
+    json_extract(k.value, '$.lineage')
 FROM json_each(?2, '$.former') k
 WHERE true
 ON CONFLICT DO NOTHING;
@@ -136,11 +148,14 @@ DELETE FROM {{p}}outbox_route_history WHERE type_pattern = char(1);
 UPDATE {{p}}outbox_worker
 SET build = ''
 WHERE ?1 AND build IS NULL AND expected_us <= ?20;
-INSERT INTO {{p}}outbox_ended_listener (type_pattern, destination_name, build, place, is_retired, move, label, ended_us)
-SELECT r.type_pattern, r.destination_name, r.build, r.place, r.role = 'retired', r.move, r.label, min(b.ended_us, ?20)
+INSERT INTO {{p}}outbox_ended_listener (type_pattern, destination_name, build, place, lineage, move, label, ended_us)
+SELECT r.type_pattern, r.destination_name, r.build, r.place, r.lineage, r.move, r.label,
+    min(b.ended_us, coalesce(k.ended_us, ?20))
 FROM {{p}}outbox_build b
 JOIN {{p}}outbox_runs_at r ON r.build = b.build
-WHERE b.ended_us IS NOT NULL AND r.role <> 'handler' AND coalesce(b.starts_us, 0) <= ?20
+LEFT JOIN {{p}}outbox_retiring k
+    ON (k.build, k.type_pattern, k.name, k.place) = (r.build, r.type_pattern, r.name, r.place)
+WHERE b.ended_us IS NOT NULL AND r.label IS NOT NULL AND coalesce(b.starts_us, 0) <= ?20
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND (NOT ?1 OR w.expected_us > ?20))
 ON CONFLICT DO NOTHING;
 DELETE FROM {{p}}outbox_build AS b
@@ -148,6 +163,9 @@ WHERE coalesce(b.starts_us, 0) <= ?20
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND (NOT ?1 OR w.expected_us > ?20));
 DELETE FROM {{p}}outbox_declared
 WHERE build NOT IN (SELECT b.build FROM {{p}}outbox_build b);
+UPDATE {{p}}outbox_known_handler
+SET ended_us = ?20
+WHERE (type_pattern, name, place) IN (SELECT d.type_pattern, d.name, d.place FROM {{p}}outbox_handler_end_due d);
 DELETE FROM {{p}}outbox_move AS m
 WHERE m.since_us IS NULL AND NOT EXISTS (
     SELECT 1
@@ -163,16 +181,16 @@ UPDATE {{p}}outbox_move
 SET since_us = ?20 + 1
 WHERE (type_pattern, move, step, destination_name) IN (
     SELECT d.type_pattern, d.move, d.step, d.destination_name FROM {{p}}outbox_move_due d);
-INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, until_us)
-SELECT d.type_pattern, d.destination_name, d.shared_name, d.move, d.place, d.until_us
+INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, lineage, until_us)
+SELECT d.type_pattern, d.destination_name, d.shared_name, d.move, d.place, d.lineage, d.until_us
 FROM {{p}}outbox_debt_due d
 WHERE true
 ON CONFLICT (type_pattern, destination_name) DO UPDATE
-SET move = excluded.move, until_us = excluded.until_us;
+SET move = excluded.move, place = excluded.place, until_us = excluded.until_us;
 INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since_us)
 SELECT d.type_pattern, d.move, coalesce(c.step, -1) + 2 * d.number - s.is_own,
     iif(s.is_own, d.destination_name, coalesce(c.destination_name, d.shared_name)),
-    iif(s.is_own, '', d.place || char(10)),
+    iif(s.is_own, '', d.lineage || char(10)),
     NOT s.is_own AND (m.shared IS NOT 0 OR c.destination_name = d.shared_name), iif(s.is_own, 0, ?20 + 1)
 FROM (SELECT o.*, row_number() OVER (PARTITION BY o.type_pattern, o.move) AS number FROM {{p}}outbox_debt_due o) d
 CROSS JOIN (SELECT 0 AS is_own UNION ALL SELECT 1) s

@@ -145,7 +145,7 @@ WITH here AS MATERIALIZED (
     GROUP BY p.run, p.aggregate_sequence
 )
 SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, j.owed_to,
-    NULL, NULL, NULL, NULL, 0, 0
+    NULL, NULL, NULL, NULL, 0, 0, NULL, 0
 FROM judged j
 WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited OR j.owed_to <> 0
 UNION ALL
@@ -155,13 +155,16 @@ SELECT NULL, NULL, NULL, 0, 0, 0, 0,
         (SELECT coalesce(max(b.ended_us), 0)
         FROM {{p}}outbox_build b
         WHERE b.build = d.build AND b.ended_us < 9223372036854775807),
-        (SELECT coalesce(max(b.until_us), 0) FROM debt b WHERE b.type_pattern = d.type_pattern))
+        (SELECT coalesce(max(b.until_us), 0) FROM debt b WHERE b.type_pattern = d.type_pattern)),
+    d.place, coalesce(k.ended_us, 0)
 FROM (SELECT DISTINCT p.message_type FROM placed p) t
 JOIN {{p}}outbox_declared d ON d.type_pattern = t.message_type OR (substr(d.type_pattern, -1) = '*'
     AND substr(t.message_type, 1, length(d.type_pattern) - 1) || '*' = d.type_pattern)
+LEFT JOIN {{p}}outbox_retiring k
+    ON (k.build, k.type_pattern, k.name, k.place) = (d.build, d.type_pattern, d.name, d.place)
 LEFT JOIN moving v ON v.type_pattern = d.type_pattern AND (v.move = d.move OR (
     d.move IS NULL AND v.has_begun AND (v.is_owed OR NOT v.is_current)
-    AND instr(v.places, char(10) || d.place || char(10)) > 0))
+    AND instr(v.places, char(10) || d.lineage || char(10)) > 0))
 WHERE d.role IN ('handler', 'listener', 'retired') AND (d.name = ?1 OR (v.move = d.move AND v.has_begun))
 ORDER BY 8, 9, 10;
 

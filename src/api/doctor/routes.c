@@ -72,9 +72,11 @@ static void report_owed(trilha_doctor *d, const trilha_route_obstacle *o) {
   trilha_doctor_fix_option(d, "destination", o->destination);
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                        "messages of %.*s wait for %.*s, whose last process has ended. Deploy or restart a build with "
-                       "that handler. If it is gone for good, run `%s`",
+                       "that handler. If you have deleted it, bring it back with retired: true until it has finished "
+                       "them, or give them up: `%s`",
                        "mensagens de %.*s esperam por %.*s, cujo último processo terminou. Implante ou reinicie uma "
-                       "versão com esse handler. Se ele foi removido de vez, execute `%s`",
+                       "versão com esse handler. Se você o removeu, traga-o de volta com retired: true até que ele as "
+                       "conclua, ou descarte-as: `%s`",
                        TEXT_ARGUMENTS(o->type_pattern), TEXT_ARGUMENTS(o->former), trilha_buffer_text(&command).data);
 }
 

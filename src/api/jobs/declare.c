@@ -22,7 +22,9 @@ static trilha_status read_declaration(trilha_job *job, trilha_declaration *ret, 
         .name = trilha_job_text(&given[i], "handlers.name"),
         .place = trilha_job_text(&given[i], "handlers.place"),
         .formerly = trilha_job_text(&given[i], "handlers.formerly"),
-        .from = trilha_job_text(&given[i], "handlers.from")};
+        .from = trilha_job_text(&given[i], "handlers.from"),
+        .former_place = trilha_job_text(&given[i], "handlers.formerPlace"),
+        .inbox = trilha_job_text(&given[i], "handlers.inbox")};
     (void)trilha_error_copy(&job->invalid, &given[i].invalid);
   }
   *ret = (trilha_declaration){
@@ -78,7 +80,8 @@ static trilha_status declare_handlers(trilha_job *job, trilha_error *error) {
 const trilha_job_kind trilha_declare_jobs[] = {
     {"declareHandlers", declare_handlers,
      .arguments = TRILHA_JOB_OUTBOX "handlers handlers.role handlers.type handlers.name handlers.place "
-                                    "handlers.formerly handlers.from routes onlyEnqueues dryRun formerLine",
+                                    "handlers.formerly handlers.from handlers.formerPlace handlers.inbox "
+                                    "routes onlyEnqueues dryRun formerLine",
      .without_log = true},
     {0},
 };

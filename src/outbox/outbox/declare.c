@@ -14,6 +14,7 @@ const char *const trilha_route_policy_names[TRILHA_ROUTES_COUNT] = {"change", "r
 
 typedef struct plan {
   const trilha_declaration *declaration;
+  trilha_declared *items; /* the declaration's, which is a copy */
   trilha_handler_history history;
   trilha_move **moves; /* of each item; NULL once it runs only under its name */
   trilha_declared_result *result;
@@ -31,6 +32,20 @@ static trilha_status check_item(const trilha_declared *item, trilha_error *err) 
                             "'%.*s' names itself as its former name: give the name that it had before",
                             (int)item->name.size, item->name.data);
   return status;
+}
+
+static trilha_declared *copy_items(const trilha_declaration *given, trilha_arena *arena) {
+  trilha_declared *items = trilha_arena_array(arena, given->count, sizeof *items);
+  for (size_t i = 0; items != NULL && i < given->count; i++) {
+    trilha_declared *item = &items[i];
+    *item = given->items[i];
+    for (const trilha_declared *other = given->items; other < given->items + given->count; other++)
+      item->is_retiring |= item->role == TRILHA_ROLE_RETIRED && other->role == TRILHA_ROLE_LISTENER &&
+                           trilha_text_equal(other->name, item->name) &&
+                           trilha_text_equal(other->type_pattern, item->type_pattern);
+    if (item->is_retiring) item->role = TRILHA_ROLE_LISTENER;
+  }
+  return items;
 }
 
 /* --- placing ------------------------------------------------------------------------------------------------------ */
@@ -94,6 +109,7 @@ static trilha_status place(plan *p, size_t index, trilha_error *err) {
 /* It also requests backfills, which must come before the routes. */
 static trilha_status make_plan(trilha_outbox *outbox, trilha_arena *arena, plan *p, trilha_error *err) {
   trilha_status status = trilha_handler_history_read(outbox, arena, &p->history, err);
+  if (status == TRILHA_OK) status = trilha_handler_lineages_find(p->items, p->declaration->count, &p->history, err);
   if (status == TRILHA_OK) status = trilha_handler_moves_find(p->declaration, &p->history, p->moves, err);
   for (size_t i = 0; status == TRILHA_OK && i < p->declaration->count; i++)
     if (trilha_role_handles(p->declaration->items[i].role)) status = place(p, i, err);
@@ -112,13 +128,21 @@ static void handler_members(trilha_buffer *out, const trilha_declared *item, tri
   trilha_json_put_text(out, "type", item->role == TRILHA_ROLE_OWNER ? TRILHA_TEXT("") : item->type_pattern);
   trilha_json_put_text(out, "name", name);
   trilha_json_put_text(out, "place", or_empty(item->place));
+  trilha_json_put_text(out, "lineage", or_empty(item->lineage));
+  trilha_json_put_string(out, "role", trilha_role_names[item->is_retiring ? TRILHA_ROLE_RETIRED : item->role]);
+}
+
+static void known_members(trilha_buffer *out, const trilha_declared *item, size_t ordinal) {
+  handler_members(out, item, item->name);
+  trilha_json_put_text(out, "inbox", or_empty(item->inbox));
+  trilha_json_put_number(out, "ordinal", (int64_t)ordinal);
 }
 
 /* Ends the name of a destination of the listener's own: Shop.SendMail gives "send-mail-" and a digest. */
 static void put_label(trilha_buffer *out, const trilha_declared *item) {
   TRILHA_BUFFER_SCOPED whole = {0}, label = {0};
   bool was_lower = false;
-  for (const char *c = item->place.data; c < item->place.data + item->place.size && *c != '`'; c++) {
+  for (const char *c = item->lineage.data; c < item->lineage.data + item->lineage.size && *c != '`'; c++) {
     const bool is_upper = *c >= 'A' && *c <= 'Z', is_lower = (*c >= 'a' && *c <= 'z') || (*c >= '0' && *c <= '9');
     if (*c == '.' || *c == '+') trilha_buffer_clear(&label);
     if (is_upper && was_lower && label.size < LABEL_WORDS_MAX - 1) trilha_buffer_add_char(&label, '-');
@@ -127,8 +151,8 @@ static void put_label(trilha_buffer *out, const trilha_declared *item) {
     was_lower = is_lower;
   }
   unsigned char digest[TRILHA_SHA256_SIZE];
-  trilha_buffer_add_format(&whole, "%.*s %.*s", (int)item->name.size, item->name.data, (int)item->place.size,
-                           item->place.data);
+  trilha_buffer_add_format(&whole, "%.*s %.*s", (int)item->name.size, item->name.data, (int)item->lineage.size,
+                           item->lineage.data);
   trilha_sha256(trilha_buffer_text(&whole), digest);
   trilha_buffer_add_format(&label, "-%02x%02x%02x", digest[0], digest[1], digest[2]);
   if (whole.failed != TRILHA_OK || label.failed != TRILHA_OK) out->failed = TRILHA_NO_MEMORY;
@@ -137,7 +161,6 @@ static void put_label(trilha_buffer *out, const trilha_declared *item) {
 
 static void declared_members(trilha_buffer *out, const trilha_declared *item, trilha_text name, trilha_text move) {
   handler_members(out, item, name);
-  trilha_json_put_string(out, "role", trilha_role_names[item->role]);
   trilha_json_put_text(out, "move", move);
   if (item->role == TRILHA_ROLE_LISTENER && item->place.size > 0) put_label(out, item);
 }
@@ -193,7 +216,7 @@ static void write_known(const plan *p, trilha_buffer *out) {
     if (!trilha_role_is_run(item->role) || item->place.size == 0) continue;
     if (item->role == TRILHA_ROLE_RETIRED && !is_known(p, item)) continue;
     if (p->moves[i] == NULL || trilha_move_step_named(p->moves[i], item->name)->has_begun)
-      TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->name);
+      TRILHA_JSON_PUT_OBJECT(out, known_members, item, i);
   }
   trilha_json_close_array(out);
 }
@@ -279,14 +302,18 @@ trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declarat
   if (status != TRILHA_OK) return status;
   *ret_result = (trilha_declared_result){
       .placements = trilha_arena_array(arena, declaration->count, sizeof *ret_result->placements)};
-  plan p = {.declaration = declaration,
+  trilha_declared *items = copy_items(declaration, arena);
+  trilha_declaration copy = *declaration;
+  copy.items = items;
+  plan p = {.declaration = &copy,
+            .items = items,
             .moves = trilha_arena_array(arena, declaration->count, sizeof(trilha_move *)),
             .result = ret_result};
-  if (p.moves == NULL || ret_result->placements == NULL) return trilha_error_no_memory(error);
+  if (items == NULL || p.moves == NULL || ret_result->placements == NULL) return trilha_error_no_memory(error);
   trilha_error own = {0};
   status = declaration->dry_run || declaration->only_enqueues ? make_plan(outbox, arena, &p, &own)
                                                               : plan_and_store(outbox, arena, &p, &own);
-  if (status == TRILHA_OK) status = trilha_declared_routes_check(outbox, declaration, &p.history, ret_result, &own);
+  if (status == TRILHA_OK) status = trilha_declared_routes_check(outbox, &copy, &p.history, ret_result, &own);
   if (status == TRILHA_OK) return TRILHA_OK;
   return strcmp(own.code, "DESTINATIONS_MAX") == 0 ? refuse_destination(&p, error) : trilha_error_copy(error, &own);
 }

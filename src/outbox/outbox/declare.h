@@ -15,7 +15,7 @@
 typedef enum trilha_role {
   TRILHA_ROLE_HANDLER,  /* handles the type at this destination, and wants its route */
   TRILHA_ROLE_LISTENER, /* handles it, and leaves the route to others */
-  TRILHA_ROLE_RETIRED,  /* handles what waits, and asks to remove the route */
+  TRILHA_ROLE_RETIRED,  /* handles what waits, and asks to remove the route unless a listener shares it */
   TRILHA_ROLE_ROUTE,    /* only wants the route */
   TRILHA_ROLE_OWNER,    /* asks to remove every route of this destination; it has no type */
   TRILHA_ROLE_OTHER,    /* a handler that another process or relay runs; it is only compared */
@@ -37,6 +37,12 @@ typedef struct trilha_declared {
   trilha_text place;    /* in the code, such as Class.method; only a hint, and may be absent */
   trilha_text formerly; /* the handler's previous name; may be absent */
   trilha_text from;     /* "start" or an ISO-8601 time: a new handler also gets stored messages; may be absent */
+  /* Of a listener; each may be absent. */
+  trilha_text former_place; /* its previous place, if that cannot be told from the others' */
+  trilha_text inbox;        /* the module with whose inbox it commits */
+  /* The declaration sets these in its own copy. */
+  trilha_text lineage; /* the first place of a listener, and the place of any other item */
+  bool is_retiring;    /* a retired handler beside listeners, which counts as one of them */
 } trilha_declared;
 
 typedef struct trilha_declaration {
@@ -79,9 +85,9 @@ typedef struct trilha_declared_result {
 
 /* Call it before the relay starts, which must follow within 30 s. The result borrows from the arena and the items.
  *
- * Errors: CONFLICT (HANDLER_RENAMED, HANDLER_NAME_TAKEN, BACKFILL_REFUSED), which changes nothing; INVALID
- * (PATTERN_INVALID, DESTINATION_INVALID), USAGE (BACKFILL_FROM_INVALID), LIMIT (DESTINATIONS_MAX), DENIED, and those of
- * the store. */
+ * Errors: CONFLICT (HANDLER_RENAMED, HANDLER_AMBIGUOUS, HANDLER_INBOX_CHANGED, HANDLER_NAME_TAKEN, BACKFILL_REFUSED),
+ * which changes nothing; INVALID (PATTERN_INVALID, DESTINATION_INVALID), USAGE (BACKFILL_FROM_INVALID), LIMIT
+ * (DESTINATIONS_MAX), DENIED, and those of the store. */
 trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declaration *declaration, trilha_arena *arena,
                                     trilha_declared_result *ret_result, trilha_error *error) TRILHA_MUST_USE;
 

@@ -15,14 +15,16 @@ typedef struct trilha_past_route {
 
 typedef struct trilha_known_handler {
   struct trilha_known_handler *next;
-  trilha_text type_pattern, name, place;
-  bool is_latest;
+  trilha_text type_pattern, name, place, lineage, inbox;
+  int64_t ordinal; /* among the items of its last build */
+  bool is_latest, is_retired;
+  bool is_running; /* no build has yet served its destination without it */
 } trilha_known_handler;
 
 typedef struct trilha_move_step {
   struct trilha_move_step *next; /* by number; several builds may propose the same one */
   int64_t number;
-  trilha_text name, places; /* each place is followed by a line feed */
+  trilha_text name, places; /* the handler's lineages, each followed by a line feed */
   bool has_begun, is_shared, has_work;
 } trilha_move_step;
 
@@ -32,10 +34,10 @@ typedef struct trilha_move {
   trilha_move_step *steps; /* the first has always begun */
 } trilha_move;
 
-/* The handler of a move is owed messages of a destination that it shares. */
+/* A handler is owed messages of a destination that it shares. */
 typedef struct trilha_debt {
   struct trilha_debt *next;
-  trilha_text type_pattern, shared_name, move;
+  trilha_text type_pattern, lineage;
 } trilha_debt;
 
 typedef struct trilha_handler_history {
@@ -60,6 +62,10 @@ bool trilha_pattern_covers(trilha_text outer, trilha_text inner);
 trilha_move_step *trilha_move_current(const trilha_move *move);
 /* The last step of that name, or NULL. */
 trilha_move_step *trilha_move_step_named(const trilha_move *move, trilha_text name);
+
+/* handler_lineage.c: sets each item's lineage, or refuses the declaration. */
+trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count, const trilha_handler_history *history,
+                                           trilha_error *err) TRILHA_MUST_USE;
 
 /* handler_moves.c: finds each item's move, or NULL. It adds new moves and steps to `history`, and stores nothing. */
 trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, trilha_handler_history *history,

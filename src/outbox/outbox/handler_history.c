@@ -30,14 +30,23 @@ static trilha_status add_row(void *user, const trilha_sql_declarations_row *borr
   if (trilha_text_is(row.kind, "debt")) {
     trilha_debt *debt = trilha_arena_alloc(h->arena, sizeof *debt);
     if (debt == NULL) return trilha_error_no_memory(err);
-    *debt = (trilha_debt){h->debts, row.type_pattern, row.name, row.move};
+    *debt = (trilha_debt){h->debts, row.type_pattern, row.lineage};
     h->debts = debt;
     return TRILHA_OK;
   }
   if (trilha_text_is(row.kind, "known")) {
     trilha_known_handler *known = trilha_arena_alloc(h->arena, sizeof *known);
     if (known == NULL) return trilha_error_no_memory(err);
-    *known = (trilha_known_handler){h->known, row.type_pattern, row.name, row.place, row.is_active};
+    *known = (trilha_known_handler){.next = h->known,
+                                    .type_pattern = row.type_pattern,
+                                    .name = row.name,
+                                    .place = row.place,
+                                    .lineage = row.lineage,
+                                    .inbox = row.inbox,
+                                    .ordinal = row.step,
+                                    .is_latest = row.is_active,
+                                    .is_retired = row.is_shared,
+                                    .is_running = row.has_work};
     h->known = known;
     return TRILHA_OK;
   }

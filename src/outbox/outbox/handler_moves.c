@@ -1,7 +1,7 @@
 /* outbox/handler_moves: tells which declared handlers have moved or are moving, and refuses an unnamed rename.
  *
  * A handler belongs to a stored move if its name is one of the move's steps. That is how a rolled-back build finds it.
- * Places in the code only decide between the handlers of one type at one destination, and reveal a rename. */
+ * Lineages (handler_lineage.c) only decide between the handlers of one type at one destination, and reveal a rename. */
 #include "base/error.h"
 #include "outbox/declare_internal.h"
 
@@ -38,9 +38,12 @@ static size_t count_known(const matching *m, trilha_text type_pattern, trilha_te
 }
 
 static const trilha_known_handler *known_as(const matching *m, const trilha_declared *item, trilha_text name) {
-  const trilha_known_handler *k = m->history->known;
-  while (k != NULL && !(known_at(k, item->type_pattern, name) && trilha_text_equal(k->place, item->place))) k = k->next;
-  return k;
+  const trilha_known_handler *found = NULL;
+  for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
+    if (known_at(k, item->type_pattern, name) && trilha_text_equal(k->lineage, item->lineage) &&
+        (found == NULL || k->is_latest))
+      found = k;
+  return found;
 }
 
 static bool was_declared(const matching *m, const trilha_declared *item, trilha_text name) {
@@ -96,10 +99,10 @@ static trilha_status add_place(const matching *m, trilha_move_step *step, trilha
 static bool fits(const matching *m, const trilha_move *move, const trilha_declared *item, trilha_text name) {
   const trilha_move_step *step = trilha_move_step_named(move, name);
   if (step == NULL || !trilha_text_equal(move->type_pattern, item->type_pattern)) return false;
-  if (has_place(move, item->place)) return true;
+  if (has_place(move, item->lineage)) return true;
   for (const trilha_declared *other = m->items; other < m->end; other++)
     if (trilha_role_handles(other->role) && trilha_text_equal(other->type_pattern, item->type_pattern) &&
-        trilha_move_step_named(move, other->name) != NULL && has_place(move, other->place) &&
+        trilha_move_step_named(move, other->name) != NULL && has_place(move, other->lineage) &&
         (!is_alone(item) || trilha_text_equal(other->name, name)))
       return false;
   return !step->is_shared;
@@ -109,7 +112,7 @@ static bool fits(const matching *m, const trilha_move *move, const trilha_declar
 static trilha_move *stored_move(const matching *m, const trilha_declared *item, trilha_text name) {
   trilha_move *found = NULL;
   for (trilha_move *move = m->history->moves; move != NULL; move = move->next)
-    if (fits(m, move, item, name) && (found == NULL || has_place(move, item->place))) found = move;
+    if (fits(m, move, item, name) && (found == NULL || has_place(move, item->lineage))) found = move;
   return found;
 }
 
@@ -122,39 +125,6 @@ static trilha_move *move_by_name(const matching *m, const trilha_declared *item)
              : move;
 }
 
-/* --- debts -------------------------------------------------------------------------------------------------------- */
-
-/* The one move that is owed messages of the item's destination, and that no item has claimed; else NULL. */
-static trilha_move *unclaimed_debt(const matching *m, const trilha_declared *item) {
-  trilha_move *found = NULL;
-  for (trilha_move *move = m->history->moves; move != NULL; move = move->next) {
-    bool is_unclaimed = false;
-    for (const trilha_debt *debt = m->history->debts; debt != NULL; debt = debt->next)
-      is_unclaimed |= trilha_text_equal(debt->move, move->id) &&
-                      trilha_text_equal(debt->type_pattern, move->type_pattern) &&
-                      handles_at(item, move->type_pattern, debt->shared_name);
-    for (size_t i = 0; i < m->declaration->count; i++) is_unclaimed &= m->moves[i] != move;
-    if (is_unclaimed && found != NULL) return NULL;
-    if (is_unclaimed) found = move;
-  }
-  return found;
-}
-
-/* An absent handler returns under another class name, if the item is the only new one and all the others are there. */
-static trilha_move *move_by_debt(const matching *m, const trilha_declared *item) {
-  trilha_move *move = item->role == TRILHA_ROLE_LISTENER ? unclaimed_debt(m, item) : NULL;
-  if (move == NULL) return NULL;
-  size_t others = 0;
-  for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
-    others += k->is_latest && known_at(k, item->type_pattern, item->name) && !has_place(move, k->place);
-  for (const trilha_declared *other = m->items; other < m->end; other++) {
-    if (!handles_at(other, item->type_pattern, item->name)) continue;
-    const trilha_known_handler *known = known_as(m, other, other->name);
-    if ((known != NULL && known->is_latest) == (other == item)) return NULL;
-  }
-  return count_declared(m, item->type_pattern, item->name) > others ? move : NULL;
-}
-
 /* --- former names ------------------------------------------------------------------------------------------------- */
 
 /* The name under which the item's place last got its type; absent if there is none. Of several, one that is gone. */
@@ -162,13 +132,13 @@ static trilha_text predecessor(const matching *m, const trilha_declared *item) {
   if (item->place.size == 0 || was_declared(m, item, item->name)) return (trilha_text){0};
   for (const trilha_move *move = m->history->moves; move != NULL; move = move->next) {
     const trilha_text name = trilha_move_current(move)->name;
-    if (trilha_text_equal(move->type_pattern, item->type_pattern) && has_place(move, item->place) &&
+    if (trilha_text_equal(move->type_pattern, item->type_pattern) && has_place(move, item->lineage) &&
         !trilha_text_equal(name, item->name) && gets_or_has_messages(m, item->type_pattern, name))
       return name;
   }
   trilha_text found = {0};
   for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
-    if (k->is_latest && trilha_text_equal(k->place, item->place) &&
+    if (k->is_latest && trilha_text_equal(k->lineage, item->lineage) &&
         trilha_text_equal(k->type_pattern, item->type_pattern) && gets_or_has_messages(m, k->type_pattern, k->name) &&
         (found.size == 0 || count_declared(m, k->type_pattern, k->name) == 0))
       found = k->name;
@@ -193,7 +163,7 @@ static trilha_text retired_predecessor(const matching *m, const trilha_declared 
     if (other->role != TRILHA_ROLE_RETIRED || !trilha_text_equal(other->type_pattern, item->type_pattern)) continue;
     const trilha_move *move = m->moves[other - m->items];
     const trilha_text at = move != NULL ? trilha_move_current(move)->name : other->name;
-    const bool has_place_of = item->place.size > 0 && trilha_text_equal(other->place, item->place);
+    const bool has_place_of = item->place.size > 0 && trilha_text_equal(other->lineage, item->lineage);
     if ((has_place_of || trilha_text_equal(at, before) || succeeds_unknown(m, item, other)) &&
         trilha_route_is_installed(m->history, item->type_pattern, at) &&
         !trilha_route_is_installed(m->history, item->type_pattern, item->name))
@@ -210,9 +180,10 @@ static trilha_text rolled_back_from(const matching *m, const trilha_declared *it
   const bool has_arrived = !is_alone(item) && route != NULL && route->was_served;
   if (has_arrived || count_known(m, type, item->name) > 0) return (trilha_text){0};
   for (const trilha_known_handler *line = m->history->known; line != NULL; line = line->next) {
-    if (!known_at(line, type, item->name) || !(is_alone(item) || trilha_text_equal(line->place, item->place))) continue;
+    if (!known_at(line, type, item->name) || !(is_alone(item) || trilha_text_equal(line->lineage, item->lineage)))
+      continue;
     for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
-      if (k->is_latest && trilha_text_equal(k->place, line->place) && trilha_text_equal(k->type_pattern, type) &&
+      if (k->is_latest && trilha_text_equal(k->lineage, line->lineage) && trilha_text_equal(k->type_pattern, type) &&
           gets_or_has_messages(m, type, k->name) && count_declared(m, type, k->name) == 0)
         return k->name;
   }
@@ -263,8 +234,9 @@ static trilha_status add_former_places(const matching *m, trilha_move *move, con
   for (const trilha_known_handler *k = m->history->known; status == TRILHA_OK && k != NULL; k = k->next) {
     bool is_gone = k->is_latest && known_at(k, move->type_pattern, move->steps->name);
     for (const trilha_declared *other = m->items; is_gone && other < m->end; other++)
-      is_gone = !trilha_text_equal(other->place, k->place) || !trilha_text_equal(other->type_pattern, k->type_pattern);
-    if (is_gone) status = add_place(m, move->steps, k->place);
+      is_gone =
+          !trilha_text_equal(other->lineage, k->lineage) || !trilha_text_equal(other->type_pattern, k->type_pattern);
+    if (is_gone) status = add_place(m, move->steps, k->lineage);
   }
   return status;
 }
@@ -310,7 +282,8 @@ static trilha_status refuse_other_pattern(const matching *m, const trilha_declar
 static trilha_status follow_former_name(const matching *m, const trilha_declared *item, trilha_text former) {
   trilha_move *move = m->moves[item - m->items];
   const trilha_text type = item->type_pattern;
-  if (move == NULL && (move = stored_move(m, item, former)) != NULL && !is_alone(item) && !has_place(move, item->place))
+  if (move == NULL && (move = stored_move(m, item, former)) != NULL && !is_alone(item) &&
+      !has_place(move, item->lineage))
     move = NULL; /* another handler has left that destination */
   if (move != NULL && trilha_move_step_named(move, former) != NULL) {
     const trilha_move_step *own = trilha_move_step_named(move, item->name), *from = move->steps;
@@ -361,7 +334,7 @@ static bool is_established(const matching *m, const trilha_declared *item) {
 static trilha_status refuse_unnamed_pattern(const matching *m, const trilha_declared *item) {
   if (item->place.size == 0 || was_declared(m, item, item->name)) return TRILHA_OK;
   for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next) {
-    bool has_left = k->is_latest && trilha_text_equal(k->place, item->place) &&
+    bool has_left = k->is_latest && trilha_text_equal(k->lineage, item->lineage) &&
                     overlap(k->type_pattern, item->type_pattern) &&
                     trilha_route_is_installed(m->history, k->type_pattern, k->name);
     for (const trilha_declared *other = m->items; has_left && other < m->end; other++)
@@ -376,10 +349,10 @@ static trilha_status refuse_unnamed_rename(const matching *m, const trilha_decla
   const trilha_text type = item->type_pattern, former = predecessor(m, item);
   if (item->role == TRILHA_ROLE_RETIRED || is_established(m, item)) return TRILHA_OK;
   if (former.size == 0) return item->role == TRILHA_ROLE_HANDLER ? refuse_unnamed_pattern(m, item) : TRILHA_OK;
-  if (has_moved_from(m, item, former, item->place)) return TRILHA_OK;
+  if (has_moved_from(m, item, former, item->lineage)) return TRILHA_OK;
   size_t expected = 0;
   for (const trilha_known_handler *k = m->history->known; k != NULL; k = k->next)
-    expected += k->is_latest && known_at(k, type, former) && !has_moved_from(m, item, former, k->place);
+    expected += k->is_latest && known_at(k, type, former) && !has_moved_from(m, item, former, k->lineage);
   for (const trilha_declared *other = m->items; other < m->end; other++)
     if (handles_at(other, type, former) &&
         (other->role == TRILHA_ROLE_OTHER || count_declared(m, type, former) >= expected))
@@ -429,7 +402,7 @@ static trilha_status describe(const matching *m, const trilha_declared *item, tr
       if (other->role == TRILHA_ROLE_RETIRED && *others == NULL && is_alone(item)) *others = move;
       step->is_shared |= *others != move;
     }
-  return add_place(m, trilha_move_step_named(move, item->name), item->place);
+  return add_place(m, trilha_move_step_named(move, item->name), item->lineage);
 }
 
 trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, trilha_handler_history *history,
@@ -444,8 +417,6 @@ trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, t
     const trilha_text former = trilha_role_handles(m.items[i].role) ? former_name(&m, &m.items[i]) : (trilha_text){0};
     if (former.size > 0) status = follow_former_name(&m, &m.items[i], former);
   }
-  for (size_t i = 0; i < count; i++)
-    if (ret_moves[i] == NULL) ret_moves[i] = move_by_debt(&m, &m.items[i]);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     if (!trilha_role_is_run(m.items[i].role)) continue;
     status = refuse_taken_name(&m, &m.items[i]);

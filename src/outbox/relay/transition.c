@@ -18,6 +18,9 @@
  * Whole. A message is offered to the other processes while a live build has more handlers for it. A build that
  * keeps failing at its start stays live. So a message from after its last worker waits only for the time of one start.
  *
+ * Retired. A retired handler that shares its destination has no route to lose. So it is elsewhere for the messages
+ * that were enqueued after the last build that had it in service, under the name "PLACE>".
+ *
  * Owed. When the last such build has ended, the handler that the others lack is owed the messages that waited then
  * (outbox_debt). Before such a message is sent, it gets a destination of that handler's own, which is a step of its
  * move. No message waits for an absent handler. At its own destination a message waits until the shared one has
@@ -117,6 +120,27 @@ static int64_t age_ms_of(const trilha_sending *lane, size_t at) {
   return (now_us - lane->messages[at].created_at_us) / 1000;
 }
 
+static bool has_retired(const handler *h, const trilha_sending *lane, size_t at) {
+  return h->row.retired_us != 0 && lane->messages[at].created_at_us > h->row.retired_us;
+}
+
+static trilha_status leave_out_retired(const reading *r, const char *own_build, trilha_sending *lane, size_t at,
+                                       trilha_error *err) {
+  trilha_text *elsewhere = &lane->placements[at].elsewhere;
+  for (const handler *h = r->handlers; h != NULL; h = h->next) {
+    if (!has_retired(h, lane, at) || !trilha_text_is(h->row.build, own_build) ||
+        !trilha_text_equal(h->row.message_type, lane->messages[at].message_type))
+      continue;
+    TRILHA_BUFFER_SCOPED list = {0};
+    if (elsewhere->size > 0) trilha_buffer_add_format(&list, "%.*s\n", (int)elsewhere->size, elsewhere->data);
+    trilha_buffer_add_format(&list, "%.*s>", (int)h->row.place.size, h->row.place.data);
+    const char *kept = trilha_arena_copy(&r->group->arena, trilha_buffer_text(&list));
+    if (kept == NULL || list.failed != TRILHA_OK) return trilha_error_no_memory(err);
+    *elsewhere = (trilha_text){kept, list.size};
+  }
+  return TRILHA_OK;
+}
+
 static tally count_handlers(const handler *handlers, const char *own_build, const trilha_sending *lane, size_t at) {
   const trilha_text type = lane->messages[at].message_type, elsewhere = lane->placements[at].elsewhere;
   const bool awaits_starts = age_ms_of(lane, at) < TRILHA_BUILD_START_MS;
@@ -125,7 +149,7 @@ static tally count_handlers(const handler *handlers, const char *own_build, cons
   size_t of_build = 0;
   for (const handler *h = handlers; h != NULL; h = h->next) {
     if (!trilha_text_equal(h->row.message_type, type)) continue;
-    const bool is_here = !lists(elsewhere, h->row.move);
+    const bool is_here = !lists(elsewhere, h->row.move) && !has_retired(h, lane, at);
     of_build = (trilha_text_equal(h->row.build, build) ? of_build : 0) + is_here;
     build = h->row.build;
     if (of_build > t.most_here) t.most_here = of_build;
@@ -160,11 +184,12 @@ static trilha_status place(trilha_relay_round *round, trilha_relay_group *group,
     memset(lane->placements, 0, lane->count * sizeof *lane->placements);
   }
   reading r = {.group = group, .owed = owed};
-  const trilha_status status = ask(round, &runs, keep_row, &r, err);
+  trilha_status status = ask(round, &runs, keep_row, &r, err);
   for (trilha_sending *lane = group->lanes; status == TRILHA_OK && lane < group->lanes + group->count; lane++)
-    for (size_t at = 0; at < lane->count; at++) {
+    for (size_t at = 0; status == TRILHA_OK && at < lane->count; at++) {
       trilha_relay_placement *p = &lane->placements[at];
       p->action = decide(round, p, count_handlers(r.handlers, round->worker->relay->build_id, lane, at));
+      status = leave_out_retired(&r, round->worker->relay->build_id, lane, at, err);
     }
   return status;
 }

@@ -20,6 +20,8 @@
     .place = TRILHA_TEXT(place_), __VA_ARGS__                                                     \
   }
 #define FORMERLY(name) .formerly = TRILHA_TEXT(name)
+#define WAS(place)     .former_place = TRILHA_TEXT(place)
+#define INBOX(module)  .inbox = TRILHA_TEXT(module)
 #define ITEMS(...) \
   .items = (trilha_declared[]){__VA_ARGS__}, .count = sizeof((trilha_declared[]){__VA_ARGS__}) / sizeof(trilha_declared)
 #define BUILD(...) (&(trilha_declaration){ITEMS(__VA_ARGS__), .former_line = "formerly: '{}'"})
@@ -371,6 +373,56 @@ static void one_of_a_destinations_handlers_moves_and_the_others_stay(void **stat
   end(&w);
 }
 
+static void a_class_that_may_have_become_either_of_two_needs_its_line(void **state) {
+  world w = begin(state);
+  const trilha_declaration *older = BUILD(ITEM(LISTENER, "a", "A", ));
+  start(&w, "1", older);
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "A2", ), ITEM(LISTENER, "a", "B", )), "HANDLER_AMBIGUOUS",
+                      "renamedFrom: \"A\""));
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "A2", WAS("Typo")), ITEM(LISTENER, "a", "B", )),
+                      "HANDLER_AMBIGUOUS", "renamedFrom: \"A\""));
+  start(&w, "2", BUILD(ITEM(LISTENER, "a", "A2", WAS("A")), ITEM(LISTENER, "a", "B", )));
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "C", )), "HANDLER_AMBIGUOUS", "\"B\" or \"A2\""));
+  start(&w, "back", older);
+  start(&w, "without the line", BUILD(ITEM(LISTENER, "a", "A2", ), ITEM(LISTENER, "a", "B", )));
+  end(&w);
+}
+
+static void an_outbox_that_is_newer_than_a_class_rename_allows_its_rollback(void **state) {
+  world w = begin(state);
+  start(&w, "new", BUILD(ITEM(LISTENER, "a", "B", ), ITEM(LISTENER, "a", "A2", WAS("A"))));
+  start(&w, "back", BUILD(ITEM(LISTENER, "a", "A", )));
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(DISTINCT lineage) FROM {p}outbox_declared"), 2);
+  end(&w);
+}
+
+static void a_replaced_class_can_return_beside_its_replacement(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", )));
+  stop(&w, "1");
+  start(&w, "2", BUILD(ITEM(LISTENER, "a", "B", )));
+  for (int starts = 0; starts < 2; starts++) declare(&w, BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", )));
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_declared WHERE lineage = 'A'"), 2);
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_declared WHERE place = 'A'"), 1);
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(DISTINCT lineage) FROM {p}outbox_declared"), 2);
+  end(&w);
+}
+
+static void a_destination_keeps_its_inbox_until_its_handlers_have_retired(void **state) {
+  world w = begin(state);
+  const trilha_declaration *older = BUILD(ITEM(LISTENER, "a", "A", INBOX("budget")));
+  const trilha_declaration *other = BUILD(ITEM(LISTENER, "a", "Stock.A", INBOX("stock")));
+  start(&w, "1", older);
+  stop(&w, "1");
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "A", INBOX("stock"))), "HANDLER_INBOX_CHANGED", "'budget'"));
+  assert_true(refuses(&w, other, "HANDLER_INBOX_CHANGED", "RenamedFrom"));
+  start(&w, "2", BUILD(ITEM(RETIRED, "a", "A", INBOX("budget"))));
+  stop(&w, "2");
+  start(&w, "3", other);
+  start(&w, "back", older);
+  end(&w);
+}
+
 static void without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do(void **state) {
   world w = begin(state);
   start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
@@ -512,6 +564,10 @@ int main(void) {
       TEST(a_process_that_only_enqueues_adds_the_current_route_and_removes_none),
       TEST(a_migration_waits_for_live_builds_and_an_operator_does_not),
       TEST(one_of_a_destinations_handlers_moves_and_the_others_stay),
+      TEST(a_class_that_may_have_become_either_of_two_needs_its_line),
+      TEST(an_outbox_that_is_newer_than_a_class_rename_allows_its_rollback),
+      TEST(a_replaced_class_can_return_beside_its_replacement),
+      TEST(a_destination_keeps_its_inbox_until_its_handlers_have_retired),
       TEST(without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do),
       TEST(a_rename_with_another_pattern_is_refused),
       TEST(two_handlers_cannot_both_succeed_one),

@@ -1,9 +1,12 @@
 /* relay: what is owed to a handler whose build has ended, while its destination's other handlers go on. */
+#include "outbox/outbox.h"
 #include "relay/builds.h"
+#include "store/operator.h"
 #include "trilha/inspect.h"
 
-#define BILLING LISTENER("a", "Billing")
-#define MAIL    LISTENER("a", "Shop.SendMail")
+#define BILLING      LISTENER("a", "Billing")
+#define MAIL         LISTENER("a", "Shop.SendMail")
+#define RETIRED_MAIL ITEM(RETIRED, PLACED, "a", "Shop.SendMail", )
 
 /* Its relay runs and ends without a delivery. */
 static void run_and_end(world *w, build *b, const build *survivor) {
@@ -102,8 +105,125 @@ static void a_debt_follows_a_renamed_class_and_never_a_renamed_neighbour(void **
   assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[owed] ");
   assert_null(strstr(DECLARE(w, LISTENER("a", "Invoices"))->text.data, OWN_NAME));
   const build *again = DECLARE(w, LISTENER("a", "Invoices"), LISTENER("a", "Letters"));
-  assert_non_null(strstr(again->text.data, "\"place\":\"Letters\",\"role\":\"listener\",\"move\":\"" OWN_NAME));
+  assert_non_null(
+      strstr(again->text.data, "\"Letters\",\"lineage\":\"Shop.SendMail\",\"role\":\"listener\",\"move\":\"" OWN_NAME));
   assert_string_equal(deliver(w, again, "o"), "o:k1 o:k2 ");
+}
+
+/* The build adds Shop.SendMail, or has it under another class name, and is rolled back to Billing alone. */
+static void assert_mail_is_owed(world *w, build *b, const char *finding) {
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, b, "z"), "");
+  const build *old = DECLARE(w, BILLING);
+  end_build(w, b, old);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] ");
+  await_owed_finding(w, old, finding);
+  assert_string_equal(deliver(w, declare(w, b->items, b->count), "o"), "o:k1 ");
+}
+
+static void a_handler_that_is_added_beside_a_renamed_class_is_owed_its_backlog(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  assert_mail_is_owed(w,
+                      DECLARE(w, MAIL, ITEM(LISTENER, PLACED, "a", "Invoices", .former_place = TRILHA_TEXT("Billing"))),
+                      "Shop.SendMail at " OWN_NAME);
+}
+
+static void a_rollback_over_a_rename_and_an_addition_owes_the_added_handler(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  end_build(w, DECLARE(w, LISTENER("a", "Invoices")), NULL);
+  assert_mail_is_owed(w, DECLARE(w, MAIL, LISTENER("a", "Invoices")), "Shop.SendMail at " OWN_NAME);
+}
+
+static void classes_that_are_renamed_together_keep_their_order(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  end_build(w, DECLARE(w, BILLING, MAIL), NULL);
+  assert_mail_is_owed(w, DECLARE(w, LISTENER("a", "Taxes"), LISTENER("a", "Letters")), "Letters at " OWN_NAME);
+}
+
+static void a_class_in_another_namespace_is_no_new_handler(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  assert_mail_is_owed(w, DECLARE(w, MAIL, LISTENER("a", "Shop.Billing")), "Shop.SendMail at " OWN_NAME);
+}
+
+static void a_retired_handler_gets_what_was_enqueued_while_an_older_build_lived(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  build *before = DECLARE(w, BILLING, MAIL);
+  assert_string_equal(deliver(w, before, "z"), "");
+  build *retiring = DECLARE(w, BILLING, RETIRED_MAIL);
+  enqueue(w, PLACED, "k");
+  end_build(w, before, retiring);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, retiring, "a"), "a:k1 a:k2[Shop.SendMail>] ");
+
+  before = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, retiring, "a"), "a:k3 ");
+  end_build(w, before, retiring);
+  enqueue(w, PLACED, "k");
+  const build *without = DECLARE(w, BILLING);
+  run_and_end(w, retiring, without);
+  assert_string_equal(deliver(w, without, "a"), "a:k4 ");
+  assert_int_equal(count(w, "outbox_debt") + count(w, "outbox_transition"), 0);
+}
+
+static void a_deleted_handler_that_returns_retired_finishes_what_it_is_owed(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[owed] ");
+  const build *retiring = DECLARE(w, BILLING, RETIRED_MAIL);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, retiring, "o"), "o:k1 o:k2 ");
+  assert_string_equal(deliver(w, retiring, "a"), "a:k3[Shop.SendMail>] ");
+  await_owed_finding(w, retiring, "");
+}
+
+static void a_handler_that_replaces_a_retired_one_gets_all_messages_of_its_build(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  const build *before = DECLARE(w, BILLING, MAIL);
+  const build *after = DECLARE(w, BILLING, RETIRED_MAIL, LISTENER("a", "Push"));
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, before, "a"), "");
+  const process p = start(w, after, "a");
+  WAIT_UNTIL(count(w, "outbox_lane") == 0);
+  stop(p);
+  assert_string_equal(trilha_buffer_text(&w->calls).data, "a:k1 ");
+}
+
+static void a_retired_handler_that_is_deleted_early_is_owed_only_its_backlog(void **state) {
+  world *w = *state;
+  const build *old = start_without_mail(w);
+  build *before = DECLARE(w, BILLING, MAIL), *retiring = DECLARE(w, BILLING, RETIRED_MAIL);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, before, retiring);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, retiring, old);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2 ");
+}
+
+static void the_grants_of_the_shared_destination_cover_what_a_handler_is_owed(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[owed] ");
+  trilha_outbox_store *store = w->outbox->store;
+  trilha_service_answer answer;
+  trilha_service_grant grant = {.credential = TRILHA_TEXT("pg_monitor"), /* any role of the tests' login */
+                                .destination = TRILHA_TEXT("a"),
+                                .tenant_id = TRILHA_TEXT("acme"),
+                                .operation = TRILHA_TEXT(PLACED)};
+  trilha_service_grant asked = grant;
+  asked.destination = TRILHA_TEXT(OWN_NAME);
+  for (int grants = 1; grants >= 0; grants--) {
+    CHECKED(store->op->service_set(store, grants, &grant, TRILHA_TEXT("ana"), TRILHA_TEXT("why"), &(bool){0}, error));
+    CHECKED(store->op->service_may(store, &asked, 1, &answer, error));
+    assert_true(answer.proven);
+    assert_int_equal(answer.granted, grants);
+  }
 }
 
 static void a_build_that_was_taken_for_ended_neither_repeats_nor_overtakes_what_it_is_owed(void **state) {
@@ -152,14 +272,13 @@ static void a_handler_that_has_moved_is_owed_what_waited_at_its_former_destinati
   assert_int_equal(count(w, "outbox_lane"), 2);
 }
 
-static void nothing_is_owed_for_later_messages_a_retired_handler_a_failed_start_or_a_rename(void **state) {
+static void nothing_is_owed_for_later_messages_a_failed_start_or_a_rename(void **state) {
   world *w = *state;
   const build *old = start_without_mail(w);
   build *b = DECLARE(w, BILLING, MAIL);
   assert_string_equal(deliver(w, b, "a"), "");
   enqueue(w, PLACED, "k");
   end_build(w, b, old);
-  run_and_end(w, DECLARE(w, BILLING, ITEM(RETIRED, PLACED, "a", "Shop.SendMail", )), old);
   end_build(w, DECLARE(w, BILLING, LISTENER("a", "Failed")), old);
   run_and_end(w, DECLARE(w, LISTENER("a", "Invoices")), old);
   assert_int_equal(count(w, "outbox_debt") + count(w, "outbox_move") + count(w, "outbox_transition"), 0);
@@ -297,10 +416,19 @@ int main(void) {
       TEST(an_owed_message_waits_until_the_shared_destination_has_finished_it),
       TEST(a_second_rollback_adds_to_the_debt),
       TEST(a_debt_follows_a_renamed_class_and_never_a_renamed_neighbour),
+      TEST(a_handler_that_is_added_beside_a_renamed_class_is_owed_its_backlog),
+      TEST(a_rollback_over_a_rename_and_an_addition_owes_the_added_handler),
+      TEST(classes_that_are_renamed_together_keep_their_order),
+      TEST(a_class_in_another_namespace_is_no_new_handler),
+      TEST(a_retired_handler_gets_what_was_enqueued_while_an_older_build_lived),
+      TEST(a_deleted_handler_that_returns_retired_finishes_what_it_is_owed),
+      TEST(a_handler_that_replaces_a_retired_one_gets_all_messages_of_its_build),
+      TEST(a_retired_handler_that_is_deleted_early_is_owed_only_its_backlog),
+      TEST(the_grants_of_the_shared_destination_cover_what_a_handler_is_owed),
       TEST(a_build_that_was_taken_for_ended_neither_repeats_nor_overtakes_what_it_is_owed),
       TEST(a_build_that_starts_after_the_handlers_end_owes_it_too),
       TEST(a_handler_that_has_moved_is_owed_what_waited_at_its_former_destination),
-      TEST(nothing_is_owed_for_later_messages_a_retired_handler_a_failed_start_or_a_rename),
+      TEST(nothing_is_owed_for_later_messages_a_failed_start_or_a_rename),
       TEST(a_build_that_keeps_failing_at_its_start_only_delays_the_other_handlers),
       TEST(a_build_that_cannot_start_again_keeps_only_what_waited_at_its_end),
       TEST(a_returning_build_that_cannot_start_keeps_only_what_it_is_owed),

@@ -79,7 +79,7 @@ internal sealed class Declaration
         );
     }
 
-    private static DeclaredHandler Describe(string role, List<Subscription> same) =>
+    private DeclaredHandler Describe(string role, List<Subscription> same) =>
         new(
             role,
             same[0].Message.Name,
@@ -91,7 +91,9 @@ internal sealed class Declaration
                 null => null,
                 var time when time <= DateTimeOffset.UnixEpoch => "start",
                 var time => OutboxTarget.TimeText(time),
-            }
+            },
+            same.Select(each => each.Handler.RenamedFrom).OfType<string>().FirstOrDefault(),
+            HomeOf(same[0]).Module.StoredName
         );
 
     // A type that a module of this process produces is in that module's outbox alone.

@@ -118,6 +118,8 @@ internal sealed class OutboxRelay(
     private static bool IsRefusal(TrilhaException error) =>
         error.Code
             is "HANDLER_RENAMED"
+                or "HANDLER_AMBIGUOUS"
+                or "HANDLER_INBOX_CHANGED"
                 or "HANDLER_NAME_TAKEN"
                 or "BACKFILL_REFUSED"
                 or "BACKFILL_FROM_INVALID"

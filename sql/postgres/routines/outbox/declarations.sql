@@ -21,10 +21,11 @@ DECLARE
 BEGIN
     IF EXISTS (SELECT FROM {{p}}outbox_ended_listener) THEN
         FOR due IN SELECT * FROM {{p}}outbox_debt_due LOOP
-            INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, owed_until)
-            VALUES (due.type_pattern, due.destination_name, due.shared_name, due.move, due.place, due.owed_until)
+            INSERT INTO {{p}}outbox_debt (type_pattern, destination_name, shared_name, move, place, lineage, owed_until)
+            VALUES (due.type_pattern, due.destination_name, due.shared_name, due.move, due.place, due.lineage,
+                due.owed_until)
             ON CONFLICT (type_pattern, destination_name) DO UPDATE
-            SET move = excluded.move, owed_until = excluded.owed_until;
+            SET move = excluded.move, place = excluded.place, owed_until = excluded.owed_until;
             SELECT coalesce(max(c.step), -1) AS step, coalesce(max(c.destination_name), due.shared_name) AS name,
                 bool_or(m.shared) IS TRUE AS shared
             INTO latest
@@ -33,7 +34,7 @@ BEGIN
             WHERE c.type_pattern = due.type_pattern AND c.move = due.move;
             INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since)
             VALUES (due.type_pattern, due.move, latest.step + 1, due.destination_name, '', false, 'epoch'),
-                (due.type_pattern, due.move, latest.step + 2, latest.name, due.place || chr(10),
+                (due.type_pattern, due.move, latest.step + 2, latest.name, due.lineage || chr(10),
                     latest.shared OR latest.name = due.shared_name,
                     greatest(clock_timestamp(), due.owed_until + interval '1 microsecond'));
         END LOOP;
@@ -74,7 +75,7 @@ $$;
 -- backlog.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
     RETURNS TABLE (kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean,
-        is_shared boolean, has_work boolean)
+        is_shared boolean, has_work boolean, lineage text, inbox text)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
     SELECT 'route', coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
         '', 0, r.type_pattern IS NOT NULL,
@@ -83,14 +84,16 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
             SELECT
             FROM {{p}}outbox_lane l
             WHERE l.destination = (
-                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name))
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name)),
+        '', ''
     FROM {{p}}outbox_route_named r
     FULL JOIN {{p}}outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination_name
     UNION ALL
-    SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, false, false
+    SELECT 'known', k.type_pattern, k.name, k.place, '', k.ordinal, k.is_latest, k.is_retired, k.ended_at IS NULL,
+        k.lineage, k.inbox
     FROM {{p}}outbox_known_handler k
     UNION ALL
-    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false
+    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false, b.lineage, ''
     FROM {{p}}outbox_debt b
     UNION ALL
     SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
@@ -111,7 +114,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
                     AND {{p}}outbox_pattern_takes(m.type_pattern, g.message_type)
                 LIMIT 1) g
             WHERE l.destination = (
-                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = m.destination_name)))
+                SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = m.destination_name))),
+        '', ''
     FROM {{p}}outbox_move m
     CROSS JOIN LATERAL (
         SELECT max(n.since) + p_settled_ms * interval '1 ms' AS settled_at,
@@ -145,10 +149,10 @@ BEGIN
     VALUES (p_build, false, clock_timestamp() + p_start_ms * interval '1 ms')
     ON CONFLICT (build) DO UPDATE
     SET starts_until = excluded.starts_until;
-    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, role, move, label)
-    SELECT p_build, d.type, d.name, d.place, d.role, d.move, d.label
+    INSERT INTO {{p}}outbox_declared (build, type_pattern, name, place, lineage, role, move, label)
+    SELECT p_build, d.type, d.name, d.place, d.lineage, d.role, d.move, d.label
     FROM jsonb_to_recordset(p_declaration -> 'declared')
-        d (type text, name text, place text, role text, move text, label text)
+        d (type text, name text, place text, lineage text, role text, move text, label text)
     ON CONFLICT DO NOTHING;
     -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
     UPDATE {{p}}outbox_declared d
@@ -165,8 +169,9 @@ BEGIN
     ON CONFLICT (type_pattern, move, step, destination_name) DO UPDATE
     SET shared = m.shared OR excluded.shared, places = excluded.places;
     WITH latest AS (
-        SELECT DISTINCT k.type, k.name, k.place
-        FROM jsonb_to_recordset(p_declaration -> 'known') k (type text, name text, place text)
+        SELECT DISTINCT ON (k.type, k.name, k.place) k.*
+        FROM jsonb_to_recordset(p_declaration -> 'known')
+            k (type text, name text, place text, lineage text, role text, inbox text, ordinal bigint)
     ), replaced AS (
         UPDATE {{p}}outbox_known_handler k
         SET is_latest = false
@@ -174,15 +179,21 @@ BEGIN
             AND (k.type_pattern, k.name) IN (SELECT l.type, l.name FROM latest l)
             AND (k.type_pattern, k.name, k.place) NOT IN (SELECT l.type, l.name, l.place FROM latest l)
     )
-    INSERT INTO {{p}}outbox_known_handler AS k (type_pattern, name, place, is_latest)
-    SELECT l.type, l.name, l.place, true
+    INSERT INTO {{p}}outbox_known_handler AS k
+        (type_pattern, name, place, is_latest, lineage, ordinal, inbox, is_retired)
+    SELECT l.type, l.name, l.place, true, l.lineage, l.ordinal, l.inbox, l.role = 'retired'
     FROM latest l
     ON CONFLICT (type_pattern, name, place) DO UPDATE
-    SET is_latest = true
-    WHERE NOT k.is_latest;
-    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest)
-    SELECT k.type, k.name, k.place, false
-    FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text)
+    SET is_latest = true, lineage = excluded.lineage, ordinal = excluded.ordinal, inbox = excluded.inbox,
+        is_retired = excluded.is_retired;
+    UPDATE {{p}}outbox_known_handler k
+    SET ended_at = NULL, is_retired = false
+    FROM {{p}}outbox_declared d
+    WHERE d.build = p_build AND d.role = 'listener' AND (k.ended_at IS NOT NULL OR k.is_retired)
+        AND (k.type_pattern, k.name, k.lineage) = (d.type_pattern, d.name, d.lineage);
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage)
+    SELECT k.type, k.name, k.place, false, k.lineage
+    FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text, lineage text)
     ON CONFLICT DO NOTHING;
     RETURN true;
 END
@@ -260,16 +271,21 @@ BEGIN
         RETURNING b.build, b.ended_at
     ), remembered AS (
         INSERT INTO {{p}}outbox_ended_listener
-            (type_pattern, destination_name, build, place, is_retired, move, label, ended_at)
-        SELECT r.type_pattern, r.destination_name, r.build, r.place, r.role = 'retired', r.move, r.label,
-            least(g.ended_at, statement_timestamp())
+            (type_pattern, destination_name, build, place, lineage, move, label, ended_at)
+        SELECT r.type_pattern, r.destination_name, r.build, r.place, r.lineage, r.move, r.label,
+            least(g.ended_at, statement_timestamp(), k.ended_at)
         FROM gone g
         JOIN {{p}}outbox_runs_at r ON r.build = g.build
-        WHERE g.ended_at IS NOT NULL AND r.role <> 'handler'
+        LEFT JOIN {{p}}outbox_retiring k
+            ON (k.build, k.type_pattern, k.name, k.place) = (r.build, r.type_pattern, r.name, r.place)
+        WHERE g.ended_at IS NOT NULL AND r.label IS NOT NULL
         ON CONFLICT DO NOTHING
     )
     DELETE FROM {{p}}outbox_declared d
     WHERE d.build IN (SELECT g.build FROM gone g);
+    UPDATE {{p}}outbox_known_handler k
+    SET ended_at = clock_timestamp()
+    WHERE (k.type_pattern, k.name, k.place) IN (TABLE {{p}}outbox_handler_end_due);
     IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
         DELETE FROM {{p}}outbox_move m
         WHERE m.since IS NULL AND NOT EXISTS (
@@ -425,6 +441,7 @@ BEGIN
     IF EXISTS (SELECT FROM {{p}}outbox_route_history h WHERE h.unwanted) OR EXISTS (
             SELECT FROM {{p}}outbox_declared d WHERE d.role IN ('retired', 'owner') OR d.move IS NOT NULL) THEN
         IF EXISTS (SELECT FROM {{p}}outbox_route_due) THEN RETURN 1; END IF;
+        IF EXISTS (SELECT FROM {{p}}outbox_handler_end_due) THEN RETURN 1; END IF;
     END IF;
     IF EXISTS (SELECT FROM {{p}}outbox_debt) THEN
         IF EXISTS (SELECT FROM {{p}}outbox_debt_paid) THEN RETURN 1; END IF;

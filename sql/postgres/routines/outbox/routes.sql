@@ -465,6 +465,14 @@ DECLARE
         SELECT 1
         FROM pg_roles r
         WHERE r.rolname = asked AND pg_has_role(session_user, r.oid, 'MEMBER'));
+    -- A debt's own destination has the grants of the shared one.
+    granting smallint := coalesce(
+        (SELECT min(shared.destination)
+        FROM {{p}}outbox_destination own
+        JOIN {{p}}outbox_debt b ON b.destination_name = own.name
+        JOIN {{p}}outbox_destination shared ON shared.name = b.shared_name
+        WHERE own.destination = p_destination),
+        p_destination);
 BEGIN
     RETURN QUERY
         SELECT asked, is_proven,
@@ -473,7 +481,7 @@ BEGIN
                     SELECT c.action = 'trilha.service-grant.granted'
                     FROM {{p}}outbox_service_change c
                     WHERE c.credential = asked
-                        AND c.destination = p_destination
+                        AND c.destination = granting
                         AND c.tenant_id = x.tenant_id
                         AND c.company_id = coalesce(x.company_id, '')
                         AND c.operation = x.operation

@@ -77,7 +77,7 @@ $$;
 CREATE OR REPLACE FUNCTION {{p}}outbox_transition_rows(p_destination text, p_runs jsonb)
     RETURNS TABLE (run bigint, sequence bigint, elsewhere text, waits boolean, is_awaited boolean, is_vacated boolean,
         owed_to bigint, message_type text, build text, handler text, move text, is_unaware boolean,
-        ran_until bigint)
+        ran_until bigint, place text, retired_at bigint)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
     SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
@@ -275,7 +275,8 @@ BEGIN
             GROUP BY p.run, p.aggregate_sequence
         )
         SELECT j.run, j.aggregate_sequence, j.elsewhere, j.waits, j.is_awaited, j.is_vacated, j.owed_to, NULL::text,
-            NULL::text, NULL::text, NULL::text, false, 0::bigint
+            NULL::text, NULL::text, NULL::text, false, 0::bigint,
+            NULL::text, 0::bigint
         FROM judged j
         WHERE j.elsewhere IS NOT NULL OR j.waits OR j.is_awaited OR j.owed_to <> 0
         UNION ALL
@@ -285,15 +286,18 @@ BEGIN
                 (SELECT max(w.expected_by) FROM {{p}}outbox_worker w WHERE w.build = d.build),
                 (SELECT b.ended_at FROM {{p}}outbox_build b WHERE b.build = d.build AND isfinite(b.ended_at)),
                 (SELECT max(b.owed_until) FROM debt b WHERE b.type_pattern = d.type_pattern))),
-                0)
+                0),
+            d.place, coalesce({{p}}outbox_to_us(k.ended_at), 0)
         FROM (SELECT DISTINCT p.message_type FROM placed p) t
         JOIN {{p}}outbox_declared d ON {{p}}outbox_pattern_takes(d.type_pattern, t.message_type)
+        LEFT JOIN {{p}}outbox_retiring k
+            ON (k.build, k.type_pattern, k.name, k.place) = (d.build, d.type_pattern, d.name, d.place)
         LEFT JOIN moving v ON v.type_pattern = d.type_pattern
             AND (v.move = d.move
                 OR (d.move IS NULL
                     AND v.has_begun
                     AND (v.is_owed OR NOT v.is_current)
-                    AND strpos(v.places, chr(10) || d.place || chr(10)) > 0))
+                    AND strpos(v.places, chr(10) || d.lineage || chr(10)) > 0))
         WHERE d.role IN ('handler', 'listener', 'retired')
             AND (d.name = p_destination OR (v.move = d.move AND v.has_begun));
 END

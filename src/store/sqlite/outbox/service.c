@@ -30,6 +30,18 @@ static trilha_status look_up(trilha_sqlite_connection *c, const char *prefix, co
   return status;
 }
 
+static trilha_status find_granting(trilha_sqlite_connection *c, const char *prefix, trilha_text name,
+                                   int64_t *ret_destination, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *find = NULL;
+  bool is_owed = false;
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_service_destination, &find, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(find, 1, name);
+  status = trilha_sqlite_value(c, find, ret_destination, &is_owed, err);
+  if (status != TRILHA_OK || is_owed) return status;
+  return trilha_sqlite_outbox_destination(c, prefix, name, ret_destination, err);
+}
+
 trilha_status trilha_sqlite_outbox_service_may(trilha_outbox_store *store, const trilha_service_grant *asked,
                                                size_t count, trilha_service_answer *ret_answers, trilha_error *err) {
   trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
@@ -37,7 +49,7 @@ trilha_status trilha_sqlite_outbox_service_may(trilha_outbox_store *store, const
   int64_t destination = 0;
   trilha_status status = trilha_sqlite_read_begin(o->s, trilha_deadline_in_ms(o->s->lock_timeout_ms), &c, err);
   if (status != TRILHA_OK) return status;
-  status = trilha_sqlite_outbox_destination(c, o->prefix, asked[0].destination, &destination, err);
+  status = find_granting(c, o->prefix, asked[0].destination, &destination, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     trilha_service_answer answer = {.proven = asked[i].credential.size > 0};
     bool known = false;

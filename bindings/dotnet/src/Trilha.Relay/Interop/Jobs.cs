@@ -56,7 +56,9 @@ internal sealed record DeclaredHandler(
     string Name,
     string? Place = null,
     string? Formerly = null,
-    string? From = null
+    string? From = null,
+    string? FormerPlace = null,
+    string? Inbox = null
 );
 
 internal sealed record DeclareArguments(

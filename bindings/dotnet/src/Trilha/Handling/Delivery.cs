@@ -390,6 +390,14 @@ internal sealed class Delivery(
     private async Task<List<Subscription>> ClaimHandlersAsync(TransactionRecord? record)
     {
         var due = destination.HandlersOf(context).ToList();
+        due.RemoveAll(each =>
+            each.Handler.IsRetired
+            && (
+                record is null || context.IsRecorded
+                    ? destination.IsRetiring(each)
+                    : context.Elsewhere.Contains($"{each.Handler.Handler}>")
+            )
+        );
         if (due.TrueForAll(each => each.YieldsTo is null && each.Move is null))
             return due;
         due.RemoveAll(each => context.Elsewhere.Contains(each.Move));

@@ -95,6 +95,12 @@ internal sealed record Destination(
                 );
             }
         }
+        if (AllSubscriptions.FirstOrDefault(IsRetiring) is { } retiring)
+        {
+            throw new InvalidOperationException(
+                $"{retiring.Handler.Handler.Name} is retired beside other handlers of {retiring.Message.Name}, and only a relay knows which messages it still gets. Delete it."
+            );
+        }
         if (Module.FormerNames.Count == 0 || (Name != Module.Name && !Module.FormerNames.Contains(Name)))
             return this;
         return this with
@@ -105,6 +111,10 @@ internal sealed record Destination(
             ),
         };
     }
+
+    /// <summary>Whether it is retired, while other handlers here keep the message's route.</summary>
+    public bool IsRetiring(Subscription one) =>
+        one.Handler.IsRetired && Subscriptions[one.Message.Name].Any(each => !each.Handler.IsRetired);
 
     public bool Takes(string message) => Transport is not null || Subscriptions.Contains(message);
 
@@ -168,12 +178,19 @@ internal sealed record Destination(
         var (type, destination) = (handler.Message.Name, handler.Destination);
         if (
             handler.IsRetired
-            && declared.Exists(each => each.Producer.Routes.Contains(new(each.Message.Name, destination)))
+            && declared.Exists(each =>
+                each.Producer.Routes.Contains(new(each.Message.Name, destination))
+                && !consumer.Handlers.Exists(other =>
+                    !other.IsRetired
+                    && other.Destination == destination
+                    && (other.Named ?? each.Producer.Messages.GetValueOrDefault(other.Message))?.Name
+                        == each.Message.Name
+                )
+            )
         )
         {
             throw new InvalidOperationException(
-                $"{handler.Handler.Name} is retired, but {type} is still sent to \"{destination}\". Remove that Message call, and add a migration. "
-                    + "If another handler there needs the message, just delete this one."
+                $"{handler.Handler.Name} is retired, but {type} is still sent to \"{destination}\". Remove that Message call, and add a migration."
             );
         }
         List<Subscription> routed =

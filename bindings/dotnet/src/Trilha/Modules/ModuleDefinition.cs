@@ -45,8 +45,11 @@ internal sealed record HandlerDefinition(
     /// <summary>It also gets the stored messages since then.</summary>
     public DateTimeOffset? From { get; init; }
 
-    /// <summary>It has no route any more, and gets only what still waits.</summary>
+    /// <summary>It gets only what was saved while an older replica ran.</summary>
     public bool IsRetired { get; init; }
+
+    /// <summary>The name of its former class.</summary>
+    public string? RenamedFrom { get; init; }
 
     /// <summary>The destinations that its code names. An outbox may know of others.</summary>
     public IEnumerable<string> RunsAt => MovingFrom is null ? [Destination] : [MovingFrom, Destination];

@@ -84,17 +84,19 @@ public sealed class TrilhaBuilder<TContext>
     /// <param name="version">With a name, the version whose major number this handler takes.</param>
     /// <param name="movingFrom">The destination of this module at which the handler ran until now. It gets each message once and in order, also beside older replicas and after a rollback.</param>
     /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
-    /// <param name="retired">The handler has no route any more, and gets only the messages that still wait. Delete it when none does.</param>
+    /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
+    /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the same deployment adds or deletes another handler of the message at this destination.</param>
     public TrilhaBuilder<TContext> Handle<TMessage, THandler>(
         string? name = null,
         string version = "1.0.0",
         string? movingFrom = null,
         DateTimeOffset? from = null,
-        bool retired = false
+        bool retired = false,
+        string? renamedFrom = null
     )
         where TMessage : notnull
         where THandler : class, IMessageHandler<TMessage> =>
-        HandleAt<TMessage, THandler>(module.Name, name, version, movingFrom, from, retired);
+        HandleAt<TMessage, THandler>(module.Name, name, version, movingFrom, from, retired, renamedFrom);
 
     /// <summary>Handles a message at a destination of its own, which commits, fails and retries apart from the module's other handlers. Route the message there with <see cref="Message"/>.</summary>
     /// <param name="destination">A name that no other module uses. It is stored, so a change needs <paramref name="movingFrom"/>.</param>
@@ -102,14 +104,16 @@ public sealed class TrilhaBuilder<TContext>
     /// <param name="version">With a name, the version whose major number this handler takes.</param>
     /// <param name="movingFrom">The destination of this module at which the handler ran until now. It gets each message once and in order, also beside older replicas and after a rollback.</param>
     /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
-    /// <param name="retired">The handler has no route any more, and gets only the messages that still wait. Delete it when none does.</param>
+    /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
+    /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the same deployment adds or deletes another handler of the message at this destination.</param>
     public TrilhaBuilder<TContext> HandleAt<TMessage, THandler>(
         string destination,
         string? name = null,
         string version = "1.0.0",
         string? movingFrom = null,
         DateTimeOffset? from = null,
-        bool retired = false
+        bool retired = false,
+        string? renamedFrom = null
     )
         where TMessage : notnull
         where THandler : class, IMessageHandler<TMessage>
@@ -135,6 +139,7 @@ public sealed class TrilhaBuilder<TContext>
             {
                 From = from,
                 IsRetired = retired,
+                RenamedFrom = renamedFrom,
             }
         );
         return this;

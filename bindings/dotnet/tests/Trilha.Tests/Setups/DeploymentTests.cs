@@ -208,6 +208,77 @@ public class DeploymentTests
     }
 
     [Theory, EveryCase]
+    public async Task A_class_that_is_renamed_beside_a_new_one_is_refused_without_its_line(Store store)
+    {
+        await using Site site = new(store);
+        var old = await site.StartAsync(t => t.Handle<Approved, Forecast>());
+        await site.StartAsync(t => t.Handle<Approved, Idle>().Handle<Approved, Prediction>())
+            .IsRefused($"renamedFrom: \"{typeof(Forecast)}\"");
+        site.Bug.IsPresent = true;
+        var updated = await site.StartAsync(t =>
+            t.Handle<Approved, Idle>().Handle<Approved, Prediction>(renamedFrom: $"{typeof(Forecast)}")
+        );
+        await site.SendAsync(updated, 4);
+        await updated.Host.StopAsync();
+        site.Bug.IsPresent = false;
+        await old.FindingAsync(finding => finding.Kind == "handler_absent" && finding.Text.Contains("Idle"));
+        await old.UntilAsync(() => site.Handled.Count == 4);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_handler_that_retires_beside_another_gets_what_was_saved_while_its_replica_ran(Store store)
+    {
+        await using Site site = new(store);
+        var old = await site.StartAsync(t => t.Handle<Approved, Forecast>());
+        site.Bug.IsPresent = true;
+        var updated = await site.StartAsync(t => t.Handle<Approved, Forecast>(retired: true));
+        await site.SendAsync(updated, 5);
+        await old.Host.StopAsync();
+        await updated.UntilAsync(() => site.Database.Query("SELECT 1 FROM outbox_purchasing.outbox_build").Count == 1);
+        await updated.SendAsync(new Approved("after its end"));
+        site.Bug.IsPresent = false;
+        await site.AssertHandledOnceAsync();
+        Assert.Contains("after its end", updated.Reservations);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_deleted_handler_that_returns_retired_finishes_its_backlog(Store store)
+    {
+        await using Site site = new(store);
+        site.Bug.IsPresent = true;
+        var old = await site.StartAsync(t => t.Handle<Approved, Forecast>());
+        await site.SendAsync(old, 4);
+        await old.Host.StopAsync();
+        var without = await site.StartAsync(t => t);
+        await without.UntilAsync(() => without.Reservations.Count == 4);
+        await without.FindingAsync(finding =>
+            finding.Kind == "handler_absent" && finding.Text.Contains("retired: true")
+        );
+        await without.Host.StopAsync();
+        site.Bug.IsPresent = false;
+        var retiring = await site.StartAsync(t => t.Handle<Approved, Forecast>(retired: true));
+        await retiring.SendAsync(new Approved("after its end"));
+        await site.AssertHandledOnceAsync();
+        Assert.DoesNotContain(await retiring.Get<TrilhaRelay>().CheckHealthAsync(), each =>
+            each.Kind == "handler_absent"
+        );
+    }
+
+    [Theory, EveryCase]
+    public async Task A_destination_cannot_move_to_another_module(Store store)
+    {
+        await using Site site = new(store);
+        site.Migrate("add", "forecast");
+        await site.StartAsync(t => t.HandleAt<Approved, Idle>("forecast"), "forecast");
+        await using App moved = new(site.Database)
+        {
+            Purchasing = t =>
+                t.Message<Approved>("order.approved", to: "forecast").HandleAt<Approved, Idle>("forecast"),
+        };
+        await moved.StartRelayAsync().IsRefused("'forecast' has its inbox in the module 'budget'");
+    }
+
+    [Theory, EveryCase]
     public async Task A_module_is_renamed_with_one_line(Store store, bool ordered)
     {
         await using Site site = new(store) { IsOrdered = ordered };
