@@ -1,9 +1,13 @@
 # deploy: histories that once lost, doubled or reordered messages, each with its host.
+import dataclasses
+
 from deploy.histories import MODULE, PAID, PLACED, Handler, History
 
 LEDGER = (Handler("ledger", PLACED, MODULE), Handler("ledger", PAID, MODULE))
 STOCK = Handler("stock", PLACED, "stock")
 DEPOT = Handler("stock", PLACED, "depot", formerly="stock")
+MAIL = Handler("mail", PLACED, MODULE)
+RENAMED_LEDGER = (Handler("ledger", PLACED, MODULE, refactored=True, names_class=True), Handler("ledger", PAID, MODULE, refactored=True))
 
 FIXED: dict[str, tuple[str, History]] = {
     "a_second_handler_of_a_message_gets_all_that_its_build_is_owed": ("dotnet", History(
@@ -33,4 +37,25 @@ FIXED: dict[str, tuple[str, History]] = {
     "a_second_handler_gets_the_messages_that_waited_through_its_rollback": ("dotnet", History(
         (LEDGER, (*LEDGER, Handler("stock", PLACED, MODULE))),
         "start a1; start b2; jam order.placed; send 20; stop b2; unjam; drain; start c2; stop a1")),
+    "a_handler_that_is_added_beside_a_renamed_class_keeps_its_backlog_through_a_rollback": ("dotnet", History(
+        (LEDGER, (MAIL, *RENAMED_LEDGER)),
+        "start a1; start b2; jam order.placed; send 20; stop b2; unjam; drain; start c2; stop a1")),
+    "a_rollback_over_a_renamed_class_and_an_addition_keeps_the_backlog": ("dotnet", History(
+        (LEDGER, tuple(dataclasses.replace(each, names_class=False) for each in RENAMED_LEDGER), (MAIL, *RENAMED_LEDGER)),
+        "start a1; start b2; stop a1; start c3; stop b2; jam order.placed; send 20; start d1; stop c3; unjam; drain; start e3; stop d1")),
+    "a_handler_and_the_retired_one_that_it_replaces_both_get_their_messages": ("dotnet", History(
+        ((*LEDGER, MAIL), (*LEDGER, dataclasses.replace(MAIL, retired=True), Handler("tax", PLACED, MODULE))),
+        "start a1; jam order.placed; start b2; send 20; stop a1; settle")),
 }
+
+# The share of `make test`: each fault that a host once had, on one store, and a generated history. Starts of Node and .NET take most of its time.
+QUICK = (
+    "seed_1_in_serve_on_sqlite",
+    "seed_1_in_serve_on_postgresql",
+    "a_second_handler_of_a_message_gets_all_that_its_build_is_owed_in_dotnet_on_postgresql",
+    "a_handler_that_moves_in_one_deployment_gets_its_backlog_first_in_dotnet_on_sqlite",
+    "a_build_that_returns_restores_the_route_that_an_operator_removed_in_dotnet_on_sqlite",
+    "a_retiring_release_that_fails_at_its_start_takes_no_message_from_the_old_replica_in_nestjs_on_sqlite",
+    "a_handler_that_is_renamed_beside_an_old_replica_gets_each_message_once_in_nestjs_on_postgresql",
+    "an_old_instance_that_restarts_leaves_a_new_route_in_serve_on_postgresql",
+)

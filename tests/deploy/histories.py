@@ -18,13 +18,14 @@ class Handler:
     retired: bool = False
     from_start: bool = False
     refactored: bool = False  # its class, or its webhook's URL, has another name
+    names_class: bool = False  # it names its former class
 
     @property
     def key(self) -> tuple[str, str]:
         return self.feature, self.type
 
     def __str__(self) -> str:
-        flags = [flag for flag in ("retired", "from_start", "refactored") if getattr(self, flag)]
+        flags = [flag for flag in ("retired", "from_start", "refactored", "names_class") if getattr(self, flag)]
         return " ".join([f"{self.feature}({self.type}) at {self.name}", *([f"formerly {self.formerly}"] if self.formerly else []), *flags])
 
 
@@ -94,6 +95,8 @@ class Generator:
         one = self.random.choice(old)
         others = [each for each in build if each != one and not each.retired]
         at_its_name = {each.type for each in others if each.name == one.name}
+        if self.host == "dotnet" and one.type in at_its_name and not one.retired:
+            return changed(build, [one], retired=True)
         if one.retired or one.type in at_its_name or all(each.type != one.type for each in others) or (self.host == "serve" and not at_its_name):
             return None
         return changed(build, [one], retired=True)
@@ -117,6 +120,18 @@ class Generator:
         together = [each for each in build if each.feature == feature]
         return changed(build, together, refactored=True) if all(each in old and not each.refactored for each in together) else None
 
+    def add_beside_refactored(self, build: Build, old: list[Handler]) -> Build | None:
+        following = self.add_beside(build, old)
+        return following and self.refactor(following, [each for each in old if each.name == following[-1].name]) or following
+
+    def with_class_lines(self, build: Build) -> Build:
+        """A renamed class needs its line if the builds differ in its neighbours."""
+        def neighbours(one: Handler, of: Build) -> frozenset[str]:
+            return frozenset(each.feature for each in of if each.type == one.type and each.name in (one.name, one.formerly))
+
+        unclear = [each for each in build if each.refactored and len({neighbours(each, other) for other in (*self.builds, build)}) > 1]
+        return changed(build, unclear, names_class=True) if self.host == "dotnet" else build
+
     def is_valid(self, build: Build | None) -> bool:
         """In a file of trilha serve, only one destination may name a former one."""
         lines = {(each.name, each.formerly) for each in build or () if each.formerly}
@@ -124,12 +139,13 @@ class Generator:
 
     def next_build(self, base: Build) -> Build:
         changes = [self.add, self.add_from_start, self.add_type, self.add_beside, self.refactor, *[self.retire, self.move] * 2, *[self.rename] * 3]
+        changes += [self.add_beside_refactored] * 3 if self.host == "dotnet" else []
         build = base
         for _ in range(self.random.choice([1, 1, 2])):
             while (old := [each for each in build if each in base]) and not self.is_valid(following := self.random.choice(changes)(build, old)):
                 pass
             build = following if old else build
-        return build
+        return self.with_class_lines(build)
 
     def step(self, *words: object) -> None:
         self.steps.append(" ".join(map(str, words)))
@@ -183,7 +199,7 @@ class Generator:
         before, names = self.builds[base - 1], {each.name for build in self.builds for each in build}
         self.builds.append(build := self.next_build(before))
         number = len(self.builds)
-        renamed = [each for each in build if each.formerly and each not in before and each.key in {old.key for old in before if old.name != each.name}]
+        renamed = [each for each in build if each.formerly and each.key in {old.key for old in before if old.name != each.name}]
         can_forget = renamed and base == number - 1 and all(each.name not in names for each in renamed)
         if can_forget and self.chance(0.4):
             self.step("forget", number)

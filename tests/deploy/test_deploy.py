@@ -1,4 +1,6 @@
-"""test_deploy.py BUILD HOST,... STORE,... SEEDS [ADDON]: the fixed histories of these hosts, and the generated ones of seeds such as 1-4,9. See README.md."""
+"""test_deploy.py BUILD HOST,... STORE,... SEEDS [ADDON]: the fixed histories of these hosts, and the generated ones of seeds such as 1-4,9.
+
+With `quick` for the seeds, it runs the share that fixed.py names. See README.md."""
 import concurrent.futures
 import functools
 import os
@@ -10,18 +12,19 @@ import tempfile
 import threading
 
 from deploy.driver import Run
-from deploy.fixed import FIXED, LEDGER
+from deploy.fixed import FIXED, LEDGER, QUICK
 from deploy.histories import PAID, PLACED, Handler, History, generated
 from deploy.hosts import Dotnet, Host, Nest, Serve
 from deploy.oracle import Effect, Message, Oracle
 from support import tap
 
 BUILD, HOSTS, STORES = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2].split(","), sys.argv[3].split(",")
-SPANS = [span.split("-") for span in os.environ.get("TRILHA_DEPLOY_SEEDS", sys.argv[4]).split(",")]
+ASKED = os.environ.get("TRILHA_DEPLOY_SEEDS", sys.argv[4])
+SPANS = [span.split("-") for span in ASKED.replace("quick", "1").split(",")]
 SEEDS = [seed for span in SPANS for seed in range(int(span[0]), int(span[-1]) + 1)]
 AT_ONCE = int(os.environ.get("TRILHA_DEPLOY_JOBS", "5"))  # a history mostly waits for heartbeats
 SCRATCH = tempfile.TemporaryDirectory(prefix="trilha-deploy-")
-PREPARING = threading.Lock()
+PREPARING = {host: threading.Lock() for host in HOSTS}
 
 
 @functools.cache
@@ -32,7 +35,7 @@ def prepared(host: str) -> Host:
 
 
 def check(name: str, host: str, store: str, history: History) -> None:
-    with PREPARING:
+    with PREPARING[host]:
         application = prepared(host)
     folder = pathlib.Path(SCRATCH.name, name)
     folder.mkdir()
@@ -61,6 +64,8 @@ def main() -> None:
     histories = [(f"seed_{seed}", host, generated(host, seed)) for seed in SEEDS for host in HOSTS]
     histories += [(name, host, history) for name, (host, history) in FIXED.items() if host in HOSTS]
     cases = {f"{name}_in_{host}_on_{store}": (host, store, history) for name, host, history in histories for store in STORES}
+    if ASKED == "quick":
+        cases = {name: cases[name] for name in QUICK}
     signal.signal(signal.SIGTERM, lambda *_: (SCRATCH.cleanup(), os._exit(143)))  # the replicas end with the threads that started them
     with SCRATCH, concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
         running = {f"test_{name}": pool.submit(check, name, *case).result for name, case in cases.items() if os.environ.get("TRILHA_TEST", "") in name}

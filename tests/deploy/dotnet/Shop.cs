@@ -33,18 +33,23 @@ sealed record Declared(
     string? Formerly,
     bool Retired,
     bool FromStart,
-    bool Refactored
+    bool Refactored,
+    bool NamesClass
 )
 {
     public void AddTo(TrilhaBuilder<ShopDb> trilha)
     {
         var message = Type == "order.placed" ? typeof(OrderPlaced) : typeof(OrderPaid);
-        var handler = System.Type.GetType($"{Feature}{(Refactored ? "Handler" : "")}`1", true, ignoreCase: true)!;
         typeof(Declared)
             .GetMethod(nameof(Add))!
-            .MakeGenericMethod(message, handler.MakeGenericType(message))
+            .MakeGenericMethod(message, ClassOf(message, Refactored))
             .Invoke(this, BindingFlags.DoNotWrapExceptions, null, [trilha], null);
     }
+
+    private Type ClassOf(Type message, bool refactored) =>
+        System
+            .Type.GetType($"{Feature}{(refactored ? "Handler" : "")}`1", true, ignoreCase: true)!
+            .MakeGenericType(message);
 
     // A retired handler has no route, and so names its message itself.
     public void Add<TMessage, THandler>(TrilhaBuilder<ShopDb> trilha)
@@ -58,7 +63,8 @@ sealed record Declared(
             Retired ? Type : null,
             movingFrom: Formerly,
             from: FromStart && !Retired ? DateTimeOffset.MinValue : null,
-            retired: Retired
+            retired: Retired,
+            renamedFrom: NamesClass ? $"{ClassOf(typeof(TMessage), false)}" : null
         );
     }
 }
