@@ -56,6 +56,8 @@ if get_option('tests')
     ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['metrics', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['traces', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['versions', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['testing', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['hosted', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['outdated', ['sqlite', 'postgresql'], ['node']],
     ['crashes', ['sqlite', 'postgresql'], ['node', 'processes']],

@@ -132,7 +132,7 @@ def use_the_other_providers(name: str, **variables: str) -> None:
 
 def run_the_shop(app: Path, url: str) -> None:
     """The guide's test leaves out a module, and must work before the whole shop has stored its routes."""
-    for spec in ("orders.spec", "shop.spec"):
+    for spec in ("orders.spec", "place.spec", "shop.spec"):
         said = shell(f"DATABASE_URL='{url}' npm test -- {spec}", app)
         assert "1 passed" in said, said
 

@@ -214,6 +214,11 @@ export class EventBus {
   }
 
   /** @internal */
+  get inTest(): boolean {
+    return this.#session.test.isTest === true;
+  }
+
+  /** @internal */
   get relays(): RunningRelay[] {
     return [...this.#workers].filter((worker) => worker instanceof RunningRelay);
   }
@@ -696,11 +701,8 @@ export class EventBus {
           publishes + deliveries > 0
             ? `${publishes} publishes and ${deliveries} deliveries are unfinished`
             : 'a durable consumer is behind';
-        throw new TrilhaError({
-          code: 'DELIVERIES_UNFINISHED',
-          kind: 'timeout',
-          message: `after ${timeoutMs} ms ${what}`,
-        });
+        // A handler's error can hold personal data, which a running application might log with this one.
+        throw this.#session.recentFailures.unfinished(`after ${timeoutMs} ms ${what}`, this.inTest ? undefined : []);
       }
       await sleep(pause);
     }

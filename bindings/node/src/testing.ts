@@ -1,12 +1,20 @@
 import { randomBytes } from 'node:crypto';
 import { type EventBus, openBus } from './bus.js';
-import { TrilhaError, invalidArgument } from './foundation/errors.js';
+import { invalidArgument } from './foundation/errors.js';
+import { copyJson } from './foundation/payload.js';
 import { checkDelayMs } from './outbox/delay.js';
+import { MemoryOutbox } from './outbox/memory-outbox.js';
+import { type MessageClass, majorOf } from './outbox/message.js';
+import { acceptMocks } from './outbox/mock-transaction.js';
+import { Outbox, type OutboxMessage, type OutboxOptions } from './outbox/outbox.js';
+import { type EnqueuedMembers, type Recorded, Recorder } from './outbox/recorded.js';
+import type { OutboxEnvelope } from './relay/relay.js';
 import { type BusOptions, TEST_SETTINGS, type TestSettings, checkMilliseconds } from './options.js';
 import { createTemporaryStore } from './session/temporary-stores.js';
 import { now, sleep } from './foundation/timers.js';
 
 export { type SelfTestFinding, selfTest } from './health/self-test.js';
+export type { EnqueuedMembers };
 
 export interface TestBusOptions extends BusOptions {
   /** The database of outboxes that name none: the one that your ORM uses in the test. Default: the bus's store. */
@@ -62,6 +70,8 @@ async function busyDestinations(bus: EventBus): Promise<string[]> {
 /**
  * Resolves when the bus's relays have delivered every committed message or made it a dead letter, and the bus has no
  * unfinished delivery. That includes the messages and events that handlers cause, and no delayed message that is not due.
+ *
+ * After `timeoutMs` it rejects with DELIVERIES_UNFINISHED. If a handler has failed, its error is the `cause`.
  */
 export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<void> {
   needRelay(bus);
@@ -76,8 +86,7 @@ export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<
     }
     if (now() >= deadline) {
       const what = busy.length > 0 ? `messages for ${busy.join(', ')} are unfinished` : 'handlers still publish';
-      const message = `after ${timeoutMs} ms ${what}; if a handler fails, retryDelayMs shortens its backoff`;
-      throw new TrilhaError({ code: 'DELIVERIES_UNFINISHED', kind: 'timeout', message });
+      throw bus.session.recentFailures.unfinished(`after ${timeoutMs} ms ${what}`, busy);
     }
   }
 }
@@ -101,4 +110,61 @@ export async function advanceOutboxTime(bus: EventBus, ms: number, timeoutMs?: n
  */
 export async function resetOutbox(bus: EventBus, confirmation: 'delete all messages'): Promise<void> {
   for (const relay of oneRelayPerOutbox(bus)) await relay.resetOutbox(confirmation);
+  bus.session.recentFailures.clear();
+}
+
+/**
+ * Returns the provider of an Outbox without a database, for a unit test. It checks and keeps messages for enqueued(), and
+ * delivers none. It needs no routes and no transaction.
+ *
+ * From this call on, transaction() also accepts a mock in place of a client. A failed transaction's messages are dropped.
+ */
+export function testOutbox(options: Partial<OutboxOptions> = {}): {
+  /** The token. */
+  provide: typeof Outbox;
+  /** The outbox, also for a service that the test constructs itself. */
+  useValue: Outbox;
+} {
+  const outbox = new Outbox({ schema: 'outbox', origin: 'app', ...options });
+  outbox.memory = new MemoryOutbox();
+  acceptMocks();
+  return { provide: Outbox, useValue: outbox };
+}
+
+async function committed(source: EventBus | Outbox, type: string): Promise<Recorded[]> {
+  const { memory, recorder, session } = (source ?? {}) as Partial<Outbox & EventBus>;
+  const records = memory ?? recorder ?? (session && Recorder.of(session));
+  if (records === undefined)
+    throw invalidArgument(
+      'enqueued() takes the bus or the Outbox of a testing module, that of testOutbox(), or a bus of testBusOptions() after outbox.attach(bus): other outboxes record no messages',
+    );
+  return (await records.committed(type)).map((message) => ({
+    ...message,
+    payload: copyJson(message.payload) as object,
+  }));
+}
+
+/**
+ * Returns the messages of a class that this application has committed, in the order of their enqueues, as a handler
+ * would read them. Delayed and delivered ones count too, but not cancelled or replaced ones.
+ *
+ * `source` is the bus or the Outbox of a testing module or of testBusOptions(), or the Outbox of testOutbox().
+ */
+export function enqueued<M extends object>(
+  source: EventBus | Outbox,
+  message: (new (...values: never[]) => M) & {
+    /** The `message_type` of its instances. */
+    readonly type: string;
+  },
+): Promise<(M & EnqueuedMembers)[]>;
+/** The same for all versions of a type, as they were enqueued. */
+export function enqueued(source: EventBus | Outbox, type: string): Promise<(OutboxMessage & EnqueuedMembers)[]>;
+export async function enqueued(source: EventBus | Outbox, wanted: unknown): Promise<unknown[]> {
+  if (typeof wanted === 'string') return await committed(source, wanted);
+  const Class = wanted as MessageClass<string, object>;
+  if (typeof Class?.from !== 'function')
+    throw invalidArgument("enqueued() takes a class that extends Message(), or a type's name");
+  return (await committed(source, Class.type))
+    .filter(({ version }) => majorOf(version as string) === majorOf(Class.version))
+    .map((message) => Class.from(message as unknown as OutboxEnvelope));
 }

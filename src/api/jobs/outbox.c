@@ -6,6 +6,7 @@
 #include "trilha/breaker.h"
 #include "trilha/delayed.h"
 #include "trilha/inspect.h"
+#include "trilha/outbox_browse.h"
 
 trilha_outbox_options trilha_job_outbox_options(trilha_job *job) {
   /* An empty url fails like any malformed one, when the outbox is opened. */
@@ -138,6 +139,34 @@ static trilha_status reset_outbox(trilha_job *job, trilha_error *error) {
   return status;
 }
 
+static trilha_status note_delayed(void *found, const trilha_delayed_message *message) {
+  (void)message;
+  *(bool *)found = true;
+  return TRILHA_OK;
+}
+
+static trilha_status note_stored(void *found, const trilha_outbox_message_summary *message) {
+  (void)message;
+  *(bool *)found = true;
+  return TRILHA_OK;
+}
+
+/* The delayed messages are read first, because one may become due in between. */
+static trilha_status has_message(trilha_job *job, trilha_error *error) {
+  const trilha_text id = trilha_job_required(job, "message_id");
+  const trilha_delayed_filter delayed = {.message_id = id};
+  const trilha_outbox_messages_filter stored = {.id_prefix = id};
+  char next_delayed[TRILHA_DELAYED_CURSOR_SIZE], next_stored[TRILHA_OUTBOX_CURSOR_SIZE];
+  bool found = false;
+  trilha_status status = trilha_job_open_outbox(job, error);
+  if (status == TRILHA_OK)
+    status = trilha_outbox_delayed_list(job->outbox, &delayed, note_delayed, &found, next_delayed, error);
+  if (status == TRILHA_OK && !found)
+    status = trilha_outbox_messages(job->outbox, &stored, note_stored, &found, next_stored, error);
+  trilha_buffer_add_string(&job->out, found ? "true" : "false");
+  return status;
+}
+
 /* Lists destinations: the "known" ones, the "busy" ones, the "served" ones as one text for each live worker, or those
  * of the "routes", each after its pattern. */
 static trilha_status list_outbox(trilha_job *job, trilha_error *error) {
@@ -188,6 +217,7 @@ const trilha_job_kind trilha_outbox_jobs[] = {
     {"listOutbox", list_outbox, .arguments = TRILHA_JOB_OUTBOX "which", .without_log = true},
     {"listBacklogTypes", list_backlog_types, .arguments = TRILHA_JOB_OUTBOX "allDelayed", .without_log = true},
     {"advanceOutbox", advance_outbox, .arguments = TRILHA_JOB_OUTBOX "ms", .without_log = true},
+    {"hasMessage", has_message, .arguments = TRILHA_JOB_OUTBOX "message_id", .without_log = true},
     {"resetOutbox", reset_outbox, .arguments = TRILHA_JOB_OUTBOX "confirmation", .without_log = true},
     {0},
 };

@@ -74,6 +74,11 @@ export class EventBusService
     return (value as Partial<EventBusService> | undefined)?.declared instanceof DeclaredHandlers;
   }
 
+  /** @internal */
+  override get inTest(): boolean {
+    return this.declared.inTest;
+  }
+
   /** A new cursor that is created while the application starts begins before everything that it has published. */
   override consume<T extends string>(options: ConsumerOptions<T>): Promise<Worker> {
     return super.consume(this.#withDefaults(options));

@@ -42,7 +42,7 @@ export type HandleDecorator<Arguments extends unknown[]> = <Method extends (...v
 /** @internal */
 export interface MessageDeclaration extends HandleOptions {
   kind: 'message';
-  message: { readonly type: string; from(envelope: OutboxEnvelope): object };
+  message: { readonly type: string; readonly version: string; from(envelope: OutboxEnvelope): object };
   destination: string;
   history: HandlerHistory;
 }

@@ -5,7 +5,7 @@ import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
 import { checkBegin } from '../outbox/database.js';
 import { Inbox } from '../outbox/inbox.js';
-import { refuseSharedType } from '../outbox/message.js';
+import { majorOf, refuseSharedType } from '../outbox/message.js';
 import { sharedConsumerError } from '../outbox/shared-consumers.js';
 import { type OutboxHandler, type RelayOptions, outboxUrl } from '../relay/relay.js';
 import { type Route, routeCommand, routesOf, storedRoutes } from '../relay/routes.js';
@@ -23,6 +23,9 @@ const TEST_CLEANUP_WAIT_MS = 10_000;
 
 type Method = DeclaredHandler<'message'>;
 
+const majorOfMethod = ({ declaration }: Method): string => majorOf(declaration.message.version);
+const routeOptionsOf = ({ declaration: { retired, history } }: Method): string => JSON.stringify([!!retired, history]);
+
 /** @internal */
 export interface HandlerSettings {
   schema: string;
@@ -36,8 +39,8 @@ export interface HandlerSettings {
 
 /** @internal */
 export class MessageHandlers {
-  /** By destination, and then by type. */
-  private readonly methods = new Map<string, Map<string, Method>>();
+  /** By destination, and then by type: one for each major version, the lowest first. */
+  private readonly methods = new Map<string, Map<string, Method[]>>();
   /** Undefined when a test has replaced the bus with a mock. */
   private readonly bus: EventBusService | undefined;
   private client: object | undefined;
@@ -72,7 +75,7 @@ export class MessageHandlers {
       ({ declaration }) => (declaration.schema ?? schema) === schema,
     );
     this.items = [
-      ...this.all().map((method) => this.itemOf(method)),
+      ...this.byType().map((methods) => this.itemOf(methods)),
       ...itemsOfRoutes(routesOf(routes), others, relay),
     ];
     const declaration = new OutboxDeclaration(session, outbox, { installs, relays: relay !== false, inTest });
@@ -134,23 +137,34 @@ export class MessageHandlers {
     return { url: outboxUrl(session, url === undefined ? {} : { url }), schema };
   }
 
-  private all(): Method[] {
+  private byType(): Method[][] {
     return [...this.methods.values()].flatMap((types) => [...types.values()]);
+  }
+
+  private all(): Method[] {
+    return this.byType().flat();
   }
 
   private add(found: Method[]): void {
     for (const method of found) {
       const { destination, message } = method.declaration;
-      refuseSharedType(message.type, message);
-      const types = this.methods.get(destination) ?? new Map<string, Method>();
-      const [name, other] = [method.handler.name, types.get(message.type)?.handler.name];
+      refuseSharedType(message);
+      const types = this.methods.get(destination) ?? new Map<string, Method[]>();
+      const versions = types.get(message.type) ?? [];
+      const { name } = method.handler;
+      const other = versions.find((each) => majorOfMethod(each) === majorOfMethod(method))?.handler.name;
       if (other === name)
         throw invalidArgument(`${name} handles ${message.type} twice: provide its class in one module, and export it`);
       if (other !== undefined)
         throw invalidArgument(
           `${other} and ${name} both handle ${message.type} as '${destination}': give one another name, or let one method do both`,
         );
-      this.methods.set(destination, types.set(message.type, method));
+      if (versions.length > 0 && routeOptionsOf(versions[0]) !== routeOptionsOf(method))
+        throw invalidArgument(
+          `${versions[0].handler.name} and ${name} handle versions of ${message.type}, which have one route to '${destination}': give both the same retired, formerly and from`,
+        );
+      const sorted = [...versions, method].sort((a, b) => Number(majorOfMethod(a)) - Number(majorOfMethod(b)));
+      this.methods.set(destination, types.set(message.type, sorted));
     }
   }
 
@@ -189,16 +203,20 @@ export class MessageHandlers {
     for (const { declaration } of methods) checkBegin(this.client, { isolationLevel: declaration.isolationLevel });
   }
 
-  private itemOf(method: Method): RelayItem {
-    const { message, destination, retired, history, timeoutMs } = method.declaration;
+  /** The outbox knows no versions. The lowest one's method is the place, so adding a version changes no declaration. */
+  private itemOf(methods: Method[]): RelayItem {
+    const { message, destination, retired, history } = methods[0].declaration;
     return {
       role: retired ? 'retired' : 'handler',
       type: message.type,
       name: destination,
-      place: method.handler.name,
+      place: methods[0].handler.name,
       ...history,
-      timeoutMs,
-      createHandler: (firstName) => withoutDataInErrors(this.handlerOf(method, firstName)),
+      methods: methods.map((method) => ({
+        major: majorOfMethod(method),
+        timeoutMs: method.declaration.timeoutMs,
+        createHandler: (firstName) => withoutDataInErrors(this.handlerOf(method, firstName)),
+      })),
     };
   }
 

@@ -8,9 +8,8 @@ import type { Session } from '../session/session.js';
 
 /** @internal */
 export interface RelayItem extends Declared {
-  /** Of a @Handle() method. Otherwise the relay's handler of `name` gets the type. */
-  createHandler?(firstName: string): OutboxHandler;
-  timeoutMs?: number;
+  /** The @Handle() method of each major version. Otherwise the relay's handler of `name` gets all versions. */
+  methods?: { major: string; timeoutMs?: number; createHandler(firstName: string): OutboxHandler }[];
 }
 
 interface Placed extends TypeHandler {
@@ -24,9 +23,9 @@ export function destinationsOf({ name }: Declared, placement: Placement | undefi
 }
 
 /** A newer release may have added the route, and has the method. */
-function withoutMethod(session: Session | undefined, destination: string): OutboxHandler {
-  return ({ message_type }, delivery) => {
-    const problem = `'${destination}' has no method for ${message_type}`;
+function withoutMethod(session: Session | undefined, destination: string, ofVersion = false): OutboxHandler {
+  return ({ message_type, version }, delivery) => {
+    const problem = `'${destination}' has no method for ${message_type}${ofVersion ? ` ${version}` : ''}`;
     session?.warnOnce('handler.type_unknown', `${problem}, so such messages wait for a replica that has one`);
     (delivery as RunningDelivery).skipReport();
     throw new DeliveryError(problem, { outcome: 'no handler' });
@@ -48,10 +47,17 @@ function combined(all: Placed[]): TypeHandler {
   };
 }
 
+/** A version that one of `all` does not know waits, even if another has a method for it. */
+function combinedByVersion(all: Placed[]): TypeHandler {
+  const majors = new Set(all.flatMap(({ versions }) => [...(versions?.keys() ?? [])]));
+  const ofMajor = (major: string) => combined(all.map((each) => ({ ...each, ...each.versions?.get(major) })));
+  return { ...combined(all), versions: new Map([...majors].map((major) => [major, ofMajor(major)])) };
+}
+
 function handlerOf(all: Placed[], otherTypes: OutboxHandler): OutboxHandler {
   const types = new Map<string, TypeHandler>();
   for (const type of new Set(all.map(({ item }) => item.type))) {
-    types.set(type, combined(all.filter(({ item }) => item.type === type)));
+    types.set(type, combinedByVersion(all.filter(({ item }) => item.type === type)));
   }
   // The application may use `otherTypes` for further destinations.
   const handler: OutboxHandler = (envelope, delivery) => otherTypes(envelope, delivery);
@@ -86,15 +92,20 @@ export function withPlacedHandlers(
   for (const [index, item] of items.entries()) {
     const { name } = item;
     const placement: Placement | undefined = placements[index];
-    const handler = item.createHandler?.(placement?.firstName ?? name) ?? given.get(name);
+    const handler = item.methods ? withoutMethod(session, name, true) : given.get(name);
     if (item.role === 'route' || typeof handler !== 'function') continue;
-    const one = { item, name, handler, timeoutMs: item.timeoutMs ?? timeouts.get(name), move: placement?.move ?? null };
+    const versions = new Map<string, TypeHandler>();
+    for (const method of item.methods ?? []) {
+      const timeoutMs = method.timeoutMs ?? timeouts.get(name);
+      versions.set(method.major, { name, handler: method.createHandler(placement?.firstName ?? name), timeoutMs });
+    }
+    const one = { item, name, handler, versions, timeoutMs: timeouts.get(name), move: placement?.move ?? null };
     for (const destination of destinationsOf(item, placement))
       placed.set(destination, [...(placed.get(destination) ?? []), one]);
   }
   const handlers = new Map(given);
   for (const [destination, all] of placed) {
-    if (all.every(({ item }) => item.name === destination && !item.createHandler)) continue;
+    if (all.every(({ item }) => item.name === destination && !item.methods)) continue;
     const otherTypes = given.get(destination) ?? withoutMethod(session, destination);
     handlers.set(destination, handlerOf(all, otherTypes));
   }

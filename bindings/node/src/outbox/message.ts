@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { snapshotPayload } from '../foundation/payload.js';
+import { DeliveryError } from '../handlers/delivery-error.js';
 import type { OutboxEnvelope } from '../relay/relay.js';
 import { refuseUnknownOptions } from '../session/native.js';
 import type { OutboxMessage } from './outbox.js';
@@ -69,11 +70,16 @@ export interface MessageOptions<In, Out> {
   key: KeyOf<Out>;
   /** Validates the payload's JSON in the constructor, and again before each handler. Default: only the compiler checks it. */
   schema?: MessageSchema<In, Out>;
+  /**
+   * A semantic version. A handler takes only messages of its own major version, and others wait for a replica that has a
+   * method for them. Default: '1.0.0'.
+   */
+  version?: string;
 }
 
 /** In a handler it also has `message_id`, `tenant_id`, `correlation_id` and `occurred_at`. */
 export interface TypedMessage<Type extends string, Payload> extends OtherMembers {
-  /** The type that was given to Message(). It alone decides which handlers get the message. */
+  /** The type that was given to Message(). With its major version, it decides which handlers get the message. */
   readonly message_type: Type;
   /** The option `aggregate` of Message(). */
   readonly aggregate_type: string;
@@ -89,30 +95,41 @@ export interface MessageClass<Type extends string, Payload> {
   new (payload: Payload, members?: OtherMembers): TypedMessage<Type, Payload>;
   /** The `message_type` of its instances. */
   readonly type: Type;
-  /** Validates a delivered message, in a handler without @Handle(). */
+  /** The option `version` of Message(). */
+  readonly version: string;
+  /** Validates a delivered message, in a handler without @Handle(). For another major version, it throws a DeliveryError with the outcome 'no handler'. */
   from<M>(this: new (...values: never[]) => M, envelope: OutboxEnvelope): M;
 }
+
+const DEFAULT_VERSION = '1.0.0';
+const VERSION = /^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$/;
 
 /** @internal The types of all classes that this process has loaded. */
 export const definedTypes = new Set<string>();
 
-/** By type: the name of the first class that was used for it. */
+/** @internal */
+export function majorOf(version: string): string {
+  return version.split('.', 1)[0];
+}
+
+/** By type and major version: the name of the first class that was used for it. */
 const classNames = new Map<string, string>();
 
 /** The classes that Message() has returned. */
 const bases = new WeakSet<object>();
 
 /** @internal A copied class that keeps its type would reach the other's handlers. A subclass counts as its parent. */
-export function refuseSharedType(type: string, used: object): void {
-  const parent = Object.getPrototypeOf(used) as object | null;
+export function refuseSharedType(used: { readonly type: string; readonly version: string }): void {
+  const parent = Object.getPrototypeOf(used) as typeof used | null;
   if (parent === null) return;
-  if (!bases.has(parent)) return refuseSharedType(type, parent);
-  const { name } = used as { name: string };
-  const first = classNames.get(type) ?? name;
-  classNames.set(type, first);
+  if (!bases.has(parent)) return refuseSharedType(parent);
+  const { name, type, version } = used as typeof used & { name: string };
+  const key = `${majorOf(version)} ${type}`;
+  const first = classNames.get(key) ?? name;
+  classNames.set(key, first);
   if (first !== name)
     throw invalidArgument(
-      `the classes ${first} and ${name} both have the type ${type}, so the handlers of each would get the other's messages: give each its own type, or both one name if they are the same message`,
+      `the classes ${first} and ${name} both have the type ${type}, so the handlers of each would get the other's messages: give each its own type or major version, or both one name if they are the same message`,
     );
 }
 
@@ -146,7 +163,10 @@ function payloadToStore(type: string, schema: MessageSchema<unknown, unknown>, g
 function checkDefinition(type: unknown, options: Partial<Record<keyof MessageOptions<never, never>, unknown>>): void {
   if (typeof type !== 'string' || !/^[^*]+$/.test(type))
     throw invalidArgument("Message() takes the type's name, such as 'order.placed', without a '*'");
-  refuseUnknownOptions('Message()', options, { aggregate: true, key: true, schema: true });
+  refuseUnknownOptions('Message()', options, { aggregate: true, key: true, schema: true, version: true });
+  const { version = DEFAULT_VERSION } = options;
+  if (typeof version !== 'string' || !VERSION.test(version))
+    throw invalidArgument(`the version of ${type} must have three numbers, such as '2.0.0'`);
   if (![options.aggregate, options.key].every((name) => typeof name === 'string' && name !== ''))
     throw invalidArgument(
       `${type} needs the options aggregate and key, such as { aggregate: 'order', key: 'orderId' }`,
@@ -168,13 +188,19 @@ export function Message<Out extends object, In = Out, Type extends string = stri
   options: MessageOptions<In, Out> & Readable<In, Out>,
 ): MessageClass<Type, Out> {
   checkDefinition(type, options);
-  const { aggregate, key, schema } = options;
+  const { aggregate, key, schema, version = DEFAULT_VERSION } = options;
+  const isOwn = (other: unknown): boolean => majorOf(String(other ?? version)) === majorOf(version);
   definedTypes.add(type);
   class Base {
     static readonly type = type;
+    static readonly version = version;
 
     constructor(given: Out, members?: OtherMembers) {
-      refuseSharedType(type, new.target);
+      refuseSharedType(new.target);
+      if (!isOwn(members?.version))
+        throw invalidArgument(
+          `${new.target.name} has version ${version}, so its handlers would not get this message: give another major version a class of its own, with the option version of Message()`,
+        );
       const payload = (schema ? payloadToStore(type, schema, given) : given) as Out | undefined;
       const id: unknown = payload?.[key];
       if (typeof id === 'string' ? id === '' : !Number.isFinite(id)) {
@@ -182,6 +208,7 @@ export function Message<Out extends object, In = Out, Type extends string = stri
         throw new TrilhaError({ code: 'PAYLOAD_INVALID', kind: 'invalid', message });
       }
       Object.assign(this, members, {
+        ...(options.version && { version: members?.version ?? version }),
         message_type: type,
         aggregate_type: aggregate,
         aggregate_key: String(id),
@@ -192,7 +219,9 @@ export function Message<Out extends object, In = Out, Type extends string = stri
     static from(envelope: OutboxEnvelope): unknown {
       if (envelope?.message_type !== type)
         throw invalidArgument(`${this.name}.from() takes a message of ${type}, not of ${envelope?.message_type}`);
-      refuseSharedType(type, this);
+      if (!isOwn(envelope.version))
+        throw new DeliveryError(`${this.name} cannot read ${type} ${envelope.version}`, { outcome: 'no handler' });
+      refuseSharedType(this);
       const message = Object.create(this.prototype, Object.getOwnPropertyDescriptors(envelope)) as object;
       return Object.assign(message, { payload: validated(type, schema, envelope.payload) });
     }

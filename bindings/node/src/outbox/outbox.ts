@@ -20,6 +20,8 @@ import {
 } from './database.js';
 import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } from './delay.js';
 import type { Call } from './dialects.js';
+import type { MemoryOutbox } from './memory-outbox.js';
+import { type Members, Recorder, recordOf } from './recorded.js';
 import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
 import { type Statement, UUIDS, outboxStatements, withOtherTenants } from './statements.js';
 import { commitIsChecked } from './foreign-transactions.js';
@@ -132,6 +134,10 @@ function payloadOf(message: OutboxMessage, version: string): string {
   }
 }
 
+function membersOf(values: Values): Members {
+  return Object.fromEntries(NAMES.map((name, i) => [name, values[i]]));
+}
+
 function describeEnqueue(type: string): SpanDescription {
   return { name: `enqueue ${type}`, operation: 'enqueue' };
 }
@@ -157,6 +163,11 @@ export class Outbox {
     this.#events === undefined ? warnProcess(name, message) : this.#events.session.warnOnce(name, message);
   readonly #cancelWithoutTenant: Statement;
   #events: EventChecker | undefined;
+  #record: ((values: Values, row: Row) => void) | undefined;
+  /** @internal In a test, once a bus is attached. */
+  recorder: Recorder | undefined;
+  /** @internal testOutbox()'s: it takes the database's place. */
+  memory: MemoryOutbox | undefined;
   /** @internal OutboxModule's: the time of a test's clock. */
   testNow: (() => Date | undefined) | undefined;
   /** @internal Returns the remedy for a type without a route. */
@@ -192,6 +203,8 @@ export class Outbox {
       location,
       options.busDestination ?? this.#options.busDestination ?? 'bus',
     );
+    const recorder = (this.recorder = bus.inTest ? Recorder.start(bus.session) : undefined);
+    this.#record = recorder && ((values, row) => recorder.add(location, recordOf(membersOf(values), row)));
     return this;
   }
 
@@ -211,10 +224,11 @@ export class Outbox {
     const [tx, event, extra] = withTx<[OutboxEvent, unknown]>(given, has(given[0], 'tipo'));
     const checkedValues = async (open: object): Promise<Values> => {
       if (extra !== undefined) throw invalidArgument('publish takes an event, and no options');
+      if (this.memory !== undefined) return this.#values(messageOf(event), undefined);
       if (this.#events === undefined) throw invalidArgument('publish needs a bus: call outbox.attach(bus) first');
       refuseSharedTransaction('outbox.publish', open);
       const values = this.#values(messageOf(event), this.testNow?.());
-      await this.#events.check(Object.fromEntries(NAMES.map((name, i) => [name, values[i]])));
+      await this.#events.check(membersOf(values));
       return values;
     };
     return this.#run('publish', event?.tipo, tx, this.#sql.enqueue, NAMES.length, checkedValues, (row) =>
@@ -351,6 +365,7 @@ export class Outbox {
     valuesOf: (tx: object) => Values | Promise<Values>,
     resultOf: (row: Row) => R,
   ): Promise<R> {
+    if (this.memory !== undefined) return this.#runInMemory(this.memory, type, valuesOf).then(resultOf);
     let tx: object, connection: Connection;
     try {
       tx = given === CURRENT ? currentTransaction(what) : transactionOf(given);
@@ -374,7 +389,9 @@ export class Outbox {
       } catch (error) {
         call = refused(error);
       }
-      return statement(what, tx, sql, call);
+      const running = statement(what, tx, sql, call);
+      const record = type === undefined ? undefined : this.#record;
+      return record === undefined ? running : running.then(async (row) => (record((await call).values, row), row));
     };
     const span = type === undefined ? undefined : startSpan(describeEnqueue, type);
     const result = (span === undefined ? send() : sendInSpan(span, send, (row) => row.id as string))
@@ -385,6 +402,17 @@ export class Outbox {
       });
     if (watched) result.catch(() => undefined); // transaction() reports it
     return result;
+  }
+
+  async #runInMemory(
+    memory: MemoryOutbox,
+    type: string | undefined,
+    valuesOf: (tx: object) => Values | Promise<Values>,
+  ): Promise<Row> {
+    const values = await valuesOf({});
+    if (values.length < NAMES.length) return memory.cancel(values[0], values[1]);
+    if (type === undefined) throw invalidArgument('a message needs its message_type');
+    return memory.enqueue(membersOf(values), values.slice(NAMES.length));
   }
 
   #explain(error: TrilhaError, values: Values): TrilhaError {

@@ -26,6 +26,7 @@ import { COMMIT_UNGUARDED, commitIsChecked, guardClient, guardForeign, queues } 
 import type { HandlerLevel } from './handler-level.js';
 import { requireLevel } from './isolation.js';
 import { hasOneConnection, joinAfterBegin, joinBeforeBegin, visiblePoolOf } from './join.js';
+import { isMockClient, runMockTransaction } from './mock-transaction.js';
 import { inSavepoint } from './nested.js';
 import { guardConnection } from './pg-guard.js';
 import type { PgPipeline } from './pg-pipeline.js';
@@ -120,7 +121,7 @@ export function transaction<D extends object, R>(
   work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions = {},
 ): Promise<R> {
-  return runTransaction(db, work, options);
+  return isMockClient(db) ? runMockTransaction(db, work) : runTransaction(db, work, options);
 }
 
 /** The commit belongs to the ambient transaction's owner, whose ORM may report success for an aborted one. */

@@ -3,6 +3,7 @@ import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { databaseError } from './database-errors.js';
 import { type Connection, connectionOf } from './database.js';
 import { LAST_STATEMENT, inDialect, refuseRolledBack } from './dialects.js';
+import { currentMockTransaction } from './mock-transaction.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { Scope, openScope } from './scope.js';
 import { STANDBY_SETTINGS, StandbyWait } from './standby.js';
@@ -64,6 +65,8 @@ export function wakeAfterCommit(connection: Connection, wake: () => void): boole
  */
 export async function afterCommit(tx: object, callback: () => unknown): Promise<void> {
   if (typeof callback !== 'function') throw invalidArgument('afterCommit takes a function');
+  const mock = currentMockTransaction();
+  if (mock?.state === 'open') return void mock.callbacks.push(callback);
   const connection = connectionOf(tx);
   const watch = watches.get(connection.key);
   if (watch === undefined)

@@ -1,7 +1,8 @@
 // The time limits of a relay's handlers.
 import { invalidArgument } from '../foundation/errors.js';
 import { checkMilliseconds } from '../options.js';
-import type { OutboxHandler, RelayOptions } from './relay.js';
+import { majorOf } from '../outbox/message.js';
+import type { OutboxEnvelope, OutboxHandler, RelayOptions } from './relay.js';
 import { takes } from './routes.js';
 import type { Session } from '../session/session.js';
 
@@ -18,15 +19,19 @@ export interface TypeHandler {
   timeoutMs: number | undefined;
   /** The name that the code gives it. */
   name: string;
+  /** Those that take its place for single major versions. */
+  versions?: ReadonlyMap<string, TypeHandler>;
 }
 
 /** By a destination's handler: the handlers that take its place for single types or patterns. */
 const typeHandlers = new WeakMap<OutboxHandler, ReadonlyMap<string, TypeHandler>>();
 
 /** @internal */
-export function typeHandlerOf(handler: OutboxHandler, type: string): TypeHandler | undefined {
+export function typeHandlerOf(handler: OutboxHandler, envelope: OutboxEnvelope): TypeHandler | undefined {
+  const { message_type: type, version } = envelope;
   const types = typeHandlers.get(handler);
-  return types && (types.get(type) ?? [...types].find(([pattern]) => takes(pattern, type))?.[1]);
+  const ofType = types && (types.get(type) ?? [...types].find(([pattern]) => takes(pattern, type))?.[1]);
+  return ofType?.versions?.get(majorOf(version)) ?? ofType;
 }
 
 /** @internal Returns `otherTypes`. A delivery then has the name and the limit of its type's handler. */
@@ -59,7 +64,9 @@ export function relayLimits(session: Session, options: RelayOptions): { limits: 
   for (const destination of destinations)
     if (!limits.has(destination)) limits.set(destination, common || inheritedLimit(session, options));
   const ofTypes = Object.values(options.handlers ?? {}).flatMap((handler) =>
-    [...(typeHandlers.get(handler)?.values() ?? [])].map(({ timeoutMs }) => timeoutMs ?? 0),
+    [...(typeHandlers.get(handler)?.values() ?? [])]
+      .flatMap((each) => [each, ...(each.versions?.values() ?? [])])
+      .map(({ timeoutMs }) => timeoutMs ?? 0),
   );
   const longest = Math.max(...limits.values(), ...ofTypes, options.busDestination ? common || TIMEOUT_MS : 1);
   return { limits, longest };

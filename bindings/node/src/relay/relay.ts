@@ -233,7 +233,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
       envelope.previous_sequence = BigInt(envelope.previous_sequence);
       const handler = handlers.get(envelope.destination) as OutboxHandler;
-      const ofType = typeHandlerOf(handler, envelope.message_type);
+      const ofType = typeHandlerOf(handler, envelope);
       return {
         handler: ofType?.handler ?? handler,
         value: envelope,

@@ -52,6 +52,7 @@ import { passwordOf } from './password.js';
 import { copyJson, snapshotPayload } from '../foundation/payload.js';
 import { PendingTable } from './pending.js';
 import { warnOfMissingRoute } from '../relay/routes.js';
+import { RecentFailures } from '../handlers/recent-failures.js';
 import { type HandlerFailure, RunningDelivery, type Subject } from '../handlers/running-delivery.js';
 import { WriteLockGuard, sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { closeOnStopSignal } from './stop-signals.js';
@@ -168,6 +169,8 @@ export class Session implements Acknowledger {
   readonly failures: FailureReporter;
   /** @internal */
   readonly eventCounts = new EventCounts();
+  /** @internal */
+  readonly recentFailures = new RecentFailures();
   readonly aroundDelivery: AroundDelivery | undefined;
   /** @internal */
   readonly test: TestSettings;
@@ -571,7 +574,9 @@ export class Session implements Acknowledger {
     if (this.#open) this.#addon.withdraw(this.#handle, delivery);
   }
 
-  noteOutcome({ colonia, tipos }: Subject, failure: HandlerFailure | undefined): void {
+  noteOutcome(subject: Subject, failure: HandlerFailure | undefined): void {
+    const { colonia, tipos } = subject;
+    this.recentFailures.note(subject, failure);
     for (const tipo of tipos ?? []) this.eventCounts.countAttempt(colonia, tipo, failure ? 'failure' : 'success');
   }
 
