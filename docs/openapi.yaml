@@ -267,7 +267,7 @@ paths:
       operationId: findInOutboxes
       summary: Messages by id or correlation id, and aggregates by key, in all sources and within the caller's tenants; audited for a token for all tenants
       parameters:
-        - {name: text, in: query, required: true, schema: {type: string, minLength: 1}, description: 'a whole or short id, or an aggregate key'}
+        - {name: text, in: query, required: true, schema: {type: string, minLength: 1}, description: 'a whole or short id, the key of a delayed message, or an aggregate as KEY, TYPE/KEY or TYPE/KEY (TENANT)'}
       responses:
         '200':
           description: At most 100 rows, and the sources that could not be searched
@@ -1282,6 +1282,22 @@ paths:
         '429': {$ref: '#/components/responses/Refused'}
         '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/audit-logs/actions:
+    get:
+      operationId: listAuditActions
+      summary: The actions that the audit trail has, in order; at most 500
+      responses:
+        '200':
+          description: The actions
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/AuditActions'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/gauges:
     get:
       operationId: outboxGauges
@@ -1974,6 +1990,10 @@ components:
         retry_sequence: {$ref: '#/components/schemas/Sequence'}
         retry_failures: {type: integer, minimum: 1}
         retry_seconds: {type: integer, minimum: 0}
+        retry_error: {type: string, description: "The start of the last failure's text, masked like a dead letter's; absent if that would be sealed"}
+        cause: {$ref: '#/components/schemas/Cause'}
+        error_class: {type: string}
+        error_location: {type: string}
         paused_at: {$ref: '#/components/schemas/Time'}
         paused_by: {type: string}
         pause_reason: {type: string}
@@ -2001,6 +2021,15 @@ components:
         entity: {type: string}
         entity_id: {type: string}
         metadata: {type: object}
+    AuditActions:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas:
+          type: array
+          maxItems: 500
+          items: {type: object, required: [action], additionalProperties: false, properties: {action: {type: string}}}
     Findings:
       type: object
       additionalProperties: false
@@ -2902,7 +2931,7 @@ components:
       additionalProperties: false
       properties:
         colonia: {type: string}
-        error: {type: string, description: 'the first 200 characters of mensagem_erro'}
+        error: {type: string, description: 'the first 200 characters of mensagem_erro. With by=cause, # replaces the numbers and ids if the texts differ in those'}
         count: {type: integer, minimum: 0}
         failed_permanent: {type: integer, minimum: 0}
         first_at: {$ref: '#/components/schemas/Time'}
@@ -3325,7 +3354,7 @@ components:
         error_location: {type: string}
     OutboxFound:
       type: object
-      required: [linhas, unsearched, more]
+      required: [linhas, inbox, unsearched, more]
       additionalProperties: false
       properties:
         linhas:
@@ -3344,6 +3373,18 @@ components:
               delayed: {type: boolean, description: a delayed message that is not in its lane yet}
               correlation_id: {type: [string, 'null'], description: 'null for an aggregate'}
               by_correlation: {type: boolean, description: the text is the message's correlation id}
+        inbox:
+          type: array
+          description: if no outbox has a message with the id, the inboxes that accepted one
+          items:
+            type: object
+            required: [source, tenant_id, consumer, message_id]
+            additionalProperties: false
+            properties:
+              source: {type: string}
+              tenant_id: {type: string}
+              consumer: {type: string}
+              message_id: {$ref: '#/components/schemas/Id'}
         unsearched:
           type: array
           items:

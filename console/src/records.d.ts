@@ -195,6 +195,11 @@ export interface Consumer {
   retry_sequence?: string;
   retry_failures?: number;
   retry_seconds?: number;
+  /** The start of the last failure's text, masked like a dead letter's; absent if that would be sealed */
+  retry_error?: string;
+  cause?: string;
+  error_class?: string;
+  error_location?: string;
   paused_at?: string;
   paused_by?: string;
   pause_reason?: string;
@@ -215,6 +220,12 @@ export interface AuditRow {
   entity: string;
   entity_id: string;
   metadata: string;
+}
+
+export interface AuditActions {
+  linhas: {
+    action: string;
+  }[];
 }
 
 export interface Findings {
@@ -908,7 +919,10 @@ export interface DeadLetterCause {
 
 export interface DeadLetterGroup {
   colonia: string;
-  /** the first 200 characters of mensagem_erro */
+  /**
+   * the first 200 characters of mensagem_erro. With by=cause, # replaces the numbers and ids if the texts differ in
+   * those
+   */
   error: string;
   count: number;
   failed_permanent: number;
@@ -1242,6 +1256,13 @@ export interface OutboxFound {
     correlation_id?: string | null;
     /** the text is the message's correlation id */
     by_correlation?: boolean;
+  }[];
+  /** if no outbox has a message with the id, the inboxes that accepted one */
+  inbox: {
+    source: string;
+    tenant_id: string;
+    consumer: string;
+    message_id: string;
   }[];
   unsearched: {
     source: string;

@@ -268,6 +268,9 @@ CREATE FUNCTION core.delivery_confirm(p_receipt text) RETURNS boolean
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
+CREATE FUNCTION core.error_shape(p_error text) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
     LANGUAGE plpgsql;
 CREATE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
@@ -566,6 +569,9 @@ CREATE FUNCTION core.lease_set_limit(p_colonia text, p_grupo text, p_token bigin
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint, p_error text, p_cause text, p_error_class text, p_error_location text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION core.log_attachments(p_operation text) RETURNS TABLE(kind text, relation regclass, finding text)
@@ -867,6 +873,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'console_login', 'operator', 'SELECT', ''),
     ('function', 'console_login_store(text, text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'lease_set_retry(text, text, bigint, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'lease_set_retry(text, text, bigint, text, bigint, bigint, bigint, text, text, text, text)', 'writer', 'EXECUTE', ''),
     ('function', 'lease_set_limit(text, text, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'lease_end_once(text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'request_progress(text, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
@@ -1085,6 +1092,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'consumer_end_retirement()', '', 'EXECUTE', ''),
     ('table', 'dead_letter_cause', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'dead_letter_set_cause(uuid, text, text, text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'error_shape(text)', 'reader,writer,operator', 'EXECUTE', ''),
     ('table', 'restore_step', '', 'SELECT', ''),
     ('function', 'restore_identity()', '', 'EXECUTE', ''),
     ('function', 'restore_sequences(boolean)', '', 'EXECUTE', ''),
@@ -1347,7 +1355,11 @@ CREATE TABLE core.consumer_lease (
     oldest_since timestamp with time zone,
     limit_token bigint,
     limit_ms bigint,
-    once_token bigint
+    once_token bigint,
+    retry_error text,
+    retry_cause text,
+    retry_error_class text,
+    retry_error_location text
 );
 CREATE TABLE core.consumer_pause (
     colonia character varying(100) NOT NULL,
@@ -2007,6 +2019,7 @@ REVOKE ALL ON FUNCTION core.dead_letters_remove_texts(p_events jsonb, p_text tex
 REVOKE ALL ON FUNCTION core.dead_letters_request(p_colonia text, p_ids jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.dead_letters_take(p_colonia text, p_types text[], p_ids bigint[], p_limit bigint, p_holder text, p_lease_ms bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.delivery_confirm(p_receipt text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.error_shape(p_error text) FROM PUBLIC;
 REVOKE ALL ON PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
 REVOKE ALL ON PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
 REVOKE ALL ON PROCEDURE core.event_append_one(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
@@ -2085,6 +2098,7 @@ REVOKE ALL ON FUNCTION core.lease_refuse_paused() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_set_limit(p_colonia text, p_grupo text, p_token bigint, p_ms bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint, p_error text, p_cause text, p_error_class text, p_error_location text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.log_attachments(p_operation text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.log_emptied_partition() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.log_has_relayed() FROM PUBLIC;

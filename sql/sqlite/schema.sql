@@ -214,7 +214,7 @@ CREATE TABLE core_consumer_lease (
     token   INTEGER NOT NULL,
     boot_id TEXT NOT NULL,
     boot_us INTEGER NOT NULL, -- ends then; 0: given back
-    types   TEXT NOT NULL CONSTRAINT core_consumer_lease_types_form CHECK (types GLOB '[[]*]'), working_token INTEGER, suspect_sequence INTEGER, suspect_attempt INTEGER, running_sequence INTEGER, running_since_us INTEGER, retry_token INTEGER, retry_tipo TEXT, retry_sequence INTEGER, retry_failures INTEGER, retry_since_us INTEGER, window_token INTEGER, window_events INTEGER, window_used INTEGER, concurrency INTEGER, in_flight INTEGER, oldest_sequence INTEGER, oldest_since_us INTEGER, limit_token INTEGER, limit_ms INTEGER, once_token INTEGER, -- JSON array
+    types   TEXT NOT NULL CONSTRAINT core_consumer_lease_types_form CHECK (types GLOB '[[]*]'), working_token INTEGER, suspect_sequence INTEGER, suspect_attempt INTEGER, running_sequence INTEGER, running_since_us INTEGER, retry_token INTEGER, retry_tipo TEXT, retry_sequence INTEGER, retry_failures INTEGER, retry_since_us INTEGER, window_token INTEGER, window_events INTEGER, window_used INTEGER, concurrency INTEGER, in_flight INTEGER, oldest_sequence INTEGER, oldest_since_us INTEGER, limit_token INTEGER, limit_ms INTEGER, once_token INTEGER, retry_error TEXT, retry_cause TEXT, retry_error_class TEXT, retry_error_location TEXT, -- JSON array
     PRIMARY KEY (colonia, grupo)
 ) STRICT;
 

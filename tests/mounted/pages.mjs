@@ -269,6 +269,15 @@ export default {
     });
   },
 
+  async a_drain_says_that_the_application_must_restart() {
+    await inPage(await shop(), OPERATOR, async (page) => {
+      await link(page, 'Workers').click();
+      await button(page, 'Drain').first().click();
+      await see(page.locator('dialog'), 'only when the application restarts');
+      assert.doesNotMatch(await page.locator('dialog').innerText(), /Service/);
+    });
+  },
+
   async every_screen_of_the_menu_loads_and_those_of_an_absent_log_are_hidden() {
     for (const app of HOST === 'aspnet' ? [await shop()] : [await shop(), await shopWithLog()]) {
       writeFileSync('fixed-listed', '');

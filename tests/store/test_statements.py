@@ -138,6 +138,8 @@ def sqlite(migration: str = "") -> Iterator[Check]:
     with Folder() as folder:
         install(folder, "sqlite:app.db")
         assert lite.sqlite3_open(bytes(folder.path / "app.db"), ctypes.byref(db)) == 0
+        never_called = ctypes.CFUNCTYPE(None)(lambda: None)  # the adapter defines this function, and statements are only compiled here
+        assert lite.sqlite3_create_function(db, b"error_shape", 1, 1, None, never_called, None, None) == 0
         try:
             assert lite.sqlite3_exec(db, migration.encode(), None, None, None) == 0, lite.sqlite3_errmsg(db)
             yield check

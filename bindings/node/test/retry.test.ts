@@ -102,6 +102,11 @@ test('an outage makes no dead letter, keeps the order and shows in health', asyn
   bus.inscrever('a', 'live', (event) => void seen.subscriber.push(`after ${numberOf(event)}`));
   await Promise.all(range(20).map((n) => publish(bus, 'a', n)));
   await until(async () => (await bus.listConsumers()).filter((row) => row.retry_sequence === 1n).length === 3);
+  await until(async () => (await bus.listConsumers()).filter((row) => row.retry_error).length === 3);
+  for (const row of await bus.listConsumers()) {
+    assert.match(row.error_class ?? '', /AssertionError/, row.colonia);
+    assert.match(row.error_location ?? '', /retry\.test/, row.colonia);
+  }
   const { status, retrying } = await bus.health(60_000);
   assert.deepEqual([status, retrying], ['up', 3]);
   down = false;

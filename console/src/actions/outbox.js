@@ -435,9 +435,14 @@ export const outboxActions = {
     text: [
       facts(['Worker', code(v.worker)]),
       t(
-        'It finishes its sends and ends. A worker of the service can be started again under Service.',
-        'Ele termina os envios e encerra. Um worker do serviço pode ser iniciado de novo em Serviço.',
+        'It finishes its sends and stops. An application’s worker starts again only when the application restarts.',
+        'Ele termina os envios e para. O worker de uma aplicação só volta quando a aplicação reinicia.',
       ),
+      has('service') &&
+        t(
+          ' A worker of the service can be started again under Service.',
+          ' Um worker do serviço pode ser iniciado de novo em Serviço.',
+        ),
     ],
     confirm: t('Drain', 'Encerrar'),
     danger: true,

@@ -2,6 +2,7 @@
 /** @import { Dismissed, OutboxAttemptsRevealed, OutboxResent, Retired } from '../records.js' */
 /** @import { Action, Preview, Values } from '../core/dialog.js' */
 import { V1, outbox, post } from '../core/api.js';
+import { causeView } from '../core/cause.js';
 import { DRY_RUN } from '../core/dialog.js';
 import { localText } from '../core/texts.js';
 import { parseBound } from '../core/time.js';
@@ -50,6 +51,7 @@ export function answersView(json, all) {
     ]),
     (all ? [...attempts].reverse() : last).map((attempt) => [
       e('p', `${attempt.destination}, ${t('attempt', 'tentativa')} ${attempt.attempt}: `, code(attempt.error_code)),
+      causeView(attempt),
       block(localText(attempt.error_text) ?? null),
     ]),
     all && attempts.length + answers.length === 0 && t('No attempt has failed.', 'Nenhuma tentativa falhou.'),

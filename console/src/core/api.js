@@ -23,7 +23,7 @@ const RETRY_MS = 3000,
   SEARCH_WINDOWS = 3;
 
 /** What is out of order, by the code of a server error. @param {string} code */
-function outage(code) {
+export function outage(code) {
   if (code.endsWith('_BUSY')) return t('Trilha is busy.', 'A Trilha está ocupada.');
   if (code.startsWith('ARCHIVE_')) return t('The archive cannot be read.', 'Não é possível ler o arquivamento.');
   if (code.startsWith('KAFKA_')) return t('Kafka cannot be used now.', 'Não é possível usar o Kafka agora.');

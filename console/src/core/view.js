@@ -3,7 +3,7 @@
 /** @import { ApiError, Page, Resource } from './api.js' */
 import { h as preactNode } from '../vendor/preact.js';
 import { indent, tokens } from './json.js';
-import { here, href, query, screenName, state, toast } from './state.js';
+import { here, href, pick, query, screenName, state, toast } from './state.js';
 import { localText } from './texts.js';
 import { formatBound, localTime, parseBound, zoneAt } from './time.js';
 import { STATES, number, relative, stateName, t } from './words.js';
@@ -227,7 +227,7 @@ export const stateColumn = (value) => ({
   kind: 'tight',
 });
 
-/** @typedef {{ name: string, label: string, hint?: string, options?: string[][], bound?: 'start' | 'end' }} Filter */
+/** @typedef {{ name: string, label: string, hint?: string, options?: string[][], suggestions?: string[], bound?: 'start' | 'end' }} Filter */
 
 /** The two filters of a time range. @param {string} start @param {string} end @returns {Filter[]} */
 export const timeFilters = (start, end) => [
@@ -292,7 +292,9 @@ function submitted({ name, bound }, form) {
 
 /** A form whose values are the route's parameters. @param {Filter[]} fields */
 export function filters(...fields) {
-  const values = query();
+  const values = query(),
+    // These choose the list, and Clear keeps them.
+    kept = pick('source', 'view', ...(state.me.all_tenants ? [] : ['tenant']));
   /** @param {SubmitEvent & { currentTarget: HTMLFormElement }} event */
   const onSubmit = (event) => {
     event.preventDefault();
@@ -301,7 +303,7 @@ export function filters(...fields) {
     );
   };
   /** @param {Filter} field */
-  const control = ({ name, hint, options }) =>
+  const control = ({ name, hint, options, suggestions }) =>
     options
       ? h(
           'select',
@@ -318,6 +320,7 @@ export function filters(...fields) {
           name,
           defaultValue: values[name] ?? '',
           placeholder: hint,
+          list: suggestions && `${name}-suggestions`,
           autocomplete: 'off',
           autocapitalize: 'off',
           spellcheck: false,
@@ -333,8 +336,17 @@ export function filters(...fields) {
     e(
       'div.tools',
       e('button', t('Filter', 'Filtrar')),
-      fields.some(({ name }) => values[name]) &&
-        link(href(screenName(), { source: values.source }), t('Clear', 'Limpar')),
+      Object.keys(values).some((name) => values[name] && name !== 'apos' && !(name in kept)) &&
+        link(href(screenName(), kept), t('Clear', 'Limpar')),
+    ),
+    fields.map(
+      ({ name, suggestions }) =>
+        suggestions &&
+        h(
+          'datalist',
+          { id: `${name}-suggestions` },
+          suggestions.map((value) => h('option', { value })),
+        ),
     ),
   );
 }

@@ -4,7 +4,7 @@
 import { V1, use, useSearch } from '../core/api.js';
 import { causeOrText, causeValues, causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
-import { href, pick, query } from '../core/state.js';
+import { here, href, pick, query } from '../core/state.js';
 import { localText } from '../core/texts.js';
 import {
   badge,
@@ -26,7 +26,17 @@ import {
   table,
   timeColumn,
 } from '../core/view.js';
-import { t } from '../core/words.js';
+import { count, t } from '../core/words.js';
+
+const CAUSES_SHOWN = 10;
+
+/** @param {number} hidden */
+const moreCauses = (hidden) =>
+  hidden > 0 &&
+  !query().causes && [
+    ' · ',
+    link(here({ causes: 'all' }), count(hidden, 'more cause|more causes', 'outra causa|outras causas')),
+  ];
 
 /** A dismissed dead letter is stored as resolved. @param {DeadLetter} row @param {Page<DeadLetter>} [page] */
 const stateOf = (row, page) =>
@@ -84,9 +94,9 @@ const selectionOf = ({ colonia, cause = '', error_class, error }) => ({
 /** @param {string} colonia @param {DeadLetterGroup[]} groups */
 const colonyCard = (colonia, groups) =>
   card(
-    [t('Colony ', 'Colônia '), colonia],
+    [t('Colony ', 'Colônia '), colonia, moreCauses(groups.length - CAUSES_SHOWN)],
     table(
-      groups,
+      query().causes ? groups : groups.slice(0, CAUSES_SHOWN),
       [
         {
           title: t('Cause', 'Causa'),

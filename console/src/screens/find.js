@@ -1,4 +1,5 @@
-// What a text names: an event, a story or a message by its id, or an aggregate by its key.
+// What a text names: an event, a story or a message by its id, an aggregate by its key or name, or a delayed
+// message by its key.
 /** @import { Event, OutboxFound } from '../records.js' */
 /** @import { ComponentChildren as Children } from '../vendor/preact.js' */
 /** @import { Page, Resource } from '../core/api.js' */
@@ -57,24 +58,40 @@ function eventsByCorrelation(text) {
   };
 }
 
-/** No index has the log's aggregate keys, so only the newest events are read. @param {string} key @returns {Search} */
-function eventsByKey(key) {
+/** The aggregates that a text can name, by the rule of src/api/story/aggregate_name.c. @param {string} text */
+function aggregatesNamed(text) {
+  const [, type, rest] = text.match(/^([^/]+?) ?\/ ?(.+)$/s) ?? [],
+    [, key, tenant] = rest?.match(/^(.+) \((.+)\)$/s) ?? [];
+  return [
+    { aggregate_key: text },
+    ...(rest ? [{ aggregate_type: type, aggregate_key: rest }] : []),
+    ...(key ? [{ aggregate_type: type, aggregate_key: key, tenant }] : []),
+  ];
+}
+
+/** No index has the log's aggregate keys, so only the newest events are read.
+ * @param {ReturnType<typeof aggregatesNamed>[number]} aggregate @returns {Search} */
+function eventsByAggregate(aggregate) {
   /** @type {Resource<Page<Event>>} */
-  const resource = useSearch(`${V1}/events`, { aggregate_key: key, limite: 1 }),
+  const resource = useSearch(`${V1}/events`, { ...aggregate, limite: 1 }),
     { linhas = [], proximo } = resource.data ?? {};
   return {
     resource,
     hits: linhas.map((row) => ({
       kind: t('Events of this aggregate key', 'Eventos desta chave de agregado'),
-      target: href('events', { aggregate_key: key }),
+      target: href('events', aggregate),
       content: row.tipo,
     })),
     caveat:
       linhas.length === 0 &&
       proximo &&
-      link(
-        href('events', { aggregate_key: key, apos: proximo }),
-        t('Search older events for this aggregate key', 'Buscar esta chave de agregado em eventos mais antigos'),
+      e(
+        'div',
+        link(
+          href('events', { ...aggregate, apos: proximo }),
+          t('Search older events for the aggregate key ', 'Buscar em eventos mais antigos a chave de agregado '),
+          code(aggregate.aggregate_key),
+        ),
       ),
   };
 }
@@ -94,7 +111,7 @@ function outboxHit({
   const [kind, target] = by_correlation
     ? [t('Story', 'História'), href('story', { id: correlation_id })]
     : delayed
-      ? [t('Delayed message', 'Mensagem adiada'), href('delayed', { source, tenant, aggregate_key })]
+      ? [t('Delayed message', 'Mensagem adiada'), href('delayed', { source, tenant, message_id: id })]
       : id
         ? [t('Message', 'Mensagem'), href('message', { source, id })]
         : [t('Aggregate', 'Agregado'), storyHref(source, { tenant_id: tenant, aggregate_type, aggregate_key })];
@@ -105,14 +122,22 @@ function outboxHit({
   return { source, kind, target, content };
 }
 
+/** @param {OutboxFound['inbox'][number]} row @returns {Hit} */
+const inboxHit = ({ source, tenant_id: tenant, consumer, message_id }) => ({
+  source,
+  kind: t('Accepted by an inbox', 'Aceita por um inbox'),
+  target: href('inbox', { source, view: 'accepted', tenant, consumer, message_id }),
+  content: [shortId(message_id), ` ${consumer} · tenant ${tenant}`],
+});
+
 /** @param {string} text @returns {Search} */
 function outboxes(text) {
   /** @type {Resource<OutboxFound>} */
   const resource = use(`${V1}/outbox/find`, { text }, ONCE),
-    { linhas = [], unsearched = [], more = false } = resource.data ?? {};
+    { linhas = [], inbox = [], unsearched = [], more = false } = resource.data ?? {};
   return {
     resource,
-    hits: linhas.map(outboxHit),
+    hits: [...linhas.map(outboxHit), ...inbox.map(inboxHit)],
     caveat: [
       more &&
         linhas.length === 0 &&
@@ -143,7 +168,7 @@ function results(text) {
   const searches = [
     ...(seesLog() && ABBREVIATED_ID.test(text) ? [eventsById(text), eventsByCorrelation(text)] : []),
     ...(sources.length > 0 ? [outboxes(text)] : []),
-    ...(seesLog() ? [eventsByKey(text)] : []),
+    ...(seesLog() ? aggregatesNamed(text).map(eventsByAggregate) : []),
   ];
   const hits = searches
       .flatMap((search) => search.hits)

@@ -160,7 +160,7 @@ export const operationList = (source, page) =>
         show: (row) => [row.reason, note(row.reconciliation)],
       },
     ],
-    t('No operator has acted.', 'Nenhuma ação de operador.'),
+    t('No operator has acted on this outbox.', 'Nenhuma ação de operador neste outbox.'),
   );
 
 export function messageSearch() {

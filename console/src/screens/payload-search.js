@@ -1,27 +1,30 @@
 // Conditions on payloads for the list of events. A value may be personal data, so it stays in memory: never in the
-// route, which the browser's history keeps, nor in a URL of the API.
+// route, which the browser's history keeps, nor in a URL of the API. The route has only a random key of the conditions,
+// so they come and go with it like any other filter.
 /** @import { Event } from '../records.js' */
 /** @import { Page, Resource } from '../core/api.js' */
 /** @import { Parameters } from '../core/state.js' */
 import { ONCE, PAGE_ROWS, V1, post, useLoaded } from '../core/api.js';
-import { here, queryString, redraw } from '../core/state.js';
+import { here, query, queryString } from '../core/state.js';
 import { e, h, note } from '../core/view.js';
 import { t } from '../core/words.js';
 
 /** @typedef {Page<Event> & { index: string, hashed: boolean, timed_out: boolean }} Found */
 
-/** @type {string[]} */
-let conditions = [];
+/** @type {Map<string | undefined, string[]>} */
+const searches = new Map();
+const currentConditions = () => searches.get(query().where) ?? [];
 
 /** @param {string[]} changed */
 function setConditions(changed) {
-  conditions = [...new Set(changed)];
-  location.hash = here({});
-  redraw();
+  const where = changed.length > 0 ? Math.random().toString(36).slice(2) : null;
+  if (where) searches.set(where, [...new Set(changed)]);
+  location.hash = here({ where });
 }
 
 /** Without conditions there is no search. @param {Parameters} filter @returns {Resource<Found> | undefined} */
 export function usePayloadSearch(filter) {
+  const conditions = currentConditions();
   if (conditions.length === 0) return undefined;
   const body = { ...filter, limite: PAGE_ROWS, where: conditions };
   return useLoaded(
@@ -53,6 +56,7 @@ const notes = ({ index, hashed, timed_out }) =>
 
 /** @param {Resource<Found> | undefined} found */
 export function payloadForm(found) {
+  const conditions = currentConditions();
   /** @param {SubmitEvent & { currentTarget: HTMLFormElement }} event */
   const onSubmit = (event) => {
     event.preventDefault();
@@ -97,5 +101,14 @@ export function payloadForm(found) {
       ),
     ),
     found?.data && notes(found.data),
+    query().where &&
+      !found &&
+      e(
+        'p.callout.warn',
+        t(
+          'A link does not keep payload conditions, so this list is not filtered by them. Enter them again.',
+          'Um link não guarda condições de payload, e esta lista não está filtrada por elas. Informe-as de novo.',
+        ),
+      ),
   ];
 }

@@ -2,6 +2,7 @@
 /** @import { Consumer, OutboxBreaker, OutboxDestination, OutboxHandler, OutboxRoute, OutboxTenantState, OutboxWorker } from '../records.js' */
 /** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, V1, outbox, use } from '../core/api.js';
+import { causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, href } from '../core/state.js';
 import { badge, card, code, e, errorText, heading, link, list, loaded, note, table, timeColumn } from '../core/view.js';
@@ -91,6 +92,8 @@ export function consumers() {
                     `#${row.retry_sequence} é repetido no lugar há ${duration(row.retry_seconds)}; falhas: ${row.retry_failures}`,
                   ),
               ),
+              note(causeView(row)),
+              note(errorText(row.retry_error)),
               concurrencyNotes(row),
               partitionNotes(row),
             ],

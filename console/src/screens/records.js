@@ -1,9 +1,9 @@
 // The inbox, tenants and the audit trail.
-/** @import { AuditRow, InboxConflict, InboxEntry, OutboxTenant } from '../records.js' */
+/** @import { AuditActions, AuditRow, InboxConflict, InboxEntry, OutboxOperation, OutboxTenant } from '../records.js' */
 /** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, V1, outbox, use, useSearch } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
-import { currentSource, currentTenant, has, href, pick, query, state } from '../core/state.js';
+import { currentSource, currentTenant, has, here, href, pick, query, state } from '../core/state.js';
 import {
   badge,
   card,
@@ -26,6 +26,8 @@ import { number, t } from '../core/words.js';
 import { operationList, scope, tenantFilter } from './messages.js';
 
 const TENANT_ROWS = 200;
+const NEWEST_ROWS = 10;
+const AUDIT_REFRESH_MS = 15_000;
 
 export function inbox() {
   const source = currentSource(),
@@ -182,70 +184,105 @@ function details({ metadata }) {
   ];
 }
 
+/** @param {Resource<Page<AuditRow>>} page @param {string} nothing */
+const auditList = (page, nothing) =>
+  list(
+    page,
+    [
+      timeColumn(t('When', 'Quando'), (row) => row.created_at),
+      { title: t('Who', 'Quem'), value: (row) => row.user },
+      {
+        title: t('Action', 'Ação'),
+        kind: 'tight',
+        value: (row) => row.action ?? row.change_type,
+        show: (row) => code(row.action ?? row.change_type),
+      },
+      {
+        title: t('Target', 'Alvo'),
+        value: (row) => `${row.entity} ${row.entity_id}`,
+        show: (row) => [row.entity_id, note(row.entity)],
+      },
+      { title: t('Reason', 'Motivo'), kind: 'wide', value: (row) => row.metadata, show: details },
+    ],
+    nothing,
+    (row) => row.id,
+  );
+
 function logTrail() {
+  const { action, views } = query();
+  /** @type {Resource<AuditActions>} */
+  const actions = use(`${V1}/audit-logs/actions`, {}, ONCE);
   const fields = [
     { name: 'user', label: t('Who', 'Quem') },
-    { name: 'action', label: t('Action', 'Ação') },
+    { name: 'action', label: t('Action', 'Ação'), suggestions: actions.data?.linhas.map((row) => row.action) ?? [] },
     { name: 'entity_id', label: t('Target id', 'Id do alvo') },
     ...timeFilters('from', 'to'),
   ];
-  /** @type {Resource<Page<AuditRow>>} */
-  const page = useSearch(
-    `${V1}/audit-logs/search`,
-    { ...pick('apos'), ...filterValues(fields), changes_only: !query().views },
-    15_000,
-  );
+  const show = {
+    name: 'views',
+    label: t('Show', 'Mostrar'),
+    options: [
+      ['', t('Changes', 'Alterações')],
+      ['yes', t('Changes and views', 'Alterações e consultas')],
+    ],
+  };
+  // A named action is shown whether it is a change or a view.
+  const changesOnly = !views && !action;
+  const parameters = { ...pick('apos'), ...filterValues(fields), changes_only: changesOnly };
   return [
-    filters(...fields, {
-      name: 'views',
-      label: t('Show', 'Mostrar'),
-      options: [
-        ['', t('Changes', 'Alterações')],
-        ['yes', t('Changes and views', 'Alterações e consultas')],
-      ],
-    }),
+    filters(...fields, ...(action ? [] : [show])),
     card(
       null,
-      list(
-        page,
-        [
-          timeColumn(t('When', 'Quando'), (row) => row.created_at),
-          { title: t('Who', 'Quem'), value: (row) => row.user },
-          {
-            title: t('Action', 'Ação'),
-            kind: 'tight',
-            value: (row) => row.action ?? row.change_type,
-            show: (row) => code(row.action ?? row.change_type),
-          },
-          {
-            title: t('Target', 'Alvo'),
-            value: (row) => `${row.entity} ${row.entity_id}`,
-            show: (row) => [row.entity_id, note(row.entity)],
-          },
-          { title: t('Reason', 'Motivo'), kind: 'wide', value: (row) => row.metadata, show: details },
-        ],
-        t('No entry matches.', 'Nenhum registro encontrado.'),
-        (row) => row.id,
+      auditList(
+        useSearch(`${V1}/audit-logs/search`, parameters, AUDIT_REFRESH_MS),
+        changesOnly
+          ? t('No change matches. Views are not shown.', 'Nenhuma alteração encontrada. Consultas não são mostradas.')
+          : t('No entry matches.', 'Nenhum registro encontrado.'),
       ),
+    ),
+  ];
+}
+
+/** @param {string} source @param {number} limite @returns {Resource<Page<OutboxOperation>>} */
+const useOperations = (source, limite) =>
+  use(outbox(source, 'operations'), { ...pick('apos'), limite }, AUDIT_REFRESH_MS);
+
+/** The newest rows of a list whose pages are on another tab. @template Row @param {Resource<Page<Row>>} page */
+const withoutPages = ({ data, error }) => ({ error, data: data && { linhas: data.linhas } });
+
+/** The outbox and the log each have their own trail. @param {string} source */
+function newestOfBoth(source) {
+  /** @type {Resource<Page<AuditRow>>} */
+  const ofLog = useSearch(`${V1}/audit-logs/search`, { changes_only: true, limite: NEWEST_ROWS }, AUDIT_REFRESH_MS);
+  return [
+    card(
+      `Outbox ${source}`,
+      operationList(source, withoutPages(useOperations(source, NEWEST_ROWS))),
+      link(here({ view: 'outbox' }), t('All actions on the outbox', 'Todas as ações no outbox')),
+    ),
+    card(
+      t('Event log', 'Log de eventos'),
+      auditList(withoutPages(ofLog), t('No recent change.', 'Nenhuma alteração recente.')),
+      link(here({ view: 'log' }), t('All actions on the log', 'Todas as ações no log')),
     ),
   ];
 }
 
 export function audit() {
   const source = currentSource(),
-    ofLog = has('log') && (!source || query().view === 'log');
+    hasBoth = Boolean(source) && has('log'),
+    view = hasBoth ? query().view : has('log') ? 'log' : 'outbox';
   return [
     heading(
       t('Audit trail', 'Auditoria'),
       t('Who did what, and why.', 'Quem fez o quê, e por quê.'),
-      source && has('log') && tabs(['', 'Outbox'], ['log', t('Event log', 'Log de eventos')]),
-      !ofLog && scope(),
+      hasBoth && tabs(['', t('Newest', 'Recentes')], ['outbox', 'Outbox'], ['log', t('Event log', 'Log de eventos')]),
+      view !== 'log' && scope(),
     ),
-    ofLog
+    view === 'log'
       ? logTrail()
-      : card(
-          null,
-          operationList(source, use(outbox(source, 'operations'), { ...pick('apos'), limite: PAGE_ROWS }, 15_000)),
-        ),
+      : view === 'outbox'
+        ? card(null, operationList(source, useOperations(source, PAGE_ROWS)))
+        : newestOfBoth(source),
   ];
 }

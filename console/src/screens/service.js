@@ -1,5 +1,6 @@
 // The instances of the service with their parts, this instance's API, and the log's storage.
 /** @import { Finding, Instance, LogGauges } from '../records.js' */
+import { outage } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { state } from '../core/state.js';
 import { badge, card, code, e, empty, facts, heading, loaded, note, table, timeColumn, when } from '../core/view.js';
@@ -10,6 +11,16 @@ import { storageCard } from './storage.js';
 /** @param {Instance} one */
 const instanceName = (one) => `${one.host} (${one.pid})`;
 
+/** The server withholds a database's text that may quote a value.
+ * @param {string | null} errorCode @param {string | null} text */
+const errorView = (errorCode, text) =>
+  errorCode &&
+  causeOf(
+    errorCode,
+    text ??
+      `${outage(errorCode) || ''} ${t('`trilha status` shows the whole error.', '`trilha status` mostra o erro inteiro.')}`,
+  );
+
 /** @param {Instance} one */
 function reloadNotice({ reload, file_changed: changed }) {
   if (reload?.refused)
@@ -19,7 +30,7 @@ function reloadNotice({ reload, file_changed: changed }) {
         'The last reload was refused, so the earlier configuration runs.',
         'A última recarga foi recusada, e a configuração anterior segue em uso.',
       ),
-      causeOf(reload.code, reload.cause),
+      errorView(reload.code, reload.cause),
     );
   return (
     changed &&
@@ -60,11 +71,8 @@ function instanceCard(one, findings) {
             kind: 'text',
             show: (part) => [
               part.retried && part.state === 'running'
-                ? [
-                    causeOf(part.retried.code, part.retried.cause) || code(part.retried.code),
-                    note(when(part.retried.at)),
-                  ]
-                : causeOf(part.last_error, part.cause) || code(part.last_error) || '–',
+                ? [errorView(part.retried.code, part.retried.cause), note(when(part.retried.at))]
+                : errorView(part.last_error, part.cause) || '–',
               part.failures > 0 && note(`${t('Failures', 'Falhas')}: ${number(part.failures)}`),
             ],
           },

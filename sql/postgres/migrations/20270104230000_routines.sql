@@ -53,6 +53,16 @@ BEGIN
 END
 $$;
 
+-- source: core/error_shape ca8fb8e99dbd530fe41e8cf9219af94d9fddaa4bd9e75a759a8a38ab742ac1aa
+
+-- An error's text with # in place of each word that has a digit, so that errors that differ in an id are equal.
+-- The number of a status, a signal or a code stays: it tells causes apart. SQLite's adapter has the same function.
+CREATE OR REPLACE FUNCTION core.error_shape(p_error text) RETURNS text
+    LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
+    SELECT regexp_replace(p_error COLLATE "C",
+        '(?<![0-9A-Za-z-]|status |signal |code |HTTP )[A-Za-z-]*[0-9][0-9A-Za-z-]*', '#', 'g')
+$$;
+
 -- source: core/event_append a968e54d9a631905bdcc109e77eb14a66ffeff95b664e8cd20331d917874c92b
 
 -- Appends a batch of events and commits. The whole transaction runs on the server, so a client that stalls never holds
@@ -567,6 +577,36 @@ BEGIN
                 FROM core.dead_letter_queue d
                 WHERE d.event_id = c.id AND d.colonia = p_colonia);
     END IF;
+END
+$$;
+
+-- source: core/lease_set_retry 69b81d2d863497d09ad510d4fc8337ffa993b83566723f23e7a63865adf9b4d1
+
+-- Records on a lease that its holder is retrying, and why.
+-- p_failures 0: the retries are over. p_ms: the time since the first failure. False: the token is not the current one.
+CREATE OR REPLACE FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text,
+    p_sequence bigint, p_failures bigint, p_ms bigint, p_error text, p_cause text, p_error_class text,
+    p_error_location text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    UPDATE core.consumer_lease
+    SET retry_token = CASE WHEN p_failures > 0 THEN token END, retry_tipo = p_tipo, retry_sequence = p_sequence,
+        retry_failures = p_failures, retry_since = clock_timestamp() - p_ms * interval '1 millisecond',
+        retry_error = p_error, retry_cause = p_cause, retry_error_class = p_error_class,
+        retry_error_location = p_error_location
+    WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
+    RETURN FOUND;
+END
+$$;
+
+-- The same without a reason.
+-- replaced in: 0.8.0
+CREATE OR REPLACE FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text,
+    p_sequence bigint, p_failures bigint, p_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN core.lease_set_retry(p_colonia, p_grupo, p_token, p_tipo, p_sequence, p_failures, p_ms, NULL, NULL, NULL,
+        NULL);
 END
 $$;
 

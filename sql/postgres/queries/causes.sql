@@ -39,25 +39,34 @@ FROM {{p}}outbox_lanes($1::text, $2::text, $3::text, $6::text,
 -- params: colonia text, limit int, by_cause bool
 -- row: colonia text, error text, letters int, failed_permanent int, first_at time, last_at time, newest_id int,
 -- row: cause text, error_class text, error_location text
--- Groups by error text. With by_cause, it does so only for the dead letters that have no cause.
+-- Groups by error text. With by_cause, it groups by cause, and dead letters without one by the shape of their text.
 -- No locks. Index: the one on status and colonia, and the causes' primary key. Reads every unresolved dead letter.
-SELECT d.colonia COLLATE "C" AS group_colony,
-    min(substr(d.mensagem_erro, 1, 200) COLLATE "C") AS group_error,
-    count(*),
-    count(*) FILTER (WHERE d.status = 'failed_permanent'),
-    min(d.criado_em), max(d.ultima_tentativa), max(d.id),
-    coalesce(c.cause, 'none') COLLATE "C" AS group_cause,
-    min(c.error_class), min(c.error_location)
-FROM core.dead_letter_queue d
-LEFT JOIN LATERAL (
-    SELECT o.cause, o.error_class, o.error_location
-    FROM core.dead_letter_cause o
-    WHERE $3::int8 <> 0 AND o.dead_letter_id = d.id
-    LIMIT 1) c ON true
-WHERE d.status IN ('pendente', 'retrying', 'failed_permanent')
-    AND ($1::text IS NULL OR d.colonia = $1::text)
-GROUP BY group_colony, group_cause, CASE WHEN c.cause IS NULL THEN substr(d.mensagem_erro, 1, 200) END
-ORDER BY count(*) DESC, group_colony, group_error, group_cause
+WITH by_text AS (
+    SELECT d.colonia COLLATE "C" AS colonia,
+        c.cause COLLATE "C" AS cause,
+        min(substr(d.mensagem_erro, 1, 200) COLLATE "C") AS error,
+        count(*) AS letters,
+        count(*) FILTER (WHERE d.status = 'failed_permanent') AS failed_permanent,
+        min(d.criado_em) AS first_at, max(d.ultima_tentativa) AS last_at, max(d.id) AS newest_id,
+        min(c.error_class) AS error_class, min(c.error_location) AS error_location
+    FROM core.dead_letter_queue d
+    LEFT JOIN LATERAL (
+        SELECT o.cause, o.error_class, o.error_location
+        FROM core.dead_letter_cause o
+        WHERE $3::int8 <> 0 AND o.dead_letter_id = d.id
+        LIMIT 1) c ON true
+    WHERE d.status IN ('pendente', 'retrying', 'failed_permanent')
+        AND ($1::text IS NULL OR d.colonia = $1::text)
+    GROUP BY 1, 2, CASE WHEN c.cause IS NULL THEN substr(d.mensagem_erro, 1, 200) END
+)
+SELECT t.colonia,
+    CASE WHEN count(*) = 1 THEN min(t.error) ELSE core.error_shape(min(t.error)) END AS group_error,
+    sum(t.letters)::int8, sum(t.failed_permanent)::int8, min(t.first_at), max(t.last_at), max(t.newest_id),
+    coalesce(t.cause, 'none') AS group_cause,
+    min(t.error_class), min(t.error_location)
+FROM by_text t
+GROUP BY t.colonia, t.cause, CASE WHEN $3::int8 <> 0 THEN core.error_shape(t.error) ELSE t.error END
+ORDER BY sum(t.letters) DESC, t.colonia, group_error, group_cause
 LIMIT $2::int8;
 
 -- name: letter_causes

@@ -182,6 +182,23 @@ WHERE a.id > $1::int8
 ORDER BY a.id DESC
 LIMIT $3::int8;
 
+-- name: audit_actions
+-- statement: reads
+-- params: limit int
+-- row: action text
+-- No locks. Skips through the index on action, with one probe for each.
+WITH RECURSIVE known (action) AS (
+    SELECT min(a.action) FROM core.audit_log a
+    UNION ALL
+    SELECT (SELECT min(a.action) FROM core.audit_log a WHERE a.action > k.action)
+    FROM known k
+    WHERE k.action IS NOT NULL
+)
+SELECT k.action
+FROM known k
+WHERE k.action IS NOT NULL
+LIMIT $1::int8;
+
 -- name: letters_top
 -- statement: reads
 -- params: as events_top
@@ -203,7 +220,9 @@ LEFT JOIN LATERAL (SELECT p.tipo FROM core.event_position p WHERE p.sequence_num
 WHERE d.id > $1::int8
     AND d.id <= $2::int8
     AND ($4::text IS NULL OR d.colonia || '' = $4::text)
-    AND ($5::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $5::text)
+    AND ($5::text IS NULL
+        OR substr(d.mensagem_erro, 1, 200) = $5::text
+        OR ($5::text LIKE '%#%' AND core.error_shape(substr(d.mensagem_erro, 1, 200)) = $5::text))
     AND ($6::text IS NULL
         OR d.status || '' = $6::text
         OR ($6::text = 'unresolved' AND d.status <> 'resolved')
@@ -227,7 +246,9 @@ WHERE e.correlacao_id = $7::uuid
     AND d.id + 0 > $1::int8
     AND d.id + 0 <= $2::int8
     AND ($4::text IS NULL OR d.colonia || '' = $4::text)
-    AND ($5::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $5::text)
+    AND ($5::text IS NULL
+        OR substr(d.mensagem_erro, 1, 200) = $5::text
+        OR ($5::text LIKE '%#%' AND core.error_shape(substr(d.mensagem_erro, 1, 200)) = $5::text))
     AND ($6::text IS NULL
         OR d.status || '' = $6::text
         OR ($6::text = 'unresolved' AND d.status <> 'resolved')
@@ -247,7 +268,9 @@ SELECT d.id
 FROM core.dead_letter_queue d
 WHERE d.status IN ('pendente', 'failed_permanent')
     AND d.colonia = $1::text
-    AND ($2::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $2::text)
+    AND ($2::text IS NULL
+        OR substr(d.mensagem_erro, 1, 200) = $2::text
+        OR ($2::text LIKE '%#%' AND core.error_shape(substr(d.mensagem_erro, 1, 200)) = $2::text))
     AND ($4::text IS NULL
         OR coalesce((SELECT c.cause FROM core.dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = $4::text)
     AND d.id + 0 > $5::int8
@@ -299,18 +322,22 @@ SELECT core.consumer_set_paused($1::text, $2::int8 <> 0, $3::text, $4::text, $5:
 
 -- name: lease_set_retry
 -- statement: writes
--- params: lease lease, tipo text, sequence_number int, failures int, failing_ms int
+-- params: lease lease, tipo text, sequence_number int, failures int, failing_ms int, error text, cause text,
+-- params: error_class text, error_location text
 -- Locks the lease's row. Index: consumer_lease_pkey.
 /* acknowledges nothing */
-SELECT FROM core.lease_set_retry($1::text, $2::text, $3::int8, $4::text, $5::int8, $6::int8, $7::int8);
+SELECT FROM core.lease_set_retry($1::text, $2::text, $3::int8, $4::text, $5::int8, $6::int8, $7::int8,
+    $8::text, $9::text, $10::text, $11::text);
 
 -- name: lease_retries
 -- statement: reads
 -- params: colonia text
--- row: colonia text, grupo text, holder text, tipo text, sequence_number int, failures int, seconds int
+-- row: colonia text, grupo text, holder text, tipo text, sequence_number int, failures int, seconds int,
+-- row: error text, cause text, error_class text, error_location text
 -- No locks. Reads the leases, one for each colony and group.
 SELECT l.colonia, l.grupo, l.holder, l.retry_tipo, l.retry_sequence, l.retry_failures,
-    floor(extract(epoch FROM pg_catalog.clock_timestamp() - l.retry_since))::int8
+    floor(extract(epoch FROM pg_catalog.clock_timestamp() - l.retry_since))::int8,
+    l.retry_error, l.retry_cause, l.retry_error_class, l.retry_error_location
 FROM core.consumer_lease l
 WHERE l.retry_token = l.token
     AND l.expires_at > pg_catalog.clock_timestamp()

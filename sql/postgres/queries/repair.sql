@@ -86,11 +86,14 @@ SELECT {{p}}outbox_answers_store($1::text, $2::text::jsonb);
 -- statement: writes
 -- params: message_id uuid, user text, reason text
 -- row: destination text, attempt int?, at time, worker text, error_code text, content text, status int,
--- row: duration_ms int?
+-- row: duration_ms int?, cause text, error_class text, error_location text
 -- A row of NULLs if the message exists, then its attempts and answers.
 -- No locks. Index: the one on message_id, and the primary keys.
-SELECT f.destination, f.attempt, f.at, f.worker, f.error_code, f.content, f.status, f.duration_ms
-FROM {{p}}outbox_attempts_reveal($1::uuid, $2::text, $3::text) f;
+SELECT f.destination, f.attempt, f.at, f.worker, f.error_code, f.content, f.status, f.duration_ms, a.cause,
+    a.error_class, a.error_location
+FROM {{p}}outbox_attempts_reveal($1::uuid, $2::text, $3::text) WITH ORDINALITY f
+LEFT JOIN {{p}}outbox_attempts($1::uuid, NULL) a ON a.destination = f.destination AND a.attempt = f.attempt
+ORDER BY f.ordinality;
 
 -- name: last_answered
 -- statement: reads

@@ -210,19 +210,27 @@ ORDER BY CASE WHEN ?8 IS NOT NULL THEN l.place END, l.state = 'X' DESC, l.attemp
 
 -- name: letter_groups
 -- No locks. Index: the one on status and colonia, and the causes' primary key. Reads every unresolved dead letter.
-SELECT d.colonia,
-    min(substr(d.mensagem_erro, 1, 200)) AS group_error,
-    count(*),
-    count(*) FILTER (WHERE d.status = 'failed_permanent'),
-    min(d.criado_em), max(d.ultima_tentativa), max(d.id),
-    coalesce(c.cause, 'none') AS group_cause,
-    min(c.error_class), min(c.error_location)
-FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx
-LEFT JOIN core_dead_letter_cause c ON c.dead_letter_id = iif(?3, d.id, NULL)
-WHERE d.status IN ('pendente', 'retrying', 'failed_permanent')
-    AND (?1 IS NULL OR d.colonia = ?1)
-GROUP BY d.colonia, group_cause, CASE WHEN c.cause IS NULL THEN substr(d.mensagem_erro, 1, 200) END
-ORDER BY count(*) DESC, d.colonia, group_error, group_cause
+WITH by_text AS (
+    SELECT d.colonia, c.cause,
+        min(substr(d.mensagem_erro, 1, 200)) AS error,
+        count(*) AS letters,
+        count(*) FILTER (WHERE d.status = 'failed_permanent') AS failed_permanent,
+        min(d.criado_em) AS first_at, max(d.ultima_tentativa) AS last_at, max(d.id) AS newest_id,
+        min(c.error_class) AS error_class, min(c.error_location) AS error_location
+    FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx
+    LEFT JOIN core_dead_letter_cause c ON c.dead_letter_id = iif(?3, d.id, NULL)
+    WHERE d.status IN ('pendente', 'retrying', 'failed_permanent')
+        AND (?1 IS NULL OR d.colonia = ?1)
+    GROUP BY d.colonia, c.cause, CASE WHEN c.cause IS NULL THEN substr(d.mensagem_erro, 1, 200) END
+)
+SELECT t.colonia,
+    iif(count(*) = 1, min(t.error), error_shape(min(t.error))) AS group_error,
+    sum(t.letters), sum(t.failed_permanent), min(t.first_at), max(t.last_at), max(t.newest_id),
+    coalesce(t.cause, 'none') AS group_cause,
+    min(t.error_class), min(t.error_location)
+FROM by_text t
+GROUP BY t.colonia, t.cause, iif(?3, error_shape(t.error), t.error)
+ORDER BY sum(t.letters) DESC, t.colonia, group_error, group_cause
 LIMIT ?2;
 
 -- name: letter_causes

@@ -154,6 +154,20 @@ WHERE a.id > ?1
 ORDER BY a.id DESC
 LIMIT ?3;
 
+-- name: audit_actions
+-- No locks. Skips through the index on action, with one probe for each.
+WITH RECURSIVE known (action) AS (
+    SELECT min(a.action) FROM core_audit_log a
+    UNION ALL
+    SELECT (SELECT min(a.action) FROM core_audit_log a WHERE a.action > k.action)
+    FROM known k
+    WHERE k.action IS NOT NULL
+)
+SELECT k.action
+FROM known k
+WHERE k.action IS NOT NULL
+LIMIT ?1;
+
 -- name: letters_top
 -- No locks. Index: the primary key, one entry.
 SELECT max(d.id) FROM core_dead_letter_queue d WHERE d.id < ?1;
@@ -168,7 +182,9 @@ FROM core_dead_letter_queue d
 WHERE d.id > ?1
     AND d.id <= ?2
     AND (?4 IS NULL OR +d.colonia = ?4)
-    AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
+    AND (?5 IS NULL
+        OR substr(d.mensagem_erro, 1, 200) = ?5
+        OR (?5 LIKE '%#%' AND error_shape(substr(d.mensagem_erro, 1, 200)) = ?5))
     AND (?6 IS NULL
         OR +d.status = ?6
         OR (?6 = 'unresolved' AND d.status <> 'resolved')
@@ -188,7 +204,9 @@ WHERE e.correlacao_id = ?7
     AND +d.id > ?1
     AND +d.id <= ?2
     AND (?4 IS NULL OR +d.colonia = ?4)
-    AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
+    AND (?5 IS NULL
+        OR substr(d.mensagem_erro, 1, 200) = ?5
+        OR (?5 LIKE '%#%' AND error_shape(substr(d.mensagem_erro, 1, 200)) = ?5))
     AND (?6 IS NULL
         OR +d.status = ?6
         OR (?6 = 'unresolved' AND d.status <> 'resolved')
@@ -204,7 +222,9 @@ SELECT d.id
 FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx
 WHERE d.status IN ('pendente', 'failed_permanent')
     AND d.colonia = ?1
-    AND (?2 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?2)
+    AND (?2 IS NULL
+        OR substr(d.mensagem_erro, 1, 200) = ?2
+        OR (?2 LIKE '%#%' AND error_shape(substr(d.mensagem_erro, 1, 200)) = ?2))
     AND (?4 IS NULL
         OR coalesce((SELECT c.cause FROM core_dead_letter_cause c WHERE c.dead_letter_id = d.id), 'none') = ?4)
     AND d.id + 0 > ?5
@@ -256,13 +276,15 @@ DELETE FROM core_consumer_pause WHERE colonia = ?1 AND NOT ?2;
 -- Needs the write transaction. Index: the primary key.
 UPDATE core_consumer_lease
 SET retry_token = iif(?6 > 0, token, NULL), retry_tipo = ?4, retry_sequence = ?5, retry_failures = ?6,
-    retry_since_us = ?22 - ?7 * 1000
+    retry_since_us = ?22 - ?7 * 1000, retry_error = ?8, retry_cause = ?9, retry_error_class = ?10,
+    retry_error_location = ?11
 WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
 
 -- name: lease_retries
 -- No locks. Reads the leases, one for each colony and group.
 SELECT l.colonia, l.grupo, l.holder, l.retry_tipo, l.retry_sequence, l.retry_failures,
-    (?22 - l.retry_since_us) / 1000000
+    (?22 - l.retry_since_us) / 1000000,
+    l.retry_error, l.retry_cause, l.retry_error_class, l.retry_error_location
 FROM core_consumer_lease l
 WHERE l.retry_token = l.token AND l.boot_id IS ?21 AND l.boot_us > ?22 AND (?1 IS NULL OR l.colonia = ?1);
 

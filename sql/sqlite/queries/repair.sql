@@ -144,15 +144,17 @@ SELECT ?20, 'trilha.outbox-message.revealed', m.aggregate_id, m.aggregate_sequen
     'error texts and answers'
 FROM {{p}}outbox_message m
 WHERE m.message_id = ?1;
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE changes() > 0;
-SELECT d.name, x.attempt, x.at_us, x.worker, x.error_code, x.error_text, x.status, x.duration_ms
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE changes() > 0;
+SELECT d.name, x.attempt, x.at_us, x.worker, x.error_code, x.error_text, x.status, x.duration_ms, x.cause,
+    x.error_class, x.error_location
 FROM (
-    SELECT a.destination, a.attempt, a.at_us, a.worker, a.error_code, a.error_text, NULL AS status, NULL AS duration_ms
+    SELECT a.destination, a.attempt, a.at_us, a.worker, a.error_code, a.error_text, NULL AS status, NULL AS duration_ms,
+        a.cause, a.error_class, a.error_location
     FROM {{p}}outbox_message m
     CROSS JOIN {{p}}outbox_attempt a USING (aggregate_id, aggregate_sequence)
     WHERE m.message_id = ?1
     UNION ALL
-    SELECT w.destination, NULL, w.at_us, NULL, w.error_code, w.body, w.status, w.duration_ms
+    SELECT w.destination, NULL, w.at_us, NULL, w.error_code, w.body, w.status, w.duration_ms, NULL, NULL, NULL
     FROM {{p}}outbox_message m
     CROSS JOIN {{p}}outbox_answer w USING (aggregate_id, aggregate_sequence)
     WHERE m.message_id = ?1) x

@@ -346,6 +346,7 @@ void trilha_async_subscribed(trilha_async *async, trilha_async_queue *queue, tri
 
 void *trilha_async_record(void *async);
 /* Not locked. */
+trilha_failed_delivery trilha_async_failure_of(const trilha_async_delivery *failed);
 void trilha_async_report_dropped(const trilha_async *async, size_t count, int64_t first_sequence);
 
 /* --- retry.c: locked --- */

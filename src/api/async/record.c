@@ -21,7 +21,7 @@ void trilha_async_report_dropped(const trilha_async *async, size_t count, int64_
               &fields);
 }
 
-static trilha_failed_delivery dead_letter_of(const trilha_async_delivery *failed) {
+trilha_failed_delivery trilha_async_failure_of(const trilha_async_delivery *failed) {
   return (trilha_failed_delivery){.event = failed->content->events,
                                   .stored_payload = failed->content->stored_payload,
                                   .colonia = failed->colonia,
@@ -46,7 +46,7 @@ static bool record_batch(trilha_async *async, const trilha_async_delivery **next
   size_t count = 0;
   if (!has_time(async, BATCH_GRACE_MS)) return false;
   for (; after != NULL && count < BATCH_MAX; after = after->next_dead_letter)
-    batch[count++] = dead_letter_of(after->failed);
+    batch[count++] = trilha_async_failure_of(after->failed);
   if (count > 1 && trilha_deadletter_record_all(async->parts.deadletter, batch, count, NULL) == TRILHA_OK) {
     *next = after;
     return true;

@@ -147,7 +147,11 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
   if (d->ending != TRILHA_ASYNC_CANCELLED || d->started_ns != 0)
     trilha_bus_call_end(async->parts.bus, &attempt, &d->span, d->ending == TRILHA_ASYNC_SUCCEEDED,
                         d->ending == TRILHA_ASYNC_TIMED_OUT ? d->timeout_ms : 0, d->took_ns);
-  if (d->retry_delay_ms != 0) trilha_retry_log(async->parts.bus, &attempt, d->retry_delay_ms);
+  if (d->retry_delay_ms != 0) {
+    const trilha_failed_delivery failed = trilha_async_failure_of(d);
+    trilha_retry_keep_reason(async->parts.bus, &failed, d->retry_delay_ms);
+    trilha_retry_log(async->parts.bus, &attempt, d->retry_delay_ms);
+  }
   if (d->waiter != NULL) {
     trilha_async_wake_waiter(async, d);
     return;

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/position_name.h"
 #include "doctor/check.h"
+#include "doctor/example.h"
 #include "os/os.h"
 #include "trilha/audit.h"
 #include "trilha/browse.h"
@@ -304,6 +305,10 @@ static void report_retry(trilha_doctor *d, const trouble *t) {
   const trilha_finding_level level = c->retry_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING;
   const char *colony = t->first->colonia;
   const long long event = c->retry_sequence, seconds = c->retry_seconds, failures = c->retry_failures;
+  d->about.cause = trilha_text_of(c->retry_error);
+  d->about.error_class = c->retry_cause.error_class;
+  d->about.error_location = c->retry_cause.location;
+  trilha_doctor_add_thrower(d);
   if (window_blocks(c))
     trilha_doctor_report(d, level,
                          "a handler of %s has been retrying event %lld for %lld s (failures: %lld). The window is "

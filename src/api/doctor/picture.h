@@ -41,7 +41,8 @@ void trilha_picture_without_tenants(trilha_picture *picture);
 /* The three kinds of reader, by what they may see of an error. */
 typedef enum trilha_causes {
   TRILHA_CAUSES_NONE,   /* health reports, for readers that did not log in */
-  TRILHA_CAUSES_REMOTE, /* the console and its API: of a database or broker, only what the server said */
+  TRILHA_CAUSES_REMOTE, /* the console and its API: of a database, only what the server said, or which file is unusable
+                         */
   TRILHA_CAUSES_ALL     /* the terminal */
 } trilha_causes;
 

@@ -22,11 +22,22 @@ static bool is_public_reason(trilha_text cause) {
   return false;
 }
 
+/* Trilha writes these messages itself. They name at most a file or a folder, and no stored value. */
+static bool is_about_files(trilha_text code) {
+  static const char *const codes[] = {"STORE_CANNOT_OPEN",    "STORE_FILE_MISSING",     "STORE_FOLDER_MISSING",
+                                      "STORE_LOCK_DENIED",    "STORE_LOCK_UNSUPPORTED", "STORE_SECOND_NAME",
+                                      "STORE_WAL_UNSUPPORTED"};
+  for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
+    if (trilha_text_is(code, codes[i])) return true;
+  return false;
+}
+
 /* libpq writes "connection to server at HOST failed: REASON" for each host. */
 trilha_text trilha_doctor_shown_cause(trilha_text code, trilha_text cause, trilha_causes causes) {
   static const char mark[] = " failed: ";
   if (causes == TRILHA_CAUSES_NONE) return (trilha_text){0};
   if (causes == TRILHA_CAUSES_ALL || !(starts_with(code, "STORE_") || starts_with(code, "OUTBOX_"))) return cause;
+  if (is_about_files(code)) return cause;
   for (size_t at = cause.size; starts_with(cause, "PostgreSQL: ") && at-- > 0;) {
     const trilha_text rest = {cause.data + at, cause.size - at};
     if (starts_with(rest, mark) && trilha_text_find(rest, '/') == NULL)

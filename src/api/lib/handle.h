@@ -7,6 +7,7 @@
 #include "bus/deliver.h"
 #include "consumer/service.h"
 #include "otlp/otlp.h"
+#include "trilha/outbox.h"
 #include "trilha/relay.h"
 #include "trilha/trilha.h"
 
@@ -53,6 +54,10 @@ trilha_status trilha_handle_subject_request(const trilha *handle, const trilha_s
 
 /* USAGE when the handle is NULL or belongs to the parent process. */
 trilha_status trilha_handle_check(const trilha *handle, trilha_error *err) TRILHA_MUST_USE;
+
+/* Opens a handle for queries about a whole database, which need no outbox in it. 0: the default lock timeout. */
+trilha_status trilha_handle_open_database(const char *url, unsigned lock_timeout_ms, trilha_outbox **ret_database,
+                                          trilha_error *err) TRILHA_MUST_USE;
 
 typedef struct trilha_adapter {
   trilha_status (*open)(const trilha_store_options *options, trilha_store **ret_store, trilha_error *err);

@@ -22,16 +22,14 @@ trilha_status trilha_inspect_url(const char *url, trilha_error *error) {
   return (kind == TRILHA_STORE_KIND_POSTGRES ? trilha_postgres_check_url : trilha_sqlite_check_url)(text, error);
 }
 
-/* An outbox handle connects without looking at its schema, so any name will do. */
 enum { TRIAL_MS = 5000 };
 
 static trilha_status connect_and_inspect(const char *url, trilha_inspection what, trilha_fact_visit visit, void *user,
                                          trilha_error *error) {
   if (url == NULL || visit == NULL) return trilha_outbox_missing(error, "url and visit");
-  const trilha_outbox_options options = {
-      .url = url, .schema = "unused", .lock_timeout_ms = what == TRILHA_INSPECT_WAITS ? TRIAL_MS : 0};
   trilha_outbox *database = NULL;
-  trilha_status status = trilha_outbox_open(&options, &database, error);
+  trilha_status status =
+      trilha_handle_open_database(url, what == TRILHA_INSPECT_WAITS ? TRIAL_MS : 0, &database, error);
   if (status == TRILHA_OK) status = inspect(database, what, visit, user, error);
   trilha_outbox_close(database);
   return status;

@@ -39,6 +39,11 @@ trilha_status trilha_events_browse(trilha *handle, const trilha_events_browse_fi
                              : status;
 }
 
+trilha_status trilha_audit_actions(trilha *handle, trilha_audit_action_visit visit, void *user, trilha_error *error) {
+  const trilha_status status = check(handle, visit != NULL, "visit", error);
+  return status == TRILHA_OK ? trilha_browse_audit_actions(handle->store, visit, user, error) : status;
+}
+
 trilha_status trilha_audit_browse(trilha *handle, const trilha_audit_browse_filter *filter,
                                   trilha_audit_record_visit visit, void *user, int64_t *ret_next, trilha_error *error) {
   trilha_audit_browse_filter own = filter != NULL ? *filter : (trilha_audit_browse_filter){0};

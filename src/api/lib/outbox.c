@@ -76,6 +76,15 @@ trilha_status trilha_outbox_open(const trilha_outbox_options *options, trilha_ou
   return status;
 }
 
+trilha_status trilha_handle_open_database(const char *url, unsigned lock_timeout_ms, trilha_outbox **ret_database,
+                                          trilha_error *err) {
+  const trilha_outbox_options options = {.url = url, .schema = "unused", .lock_timeout_ms = lock_timeout_ms};
+  const trilha_status status = trilha_outbox_open(&options, ret_database, err);
+  /* Otherwise its first call would look for the migrations of that schema, and the server would log an error. */
+  if (status == TRILHA_OK) atomic_store(&(*ret_database)->store->version, TRILHA_OUTBOX_UNKNOWN);
+  return status;
+}
+
 /* --- in the caller's transaction -----------------------------------------------------------------------------------
  */
 

@@ -26,12 +26,10 @@ trilha_status trilha_restore_of_outbox(trilha_outbox *outbox, trilha_restore **r
                             error);
 }
 
-/* An outbox handle connects without looking at its schema, so any name will do. */
 trilha_status trilha_restore_parts(const char *url, trilha_restore_part_visit visit, void *user, trilha_error *error) {
   if (url == NULL || visit == NULL) return trilha_outbox_missing(error, "url and visit");
-  const trilha_outbox_options options = {.url = url, .schema = "unused"};
   trilha_outbox *database = NULL;
-  trilha_status status = trilha_outbox_open(&options, &database, error);
+  trilha_status status = trilha_handle_open_database(url, 0, &database, error);
   if (status == TRILHA_OK) status = database->store->op->restore->parts(database->store, visit, user, error);
   trilha_outbox_close(database);
   return status;

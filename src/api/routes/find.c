@@ -1,11 +1,12 @@
-/* routes/find: one search through all sources, for a message by its id or correlation id, or an aggregate by its key.
- */
+/* routes/find: one search through all sources, for a message by its id or correlation id, a delayed one by its key, or
+ * an aggregate by its key or name. */
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/short_id.h"
 #include "base/uuid.h"
 #include "routes/routes_internal.h"
 #include "routes/story.h"
+#include "story/aggregate_name.h"
 #include "trilha/delayed.h"
 #include "trilha/ids.h"
 #include "trilha/outbox_browse.h"
@@ -18,9 +19,10 @@ typedef struct search {
   trilha_text text, source;
   trilha_text *tenants; /* the caller's; one absent text stands for all */
   size_t tenant_count;
+  trilha_text aggregate_type; /* of the aggregates that are being listed; absent: any */
   bool by_correlation, more;
-  trilha_buffer unsearched;
-  int64_t found; /* may exceed FOUND_MAX; those rows are not written */
+  trilha_buffer unsearched, inbox;
+  int64_t found, accepted; /* may exceed FOUND_MAX; those rows are not written */
 } search;
 
 static trilha_status add_row(search *s, const trilha_outbox_message_summary *row, bool delayed) {
@@ -44,7 +46,12 @@ static trilha_status add_message(void *user, const trilha_outbox_message_summary
   return add_row(user, message, false);
 }
 
+static bool has_type(const search *s, trilha_text aggregate_type) {
+  return s->aggregate_type.data == NULL || trilha_text_equal(s->aggregate_type, aggregate_type);
+}
+
 static trilha_status add_aggregate(void *user, const trilha_outbox_aggregate *aggregate) {
+  if (!has_type(user, aggregate->aggregate_type)) return TRILHA_OK;
   return add_row(user,
                  &(trilha_outbox_message_summary){.tenant_id = aggregate->tenant_id,
                                                   .aggregate_type = aggregate->aggregate_type,
@@ -59,13 +66,19 @@ static trilha_status add_delayed(void *user, const trilha_delayed_message *messa
                                              .aggregate_key = message->aggregate_key,
                                              .message_type = message->message_type,
                                              .correlation_id = message->correlation_id};
-  return add_row(user, &row, true);
+  return has_type(user, message->aggregate_type) ? add_row(user, &row, true) : TRILHA_OK;
+}
+
+/* One whose aggregate has the same key was found by that. */
+static trilha_status add_delayed_of_key(void *user, const trilha_delayed_message *message) {
+  return trilha_text_equal(message->key, message->aggregate_key) ? TRILHA_OK : add_delayed(user, message);
 }
 
 static trilha_status find_delayed(search *s, trilha_outbox *outbox, trilha_delayed_filter filter, trilha_error *err) {
   char next[TRILHA_DELAYED_CURSOR_SIZE];
   filter.limit = FOUND_MAX + 1;
-  return trilha_outbox_delayed_list(outbox, &filter, add_delayed, s, next, err);
+  return trilha_outbox_delayed_list(outbox, &filter, filter.key.data != NULL ? add_delayed_of_key : add_delayed, s,
+                                    next, err);
 }
 
 /* The delayed messages first: one that becomes due in between is then found twice instead of never. */
@@ -76,36 +89,81 @@ static trilha_status find_message(search *s, trilha_outbox *outbox, trilha_text 
   return status == TRILHA_OK ? trilha_outbox_messages(outbox, &filter, add_message, s, next, err) : status;
 }
 
-static trilha_status find_messages(search *s, trilha_outbox *outbox, trilha_error *err) {
+static trilha_status add_accepted(void *user, const trilha_inbox_entry *entry) {
+  search *s = user;
+  if (++s->accepted > FOUND_MAX) return TRILHA_OK;
+  trilha_json_open(&s->inbox);
+  trilha_json_put_text(&s->inbox, "source", s->source);
+  trilha_json_put_text(&s->inbox, "tenant_id", entry->tenant_id);
+  trilha_json_put_text(&s->inbox, "consumer", entry->consumer);
+  trilha_json_put_text(&s->inbox, "message_id", entry->message_id);
+  trilha_json_close(&s->inbox);
+  return TRILHA_OK;
+}
+
+static trilha_status find_accepted(search *s, trilha_outbox *outbox, trilha_text id, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++) {
+    const trilha_inbox_filter filter = {.tenant_id = s->tenants[i], .message_id = id, .limit = FOUND_MAX + 1};
+    status = trilha_inbox_list(outbox, &filter, add_accepted, s, err);
+  }
+  return status;
+}
+
+/* Looks up each id that the text stands for, among the outbox's messages or the inbox's. */
+static trilha_status find_ids(search *s, trilha_outbox *outbox, trilha_id_kind kind, trilha_error *err) {
+  trilha_status (*find)(search *, trilha_outbox *, trilha_text, trilha_error *) =
+      kind == TRILHA_ID_MESSAGE ? find_message : find_accepted;
   const bool all = s->call->caller.identity.all_tenants;
-  const trilha_id_query query = {.kind = TRILHA_ID_MESSAGE,
+  const trilha_id_query query = {.kind = kind,
                                  .text = s->text,
                                  .outbox = outbox,
                                  .tenants = all ? NULL : s->tenants,
                                  .tenant_count = all ? 0 : s->tenant_count};
   trilha_id_matches matches = {0};
   unsigned char whole[16];
-  if (trilha_uuid_parse(s->text, whole)) return find_message(s, outbox, s->text, err);
+  if (trilha_uuid_parse(s->text, whole)) return find(s, outbox, s->text, err);
   trilha_status status = trilha_id_resolve(&query, &matches, err);
   if (status != TRILHA_OK && status != TRILHA_CONFLICT && status != TRILHA_NOT_FOUND) return status;
   trilha_error_clear(err);
   s->more |= matches.count == TRILHA_ID_MATCHES_MAX;
   status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < matches.count; i++)
-    status = find_message(s, outbox, trilha_text_of(matches.ids[i]), err);
+    status = find(s, outbox, trilha_text_of(matches.ids[i]), err);
   return status;
 }
 
-static trilha_status search_source(search *s, trilha_error *err) {
+static trilha_status find_aggregates(search *s, trilha_outbox *outbox, trilha_text tenant, trilha_error *err) {
+  trilha_aggregate_name names[TRILHA_AGGREGATE_NAME_FORMS];
+  const size_t count = trilha_aggregate_names_read(s->text, names);
+  trilha_status status = TRILHA_OK;
+  for (const trilha_aggregate_name *name = names; status == TRILHA_OK && name < names + count; name++) {
+    const trilha_text owner = tenant.data != NULL ? tenant : name->tenant;
+    if (name->tenant.data != NULL && !trilha_text_equal(name->tenant, owner)) continue;
+    s->aggregate_type = name->type;
+    status = trilha_outbox_aggregates(outbox, owner, name->key, TRILHA_BROWSE_ROWS_MAX, add_aggregate, s, err);
+    if (status == TRILHA_OK)
+      status = find_delayed(s, outbox, (trilha_delayed_filter){.tenant_id = owner, .aggregate_key = name->key}, err);
+  }
+  s->aggregate_type = (trilha_text){0};
+  return status;
+}
+
+static trilha_status search_outbox(search *s, trilha_outbox *outbox, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++) {
+    status = find_aggregates(s, outbox, s->tenants[i], err);
+    if (status == TRILHA_OK)
+      status = find_delayed(s, outbox, (trilha_delayed_filter){.tenant_id = s->tenants[i], .key = s->text}, err);
+  }
+  return status == TRILHA_OK ? find_ids(s, outbox, TRILHA_ID_MESSAGE, err) : status;
+}
+
+static trilha_status search_source(search *s, bool of_inbox, trilha_error *err) {
   trilha_outbox *outbox = NULL;
   trilha_status status = s->call->host->take_outbox(s->call, s->source, &outbox, err);
   if (status != TRILHA_OK) return status;
-  for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++)
-    status = trilha_outbox_aggregates(outbox, s->tenants[i], s->text, FOUND_MAX + 1, add_aggregate, s, err);
-  for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++)
-    status =
-        find_delayed(s, outbox, (trilha_delayed_filter){.tenant_id = s->tenants[i], .aggregate_key = s->text}, err);
-  if (status == TRILHA_OK) status = find_messages(s, outbox, err);
+  status = of_inbox ? find_ids(s, outbox, TRILHA_ID_INBOX_MESSAGE, err) : search_outbox(s, outbox, err);
   s->call->host->give_outbox(s->call, s->source, outbox);
   return status;
 }
@@ -117,22 +175,23 @@ static void write_unsearched(trilha_buffer *out, trilha_text source, const char 
 
 /* A source that fails is named, so that "not found" is never an outage in disguise, and leaves the scope. False: the
  * call is answered. */
-static bool search_sources(search *s, trilha_api_scope *scope) {
+static bool search_sources(search *s, trilha_api_scope *scope, bool of_inbox) {
   const trilha_deadline gives_up = trilha_deadline_in_ms(SEARCH_MS);
   const size_t count = scope->source_count;
   scope->source_count = 0;
   for (size_t i = 0; s->found <= FOUND_MAX && i < count; i++) {
     trilha_error error = {0};
-    const int64_t before = s->found;
+    const int64_t before = s->found + s->accepted;
     s->source = scope->sources[i];
     if (trilha_deadline_passed(gives_up))
       TRILHA_JSON_PUT_OBJECT(&s->unsearched, write_unsearched, s->source, "STORE_TIMEOUT");
-    else if (search_source(s, &error) != TRILHA_OK)
+    else if (search_source(s, of_inbox, &error) != TRILHA_OK)
       TRILHA_JSON_PUT_OBJECT(&s->unsearched, write_unsearched, s->source, error.code);
     else
       scope->sources[scope->source_count++] = s->source;
-    if (s->found > before && s->call->caller.identity.all_tenants &&
-        !trilha_api_audit_view(s->call, s->source, "trilha.outbox-message.viewed"))
+    if (s->found + s->accepted > before && s->call->caller.identity.all_tenants &&
+        !trilha_api_audit_view(s->call, s->source,
+                               of_inbox ? "trilha.inbox-message.viewed" : "trilha.outbox-message.viewed"))
       return false;
   }
   return true;
@@ -157,9 +216,11 @@ static void add_story(search *s, const trilha_story *story) {
   }
 }
 
-/* This scans the messages, so it is tried last, and only for a whole or a short id. False: the call is answered. */
-static bool search_correlation(search *s, trilha_api_scope *scope) {
+/* Scans of the inboxes and the messages are tried last, and only for a whole or a short id. False: the call is
+ * answered. */
+static bool search_by_scans(search *s, trilha_api_scope *scope) {
   if (s->found > 0 || s->text.size < TRILHA_SHORT_ID_SIZE - 1) return true;
+  if (!search_sources(s, scope, true)) return false;
   const trilha_story_stores stores = trilha_api_story_stores(scope);
   const trilha_story_query query = {.id = s->text, .timeout_ms = SEARCH_MS};
   trilha_story story;
@@ -188,15 +249,20 @@ void trilha_api_outbox_find(trilha_call *call) {
   if (!trilha_api_scope_init(&scope, call, &arena)) return;
   search s = {.call = call, .text = text.text, .tenants = scope.tenants, .tenant_count = scope.tenant_count};
   trilha_buffer *out = trilha_view_open_list(&call->answer->body);
-  if (search_sources(&s, &scope) && search_correlation(&s, &scope)) {
+  if (search_sources(&s, &scope, false) && search_by_scans(&s, &scope)) {
+    trilha_json_close_array(out);
+    trilha_json_open_array(out, "inbox");
+    trilha_buffer_add_text(out, trilha_buffer_text(&s.inbox));
     trilha_json_close_array(out);
     trilha_json_open_array(out, "unsearched");
     trilha_buffer_add_text(out, trilha_buffer_text(&s.unsearched));
     trilha_json_close_array(out);
-    trilha_json_put_bool(out, "more", s.more || s.found > FOUND_MAX);
+    trilha_json_put_bool(out, "more", s.more || s.found > FOUND_MAX || s.accepted > FOUND_MAX);
     trilha_json_close(out);
     if (s.unsearched.failed != TRILHA_OK) out->failed = s.unsearched.failed;
+    if (s.inbox.failed != TRILHA_OK) out->failed = s.inbox.failed;
     trilha_answer_json(call);
   }
+  trilha_buffer_done(&s.inbox);
   trilha_buffer_done(&s.unsearched);
 }

@@ -100,6 +100,21 @@ void trilha_api_audit_search(trilha_call *call) {
   answer(call, status, &error);
 }
 
+static trilha_status add_action(void *out, trilha_text action) {
+  TRILHA_JSON_PUT_OBJECT(out, trilha_json_put_text, "action", action);
+  return TRILHA_OK;
+}
+
+void trilha_api_audit_actions(trilha_call *call) {
+  TRILHA_BUFFER_SCOPED memory;
+  trilha_buffer *out = begin(call, NULL, 0, &memory);
+  if (out == NULL) return;
+  trilha_error error = {0};
+  const trilha_status status = trilha_audit_actions(call->log, add_action, out, &error);
+  trilha_json_close_array(out);
+  answer(call, status, &error);
+}
+
 typedef struct dead_letter_page {
   trilha_buffer *out;
   int64_t ids[TRILHA_BROWSE_ROWS_MAX];

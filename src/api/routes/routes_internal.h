@@ -48,6 +48,7 @@ bool trilha_api_audit_view(trilha_call *call, trilha_text source, const char *ac
 /* log_browse.c */
 void trilha_api_events_search(trilha_call *call);
 void trilha_api_audit_search(trilha_call *call);
+void trilha_api_audit_actions(trilha_call *call);
 void trilha_api_letters_search(trilha_call *call);
 void trilha_api_letter_groups(trilha_call *call);
 /* USAGE (PARAMETER_INVALID) unless the parameter `by` of a list of groups is absent or "cause". */

@@ -22,6 +22,7 @@ static const route ROUTES[] = {
     {"/api/v1/events/search", "POST", TRILHA_ROUTE_PAYLOAD_SEARCH, trilha_api_payload_search},
     {"/api/v1/handlers", "GET", TRILHA_ROUTE_HANDLERS, trilha_api_handlers},
     {"/api/v1/audit-logs/search", "GET", TRILHA_ROUTE_AUDIT_SEARCH, trilha_api_audit_search},
+    {"/api/v1/audit-logs/actions", "GET", TRILHA_ROUTE_AUDIT_SEARCH, trilha_api_audit_actions},
     {"/api/v1/dead-letters/search", "GET", TRILHA_ROUTE_LETTERS_SEARCH, trilha_api_letters_search},
     {"/api/v1/dead-letters/groups", "GET", TRILHA_ROUTE_LETTER_GROUPS, trilha_api_letter_groups},
     {"/api/v1/dead-letters/retry", "POST", TRILHA_ROUTE_LETTERS_RETRY, trilha_api_letters_retry},

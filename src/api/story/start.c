@@ -2,6 +2,7 @@
 #include "base/short_id.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
+#include "story/aggregate_name.h"
 #include "story/story_internal.h"
 #include "trilha/browse.h"
 #include "trilha/delayed.h"
@@ -98,6 +99,22 @@ static trilha_status start_at_aggregates(trilha_story_reading *reading, trilha_s
     const size_t added = trilha_id_set_count(&part->starts) - before;
     part->has_gap[TRILHA_GAP_START_LIMIT] |= added >= share;
     part->has_gap[TRILHA_GAP_START_PURGED] |= status == TRILHA_OK && added == 0;
+  }
+  return status;
+}
+
+static trilha_status start_at_delayed_key(trilha_story_reading *reading, trilha_story_part *part, trilha_outbox *outbox,
+                                          trilha_error *err) {
+  const trilha_story_stores *stores = reading->stores;
+  aggregates all = {.query = &reading->query, .part = part};
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < (stores->tenants == NULL ? 1 : stores->tenant_count); i++) {
+    const trilha_delayed_filter filter = {
+        .tenant_id = stores->tenants == NULL ? all.query->tenant_id : stores->tenants[i], .key = all.query->id};
+    char next[TRILHA_DELAYED_CURSOR_SIZE] = "";
+    if (fits(all.query->tenant_id, filter.tenant_id))
+      status = trilha_outbox_delayed_list(outbox, &filter, add_delayed, &all, next, err);
+    part->has_gap[TRILHA_GAP_START_LIMIT] |= next[0] != '\0';
   }
   return status;
 }
@@ -212,14 +229,32 @@ static trilha_status start_at_id(trilha_story_reading *reading, trilha_error *er
   return TRILHA_OK;
 }
 
+/* Tries the readings of the query's key, until one has a start. A query with a type has only the plain one. */
+static void start_at_names(trilha_story_reading *reading, trilha_story_work *of_outbox, trilha_story_work *of_log) {
+  const trilha_story_query given = reading->query;
+  trilha_aggregate_name names[TRILHA_AGGREGATE_NAME_FORMS];
+  const size_t count = trilha_aggregate_names_read(given.aggregate_key, names);
+  trilha_story_pass(reading, given.source, of_outbox, of_log);
+  for (size_t i = 1; given.aggregate_type.data == NULL && i < count && !has_start(reading); i++) {
+    if (names[i].tenant.data != NULL && !fits(given.tenant_id, names[i].tenant)) break;
+    reading->query.aggregate_type = names[i].type;
+    reading->query.aggregate_key = names[i].key;
+    if (names[i].tenant.data != NULL) reading->query.tenant_id = names[i].tenant;
+    trilha_story_pass(reading, given.source, of_outbox, of_log);
+  }
+  reading->query = given;
+}
+
 trilha_status trilha_story_find_start(trilha_story_reading *reading, trilha_error *err) {
   const trilha_story_query *query = &reading->query;
   const bool has_key = query->aggregate_key.data != NULL;
   trilha_status status = TRILHA_OK;
-  if (has_key) trilha_story_pass(reading, query->source, start_at_aggregates, NULL);
+  if (has_key) start_at_names(reading, start_at_aggregates, NULL);
+  if (has_key && query->id.data != NULL && !has_start(reading))
+    trilha_story_pass(reading, query->source, start_at_delayed_key, NULL);
   if (query->id.data != NULL && !has_start(reading)) status = start_at_id(reading, err);
   if (status == TRILHA_OK && has_key && query->source.data == NULL && !has_start(reading))
-    trilha_story_pass(reading, (trilha_text){0}, NULL, start_at_events);
+    start_at_names(reading, NULL, start_at_events);
   reading->start_us = trilha_clock_wall_us();
   for (const trilha_story_part *part = reading->parts; part <= reading->parts + reading->stores->count; part++) {
     trilha_id_set_merge(&reading->correlations, &part->correlations);

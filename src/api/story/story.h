@@ -31,7 +31,8 @@ typedef struct trilha_story_stores {
   const trilha_error *log_failure; /* why the log could not be opened, or NULL */
 } trilha_story_stores;
 
-/* Where a story starts. With both a key and an id, the id counts only if no aggregate has the key. */
+/* Where a story starts. With both a key and an id, the id counts only if no aggregate has the key, and
+ * may also be a delayed message's key. Without a type, the key may be a name of story/aggregate_name.h. */
 typedef struct trilha_story_query {
   trilha_text aggregate_key;
   trilha_text source, tenant_id, aggregate_type; /* narrow the aggregates, and not what follows from them */

@@ -1,6 +1,8 @@
 /* view/log: JSON members of the records of the event log and its consumers. */
 #include "view/log.h"
+
 #include "base/position_name.h"
+#include "view/cause.h"
 
 trilha_status trilha_view_event(void *out, const trilha_event *event, trilha_error *error) {
   trilha_buffer *buffer = out;
@@ -57,6 +59,8 @@ void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state
     trilha_json_put_sequence(out, "retry_sequence", state->retry_sequence);
     trilha_json_put_number(out, "retry_failures", state->retry_failures);
     trilha_json_put_number(out, "retry_seconds", state->retry_seconds);
+    if (state->retry_error != NULL) trilha_json_put_string(out, "retry_error", state->retry_error);
+    trilha_view_cause(out, &state->retry_cause);
   }
   if (state->concurrency != 0) {
     trilha_json_put_number(out, "concurrency", state->concurrency);

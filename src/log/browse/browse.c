@@ -173,6 +173,23 @@ trilha_status trilha_browse_audit(trilha_store *store, const trilha_audit_browse
   return status;
 }
 
+typedef struct action_visitor {
+  trilha_audit_action_visit visit;
+  void *user;
+} action_visitor;
+
+static trilha_status visit_action(void *user, const trilha_sql_audit_actions_row *row, trilha_error *err) {
+  const action_visitor *v = user;
+  return v->visit(v->user, row->action);
+}
+
+trilha_status trilha_browse_audit_actions(trilha_store *store, trilha_audit_action_visit visit, void *user,
+                                          trilha_error *err) {
+  const trilha_sql_audit_actions_params params = {.limit = TRILHA_BROWSE_ROWS_MAX};
+  action_visitor visitor = {visit, user};
+  return trilha_statement_on_log(store, trilha_sql_audit_actions(&params, visit_action, &visitor), err);
+}
+
 /* --- dead letters ------------------------------------------------------------------------------------------------- */
 
 typedef struct dead_letter_visitor {

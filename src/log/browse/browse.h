@@ -11,6 +11,8 @@ trilha_status trilha_browse_events(trilha_store *store, const trilha_events_brow
 trilha_status trilha_browse_audit(trilha_store *store, const trilha_audit_browse_filter *filter,
                                   trilha_audit_record_visit visit, void *user, int64_t *ret_next,
                                   trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_browse_audit_actions(trilha_store *store, trilha_audit_action_visit visit, void *user,
+                                          trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_browse_dead_letters(trilha_store *store, const trilha_dead_letters_browse_filter *filter,
                                          trilha_dead_letter_record_visit visit, void *user, int64_t *ret_next,
                                          trilha_error *err) TRILHA_MUST_USE;

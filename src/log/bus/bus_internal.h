@@ -39,7 +39,8 @@ struct trilha_bus {
   const trilha_deferred_subscribers *deferred; /* NULL: none */
   void *deferred_user;
 
-  pthread_mutex_t mutex; /* guards the idle workbenches and the time limits */
+  pthread_mutex_t mutex; /* guards the idle workbenches, the time limits and the reasons of retries */
+  struct trilha_kept_reason *reasons;
   trilha_workbench *idle;
   size_t idle_count;
   struct trilha_limit *limits;

@@ -329,6 +329,12 @@ static __attribute__((noinline)) void retry_call(trilha_live *live, struct trilh
     const int64_t delay_ms = trilha_retry_delay_ms(&l->retry, failures, outcome->permanent);
     if (delay_ms == 0) break;
     trilha_retry_log(live->bus, attempt, delay_ms);
+    const trilha_failed_delivery failed = {.event = attempt->event,
+                                           .colonia = attempt->colonia,
+                                           .message = trilha_buffer_text(&outcome->message),
+                                           .own_text = outcome->own_text,
+                                           .cause = outcome->cause};
+    trilha_retry_keep_reason(live->bus, &failed, delay_ms);
     show_failures(live, m, failures);
     const trilha_deadline at = trilha_deadline_in_ms(delay_ms);
     while (!atomic_load(&l->gone) && !trilha_deadline_passed(at))

@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/uuid.h"
+#include "bus/retry.h"
 #include "bus/timeout.h"
 
 /* --- diagnostics: identifiers only ------------------------------------------------------------------ */
@@ -423,6 +424,7 @@ void trilha_bus_free(trilha_bus *bus) {
   if (bus == NULL) return;
   trilha_limits_free(bus);
   trilha_live_free(bus->live);
+  trilha_retry_reasons_free(bus);
   trilha_workbenches_free(bus);
   pthread_mutex_destroy(&bus->mutex);
   free(bus);

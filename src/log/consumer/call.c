@@ -152,13 +152,14 @@ trilha_failed_delivery trilha_call_crashed(const trilha_caller *caller, const tr
 }
 
 /* An event that has a dead letter already was retried before, and is now an operator's to reprocess. */
-static bool schedule_retry(const trilha_caller *caller, const trilha_call *call, const trilha_outcome *outcome) {
+static bool schedule_retry(const trilha_caller *caller, const trilha_call *call, const trilha_failed_delivery *why,
+                           bool permanent) {
   if (caller->consumer == NULL || call->due->attempts > 0) return false;
   const trilha_attempt failed = {.event = call->events,
                                  .colonia = caller->options->colonia,
                                  .handler_nome = caller->options->handler_nome,
                                  .attempt = attempt_of(caller, call)};
-  return trilha_consumer_schedule_retry(caller->consumer, caller->retry, &failed, outcome->permanent);
+  return trilha_consumer_schedule_retry(caller->consumer, caller->retry, &failed, why, permanent);
 }
 
 /* A batch that failed is left unsettled. */
@@ -168,7 +169,6 @@ static trilha_status settle(const trilha_caller *caller, const trilha_call *call
   trilha_status status = check_commit(caller, call, outcome, err);
   if (status != TRILHA_OK) return status;
   const bool fails = !outcome->success && call->count == 1;
-  if (fails && schedule_retry(caller, call, outcome)) return call->op->postpone(call, err);
   if (outcome->success) status = call->op->succeed(call, err);
   if (fails) {
     trilha_failed_delivery failed = failure_of(caller, call->events, trilha_buffer_text(&outcome->message));
@@ -177,6 +177,7 @@ static trilha_status settle(const trilha_caller *caller, const trilha_call *call
     failed.cause = outcome->cause;
     failed.stack = trilha_buffer_text(&outcome->stack);
     if (state->name.size != 0) failed.handler_nome = trilha_buffer_text(&state->name);
+    if (schedule_retry(caller, call, &failed, outcome->permanent)) return call->op->postpone(call, err);
     status = call->op->fail(call, failed, err);
   }
   if (call->job != NULL)

@@ -182,7 +182,7 @@ void trilha_consumer_end_crashed_lease(trilha_consumer *c);
 
 /* retry.c: counts a failed call of one event. True: the event stays due; false: it becomes a dead letter. */
 bool trilha_consumer_schedule_retry(trilha_consumer *c, trilha_retry *retry, const trilha_attempt *failed,
-                                    bool permanent);
+                                    const trilha_failed_delivery *why, bool permanent);
 /* Shows operators one of the retries of concurrent calls. */
 void trilha_consumer_show_retry(trilha_consumer *c, const trilha_event *event, int64_t failures, int64_t since_ns);
 /* How long the feed must still wait before it delivers again, up to most_ms. */

@@ -33,12 +33,12 @@ trilha_status trilha_inherited_describe(trilha_store *store, trilha_consumer_sta
 trilha_status trilha_limit_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
                                     size_t count, trilha_error *err) TRILHA_MUST_USE;
 
-/* Records on the lease which event its holder retries, and since when. `failures` 0: none any more. */
-trilha_status trilha_retry_publish(trilha_store *store, const trilha_lease *lease, const char *tipo,
+/* Records on the lease which event its holder retries, since when and why. `failures` 0: none any more. */
+trilha_status trilha_retry_publish(trilha_bus *bus, trilha_store *store, const trilha_lease *lease, const char *tipo,
                                    trilha_running event, int64_t failures, trilha_error *err) TRILHA_MUST_USE;
 /* Adds those records to a list of consumers. */
-trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
-                                    size_t count, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, trilha_arena *arena,
+                                    trilha_consumer_state *items, size_t count, trilha_error *err) TRILHA_MUST_USE;
 
 /* chosen.c */
 /* Appends the ids, as int64_t, of at most `limit` dead letters that can be retried. `error` absent: any. */

@@ -3,6 +3,7 @@
  * Nothing sleeps here. The failed event stays unsettled and its feed's loop goes on, so pauses, requests and Kafka's
  * polls are served as usual. The loop delivers the event again when the wait is over. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/error.h"
 #include "base/position_name.h"
@@ -12,18 +13,27 @@
 
 /* --- what operators see ----------------------------------------------------------------------------------------- */
 
-trilha_status trilha_retry_publish(trilha_store *store, const trilha_lease *lease, const char *tipo,
+trilha_status trilha_retry_publish(trilha_bus *bus, trilha_store *store, const trilha_lease *lease, const char *tipo,
                                    trilha_running event, int64_t failures, trilha_error *err) {
+  const trilha_retry_reason why =
+      failures == 0 ? (trilha_retry_reason){0} : trilha_retry_reason_of(bus, lease->colonia, event.sequence_number);
+  const trilha_cause cause = why.cause == NULL ? (trilha_cause){0} : *why.cause;
   const trilha_sql_lease_set_retry_params params = {.lease = *lease,
                                                     .tipo = trilha_text_of(tipo),
                                                     .sequence_number = event.sequence_number,
                                                     .failures = failures,
-                                                    .failing_ms = event.ms};
-  const trilha_statement_call call = trilha_sql_lease_set_retry(&params);
-  return trilha_statement_on_log(store, call, err);
+                                                    .failing_ms = event.ms,
+                                                    .error = trilha_text_of(why.text[0] == '\0' ? NULL : why.text),
+                                                    .cause = cause.id,
+                                                    .error_class = cause.error_class,
+                                                    .error_location = cause.location};
+  const trilha_status status = trilha_statement_on_log(store, trilha_sql_lease_set_retry(&params), err);
+  free(why.cause);
+  return status;
 }
 
 typedef struct consumer_list {
+  trilha_arena *arena;
   trilha_consumer_state *items;
   size_t count;
 } consumer_list;
@@ -41,6 +51,10 @@ static bool is_consuming(const char *state) {
   return strcmp(state, "live") == 0 || strcmp(state, "catching-up") == 0 || strcmp(state, "behind") == 0;
 }
 
+static trilha_text keep(trilha_arena *arena, trilha_text text) {
+  return text.data == NULL ? text : trilha_text_of(trilha_arena_copy(arena, text));
+}
+
 static trilha_status describe(void *user, const trilha_sql_lease_retries_row *row, trilha_error *err) {
   const consumer_list *list = user;
   for (size_t i = 0; i < list->count; i++) {
@@ -50,6 +64,9 @@ static trilha_status describe(void *user, const trilha_sql_lease_retries_row *ro
     item->retry_sequence = row->sequence_number;
     item->retry_failures = row->failures;
     item->retry_seconds = row->seconds;
+    item->retry_error = keep(list->arena, row->error).data;
+    item->retry_cause = (trilha_cause){keep(list->arena, row->cause), keep(list->arena, row->error_class),
+                                       keep(list->arena, row->error_location)};
     if (item->is_subscription)
       item->running_sequence = item->running_seconds = 0; /* they include the waits */
     else
@@ -58,9 +75,9 @@ static trilha_status describe(void *user, const trilha_sql_lease_retries_row *ro
   return TRILHA_OK;
 }
 
-trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
-                                    size_t count, trilha_error *err) {
-  consumer_list list = {items, count};
+trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, trilha_arena *arena,
+                                    trilha_consumer_state *items, size_t count, trilha_error *err) {
+  consumer_list list = {arena, items, count};
   const trilha_sql_lease_retries_params params = {.colonia = colonia};
   const trilha_statement_call call = trilha_sql_lease_retries(&params, describe, &list);
   return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, call, err);
@@ -80,12 +97,12 @@ int64_t trilha_consumer_retry_wait_ms(const trilha_consumer *c, int64_t most_ms)
 static void publish(const trilha_consumer *c, const trilha_event *event) {
   const trilha_running since = {event == NULL ? 0 : event->sequence_number,
                                 (trilha_clock_monotonic_ns() - c->retry.since_ns) / 1000000};
-  (void)!trilha_retry_publish(c->store, &c->lease, event == NULL ? NULL : event->tipo, since,
+  (void)!trilha_retry_publish(c->bus, c->store, &c->lease, event == NULL ? NULL : event->tipo, since,
                               atomic_load(&c->retry.failures), NULL);
 }
 
 bool trilha_consumer_schedule_retry(trilha_consumer *c, trilha_retry *retry, const trilha_attempt *failed,
-                                    bool permanent) {
+                                    const trilha_failed_delivery *why, bool permanent) {
   const int64_t failures = atomic_load(&retry->failures) + 1;
   const int64_t delay_ms = trilha_retry_delay_ms(&retry->policy, failures, permanent);
   /* The shutdown may be the cause, so the next process decides, also after the last attempt. */
@@ -96,6 +113,7 @@ bool trilha_consumer_schedule_retry(trilha_consumer *c, trilha_retry *retry, con
   retry->at = trilha_deadline_in_ms(delay_ms);
   atomic_store(&retry->failures, failures);
   if (leaves) return true;
+  trilha_retry_keep_reason(c->bus, why, delay_ms);
   trilha_retry_log(c->bus, failed, delay_ms);
   if (retry == &c->retry) publish(c, failed->event);
   return true;

@@ -66,7 +66,7 @@ static trilha_status show_running(trilha_service *s, watched *w, trilha_error *e
   if (running.ms < TRILHA_LONG_RUNNING_MS && failures == 0) running.sequence_number = 0;
   const bool is_other = running.sequence_number != w->shown_sequence;
   if (failures != w->shown_failures || (is_other && failures != 0))
-    status = trilha_retry_publish(s->r.store, &w->lease, NULL, running, failures, err);
+    status = trilha_retry_publish(s->r.bus, s->r.store, &w->lease, NULL, running, failures, err);
   w->shown_sequence = running.sequence_number;
   w->shown_failures = failures;
   if (status != TRILHA_OK || !is_other) return status;

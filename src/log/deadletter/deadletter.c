@@ -1,6 +1,7 @@
 /* deadletter: recording failures, settling retries, the gauge, and what operators read. */
 #include "deadletter/deadletter.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/error.h"
@@ -91,17 +92,37 @@ static trilha_status seal(const trilha_deadletter *d, const trilha_failed_delive
   return TRILHA_OK;
 }
 
+static trilha_status mask_payload(const trilha_failed_delivery *failed, trilha_masked_words **ret_words,
+                                  trilha_error *err) {
+  const trilha_text delivered = {failed->event->payload, failed->event->payload_size};
+  const bool is_stored =
+      failed->stored_payload.data == NULL && failed->event->payload_estado != TRILHA_PAYLOAD_COMPLETO;
+  return trilha_masked_words_new(delivered, is_stored ? delivered : failed->stored_payload, ret_words, err);
+}
+
+void trilha_deadletter_summarize(const trilha_failed_delivery *failed, char *out, size_t size) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_masked_words *words = NULL;
+  if (mask_payload(failed, &words, &(trilha_error){0}) == TRILHA_OK)
+    trilha_scrub(&text, failed->message, words, size - 1);
+  trilha_masked_words_free(words);
+  (void)snprintf(out, size, "%.*s", (int)text.size, text.size == 0 ? "" : text.data);
+}
+
+bool trilha_deadletter_seals(const trilha_deadletter *d, trilha_text event_id) {
+  TRILHA_BUFFER_SCOPED sealed = {0};
+  if (d->cipher.seal == NULL) return false;
+  const trilha_status status =
+      d->cipher.seal(d->cipher.user, event_id, TRILHA_TEXT("?"), (trilha_text){0}, &sealed, &(trilha_error){0});
+  return status != TRILHA_OK || sealed.size > 0;
+}
+
 static trilha_status scrub(const trilha_deadletter *d, const trilha_failed_delivery *failed, scrubbed *s,
                            trilha_error *err) {
   *s = (scrubbed){0};
   const trilha_event *event = failed->event;
   trilha_masked_words *words = NULL;
-  trilha_status status =
-      trilha_masked_words_new((trilha_text){event->payload, event->payload_size},
-                              failed->stored_payload.data != NULL || event->payload_estado == TRILHA_PAYLOAD_COMPLETO
-                                  ? failed->stored_payload
-                                  : (trilha_text){event->payload, event->payload_size},
-                              &words, err);
+  trilha_status status = mask_payload(failed, &words, err);
   if (status != TRILHA_OK) return status;
   trilha_scrub(&s->message, failed->message, words, TRILHA_FAILURE_MESSAGE_MAX);
   if (s->message.size == 0) trilha_buffer_add_string(&s->message, "the handler failed without an error message");

@@ -66,6 +66,11 @@ typedef struct trilha_failed_delivery {
   const trilha_cause *cause; /* NULL: unknown */
 } trilha_failed_delivery;
 
+/* Writes the start of the failure's message, masked as in a dead letter, and terminated. It does not use the store. */
+void trilha_deadletter_summarize(const trilha_failed_delivery *failed, char *out, size_t size);
+/* Whether a handler's text about this event may not be stored in clear. It may use the store. */
+bool trilha_deadletter_seals(const trilha_deadletter *deadletter, trilha_text event_id);
+
 /* Scrubs and stores (ruling R16), then says the new gauge. A failure to store is said ("Falha ao registrar na DLQ") and
  * returned: the caller must not pass the event. */
 trilha_status trilha_deadletter_record(trilha_deadletter *deadletter, const trilha_failed_delivery *failed,

@@ -1,6 +1,7 @@
 /* outbox/failures: reveals a message's error texts and answers, and finds out what a discard needs. */
 #include <stdio.h>
 
+#include "base/cause.h"
 #include "base/error.h"
 #include "base/uuid.h"
 #include "outbox/outbox.h"
@@ -31,8 +32,14 @@ static trilha_status visit_revealed(void *user, const trilha_sql_attempts_reveal
   r->found = true;
   if (row->destination.data == NULL) return TRILHA_OK;
   if (row->has_attempt) {
-    const trilha_outbox_attempt attempt = {row->destination, row->attempt,    row->at,
-                                           row->worker,      row->error_code, row->content};
+    const trilha_cause cause = TRILHA_CAUSE_OF_ROW(row);
+    const trilha_outbox_attempt attempt = {.destination = row->destination,
+                                           .attempt = row->attempt,
+                                           .at = row->at,
+                                           .worker = row->worker,
+                                           .error_code = row->error_code,
+                                           .error_text = row->content,
+                                           .cause = cause.id.data == NULL ? NULL : &cause};
     return r->visit_attempt(r->user, &attempt);
   }
   const trilha_outbox_answer answer = {.destination = row->destination,

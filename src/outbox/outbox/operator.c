@@ -328,6 +328,8 @@ trilha_status trilha_outbox_discard(trilha_outbox *outbox, const trilha_outbox_o
 
 /* --- correcting -------------------------------------------------------------------------------------------------- */
 
+enum { PAYLOAD_BYTES_MAX = 1048576 };
+
 static trilha_status parse(trilha_text text, const char *whose, trilha_json_document **ret, trilha_error *error) {
   trilha_json_limits limits = TRILHA_JSON_LIMITS;
   trilha_error own = {0};
@@ -343,7 +345,10 @@ static trilha_status differ(const char *before, trilha_text after, char **ret_di
   trilha_json_document *a = NULL, *b = NULL;
   size_t count = 0;
   trilha_buffer_init(&diff, 0);
-  trilha_status status = parse(after, "the payload", &b, error);
+  trilha_status status = after.size > PAYLOAD_BYTES_MAX ? TRILHA_OK : parse(after, "the payload", &b, error);
+  if (status == TRILHA_OK && (b == NULL || b->values->type != TRILHA_JSON_OBJECT))
+    status = trilha_error_set(error, TRILHA_INVALID, "MESSAGE_REFUSED",
+                              "payload must be a JSON object of at most %d bytes", PAYLOAD_BYTES_MAX);
   if (status == TRILHA_OK) status = parse(trilha_text_of(before), "the stored payload", &a, error);
   if (status == TRILHA_OK) status = trilha_json_diff(a, b, &diff, &count, error);
   trilha_json_document_free(a);
@@ -352,6 +357,39 @@ static trilha_status differ(const char *before, trilha_text after, char **ret_di
     return trilha_error_set(error, TRILHA_CONFLICT, "CONTENT_SAME", "the message already has this payload");
   if (status != TRILHA_OK) return status;
   return trilha_buffer_finish(&diff, ret_diff, NULL, error);
+}
+
+typedef struct forecast {
+  int64_t waiting, revived;
+  trilha_buffer accepted;
+} forecast;
+
+static trilha_status add_to_forecast(void *user, const trilha_outbox_entry *entry) {
+  forecast *f = user;
+  if (trilha_text_is(entry->status, "Dispatched")) {
+    if (f->accepted.size > 0) trilha_buffer_add_string(&f->accepted, ", ");
+    trilha_buffer_add_text(&f->accepted, entry->destination);
+  } else if (entry->status.data != NULL && !trilha_text_is(entry->status, "Discarded")) {
+    f->waiting++;
+    f->revived += trilha_text_is(entry->status, "Failed") || trilha_text_is(entry->status, "DeadLettered");
+  }
+  return TRILHA_OK;
+}
+
+/* What the store would answer to a correction. A lease is no refusal here, because it may end before the real call. */
+static trilha_status foretell_correction(trilha_outbox *outbox, trilha_text id, trilha_outbox_corrected *ret,
+                                         trilha_error *error) {
+  forecast f = {0};
+  trilha_status status = trilha_outbox_message(outbox, id, add_to_forecast, &f, error);
+  if (status == TRILHA_OK && f.waiting == 0)
+    status =
+        trilha_error_set(error, TRILHA_CONFLICT, "MESSAGE_FINISHED", "no destination waits for this message any more");
+  if (status == TRILHA_OK) status = trilha_buffer_check(&f.accepted, error);
+  if (status == TRILHA_OK && f.accepted.size > 0)
+    status = trilha_buffer_finish(&f.accepted, &ret->accepted, NULL, error);
+  ret->revived = f.revived;
+  trilha_buffer_done(&f.accepted);
+  return status;
 }
 
 static trilha_status correct(trilha_outbox *outbox, const unsigned char id[16], trilha_outbox_correction correction,
@@ -368,7 +406,8 @@ static trilha_status correct(trilha_outbox *outbox, const unsigned char id[16], 
   if (status == TRILHA_OK) status = differ(before, correction.payload, &ret->diff, error);
   free(before);
   ret->revision = last + 1;
-  if (status != TRILHA_OK || correction.dry_run) return status;
+  if (status != TRILHA_OK) return status;
+  if (correction.dry_run) return foretell_correction(outbox, correction.message_id, ret, error);
   return outbox->store->op->correct(outbox->store, id, &correction, trilha_text_of(ret->diff), ret, error);
 }
 

@@ -113,6 +113,7 @@ trilha_status trilha_sqlite_connect(const char *path, trilha_sqlite_use use, tri
   const int mutex = use == TRILHA_SQLITE_WRITE_SHARED ? SQLITE_OPEN_FULLMUTEX : SQLITE_OPEN_NOMUTEX;
   int rc = sqlite3_open_v2(path, &c->db, SQLITE_OPEN_READWRITE | mutex | SQLITE_OPEN_EXRESCODE,
                            trilha_sqlite_register_vfs());
+  if (rc == SQLITE_OK) rc = trilha_sqlite_add_error_shape(c->db);
   if (rc != SQLITE_OK) {
     status = trilha_sqlite_fail(c, rc, err, "opening the database");
   } else {

@@ -370,4 +370,7 @@ trilha_status trilha_sqlite_migrate(trilha_store *store, bool dry_run,
 trilha_status trilha_sqlite_deliver(trilha_sqlite_store *s, const int64_t *sequences, size_t count,
                                     trilha_deadline deadline, trilha_event_visit visit, void *user, trilha_error *err);
 
+/* error_shape.c. Returns SQLite's result code. */
+int trilha_sqlite_add_error_shape(sqlite3 *db);
+
 #endif

@@ -1,5 +1,6 @@
 # browse: failed attempts, paused destinations, and finding lanes and messages, over HTTP and by the program.
 import json
+import uuid
 
 from support import tap
 from support.browse import Checked, sql
@@ -180,6 +181,13 @@ def test_one_request_finds_a_message_or_an_aggregate_and_names_the_sources_that_
         every = [("billing", "acme", "invoice", None), ("billing", "acme", "order", None), ("billing", "zeta", "invoice", None)]
         assert pick(server.rows(find + "k+1", token=acme), *names) == every[:2]
         assert server.rows(find + "k+2", token=acme) == server.rows(find + theirs, token=acme) == []
+        assert pick(server.rows(find + "invoice/k+1", token=acme), *names) == every[:1]
+        assert server.rows(find + "invoice/k+1+(zeta)", token=acme) == []
+        accepted = {tenant: str(uuid.uuid4()) for tenant in ("acme", "zeta")}
+        for tenant, message_id in accepted.items():
+            values = f"'{tenant}', 'stock', '{message_id}', '{'a' * 64}'"
+            sql(server, f"SELECT billing.inbox_accept({values})" if KIND == "postgresql" else f"INSERT INTO billing.inbox_accept VALUES ({values})")
+            assert pick(server.ask(find + message_id, token=acme)["inbox"], "message_id") == [(message_id,)] * (tenant == "acme")
         assert "viewed" not in server.succeed("audit", "list", "--json")
         answer = server.ask(find + "k+1")
         assert pick(answer["linhas"], *names) == every and pick(answer["unsearched"], "source") == [("empty",)]

@@ -314,6 +314,28 @@ static void a_dry_run_of_a_correction_tells_the_diff_and_changes_nothing_but_the
   close_scene(&s);
 }
 
+static void a_dry_run_of_a_correction_has_the_result_and_the_refusals_of_the_real_one(void **state) {
+  scene s = open_scene(state);
+  CHECKED(trilha_outbox_route_add(s.outbox, TRILHA_TEXT("*"), TRILHA_TEXT("erp"), error));
+  trilha_enqueued said = say_dead(&s, "1", "WRONG_CUSTOMER");
+  drain(s.f, "erp", &(place){0});
+  trilha_outbox_correction correction = {
+      .message_id = trilha_text_of(said.message_id), .payload = TRILHA_TEXT("[1]"), ANA, .dry_run = true};
+  trilha_outbox_corrected foretold = {0};
+  REFUSED(trilha_outbox_correct(s.outbox, &correction, &foretold, error), "MESSAGE_REFUSED");
+  correction.payload = TRILHA_TEXT("{\"valor\": 11}");
+  CHECKED(trilha_outbox_correct(s.outbox, &correction, &foretold, error));
+  trilha_outbox_corrected corrected = correct(&s, said.message_id, "{\"valor\": 11}");
+  assert_int_equal(foretold.revived, corrected.revived);
+  assert_string_equal(foretold.accepted, corrected.accepted);
+  trilha_outbox_corrected_done(&foretold);
+  trilha_outbox_corrected_done(&corrected);
+  drain(s.f, "everything", &(place){0});
+  correction.payload = TRILHA_TEXT("{\"valor\": 12}");
+  REFUSED(trilha_outbox_correct(s.outbox, &correction, &foretold, error), "MESSAGE_FINISHED");
+  close_scene(&s);
+}
+
 static void content_is_revealed_for_a_reason_alone_and_the_trail_keeps_it(void **state) {
   scene s = open_scene(state);
   trilha_enqueued said = say_dead(&s, "1", "WRONG_CUSTOMER");
@@ -698,6 +720,7 @@ int main(void) {
       TEST(of_two_corrections_of_one_revision_the_later_is_refused),
       TEST(a_destination_that_acknowledged_an_earlier_revision_is_told_as_a_conflict),
       TEST(a_dry_run_of_a_correction_tells_the_diff_and_changes_nothing_but_the_trail),
+      TEST(a_dry_run_of_a_correction_has_the_result_and_the_refusals_of_the_real_one),
       TEST(content_is_revealed_for_a_reason_alone_and_the_trail_keeps_it),
       TEST(a_message_under_the_id_of_a_purged_one_inherits_no_revision_and_no_receipt),
       TEST(acknowledged_received_and_applied_are_three_facts_with_their_own_times),

@@ -2,8 +2,8 @@
 import json
 import secrets
 
-from support import program, tap
-from support.postgres_store import Database, PostgresStore, psql
+from support import program, tap, wait_until
+from support.postgres_store import Database, PostgresStore, psql, query_patiently
 from support.stores import order, parsed
 
 
@@ -31,6 +31,21 @@ def test_a_role_without_a_duty_is_told_which_grant_an_outbox_takes():
             assert "`trilha outbox grant ROLE --duty DUTY --schema billing`" in outcome.err and "trilha_writer" not in outcome.err, outcome
         finally:
             psql(database.url, "-c", f"DROP ROLE {role}")
+
+
+def test_reading_a_database_with_only_an_outbox_fails_no_statement():
+    with Database() as database, PostgresStore(database.url) as store:
+        def rollbacks():
+            """A session reports its statistics before it ends."""
+            where = f"WHERE datname = '{database.name}'"
+            wait_until(lambda: query_patiently(f"SELECT count(*) FROM pg_stat_activity {where}") == [("0",)])
+            return query_patiently(f"SELECT xact_rollback FROM pg_stat_database {where}")
+
+        assert store.run("outbox", "install", "--schema", "billing").status == 0
+        before = rollbacks()
+        for command in ("status", "outbox lanes", "outbox status", "audit list", "restore status"):
+            assert store.run(*command.split()).status == 0, command
+            assert rollbacks() == before, command
 
 
 def test_tail_sees_what_another_process_publishes_on_postgresql():

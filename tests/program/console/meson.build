@@ -6,3 +6,7 @@ test('console pages', python, args : [files('test_pages.py'), exe_trilha], proto
 test('console repairs', python, args : [files('test_repairs.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], depends : exe_trilha,
   timeout : 600)
 test('console storage', python, args : [files('test_storage.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], timeout : 600)
+foreach store : ['sqlite', 'postgresql']
+  test('console-screens-' + store, python, args : [files('test_screens.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], priority : 1,
+    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
+endforeach

@@ -580,7 +580,7 @@ const cases = {
     await capture(page, 'bulk');
     await confirm(page, 'Retry', 'receiver fixed', 'Retried: 1,010.');
     await see(page, 'No lane is blocked');
-    await show(page, 'audit');
+    await show(page, 'audit?view=outbox');
     assert.equal((await turnPage(page, 'Next page')).length, 50);
     if (!process.env.TRILHA_ALL_CASES) return;
     site.blockLanes();

@@ -238,6 +238,12 @@ export interface ConsumerState {
   retry_failures?: number;
   /** The seconds since its first failure. */
   retry_seconds?: number;
+  /** The start of its last error's text, masked like a dead letter's. Absent if that would be sealed. */
+  retry_error?: string;
+  /** The class of that error. */
+  error_class?: string;
+  /** Where in the code it was thrown. */
+  error_location?: string;
   /** Present with concurrency: the most calls at once. */
   concurrency?: number;
   /** The calls that are running. */

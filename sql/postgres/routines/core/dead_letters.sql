@@ -435,3 +435,11 @@ BEGIN
     RETURN NEW;
 END
 $$;
+
+-- An error's text with # in place of each word that has a digit, so that errors that differ in an id are equal.
+-- The number of a status, a signal or a code stays: it tells causes apart. SQLite's adapter has the same function.
+CREATE OR REPLACE FUNCTION core.error_shape(p_error text) RETURNS text
+    LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
+    SELECT regexp_replace(p_error COLLATE "C",
+        '(?<![0-9A-Za-z-]|status |signal |code |HTTP )[A-Za-z-]*[0-9][0-9A-Za-z-]*', '#', 'g')
+$$;

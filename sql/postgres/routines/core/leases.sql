@@ -295,17 +295,31 @@ BEGIN
 END
 $$;
 
--- Records on a lease that its holder is retrying.
+-- Records on a lease that its holder is retrying, and why.
 -- p_failures 0: the retries are over. p_ms: the time since the first failure. False: the token is not the current one.
 CREATE OR REPLACE FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text,
-    p_sequence bigint, p_failures bigint, p_ms bigint) RETURNS boolean
+    p_sequence bigint, p_failures bigint, p_ms bigint, p_error text, p_cause text, p_error_class text,
+    p_error_location text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     UPDATE core.consumer_lease
     SET retry_token = CASE WHEN p_failures > 0 THEN token END, retry_tipo = p_tipo, retry_sequence = p_sequence,
-        retry_failures = p_failures, retry_since = clock_timestamp() - p_ms * interval '1 millisecond'
+        retry_failures = p_failures, retry_since = clock_timestamp() - p_ms * interval '1 millisecond',
+        retry_error = p_error, retry_cause = p_cause, retry_error_class = p_error_class,
+        retry_error_location = p_error_location
     WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
     RETURN FOUND;
+END
+$$;
+
+-- The same without a reason.
+-- replaced in: 0.8.0
+CREATE OR REPLACE FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text,
+    p_sequence bigint, p_failures bigint, p_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN core.lease_set_retry(p_colonia, p_grupo, p_token, p_tipo, p_sequence, p_failures, p_ms, NULL, NULL, NULL,
+        NULL);
 END
 $$;
 

@@ -302,7 +302,7 @@ const trilha_cli_verb trilha_cli_verb_consumers_list =
              "With --json, each line has colonia, grupo, tipo, last_sequence, lag_events, lag_seconds, state, holder, "
              "updated_at, feed (log or kafka), and topic and partition, which are null for the log. "
              "Where they apply, it also has resume_after, running_sequence, running_seconds, "
-             "retry_sequence, retry_failures, retry_seconds, paused_at, paused_by and pause_reason. The lags are null "
+             "retry_sequence, retry_failures, retry_seconds, retry_error, cause, error_class, error_location, paused_at, paused_by and pause_reason. The lags are null "
              "where they cannot be known.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,

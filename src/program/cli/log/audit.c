@@ -3,11 +3,13 @@
 
 #include <stdio.h>
 
+#include "cli/core/messages.h"
 #include "cli/core/newest.h"
 #include "cli/core/record.h"
 #include "cli/log/audit_outboxes.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
+#include "trilha/browse.h"
 #include "view/log.h"
 
 static void records_table(trilha_cli *cli, const trilha_audit_records *records) {
@@ -28,7 +30,33 @@ static void records_table(trilha_cli *cli, const trilha_audit_records *records) 
   trilha_cli_table_done(&table);
 }
 
+static trilha_status put_action(void *user, trilha_text action) {
+  trilha_cli *cli = user;
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_json_put_text, "action", action);
+  } else {
+    trilha_cli_put_safe(&cli->out, action);
+    trilha_cli_puts(&cli->out, "\n");
+  }
+  return TRILHA_OK;
+}
+
+static int list_actions(trilha_cli *cli) {
+  trilha *handle = NULL;
+  trilha_error error = {0};
+  int code = trilha_cli_open(cli, &handle);
+  if (code == TRILHA_EXIT_OK && trilha_audit_actions(handle, put_action, cli, &error) != TRILHA_OK)
+    code = trilha_cli_fail(cli, &error);
+  trilha_close(handle);
+  return code;
+}
+
 static int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const filters[] = {"action",   "entity",       "entity-id", "from", "to",
+                                        "outboxes", "newest-first", "limit",     "after"};
+  for (size_t i = 0; trilha_cli_has(args, "actions") && i < sizeof filters / sizeof filters[0]; i++)
+    if (trilha_cli_has(args, filters[i])) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "actions", filters[i]);
+  if (trilha_cli_has(args, "actions")) return list_actions(cli);
   trilha *handle = NULL;
   trilha_audit_records *records = NULL;
   trilha_error error = {0};
@@ -103,6 +131,7 @@ static const trilha_cli_option audit_options[] = {
      0,
      "TIME",
      {"up to this date (UTC midnight) or time", "até esta data (meia-noite UTC) ou hora"}},
+    {"actions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list the names of the actions in the log's trail instead", "listar os nomes das ações da trilha do log, em vez das entradas"}},
     {"outboxes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"only what operators did to outboxes", "só o que operadores fizeram em outboxes"}},
     NEWEST_FIRST,
     {"limit",

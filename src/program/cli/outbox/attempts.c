@@ -71,6 +71,9 @@ static trilha_status add_attempt(void *user, const trilha_outbox_attempt *attemp
   trilha_buffer_add_format(&r->lines, "%s  %s  %s %lld  %s\n", attempt->at.data, attempt->destination.data,
                            trilha_cli_choose(r->cli, (trilha_cli_words){"attempt", "tentativa"}),
                            (long long)attempt->attempt, attempt->error_code.size == 0 ? "" : attempt->error_code.data);
+  TRILHA_BUFFER_SCOPED cause = {0};
+  trilha_cause_describe(&cause, attempt->cause);
+  add_indented(&r->lines, trilha_buffer_text(&cause));
   add_indented(&r->lines, attempt->error_text);
   return TRILHA_OK;
 }

@@ -162,8 +162,8 @@ static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *ar
 static const trilha_cli_option outbox_show_options[] = {
     SCHEMA,
     {"story", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"show its chain of messages and events in all outboxes and the log; the operand may also be an aggregate key or a correlation id",
-      "mostrar sua cadeia de mensagens e eventos em todos os outboxes e no log; o operando também pode ser uma chave de agregado ou um id de correlação"}},
+     {"show its chain of messages and events in all outboxes and the log; the operand may also be an aggregate (KEY or TYPE/KEY), a delayed message's key or a correlation id",
+      "mostrar sua cadeia de mensagens e eventos em todos os outboxes e no log; o operando também pode ser um agregado (CHAVE ou TIPO/CHAVE), a chave de uma mensagem adiada ou um id de correlação"}},
     {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "TENANT", {"with --story: the aggregate's tenant", "com --story: o tenant do agregado"}},
     {"aggregate-type", 0, TRILHA_CLI_TEXT, false, 0, "TYPE", {"with --story: the aggregate's type", "com --story: o tipo do agregado"}},
     {"scan", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"with --story: how many messages to scan; default 1000000", "com --story: quantas mensagens percorrer; padrão 1000000"}},

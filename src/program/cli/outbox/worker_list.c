@@ -109,9 +109,9 @@ const trilha_cli_verb trilha_cli_verb_worker_drain =
   {.noun = "worker",
    .name = "drain",
    .summary = {"ask a worker to finish its lanes and exit", "pedir a um worker que conclua suas faixas e saia"},
-   .explains = {"Asks a worker on any machine to claim no more lanes, finish its current ones and exit. It notices within 5 seconds. User and reason are audited.",
+   .explains = {"Asks a worker on any machine to claim no more lanes, finish its current ones and exit. It notices within 5 seconds. It works again after its application restarts, or after `trilha serve --reload`. User and reason are audited.",
                 "Pede a um worker, em qualquer máquina, que não pegue mais faixas, conclua as atuais e saia. "
-                "Ele recebe o pedido em até 5 segundos. Usuário e motivo são auditados."},
+                "Ele recebe o pedido em até 5 segundos. Volta a trabalhar quando sua aplicação reinicia, ou após `trilha serve --reload`. Usuário e motivo são auditados."},
    .operands = "WORKER",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,
