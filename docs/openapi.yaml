@@ -1513,7 +1513,7 @@ paths:
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, or the only tenant of the token'}
-        - {name: by, in: query, schema: {enum: [cause]}, description: splits the dead and the failing groups by cause}
+        - {name: by, in: query, schema: {enum: [cause]}, description: 'splits the dead and the failing groups by cause. A lane whose handler threw then counts as failing behind an open breaker too, unless only probes are sent'}
       responses:
         '200':
           description: At most 500 groups, dead ones first
@@ -3106,7 +3106,7 @@ components:
         more: {type: boolean, description: 'the selection has more than these'}
         succeeded: {type: integer, minimum: 0}
         failed: {type: integer, minimum: 0}
-        reason: {type: [string, 'null'], description: 'no live listener, nothing pending or not finished in time; otherwise null'}
+        reason: {type: [string, 'null'], description: 'colony paused or no live listener, which change nothing; nothing pending; not finished in time; otherwise null'}
         dry_run: {type: boolean}
         next: {type: string, description: 'pass it as after; absent on the last page'}
     PauseChanged:
@@ -3180,6 +3180,8 @@ components:
         last_sequence: {$ref: '#/components/schemas/Sequence'}
         skipped: {type: integer, minimum: 0, description: 'events of the type, counted up to 100000; for a partition, all records'}
         repeated: {type: integer, minimum: 0, description: 'events of the type, counted up to 100000; for a partition, all records'}
+        dismissed: {type: integer, minimum: 1, description: 'events that are delivered although their dead letters were dismissed; absent if there are none'}
+        dismissed_ids: {type: array, maxItems: 20, items: {$ref: '#/components/schemas/Sequence'}, description: the first of those dead letters}
         dry_run: {type: boolean}
     OutboxRoute:
       type: object

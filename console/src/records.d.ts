@@ -1023,7 +1023,7 @@ export interface DeadLettersRetried {
   more: boolean;
   succeeded: number;
   failed: number;
-  /** no live listener, nothing pending or not finished in time; otherwise null */
+  /** colony paused or no live listener, which change nothing; nothing pending; not finished in time; otherwise null */
   reason: string | null;
   dry_run: boolean;
   /** pass it as after; absent on the last page */
@@ -1078,6 +1078,10 @@ export interface CursorMoved {
   skipped: number;
   /** events of the type, counted up to 100000; for a partition, all records */
   repeated: number;
+  /** events that are delivered although their dead letters were dismissed; absent if there are none */
+  dismissed?: number;
+  /** the first of those dead letters */
+  dismissed_ids?: string[];
   dry_run: boolean;
 }
 

@@ -184,6 +184,10 @@ CREATE FUNCTION core.copy_detach(p_dry_run boolean, p_user text, p_reason text, 
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on';
+CREATE FUNCTION core.cursor_rewind(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
 CREATE FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -897,6 +901,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'cursor_set(text, text, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'consumers_status(text)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'dead_letter_last_attempt(bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('table', 'dead_letter_rewind', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'cursor_rewind(text, text, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'cursor_step_at(text, text, bigint, bigint, text, bigint, uuid, tid, tid, tid, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'dead_letter_queue', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'colony_schema', 'reader,writer,operator', 'SELECT', ''),
@@ -1438,6 +1444,11 @@ CREATE SEQUENCE core.dead_letter_queue_id_seq
     NO MAXVALUE
     CACHE 1;
 ALTER SEQUENCE core.dead_letter_queue_id_seq OWNED BY core.dead_letter_queue.id;
+CREATE TABLE core.dead_letter_rewind (
+    dead_letter_id bigint NOT NULL,
+    status character varying(20) NOT NULL,
+    tentativas integer NOT NULL
+);
 CREATE TABLE core.erased_mention (
     subject_id text NOT NULL COLLATE pg_catalog."C",
     digest text NOT NULL COLLATE pg_catalog."C",
@@ -1804,6 +1815,8 @@ ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.dead_letter_queue
     ADD CONSTRAINT dead_letter_queue_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.dead_letter_rewind
+    ADD CONSTRAINT dead_letter_rewind_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.erased_mention
     ADD CONSTRAINT erased_mention_pkey PRIMARY KEY (digest, subject_id);
 ALTER TABLE ONLY core.erasure_ledger
@@ -1996,6 +2009,7 @@ REVOKE ALL ON FUNCTION core.consumer_suspects() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.consumers_retire(p_colonia text, p_chosen jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.consumers_status(p_colonia text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.copy_detach(p_dry_run boolean, p_user text, p_reason text, p_last bigint, OUT letters bigint, OUT requests bigint, OUT colonies bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.cursor_rewind(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.cursor_step_at(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_last_anchor tid, p_anchor tid, p_cursor tid, p_lock_timeout_ms bigint, OUT moved boolean, OUT anchor_at tid, OUT cursor_at tid) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) FROM PUBLIC;

@@ -383,6 +383,17 @@ BEGIN
     DELETE FROM core_dead_letter_cause WHERE dead_letter_id = OLD.id;
 END;
 
+CREATE TRIGGER core_dead_letter_queue_takes_rewind AFTER DELETE ON core_dead_letter_queue
+BEGIN
+    DELETE FROM core_dead_letter_rewind WHERE dead_letter_id = OLD.id;
+END;
+
+CREATE TABLE core_dead_letter_rewind (
+    dead_letter_id INTEGER PRIMARY KEY,
+    status         TEXT    NOT NULL,
+    tentativas     INTEGER NOT NULL
+) STRICT;
+
 CREATE TABLE core_erased_mention (
     subject_id TEXT    NOT NULL,
     digest     TEXT    NOT NULL, -- keyed hash of the tenant and the subject's value in lower case

@@ -264,8 +264,9 @@ typedef struct trilha_delivery_operations {
   /* CONFLICT LOG_REWOUND when the log no longer has the marked event; otherwise moves the mark to the log's end. */
   trilha_status (*log_verify)(trilha_store *store, trilha_log_mark *mark, trilha_deadline deadline, trilha_error *err);
   /* Moves one cursor to any position, recreates it where it was lost, voids the token of its consumer and writes the
-   * audit row, in one transaction. *ret_found false: the colony never consumed this type. */
-  trilha_status (*cursor_set)(trilha_store *store, trilha_text colonia, const trilha_cursor *cursor,
+   * audit row, in one transaction. A rewind also makes every later event due, as if it had no closed dead letter.
+   * *ret_found false: the colony never consumed this type. */
+  trilha_status (*cursor_set)(trilha_store *store, trilha_text colonia, const trilha_cursor *cursor, bool is_rewind,
                               const trilha_audit_row *audit, trilha_deadline deadline, bool *ret_found,
                               trilha_error *err);
   trilha_status (*consumers_list)(trilha_store *store, trilha_text colonia, trilha_deadline deadline,

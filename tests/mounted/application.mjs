@@ -1,7 +1,10 @@
 // Starts the applications under test, and makes their databases. Both applications take these settings as JSON:
 //
 //   url         the database, whose outbox is outbox_shop
-//   relay       deliver. The handler fails until the file fixed-KEY exists, and for good if KEY begins with "dead"
+//   relay       deliver. The handler fails until the file fixed-KEY exists, and for good if KEY begins with "dead".
+//               A KEY that begins with "range" meets a second bug
+//   defaults    keep the relay's default backoff
+//   down        the URL of a closed port, which the handler calls for a KEY that begins with "call"
 //   billing     a second module issues an invoice for each order, whose shipment fails until the file shippable exists. The value is the path of pg
 //   bearer      take only tokens, and guard every route; otherwise redirect to /app/login for a cookie
 //   log         use the event log's tables

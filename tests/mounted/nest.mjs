@@ -10,14 +10,24 @@ import { Outbox, OutboxModule, transaction } from 'trilha/outbox/nestjs';
 
 const settings = JSON.parse(process.argv[2]), DAY_MS = 86_400_000;
 
+async function askCrm() {
+  await fetch(settings.down);
+}
+
+async function askErp() {
+  await fetch(settings.down);
+}
+
 function bill({ payload: { key } }) {
   if (key.startsWith('dead-period')) throw Object.assign(new Error('the period is closed'), { permanent: true });
+  if (key.startsWith('call')) return key.endsWith('0') ? askCrm() : askErp();
+  if (key.startsWith('range') && !existsSync(`fixed-${key}`)) throw new RangeError('the amount is negative');
   if (!existsSync(`fixed-${key}`)) throw Object.assign(new Error('the customer has no tax id'), { permanent: key.startsWith('dead') });
   writeFileSync(`billed-${key}`, '');
 }
 
 const pool = settings.billing && new (createRequire(import.meta.url)(settings.billing).Pool)({ connectionString: settings.url });
-const backoff = { initialBackoffMs: DAY_MS, maxBackoffMs: DAY_MS };
+const backoff = settings.defaults ? {} : { initialBackoffMs: DAY_MS, maxBackoffMs: DAY_MS };
 
 async function issue({ payload }) {
   const invoice = { message_type: 'billing.invoice.issued', aggregate_type: 'invoice', aggregate_key: `i-${payload.key}`, payload };

@@ -1,10 +1,11 @@
 // The mounted console in headless Chromium. With TRILHA_SCREENSHOTS=FOLDER it saves what it sees.
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import { CORRELATION, TIMEOUT_MS, launchBrowser, psql, show, until, violations } from '../program/console/site.mjs';
-import { Application, Database, HOST, OPERATOR, OUTBOX, bearerShop, cleanups, listen, shared, shop, shopWithLog } from './application.mjs';
+import { Application, Database, HOST, OPERATOR, OUTBOX, PROGRAM, bearerShop, cleanups, listen, shared, shop, shopWithLog } from './application.mjs';
 
 const browser = shared(async () => {
   const launched = await launchBrowser();
@@ -71,6 +72,60 @@ async function repair(app, who, key, url) {
     await beginRetry(page, key, 'Show error');
     await finishRetry(page, app, key, id, ['ana: read the error in the console']);
   }, url);
+}
+
+const keys = (prefix, count) => Array.from({ length: count }, (_, i) => `${prefix}-${i}`);
+const records = (database, words) => database.outbox(`${words} --json`).split('\n').filter(Boolean).map((line) => JSON.parse(line));
+
+/** Starts an application with default settings, which gets only these messages. `findings` asks the program. */
+async function failUntilBreakerOpens(store, failing, settings = {}) {
+  const database = new Database(store), ids = failing.map((key) => database.enqueue('acme', key));
+  const app = await Application.start(database, { relay: true, defaults: true, ...settings });
+  await until(() => records(database, 'breakers')[0].state === 'open' && records(database, 'lanes').every((lane) => lane.failed_at));
+  async function findings() {
+    const { stdout } = spawnSync(PROGRAM, ['doctor', '--json', '--store', database.url], { encoding: 'utf8' });
+    return stdout.split('\n').filter(Boolean).map((line) => JSON.parse(line)).filter(({ check, kind }) => check === 'lanes' && kind);
+  }
+  return { app, ids, findings };
+}
+
+async function retryTwoBugs(store) {
+  const taxes = keys(`tax-${store}`, 8), ranges = keys(`range-${store}`, 6), SECOND = /RangeError|ArithmeticException/;
+  const { app, ids, findings } = await failUntilBreakerOpens(store, [...taxes, ...ranges]), { database } = app;
+  const firstFailure = async (id) => (await app.get(`${OUTBOX}/messages/${id}/attempts`)).linhas[0].at;
+  await until(() => records(database, 'breakers')[0].failures > 2 * ids.length);
+  const found = await findings();
+  assert.deepEqual(found.map(({ kind, count, headline }) => [kind, count, SECOND.test(headline)]), [['lanes_failing', 8, false], ['lanes_failing', 6, true]]);
+  const firsts = await Promise.all(ids.slice(taxes.length).map(firstFailure));
+  assert.ok(Date.parse(found[1].since) <= Math.min(...firsts.map(Date.parse)), `${found[1].since} ${firsts}`);
+  assert.ok(found[0].fix.includes('outbox retry') && found[0].fix.endsWith(`--cause ${found[0].cause_id}`), found[0].fix);
+  assert.match(database.outbox(`retry -d shop --cause ${found[0].cause_id} --reason count`), /\b8\b/);
+  await inPage(app, OPERATOR, async (page) => {
+    const issues = page.locator('li.issue', { has: button(page, 'Retry all') });
+    await issues.nth(1).waitFor();
+    assert.equal(await page.locator('li.issue', { hasText: 'works again' }).count(), 0);
+    await save(page, `bugs-${store}-overview`);
+    assert.deepEqual(await violations(page), []);
+    await link(issues.filter({ hasText: SECOND }), 'Show messages').click();
+    await page.getByRole('row').filter({ hasText: 'order / range' }).nth(5).waitFor();
+    await show(page, 'lanes');
+    const causes = page.getByRole('row').filter({ has: button(page, 'Retry all') });
+    assert.equal(await causes.count(), 2);
+    await save(page, `bugs-${store}-lanes`);
+    assert.deepEqual(await violations(page), []);
+    await button(causes.filter({ hasText: SECOND }), 'Retry all').click();
+    await see(page, 'Retry 6 messages');
+    await page.getByLabel('Reason').fill('amounts fixed');
+    await confirm(page);
+    const [, retried, passed = 0] = /Retried: (\d)\.(?: Already under way or finished: (\d))?/.exec(await page.getByText('Retried: ').innerText());
+    assert.equal(Number(retried) + Number(passed), 6);
+    const audited = await Promise.all(ids.map(async (id) => (await app.get(`${OUTBOX}/messages/${id}/operations`)).linhas.length));
+    assert.deepEqual([audited.slice(0, taxes.length).includes(1), audited.filter(Boolean).length], [false, Number(retried)]);
+  });
+  for (const key of ranges) writeFileSync(`fixed-${key}`, '');
+  database.outbox(`retry -d shop --cause ${found[1].cause_id} --reason fixed --yes`);
+  await until(() => records(database, 'lanes').length === taxes.length);
+  assert.deepEqual((await findings()).map(({ count, cause_id: cause }) => [count, cause]), [[8, found[0].cause_id]]);
 }
 
 export default {
@@ -212,6 +267,26 @@ export default {
       await see(page, 'Discarded: 2.');
       assert.deepEqual(await Promise.all(ids.map((id) => app.statusOf(id))), ['Discarded', 'Discarded', 'DeadLettered']);
     }, `${app.root}/console/#/lanes`);
+  },
+
+  two_plain_exceptions_are_two_causes_behind_a_breaker_on_postgresql: () => retryTwoBugs('postgresql'),
+  two_plain_exceptions_are_two_causes_behind_a_breaker_on_sqlite: () => retryTwoBugs('sqlite'),
+
+  async two_bad_messages_are_a_cause_and_many_are_also_an_outage() {
+    const { app, findings } = await failUntilBreakerOpens('sqlite', ['few-1', 'few-2']);
+    assert.deepEqual((await findings()).map(({ kind, count }) => [kind, count]), [['lanes_failing', 2]]);
+    for (const key of keys('many', 4)) app.database.enqueue('acme', key);
+    await until(async () => (await findings()).some(({ kind, count }) => kind === 'breaker_open' && count === 6));
+    const [outage, ...others] = await findings();
+    assert.deepEqual([outage.actions.map(({ name }) => name), others], [['retry_lanes', 'probe'], []]);
+    assert.match(outage.headline, /shop keeps failing \(HANDLER_FAILED\): \S+ in /);
+  },
+
+  async failed_connections_from_two_places_are_one_outage_beside_a_bug() {
+    const closed = createServer(), down = `http://127.0.0.1:${await listen(closed)}/`;
+    closed.close();
+    const { findings } = await failUntilBreakerOpens('postgresql', [...keys('call', 4), 'range-alone'], { down });
+    assert.deepEqual((await findings()).map(({ kind, count }) => [kind, count]).sort(), [['breaker_open', 4], ['lanes_failing', 1]]);
   },
 
   async the_editor_warns_of_a_payload_that_is_too_large_and_saves_a_shorter_one() {

@@ -3,7 +3,7 @@
 /** @import { Action, Values } from '../core/dialog.js' */
 import { V1, post } from '../core/api.js';
 import { causeView } from '../core/cause.js';
-import { DRY_RUN } from '../core/dialog.js';
+import { DRY_RUN, countsOrNone } from '../core/dialog.js';
 import { parseBound } from '../core/time.js';
 import { code, e, facts } from '../core/view.js';
 import { deadLetters, events, number, t } from '../core/words.js';
@@ -27,8 +27,12 @@ export const groupFacts = (v) =>
 /** @param {Values} v @param {object} members @returns {Promise<DeadLettersRetried>} */
 const retryPage = (v, members) => post(`${V1}/dead-letters/retry`, { ...groupSelection(v), ...members });
 
-/** @param {Pick<DeadLettersRetried, 'succeeded' | 'failed' | 'reason'>} result */
-function retried({ succeeded, failed, reason }) {
+/** @param {string | null} reason */
+function throwIfRefused(reason) {
+  if (reason === 'colony paused')
+    throw new Error(
+      t('This colony is paused. Resume it, then retry.', 'Esta colônia está pausada. Retome-a e tente de novo.'),
+    );
   if (reason === 'no live listener')
     throw new Error(
       t(
@@ -36,6 +40,11 @@ function retried({ succeeded, failed, reason }) {
         'Nenhum processo desta colônia está em execução. Inicie-o e tente de novo.',
       ),
     );
+}
+
+/** @param {Pick<DeadLettersRetried, 'succeeded' | 'failed' | 'reason'>} result */
+function retried({ succeeded, failed, reason }) {
+  throwIfRefused(reason);
   if (reason === 'nothing pending') return t('Nothing was left to retry.', 'Não havia mais nada a repetir.');
   return (
     t(
@@ -44,6 +53,18 @@ function retried({ succeeded, failed, reason }) {
     ) + (reason ? t(' The colony has not finished yet.', ' A colônia ainda não terminou.') : '')
   );
 }
+
+/** @param {CursorMoved} moved */
+const dismissedView = ({ dismissed = 0, dismissed_ids: ids = [] }) =>
+  dismissed > 0 &&
+  e(
+    'p',
+    t(
+      `An operator dismissed ${number(dismissed)} of these, which the handler gets too. Dead letters: `,
+      `Um operador dispensou ${number(dismissed)} destes, que o handler também recebe. Dead letters: `,
+    ),
+    ids.map((id) => `#${id}`).join(', ') + (dismissed > ids.length ? ', …' : '.'),
+  );
 
 /** @type {Record<string, (v: Values) => Action>} */
 export const logActions = {
@@ -67,33 +88,38 @@ export const logActions = {
         total += page.selected;
         after = page.next ?? '';
       }
-      v.total = String(total);
+      Object.assign(v, { total: String(total), after: '0', done: '0', succeeded: '0', failed: '0' });
       return { possible: total > 0, body: [t('This retries ', 'Isto repete '), e('strong', deadLetters(total)), '.'] };
     },
     async run(progress) {
-      /** @type {Parameters<typeof retried>[0]} */
-      const sum = { succeeded: 0, failed: 0, reason: null };
       const total = Number(v.total);
-      for (let after = '0', done = 0, rows = FIRST_PAGE_ROWS; after && done < total && progress(done, total);) {
+      /** @param {string | null} reason */
+      const tally = (reason) =>
+        countsOrNone(v, retried({ succeeded: Number(v.succeeded), failed: Number(v.failed), reason }));
+      // After a failure, the button continues at the page that failed.
+      for (let rows = FIRST_PAGE_ROWS; v.after && Number(v.done) < total && progress(Number(v.done), total);) {
         const begun = performance.now();
         const page = await retryPage(v, {
-          after,
-          limit: Math.min(rows, total - done),
+          after: v.after,
+          limit: Math.min(rows, total - Number(v.done)),
           reason: v.reason,
           dry_run: false,
         });
-        if (done > 0 && page.selected === 0) break;
+        throwIfRefused(page.reason);
+        if (page.selected === 0) break;
         rows = Math.min(PAGE_ROWS_MAX, Math.ceil((rows * PAGE_MS) / (performance.now() - begun)));
-        done += page.selected;
-        sum.succeeded += page.succeeded;
-        sum.failed += page.failed;
+        v.done = String(Number(v.done) + page.selected);
+        v.succeeded = String(Number(v.succeeded) + page.succeeded);
+        v.failed = String(Number(v.failed) + page.failed);
+        v.after = page.next ?? '';
         // A page may hold only types that no running process handles.
-        sum.reason = page.reason === 'nothing pending' ? null : page.reason;
-        after = page.next ?? '';
-        if (sum.reason && done < total)
-          return retried(sum) + t(` Not started: ${number(total - done)}.`, ` Não iniciadas: ${number(total - done)}.`);
+        if (!page.reason || page.reason === 'nothing pending') continue;
+        const left = total - Number(v.done);
+        return (
+          tally(page.reason) + (left > 0 ? t(` Not started: ${number(left)}.`, ` Não iniciadas: ${number(left)}.`) : '')
+        );
       }
-      return retried(sum);
+      return tally(null);
     },
   }),
   pauseConsumer: (v) => ({
@@ -147,11 +173,14 @@ export const logActions = {
       v.position = moved.last_sequence; // "end" means the end that the user saw
       return {
         possible: true,
-        body: facts(
-          ['Cursor', `${moved.previous_sequence} → ${moved.last_sequence}`],
-          [t('Skips', 'Pula'), events(moved.skipped)],
-          [t('Delivers again', 'Entrega de novo'), events(moved.repeated)],
-        ),
+        body: [
+          facts(
+            ['Cursor', `${moved.previous_sequence} → ${moved.last_sequence}`],
+            [t('Skips', 'Pula'), events(moved.skipped)],
+            [t('Delivers again', 'Entrega de novo'), events(moved.repeated)],
+          ),
+          dismissedView(moved),
+        ],
       };
     },
     run: () =>

@@ -3,7 +3,7 @@
 /** @import { Action, Field, Values } from '../core/dialog.js' */
 import { ApiError, outbox, post } from '../core/api.js';
 import { causeView } from '../core/cause.js';
-import { DRY_RUN } from '../core/dialog.js';
+import { DRY_RUN, countsOrNone } from '../core/dialog.js';
 import { compact, diffLines, indent } from '../core/json.js';
 import { has } from '../core/state.js';
 import { code, copyButton, e, facts, h, jsonBlock, stateOptions } from '../core/view.js';
@@ -115,7 +115,8 @@ function bulk(v, verb) {
         for (const lane of page.linhas) sum.behind += lane.behind;
         after = page.next ?? '';
       }
-      Object.assign(v, { recent: String(sum.recent), old: String(sum.old), done: '0' });
+      Object.assign(v, { recent: String(sum.recent), old: String(sum.old), done: '0', passed: '0', after: '0' });
+      v.left = String(sum.recent + sum.old);
       return {
         possible: sum.recent + sum.old > 0,
         body: [
@@ -138,23 +139,32 @@ function bulk(v, verb) {
           ),
         );
       const tally = () =>
-        (verb === 'retry' ? t('Retried', 'Repetidas') : t('Discarded', 'Descartadas')) + `: ${number(Number(v.done))}.`;
+        (verb === 'retry' ? t('Retried', 'Repetidas') : t('Discarded', 'Descartadas')) +
+        `: ${number(Number(v.done))}.` +
+        (Number(v.passed) > 0
+          ? t(
+              ` Already under way or finished: ${number(Number(v.passed))}.`,
+              ` Já em andamento ou concluídas: ${number(Number(v.passed))}.`,
+            )
+          : '');
       try {
-        // A page also holds the old messages that it passes over.
-        let left = Number(v.recent) + Number(v.old) - Number(v.done);
-        for (let after = '0'; after && left > 0 && progress(Number(v.done), total); left -= BULK_ROWS) {
-          const page = await send({ after, limit: Math.min(BULK_ROWS, left), ...members });
+        // After a failure, the button continues at the page that failed.
+        while (v.after && Number(v.left) > 0 && progress(Number(v.done), total)) {
+          const page = await send({ after: v.after, limit: Math.min(BULK_ROWS, Number(v.left)), ...members });
           v.done = String(Number(v.done) + page.count);
-          after = page.next ?? '';
+          v.passed = String(Number(v.passed) + page.passed);
+          v.left = String(Number(v.left) - BULK_ROWS); // a page also holds the old messages that it passes over
+          v.after = page.next ?? '';
         }
       } catch (error) {
-        if (error instanceof ApiError) {
+        if (error instanceof ApiError && !error.uncertain && !v.uncertain) {
           v.done = String(Number(v.done) + error.done);
+          v.left = String(Number(v.left) - error.done);
           error.message += ` (${tally()})`;
         }
         throw error;
       }
-      return tally();
+      return countsOrNone(v, tally());
     },
   };
 }
@@ -408,7 +418,9 @@ export const outboxActions = {
     },
   }),
   resumeTenant: (v) => ({
-    title: t(`Resume ${v.tenant} at ${v.destination}`, `Retomar ${v.tenant} em ${v.destination}`),
+    title: v.destination
+      ? t(`Resume ${v.tenant} at ${v.destination}`, `Retomar ${v.tenant} em ${v.destination}`)
+      : t(`Resume ${v.tenant} at every destination`, `Retomar ${v.tenant} em todos os destinos`),
     text: t('The waiting messages are sent, in order.', 'As mensagens à espera são enviadas, na ordem.'),
     confirm: t('Resume', 'Retomar'),
     run: () =>

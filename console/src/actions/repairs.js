@@ -1,9 +1,9 @@
 // Actions that close a finding: dismissing dead letters, retiring a consumer, resending messages and revealing answers.
 /** @import { Dismissed, OutboxAttemptsRevealed, OutboxResent, Retired } from '../records.js' */
 /** @import { Action, Preview, Values } from '../core/dialog.js' */
-import { V1, outbox, post } from '../core/api.js';
+import { ApiError, V1, outbox, post } from '../core/api.js';
 import { causeView } from '../core/cause.js';
-import { DRY_RUN } from '../core/dialog.js';
+import { DRY_RUN, countsOrNone } from '../core/dialog.js';
 import { localText } from '../core/texts.js';
 import { parseBound } from '../core/time.js';
 import { code, e, exactly, facts, h } from '../core/view.js';
@@ -71,7 +71,7 @@ const dismissal = (v, path, selection) => ({
   async preview() {
     /** @type {Dismissed} */
     const { dismissed, newest_id: newest } = await post(path, { ...selection, ...DRY_RUN });
-    v.total = String(dismissed);
+    Object.assign(v, { total: String(dismissed), done: '0' });
     if (!v.id) v.newest = newest; // none that fails after the count
     return {
       possible: dismissed > 0,
@@ -79,15 +79,16 @@ const dismissal = (v, path, selection) => ({
     };
   },
   async run(progress) {
-    let dismissed = 0;
+    let dismissed = Number(v.done);
     for (const total = Number(v.total); dismissed < total && progress(dismissed, total);) {
       const limit = v.id ? null : Math.min(DISMISS_ROWS, total - dismissed);
       /** @type {Dismissed} */
       const page = await post(path, { ...selection, newest_id: v.newest, limit, reason: v.reason, dry_run: false });
       if (page.dismissed === 0) break;
       dismissed += page.dismissed;
+      v.done = String(dismissed);
     }
-    return t(`Dismissed: ${number(dismissed)}.`, `Dispensadas: ${number(dismissed)}.`);
+    return countsOrNone(v, t(`Dismissed: ${number(dismissed)}.`, `Dispensadas: ${number(dismissed)}.`));
   },
 });
 
@@ -191,10 +192,11 @@ function resend(v, selection) {
           v.after = page.next ?? '';
         }
       } catch (error) {
-        if (error instanceof Error && Number(v.done) > 0) error.message += ` (${tally()})`;
+        if (error instanceof ApiError && !error.uncertain && !v.uncertain && Number(v.done) > 0)
+          error.message += ` (${tally()})`;
         throw error;
       }
-      return tally();
+      return countsOrNone(v, tally());
     },
   };
 }

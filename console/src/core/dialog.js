@@ -32,6 +32,16 @@ export const defineActions = (more) => Object.entries(more).forEach(([name, acti
 /** The API wants a reason for a dry run too, and stores none. */
 export const DRY_RUN = { reason: 'dry run', dry_run: true };
 
+/** The result of a paged action. A page whose response was lost may have been carried out.
+ * @param {Values} v @param {string} counts */
+export const countsOrNone = (v, counts) =>
+  v.uncertain
+    ? t(
+        'Done. The count is unknown, because a response was lost.',
+        'Concluído. A quantidade é desconhecida, pois uma resposta se perdeu.',
+      )
+    : counts;
+
 /** In a long form, a result would otherwise appear behind the buttons. @param {Element | null} element */
 const scrollIntoView = (element) => element?.scrollIntoView({ block: 'nearest' });
 
@@ -117,6 +127,7 @@ async function submit(dialog, action) {
     if (open === dialog) closeDialog();
     toast(result);
   } catch (error) {
+    if (error instanceof ApiError && error.uncertain) dialog.values.uncertain = 'yes';
     if (open !== dialog && error instanceof ApiError) toast(`${action.title}: ${error.summary} ${error.message}`);
     throw error;
   } finally {

@@ -91,6 +91,12 @@ const selectionOf = ({ colonia, cause = '', error_class, error }) => ({
   error: error_class ? '' : error,
 });
 
+/** A colony's dead letters within the screen's filters. @param {string} colonia @param {DeadLetterGroup[]} groups */
+function filtered(colonia, groups) {
+  const { cause = '', error = '' } = query();
+  return { ...(cause && causeValues(groups[0])), colonia, cause, error };
+}
+
 /** @param {string} colonia @param {DeadLetterGroup[]} groups */
 const colonyCard = (colonia, groups) =>
   card(
@@ -127,8 +133,12 @@ const colonyCard = (colonia, groups) =>
       '',
       (group) => `${group.cause} ${selectionOf(group).error}`,
     ),
-    actionButton(t('Retry colony', 'Repetir colônia'), 'retryDeadLetters', { colonia }),
-    actionButton(t('Dismiss all', 'Dispensar todas'), 'dismissDeadLetters', { colonia }, 'danger'),
+    actionButton(
+      query().cause || query().error ? t('Retry all', 'Repetir todas') : t('Retry colony', 'Repetir colônia'),
+      'retryDeadLetters',
+      filtered(colonia, groups),
+    ),
+    actionButton(t('Dismiss all', 'Dispensar todas'), 'dismissDeadLetters', filtered(colonia, groups), 'danger'),
   );
 
 export function deadLetters() {
@@ -153,15 +163,17 @@ export function deadLetters() {
         options: stateOptions('unresolved', 'pendente', 'retrying', 'failed_permanent', 'resolved', 'dismissed'),
       },
     ),
-    loaded(groups, ({ linhas }) => {
-      const shown = linhas.filter((group) => (!error || group.error === error) && (!cause || group.cause === cause));
-      return [...new Set(shown.map((group) => group.colonia))].map((colonia) =>
-        colonyCard(
-          colonia,
-          shown.filter((group) => group.colonia === colonia),
-        ),
-      );
-    }),
+    // A group's buttons take all its unresolved dead letters, whatever their state.
+    status === 'unresolved' &&
+      loaded(groups, ({ linhas }) => {
+        const shown = linhas.filter((group) => (!error || group.error === error) && (!cause || group.cause === cause));
+        return [...new Set(shown.map((group) => group.colonia))].map((colonia) =>
+          colonyCard(
+            colonia,
+            shown.filter((group) => group.colonia === colonia),
+          ),
+        );
+      }),
     card(
       t('Newest first', 'Mais recentes primeiro'),
       deadLetterList(

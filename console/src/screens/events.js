@@ -115,6 +115,9 @@ export function eventList() {
 export const useEvent = (id) =>
   useLoaded(`event ${id}`, () => getCloudEvents(`/api/events/${encodeURIComponent(id)}`), ONCE);
 
+/** Its schema's URN ends in the version. @param {CloudEvent} event */
+const versionOf = ({ dataschema }) => decodeURIComponent(dataschema.slice(dataschema.lastIndexOf(':') + 1));
+
 export function event() {
   const { id = '' } = query(),
     resource = useEvent(id);
@@ -131,7 +134,7 @@ export function event() {
         null,
         facts(
           [t('Sequence', 'Sequência'), one.sequence],
-          [t('Type', 'Tipo'), link(href('types', { tipo: one.type }), one.type)],
+          [t('Type', 'Tipo'), link(href('types', { tipo: one.type, version: versionOf(one) }), one.type)],
           ['Schema', code(one.dataschema)],
           [t('Origin', 'Origem'), one.source],
           [t('Occurred', 'Ocorreu'), exactly(one.time)],

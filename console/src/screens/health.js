@@ -33,8 +33,12 @@ export const useOverview = (points = '1') =>
   use(`${V1}/overview`, { points }, has('service') ? 3000 : 15_000, state.language);
 
 /** The screen that has the details. @param {Finding} finding */
-function details({ kind, source, destination, tenant, colonia, instance, code: errorCode, cause_id: cause }) {
+function details(finding) {
+  const { kind, source, destination, tenant, colonia, instance, code: errorCode, cause_id: cause } = finding;
   const status = LANE_STATUS.get(kind ?? '');
+  // A failure behind an open breaker uses no attempt, so its lane has another status.
+  if (source && destination && cause && finding.error_class && status === 'Failed')
+    return href('lanes', { source, tenant, destination, code: errorCode, cause });
   if (source && ABOUT_WORKERS.has(kind ?? '')) return href('workers', { source });
   if (source && destination)
     return href('lanes', { source, tenant, destination, status, code: status && errorCode, cause: status && cause });

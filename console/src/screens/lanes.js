@@ -38,7 +38,7 @@ const groupHref = (source, group, tenant) =>
     destination: group.destination,
     code: group.code,
     cause: group.cause,
-    status: { dead: 'DeadLettered', failing: 'Failed', held: null }[group.state],
+    status: { dead: 'DeadLettered', failing: group.error_class ? null : 'Failed', held: null }[group.state],
   });
 
 /** @param {OutboxLane} lane */
@@ -57,7 +57,9 @@ function groupButtons(source, group) {
     ...causeValues(sharedCause(group)),
   };
   return [
-    group.state === 'dead' && group.code && actionButton(t('Retry all', 'Repetir todas'), 'retryGroup', values),
+    (group.state === 'dead' || (group.state === 'failing' && group.error_class)) &&
+      group.code &&
+      actionButton(t('Retry all', 'Repetir todas'), 'retryGroup', values),
     ((group.state === 'dead' && group.code) || group.code === 'ROUTE_REMOVED') &&
       actionButton(t('Discard all', 'Descartar todas'), 'discardGroup', values, 'danger'),
     group.state === 'held' &&

@@ -1,5 +1,6 @@
 // The inbox, tenants and the audit trail.
 /** @import { AuditActions, AuditRow, InboxConflict, InboxEntry, OutboxOperation, OutboxTenant } from '../records.js' */
+/** @import { OutboxTenantState } from '../records.js' */
 /** @import { Page, Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, V1, outbox, use, useSearch } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
@@ -16,7 +17,9 @@ import {
   jsonBlock,
   link,
   list,
+  loaded,
   note,
+  table,
   tabs,
   timeColumn,
   timeFilters,
@@ -92,6 +95,41 @@ export function inbox() {
   ];
 }
 
+/** The list of backlogs lacks the destinations at which a tenant has no messages.
+ * @param {string} source @param {string} [tenant] */
+function pausesCard(source, tenant) {
+  /** @type {Resource<{ tenants: OutboxTenantState[] }>} */
+  const states = use(outbox(source, 'breakers'));
+  return loaded(states, (data) => {
+    const pauses = data.tenants.filter((row) => row.paused_at && (tenant ?? row.tenant_id) === row.tenant_id);
+    return (
+      pauses.length > 0 &&
+      card(
+        t('Pauses', 'Pausas'),
+        table(
+          pauses,
+          [
+            { title: 'Tenant', value: (row) => row.tenant_id },
+            { title: t('Destination', 'Destino'), value: (row) => row.destination },
+            timeColumn(t('Since', 'Desde'), (row) => row.paused_at),
+            { title: t('Reason', 'Motivo'), kind: 'wide', value: (row) => `${row.paused_by}: ${row.pause_reason}` },
+            {
+              title: '',
+              kind: 'actions',
+              show: ({ tenant_id: name, destination }) => [
+                actionButton(t('Resume', 'Retomar'), 'resumeTenant', { source, tenant: name, destination }),
+                actionButton(t('Resume everywhere', 'Retomar em todos'), 'resumeTenant', { source, tenant: name }),
+              ],
+            },
+          ],
+          '',
+          (row) => `${row.destination} ${row.tenant_id}`,
+        ),
+      )
+    );
+  });
+}
+
 export function tenants() {
   const source = currentSource(),
     tenant = currentTenant();
@@ -111,6 +149,7 @@ export function tenants() {
       scope(),
     ),
     state.me.all_tenants && filters(...tenantFilter()),
+    state.me.all_tenants && pausesCard(source, tenant),
     card(
       null,
       list(

@@ -1,7 +1,7 @@
 // The messages and events of an aggregate or a correlation id, from all sources, each below its cause.
-/** @import { OutboxMessage, Story, StoryDelivery, StoryGap, StoryStep } from '../records.js' */
+/** @import { DeadLetter, OutboxMessage, Story, StoryDelivery, StoryGap, StoryStep } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
-import { ONCE, V1, get, outbox, use, useLoaded } from '../core/api.js';
+import { ONCE, V1, get, outbox, useLoaded } from '../core/api.js';
 import { causeView } from '../core/cause.js';
 import { actionButton } from '../core/dialog.js';
 import { has, here, href, pick, query, queryString, seesLog, state } from '../core/state.js';
@@ -10,7 +10,8 @@ import { count, heldBecause, number, t } from '../core/words.js';
 
 const INDENT_MAX = 8,
   SCREEN_STEPS = 10,
-  WATCH_MS = 3000;
+  WATCH_MS = 3000,
+  WATCHED_AT_ONCE = 5;
 
 /** @param {string | null} source @param {Pick<StoryStep, 'tenant_id' | 'aggregate_type' | 'aggregate_key'>} row */
 export const storyHref = (source, { tenant_id, aggregate_type, aggregate_key }) =>
@@ -32,7 +33,36 @@ async function read(url, last) {
   return { ...fresh, confirmAt: Date.now() + Math.max(WATCH_MS, 10 * (Date.now() - began)) };
 }
 
-/** A story scans every source and may be audited, so it is not polled. The message that should move next is.
+/** A delivery that can change: the URL that has its status, and the status in the story.
+ * @typedef {{ url: string, destination: string, status: string | null }} Watched */
+
+/** A message that waits behind another changes only after that one. @param {Story} story @returns {Watched[]} */
+function unfinished({ steps }) {
+  const all = steps.flatMap(({ kind, source, id, deliveries }) =>
+    deliveries.flatMap(({ destination, status, dead_letter, head_id, head_status }) => {
+      if (dead_letter) return [{ url: `${V1}/dead-letters/${dead_letter}`, destination, status }];
+      if (kind !== 'message' || !source || status === 'Dispatched' || status === 'Discarded') return [];
+      return [{ url: outbox(source, 'messages', head_id ?? id), destination, status: head_id ? head_status : status }];
+    }),
+  );
+  return [...new Map(all.map((one) => [`${one.url} ${one.destination}`, one])).values()];
+}
+
+/** Checks the next few deliveries in turn. `change` describes one that no longer has its status.
+ * @param {Watched[]} watched @param {number} first @returns {Promise<{ next: number, change?: string }>} */
+async function findChange(watched, first) {
+  const end = first + Math.min(watched.length, WATCHED_AT_ONCE);
+  for (let i = first; i < end; i++) {
+    const { url, destination, status } = watched[i % watched.length];
+    /** @type {OutboxMessage | DeadLetter} */
+    const row = await get(url);
+    const current = 'deliveries' in row ? row.deliveries.find((one) => one.destination === destination) : row;
+    if (current && current.status !== status) return { next: i + 1, change: JSON.stringify([url, status, current]) };
+  }
+  return { next: end };
+}
+
+/** A story scans every source and may be audited, so it is not polled. Its unfinished deliveries are.
  * @returns {Resource<Story>} */
 function useStory() {
   const url = `${V1}/outbox/story${queryString(pick('id', 'source', 'tenant', 'aggregate_type', 'aggregate_key', 'scan'))}`;
@@ -43,19 +73,14 @@ function useStory() {
   if (!resource.data) return reading('');
   const { confirmAt } = resource.data;
   if (state.live && confirmAt && confirmAt <= Date.now()) return reading(String(confirmAt));
-  const [next] = resource.data.steps
-    .flatMap(({ kind, source, id, deliveries }) =>
-      kind === 'message' && source ? deliveries.map((one) => ({ ...one, source, id })) : [],
-    )
-    .filter(({ status }) => status !== 'Dispatched' && status !== 'Discarded')
-    .sort((a, b) => Number(a.stuck) - Number(b.stuck));
-  if (!next) return resource;
-  /** @type {Resource<OutboxMessage>} */
-  const watched = use(outbox(next.source, 'messages', next.id), {}, WATCH_MS),
-    current = watched.data?.deliveries.find(({ destination }) => destination === next.destination);
-  return current && current.status !== next.status
-    ? reading(JSON.stringify([next.id, next.status, current]))
-    : resource;
+  const watched = unfinished(resource.data);
+  if (watched.length === 0) return resource;
+  const { data } = useLoaded(
+    JSON.stringify(watched),
+    (/** @type {Awaited<ReturnType<typeof findChange>> | undefined} */ last) => findChange(watched, last?.next ?? 0),
+    WATCH_MS,
+  );
+  return data?.change ? reading(data.change) : resource;
 }
 
 /** The buttons of a message that waits behind another act on that one. @param {StoryStep} step @param {StoryDelivery} one */

@@ -3,6 +3,89 @@
 -- Partition maintenance replaces routines too, under this lock.
 DO $$ BEGIN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END $$;
 
+-- source: core/consumer_lag_without_letters c17c2b97c835f46900cf7e147c0802e58bcb0070c74f166bd756adf85bde1636
+
+-- A failure leaves the cursor before its event, but an event that has a dead letter is not waiting. Returns the lag
+-- without such events, or no row if the colony has no dead letter after the cursor. It reads at most 10,000 events: if
+-- that many follow the cursor and the first has failed, it counts from the colony's newest dead letter.
+-- Index: event_log_tipo_sequence_idx, and the two on a dead letter's colony.
+CREATE OR REPLACE FUNCTION core.consumer_lag_without_letters(p_colonia text, p_tipo text, p_after bigint, p_lag bigint)
+    RETURNS TABLE (lag bigint, oldest timestamptz)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_sort = off
+    SET enable_incremental_sort = off SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    newest bigint;
+BEGIN
+    IF p_lag = 0 THEN RETURN; END IF;
+    SELECT d.sequence_number
+    INTO newest
+    FROM core.dead_letter_queue d
+    WHERE d.colonia = p_colonia AND d.sequence_number > p_after
+    ORDER BY d.colonia DESC, d.sequence_number DESC
+    LIMIT 1;
+    IF newest IS NULL THEN RETURN; END IF;
+    IF p_lag >= 10000 THEN
+        IF NOT EXISTS (
+            SELECT FROM core.dead_letter_queue d
+            WHERE d.colonia = p_colonia
+                AND (
+                    SELECT (r.status, r.tentativas) = (d.status, d.tentativas)
+                    FROM core.dead_letter_rewind r
+                    WHERE r.dead_letter_id = d.id) IS NOT TRUE
+                AND d.event_id = (
+                    SELECT e.event_id
+                    FROM core.event_position e
+                    WHERE e.tipo = ANY (ARRAY[p_tipo]) AND e.sequence_number > p_after
+                    ORDER BY e.tipo, e.sequence_number
+                    LIMIT 1)) THEN
+            RETURN;
+        END IF;
+        p_after := newest;
+    END IF;
+    RETURN QUERY
+        SELECT count(*), min(w.criado_em)::timestamptz
+        FROM (
+            SELECT e.event_id, e.criado_em
+            FROM core.event_position e
+            WHERE e.tipo = ANY (ARRAY[p_tipo]) AND e.sequence_number > p_after
+            ORDER BY e.tipo, e.sequence_number
+            LIMIT 10000) w
+        WHERE (
+            SELECT d.id
+            FROM core.dead_letter_queue d
+            WHERE d.event_id = w.event_id AND d.colonia = p_colonia
+                AND (
+                    SELECT (r.status, r.tentativas) = (d.status, d.tentativas)
+                    FROM core.dead_letter_rewind r
+                    WHERE r.dead_letter_id = d.id) IS NOT TRUE) IS NULL;
+END
+$$;
+
+-- source: core/cursor_rewind ba7d5fbecea2025f37bc2e5f8b8436b4ef4f1817b8cb2057572aec840deed3b5
+
+-- core.cursor_set for a rewind: every event after p_sequence becomes due, also if it was finished or its dead letter is
+-- closed. Index: the one on a dead letter's colony and sequence number.
+CREATE OR REPLACE FUNCTION core.cursor_rewind(p_colonia text, p_tipo text, p_sequence bigint, p_entity text,
+    p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+BEGIN
+    IF NOT core.cursor_set(p_colonia, p_tipo, p_sequence, p_entity, p_entity_id, p_change, p_action, p_user, p_metadata)
+    THEN
+        RETURN false;
+    END IF;
+    DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = p_tipo;
+    INSERT INTO core.dead_letter_rewind (dead_letter_id, status, tentativas)
+    SELECT d.id, d.status, d.tentativas
+    FROM core.dead_letter_queue d
+    WHERE d.colonia = p_colonia
+        AND d.sequence_number > p_sequence
+        AND d.status IN ('resolved', 'failed_permanent')
+        AND (SELECT e.tipo FROM core.event_position e WHERE e.sequence_number = d.sequence_number) = p_tipo
+    ON CONFLICT (dead_letter_id) DO UPDATE SET status = excluded.status, tentativas = excluded.tentativas;
+    RETURN true;
+END
+$$;
+
 -- source: core/cursor_set 8396d5612897d3631b600429672c37381640ed9da02867e5c36b046c879c2825
 
 -- Moves one cursor to any position, recreates it where it was lost, and voids the lease of its consumer. A move that
@@ -50,6 +133,57 @@ BEGIN
     INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
     VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
     RETURN true;
+END
+$$;
+
+-- source: core/dead_letters_purge e64da805d92731dc5641ab790b4c4dbe41d17ab307f1b0b6d487cb1d822822ff
+
+-- Deletes up to p_limit of them, and as many finished reprocessing requests of that age. Returns the number of dead
+-- letters. Skips locked rows.
+CREATE OR REPLACE FUNCTION core.dead_letters_purge(p_age_ms bigint, p_limit bigint, p_user text) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    before CONSTANT timestamptz := clock_timestamp() - p_age_ms * interval '1 millisecond';
+    chosen CONSTANT bigint[] := ARRAY(SELECT d.id FROM core.dead_letter_queue d
+        WHERE d.id = ANY (ARRAY(SELECT core.dead_letters_purgeable(before, p_limit))) AND d.status || '' = 'resolved'
+            AND coalesce(d.resolvido_em, d.ultima_tentativa) < before FOR UPDATE SKIP LOCKED);
+    numbers bigint[];
+BEGIN
+    DELETE FROM core.reprocess_request r
+    WHERE r.id = ANY (ARRAY(SELECT o.id FROM core.reprocess_request o ORDER BY o.id LIMIT p_limit))
+        AND r.status IN ('done', 'withdrawn')
+        AND coalesce(r.done_at, r.created_at) < before;
+    IF chosen = '{}' THEN RETURN 0; END IF;
+    DELETE FROM core.dead_letter_lease l WHERE l.dead_letter_id = ANY (chosen);
+    DELETE FROM core.dead_letter_cause c WHERE c.dead_letter_id = ANY (chosen);
+    DELETE FROM core.dead_letter_rewind r WHERE r.dead_letter_id = ANY (chosen);
+    DELETE FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = ANY (chosen);
+    WITH purged AS (
+        DELETE FROM core.dead_letter_queue d
+        WHERE d.id = ANY (chosen)
+        RETURNING d.colonia, d.event_id, d.sequence_number
+    ), failures AS (
+        DELETE FROM core.kafka_failure f
+        USING purged p
+        WHERE (f.colonia, f.event_id) = (p.colonia, p.event_id)
+    )
+    SELECT array_agg(p.sequence_number)
+    INTO numbers
+    FROM purged p
+    WHERE p.sequence_number <= (SELECT core.archive_horizon());
+    -- The next sweep deletes the keys that stayed for these dead letters.
+    IF numbers IS NOT NULL THEN
+        UPDATE core.archive_part p
+        SET keys_swept_to = p.first_sequence - 1
+        WHERE p.keys_swept_to IS NOT NULL
+            AND p.last_sequence = ANY (ARRAY(
+                SELECT (SELECT min(o.last_sequence) FROM core.archive_part o WHERE o.last_sequence >= n)
+                FROM unnest(numbers) n));
+    END IF;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('dead-letter-queue', 'resolved', 'Deleted', 'trilha.dead-letter-queue.purged', p_user,
+        jsonb_build_object('purged', cardinality(chosen), 'age_ms', p_age_ms));
+    RETURN cardinality(chosen);
 END
 $$;
 

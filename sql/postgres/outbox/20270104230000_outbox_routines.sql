@@ -4457,10 +4457,11 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_attempts(p_message uuid, p_destination te
     ORDER BY a.at, d.name, a.attempt
 $$;
 
--- source: outbox/outbox_lanes 8fb234ffa2222fb2b86a1f3b0d3f05220ea02dd1a2eaa137231c8306bcfee73f
+-- source: outbox/outbox_lanes 63547cff69c93a69c6b084dc9828957808cbcf567a78a6297560548624757059
 
 -- Lanes with work and their causes: dead ones first, then the oldest failures; with p_after, by place from there on.
 -- A NULL filter matches all, and the cause 'none' matches the lanes without one.
+-- The state 'Retriable' matches the dead lanes, and those that failed at any time and that at most a breaker holds.
 -- `behind` counts the lane's messages after the head, up to 1,000.
 -- No locks. Reads every lane, causes until the page is full, and messages only for the page.
 CREATE OR REPLACE FUNCTION {{p}}outbox_lanes(p_tenant text, p_destination text, p_state text, p_code text,
@@ -4496,9 +4497,10 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lanes(p_tenant text, p_destination text, 
         FROM lane l
         WHERE (p_tenant IS NULL OR l.tenant_id = p_tenant)
             AND (p_destination IS NULL OR l.name = p_destination)
-            AND (p_state IS NULL OR l.status = p_state)
+            AND (p_state IS NULL OR l.status = p_state OR (p_state = 'Retriable'
+                AND (l.state = 'X' OR (l.failed_at IS NOT NULL AND coalesce(l.held = 'BREAKER_OPEN', true)))))
             AND (p_code IS NULL OR p_code IN (l.error_code, l.held))
-            AND (p_before IS NULL OR l.failed_at < p_before)
+            AND (p_before IS NULL OR l.failed_at < p_before OR (p_state = 'Retriable' AND l.state <> 'X'))
             AND (p_after IS NULL OR l.place > p_after)
         ORDER BY CASE WHEN p_after IS NOT NULL THEN l.place END, l.state = 'X' DESC, l.attempts > 0 DESC, l.failed_at,
             l.tenant_id, l.aggregate_type, l.aggregate_key, l.name
@@ -4739,10 +4741,11 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_backlogs(p_counts_messages boolean)
     CROSS JOIN LATERAL (SELECT s.head_at, coalesce(s.messages, 0)::bigint, coalesce(s.behind_dead, 0)::bigint) m
 $$;
 
--- source: outbox/outbox_blocked e81c50b7de98ecd1b51d9bd20825174d12edb321370dd62e138f49ef7bbc7735
+-- source: outbox/outbox_blocked 39c68ba43ac9efbe9d2fa641b1773229c83ee734c6fbeee408d3671941a87deb
 
 -- Dead, failing and held lanes by destination and code, with the tenant and the type that they share.
--- p_by_cause splits the dead and the failing ones by cause too.
+-- p_by_cause splits the dead and the failing ones by cause too. A lane whose handler threw then counts as failing
+-- behind an open breaker too, unless the breaker lets only probes pass. A group's age counts from its first failure.
 -- A lane also counts as failing when its failure used no attempt, and it stays in its group while it is being retried.
 -- If more than p_heads_max lanes have failed with one code at a destination, their types and causes are not read.
 -- No locks. Reads every lane, and again if some have failed.
@@ -4772,7 +4775,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_
         GROUP BY g.failure
         HAVING p_heads_max IS NULL OR sum(g.lanes) <= p_heads_max
     ), lane AS (
-        SELECT h.name, l.*, l.failed_at IS NOT NULL AND l.aggregate_id IS NULL AS is_unexamined,
+        SELECT h.name, h.code AS hold_of_all, l.*, l.failed_at IS NOT NULL AND l.aggregate_id IS NULL AS is_unexamined,
             CASE
                 WHEN l.state = 'X' THEN NULL
                 WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
@@ -4803,31 +4806,54 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_
             FROM grouped g
             WHERE g.failure IS NULL OR g.failure NOT IN (TABLE examined)) l
         JOIN hold h ON h.destination = l.destination OFFSET 0 -- keeps each subquery to one run for a lane
+    ), with_cause AS (
+        SELECT l.*, c.*,
+            c.cause IS NOT NULL AND l.held = 'BREAKER_OPEN' AND l.hold_of_all IS DISTINCT FROM 'BREAKER_OPEN'
+                AND NOT EXISTS (
+                    SELECT FROM {{p}}outbox_tenant_breaker t
+                    WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id AND t.state = 'held')
+                AS is_retried,
+            CASE WHEN l.failed_at IS NOT NULL THEN least(l.failed_at, l.failing_since, (
+                SELECT a.at
+                FROM {{p}}outbox_attempt a
+                WHERE c.cause IS NOT NULL
+                    AND a.aggregate_id = l.aggregate_id
+                    AND a.aggregate_sequence = l.head_sequence
+                    AND a.destination = l.destination
+                    AND a.cause = c.cause
+                ORDER BY a.attempt
+                LIMIT 1)) END AS first_failed_at
+        FROM lane l
+        LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence,
+            CASE WHEN p_by_cause AND NOT l.is_unexamined THEN l.failed_at END) c ON true
+        WHERE l.state = 'X'
+            OR l.failed_at IS NOT NULL
+            OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
+            OR ((l.held IS NOT NULL OR l.attempts > 0) AND (l.state = 'R' OR l.due_at <= statement_timestamp()))
+        OFFSET 0 -- as above
+    ), blocked AS (
+        SELECT l.*, CASE WHEN l.is_retried THEN NULL ELSE l.held END AS hold
+        FROM with_cause l
     )
     SELECT l.name,
-        CASE WHEN l.state = 'X' THEN 'dead' WHEN l.held IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE
-            "C" AS group_state,
-        coalesce(l.held, l.error_code) COLLATE "C" AS group_code, sum(l.lanes)::bigint,
-        min(coalesce(l.failed_at, CASE WHEN l.due_at <= statement_timestamp() THEN l.due_at END)),
-        min(l.error_text COLLATE "C"), count(DISTINCT l.tenant_id),
+        CASE WHEN l.state = 'X' THEN 'dead' WHEN l.hold IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C"
+            AS group_state,
+        coalesce(l.hold, l.error_code) COLLATE "C" AS group_code,
+        sum(l.lanes)::bigint,
+        min(coalesce(l.first_failed_at, CASE WHEN l.due_at <= statement_timestamp() THEN l.due_at END)),
+        min(l.error_text COLLATE "C"),
+        count(DISTINCT l.tenant_id),
         CASE WHEN min(l.tenant_id) = max(l.tenant_id) THEN min(l.tenant_id) END,
         CASE
             WHEN min(l.message_type) = max(l.message_type) AND NOT bool_or(l.is_unexamined) THEN min(l.message_type)
         END,
-        min(l.failing_since) FILTER (WHERE l.attempts > 0),
-        min(l.due_at) FILTER (WHERE l.state = 'R' AND l.held IS NULL),
-        CASE WHEN p_by_cause AND l.held IS NULL AND NOT l.is_unexamined THEN coalesce(c.cause, 'none') END COLLATE
-            "C" AS group_cause,
-        CASE WHEN min(c.cause) = max(c.cause) AND NOT bool_or(l.is_unexamined) THEN min(c.error_class) END,
-        CASE WHEN min(c.cause) = max(c.cause) AND NOT bool_or(l.is_unexamined) THEN min(c.error_location) END
-    FROM lane l
-    LEFT JOIN LATERAL {{p}}outbox_head_cause(l.destination, l.aggregate_id, l.head_sequence,
-        CASE WHEN p_by_cause AND NOT l.is_unexamined THEN l.failed_at END) c
-        ON true
-    WHERE l.state = 'X'
-        OR l.failed_at IS NOT NULL
-        OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
-        OR ((l.held IS NOT NULL OR l.attempts > 0) AND (l.state = 'R' OR l.due_at <= statement_timestamp()))
+        min(coalesce(l.first_failed_at, l.failing_since)) FILTER (WHERE l.attempts > 0 OR l.is_retried),
+        min(l.due_at) FILTER (WHERE l.state = 'R' AND l.hold IS NULL),
+        CASE WHEN p_by_cause AND l.hold IS NULL AND NOT l.is_unexamined THEN coalesce(l.cause, 'none') END COLLATE "C"
+            AS group_cause,
+        CASE WHEN min(l.cause) = max(l.cause) AND NOT bool_or(l.is_unexamined) THEN min(l.error_class) END,
+        CASE WHEN min(l.cause) = max(l.cause) AND NOT bool_or(l.is_unexamined) THEN min(l.error_location) END
+    FROM blocked l
     GROUP BY l.name, group_state, group_code, group_cause
     ORDER BY group_state, sum(l.lanes) DESC, l.name COLLATE "C", group_code NULLS FIRST, group_cause NULLS FIRST
     LIMIT p_limit

@@ -94,6 +94,10 @@ FROM (
     ORDER BY s.sequence_number
     LIMIT $3::int8) page
 LEFT JOIN core.dead_letter_queue d ON d.event_id = page.event_id AND d.colonia = $4::text
+    AND (
+        SELECT (r.status, r.tentativas) = (d.status, d.tentativas)
+        FROM core.dead_letter_rewind r
+        WHERE r.dead_letter_id = d.id) IS NOT TRUE
 ORDER BY page.sequence_number;
 
 -- name: count_of_type

@@ -123,6 +123,11 @@ SELECT c.tipo, c.last_sequence, c.problem, c.resume_after FROM core.cursors_chec
 -- Locks the lease's, the anchor's and the cursor's row. Index: their primary keys.
 SELECT core.cursor_set($1::text, $2::text, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::text, $9::text::jsonb);
 
+-- name: cursor_rewind
+-- Locks as cursor_set. The routine's file names its index.
+SELECT core.cursor_rewind($1::text, $2::text, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::text,
+    $9::text::jsonb);
+
 -- name: log_has_mark
 -- No locks. Index: event_log_pkey. A mark below the oldest event cannot be checked, and hides no event.
 SELECT $1::int8 = 0 OR coalesce(
@@ -152,6 +157,10 @@ SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.or
     coalesce(d.status IN ('resolved', 'failed_permanent'), false), coalesce(d.tentativas, 0)
 FROM core.events_after_cursors($2::text[], $3::int8[], $4::int8) e
 LEFT JOIN core.dead_letter_queue d ON d.event_id = e.event_id AND d.colonia = $1::text
+    AND (
+        SELECT (r.status, r.tentativas) = (d.status, d.tentativas)
+        FROM core.dead_letter_rewind r
+        WHERE r.dead_letter_id = d.id) IS NOT TRUE
 ORDER BY e.sequence_number;
 
 -- name: consumers_list

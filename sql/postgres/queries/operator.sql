@@ -84,6 +84,40 @@ FROM (
     ORDER BY e.tipo, e.sequence_number
     LIMIT $3::int8) x;
 
+-- name: move_repeats
+-- statement: reads
+-- params: colonia text, tipo text, after int, cursor int, is_rewind bool, limit int
+-- row: beyond_cursor int, dismissed int, dismissed_id int?
+-- Of the events that are due after a move to `after`: how many beyond the present cursor were delivered before, and how
+-- many have a dismissed dead letter. One row for each of the first of those, or a single row without an id.
+-- No locks. Index: the one on a dead letter's colony and sequence number, and the primary keys.
+WITH due_letter AS MATERIALIZED (
+    SELECT d.id, d.sequence_number,
+        EXISTS (SELECT FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id) AS is_dismissed
+    FROM core.dead_letter_queue d
+    WHERE d.colonia = $1::text
+        AND d.sequence_number > $3::int8
+        AND (SELECT e.tipo FROM core.event_position e WHERE e.sequence_number = d.sequence_number) = $2::text
+        AND ($5::int8 <> 0 OR d.status IN ('pendente', 'retrying') OR EXISTS (
+            SELECT FROM core.dead_letter_rewind r
+            WHERE r.dead_letter_id = d.id AND r.status = d.status AND r.tentativas = d.tentativas))
+), delivered AS (
+    SELECT l.sequence_number
+    FROM due_letter l
+    UNION
+    SELECT p.sequence_number
+    FROM core.consumer_progress p
+    WHERE $5::int8 <> 0 AND p.colonia = $1::text AND p.tipo = $2::text AND p.finished AND p.sequence_number > $3::int8
+), total AS (
+    SELECT (SELECT count(*) FROM delivered e WHERE e.sequence_number > $4::int8) AS beyond_cursor,
+        (SELECT count(*) FROM due_letter l WHERE l.is_dismissed) AS dismissed
+)
+SELECT t.beyond_cursor, t.dismissed, l.id
+FROM total t
+LEFT JOIN due_letter l ON l.is_dismissed
+ORDER BY l.sequence_number
+LIMIT $6::int8;
+
 -- name: event_ids
 -- statement: reads
 -- params: lowest uuid, highest uuid, tail text, limit int, scope text

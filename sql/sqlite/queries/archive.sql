@@ -85,6 +85,10 @@ WITH page AS MATERIALIZED (
 SELECT page.sequence_number, coalesce(d.status IN ('resolved', 'failed_permanent'), 0), coalesce(d.tentativas, 0)
 FROM page
 LEFT JOIN core_dead_letter_queue d ON d.colonia = ?4 AND d.sequence_number = page.sequence_number
+    AND NOT EXISTS (
+        SELECT 1
+        FROM core_dead_letter_rewind r
+        WHERE r.dead_letter_id = d.id AND r.status = d.status AND r.tentativas = d.tentativas)
 ORDER BY page.sequence_number;
 
 -- name: count_of_type

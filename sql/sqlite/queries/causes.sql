@@ -1,5 +1,5 @@
 -- Failures with their causes. A lane's cause is that of PostgreSQL's outbox_head_cause.
--- ?20 is the wall clock in microseconds. A lane that is due at 253402214400000000 (9999-12-31) is set aside.
+-- ?20 is the wall clock in microseconds. A lane that is due on 9999-12-31 is set aside.
 
 -- name: attempts
 -- No locks. Index: the unique one on message_id, then the primary key.
@@ -20,7 +20,9 @@ ORDER BY a.at_us, d.name, a.attempt;
 -- name: blocked
 -- A lane stays in its group while it is being retried.
 -- No locks. The rule is that of PostgreSQL's outbox_blocked.
-WITH worker_hold AS (
+WITH set_aside (due_us) AS (
+    SELECT strftime('%s', '9999-12-31') * 1000000
+), worker_hold AS (
     SELECT j.key AS name, min(j.value) AS code
     FROM {{p}}outbox_worker w, json_each(w.holds) j
     WHERE w.expected_us >= ?20
@@ -34,32 +36,47 @@ WITH worker_hold AS (
     FROM {{p}}outbox_hold h
     JOIN {{p}}outbox_destination d ON d.name = h.name
     LEFT JOIN worker_hold w ON w.name = h.name
+), lane_group AS (
+    SELECT *
+    FROM {{p}}outbox_lane_group
+    WHERE ?1 IS NULL OR tenant_id = ?1
+    UNION ALL
+    SELECT destination, tenant_id, 'R', 0, min(due_us), NULL, NULL, NULL, NULL, count(*)
+    FROM {{p}}outbox_lane_plain
+    WHERE (?1 IS NULL OR tenant_id = ?1)
+        AND destination IN (
+            SELECT h.destination FROM hold h WHERE coalesce(h.stop, h.code) IS NOT NULL
+            UNION
+            SELECT t.destination FROM {{p}}outbox_tenant_hold t)
+    GROUP BY destination, tenant_id
 ), grouped AS MATERIALIZED (
     SELECT g.*,
         iif(g.failed_us IS NULL, NULL, printf('%d/%d/%s', g.destination, g.state = 'X', g.error_code)) AS failure
-    FROM (
-        SELECT * FROM {{p}}outbox_lane_group
-        WHERE ?1 IS NULL OR tenant_id = ?1
-        UNION ALL
-        SELECT destination, tenant_id, 'R', 0, min(due_us), NULL, NULL, NULL, NULL, count(*)
-        FROM {{p}}outbox_lane_plain
-        WHERE (?1 IS NULL OR tenant_id = ?1)
-            AND destination IN (
-                SELECT h.destination FROM hold h WHERE coalesce(h.stop, h.code) IS NOT NULL
-                UNION
-                SELECT t.destination FROM {{p}}outbox_tenant_hold t)
-        GROUP BY destination, tenant_id) g
+    FROM lane_group g
 ), examined AS MATERIALIZED (
     SELECT g.failure, g.destination
     FROM grouped g
     WHERE g.failure IS NOT NULL
     GROUP BY g.failure
     HAVING ?4 IS NULL OR sum(g.lanes) <= ?4
+), lane_or_group AS (
+    SELECT l.destination, l.tenant_id, l.state, l.attempts, l.due_us, l.failed_us, l.failing_since_us, l.error_code,
+        l.error_text, 1 AS lanes, l.aggregate_id, l.head_sequence
+    FROM {{p}}outbox_lane l
+    WHERE l.destination IN (SELECT e.destination FROM examined e)
+        AND (?1 IS NULL OR l.tenant_id = ?1)
+        AND l.failed_us IS NOT NULL
+        AND printf('%d/%d/%s', l.destination, l.state = 'X', l.error_code) IN (SELECT e.failure FROM examined e)
+    UNION ALL
+    SELECT g.destination, g.tenant_id, g.state, g.attempts, g.due_us, g.failed_us, g.failing_since_us, g.error_code,
+        g.error_text, g.lanes, NULL, NULL
+    FROM grouped g
+    WHERE g.failure IS NULL OR g.failure NOT IN (SELECT e.failure FROM examined e)
 ), lane AS (
-    SELECT h.name, l.*,
+    SELECT h.name, h.code AS hold_of_all, l.*,
         l.failed_us IS NOT NULL AND l.aggregate_id IS NULL AS is_unexamined,
         CASE WHEN l.state = 'X' THEN NULL
-            WHEN l.due_us >= 253402214400000000 THEN l.error_code
+            WHEN l.due_us >= (SELECT due_us FROM set_aside) THEN l.error_code
             ELSE coalesce(h.stop, (
                 SELECT t.code
                 FROM {{p}}outbox_tenant_hold t
@@ -72,60 +89,71 @@ WITH worker_hold AS (
                 AND (m.destinations >> l.destination) & 1 = 1
             ORDER BY m.aggregate_sequence
             LIMIT 1) END AS message_type
-    FROM (
-        SELECT l.destination, l.tenant_id, l.state, l.attempts, l.due_us, l.failed_us, l.failing_since_us, l.error_code,
-            l.error_text, 1 AS lanes, l.aggregate_id, l.head_sequence
-        FROM {{p}}outbox_lane l
-        WHERE l.destination IN (SELECT e.destination FROM examined e)
-            AND (?1 IS NULL OR l.tenant_id = ?1)
-            AND l.failed_us IS NOT NULL
-            AND printf('%d/%d/%s', l.destination, l.state = 'X', l.error_code) IN (SELECT e.failure FROM examined e)
-        UNION ALL
-        SELECT g.destination, g.tenant_id, g.state, g.attempts, g.due_us, g.failed_us, g.failing_since_us, g.error_code,
-            g.error_text, g.lanes, NULL, NULL
-        FROM grouped g
-        WHERE g.failure IS NULL OR g.failure NOT IN (SELECT e.failure FROM examined e)) l
+    FROM lane_or_group l
     CROSS JOIN hold h ON h.destination = l.destination
     LIMIT -1 -- keeps each subquery to one run for a lane
+), blocked AS (
+    SELECT l.*, c.cause, c.error_class, c.error_location,
+        CASE WHEN c.cause IS NOT NULL AND l.held = 'BREAKER_OPEN' AND l.hold_of_all IS NOT 'BREAKER_OPEN'
+            AND NOT EXISTS (
+                SELECT 1
+                FROM {{p}}outbox_tenant_breaker t
+                WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id AND t.state = 'held')
+            THEN NULL ELSE l.held END AS hold,
+        min(l.failed_us, coalesce(l.failing_since_us, l.failed_us), coalesce((
+            SELECT a.at_us
+            FROM {{p}}outbox_attempt a
+            WHERE c.cause IS NOT NULL
+                AND a.aggregate_id = l.aggregate_id
+                AND a.aggregate_sequence = l.head_sequence
+                AND a.destination = l.destination
+                AND a.cause = c.cause
+            ORDER BY a.attempt
+            LIMIT 1), l.failed_us)) AS first_failed_us
+    FROM lane l
+    LEFT JOIN {{p}}outbox_attempt c
+        ON c.aggregate_id = l.aggregate_id AND c.aggregate_sequence = l.head_sequence AND c.destination = l.destination
+        AND c.attempt = (
+            SELECT a.attempt
+            FROM {{p}}outbox_attempt a
+            WHERE ?3 AND l.failed_us IS NOT NULL
+                AND a.aggregate_id = l.aggregate_id
+                AND a.aggregate_sequence = l.head_sequence
+                AND a.destination = l.destination
+                AND a.error_code <> 'LEASE_EXPIRED'
+            ORDER BY a.attempt DESC
+            LIMIT 1)
+    WHERE l.state = 'X'
+        OR l.failed_us IS NOT NULL
+        OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
+        OR ((l.held IS NOT NULL OR l.attempts > 0) AND (l.state = 'R' OR l.due_us <= ?20))
+    LIMIT -1 -- as above
 )
 SELECT l.name,
-    CASE WHEN l.state = 'X' THEN 'dead' WHEN l.held IS NOT NULL THEN 'held' ELSE 'failing' END AS group_state,
-    coalesce(l.held, l.error_code) AS group_code,
+    CASE WHEN l.state = 'X' THEN 'dead' WHEN l.hold IS NOT NULL THEN 'held' ELSE 'failing' END AS group_state,
+    coalesce(l.hold, l.error_code) AS group_code,
     sum(l.lanes),
-    min(coalesce(l.failed_us, CASE WHEN l.due_us <= ?20 THEN l.due_us END)),
+    min(coalesce(l.first_failed_us, CASE WHEN l.due_us <= ?20 THEN l.due_us END)),
     min(l.error_text),
     count(DISTINCT l.tenant_id),
     CASE WHEN min(l.tenant_id) = max(l.tenant_id) THEN min(l.tenant_id) END,
     CASE WHEN min(l.message_type) = max(l.message_type) AND NOT max(l.is_unexamined) THEN min(l.message_type) END,
-    min(l.failing_since_us) FILTER (WHERE l.attempts > 0),
-    min(l.due_us) FILTER (WHERE l.state = 'R' AND l.held IS NULL),
-    CASE WHEN ?3 AND l.held IS NULL AND NOT l.is_unexamined THEN coalesce(c.cause, 'none') END AS group_cause,
-    CASE WHEN min(c.cause) = max(c.cause) AND NOT max(l.is_unexamined) THEN min(c.error_class) END,
-    CASE WHEN min(c.cause) = max(c.cause) AND NOT max(l.is_unexamined) THEN min(c.error_location) END
-FROM lane l
-LEFT JOIN {{p}}outbox_attempt c
-    ON c.aggregate_id = l.aggregate_id AND c.aggregate_sequence = l.head_sequence AND c.destination = l.destination
-    AND c.attempt = (
-        SELECT a.attempt
-        FROM {{p}}outbox_attempt a
-        WHERE ?3 AND l.failed_us IS NOT NULL
-            AND a.aggregate_id = l.aggregate_id
-            AND a.aggregate_sequence = l.head_sequence
-            AND a.destination = l.destination
-            AND a.error_code <> 'LEASE_EXPIRED'
-        ORDER BY a.attempt DESC
-        LIMIT 1)
-WHERE l.state = 'X'
-    OR l.failed_us IS NOT NULL
-    OR l.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
-    OR ((l.held IS NOT NULL OR l.attempts > 0) AND (l.state = 'R' OR l.due_us <= ?20))
+    min(coalesce(l.first_failed_us, l.failing_since_us)) FILTER (WHERE l.attempts > 0 OR l.hold IS NOT l.held),
+    min(l.due_us) FILTER (WHERE l.state = 'R' AND l.hold IS NULL),
+    CASE WHEN ?3 AND l.hold IS NULL AND NOT l.is_unexamined THEN coalesce(l.cause, 'none') END AS group_cause,
+    CASE WHEN min(l.cause) = max(l.cause) AND NOT max(l.is_unexamined) THEN min(l.error_class) END,
+    CASE WHEN min(l.cause) = max(l.cause) AND NOT max(l.is_unexamined) THEN min(l.error_location) END
+FROM blocked l
 GROUP BY l.name, group_state, group_code, group_cause
 ORDER BY group_state, sum(l.lanes) DESC, l.name, group_code, group_cause
 LIMIT ?2;
 
 -- name: lanes
+-- The rule is that of PostgreSQL's outbox_lanes.
 -- No locks. Reads every lane, causes until the page is full, and messages only for the page.
-WITH worker_hold AS (
+WITH set_aside (due_us) AS (
+    SELECT strftime('%s', '9999-12-31') * 1000000
+), worker_hold AS (
     SELECT j.key AS name, min(j.value) AS code
     FROM {{p}}outbox_worker w, json_each(w.holds) j
     WHERE w.expected_us >= ?20
@@ -141,8 +169,8 @@ WITH worker_hold AS (
 ), lane AS (
     SELECT l.*, a.aggregate_type, a.aggregate_key, d.name,
         l.aggregate_id * 64 + l.destination AS place,
-        l.state = 'R' AND l.due_us >= 253402214400000000 AS aside,
-        CASE WHEN l.state = 'R' AND l.due_us >= 253402214400000000 THEN l.error_code
+        l.state = 'R' AND l.due_us >= (SELECT due_us FROM set_aside) AS aside,
+        CASE WHEN l.state = 'R' AND l.due_us >= (SELECT due_us FROM set_aside) THEN l.error_code
             WHEN l.state = 'R' OR (l.state = 'L' AND l.due_us <= ?20) THEN coalesce(h.stop, (
                 SELECT t.code
                 FROM {{p}}outbox_tenant_hold t
@@ -160,9 +188,10 @@ WITH worker_hold AS (
     FROM lane l
     WHERE (?1 IS NULL OR l.tenant_id = ?1)
         AND (?2 IS NULL OR l.name = ?2)
-        AND (?3 IS NULL OR l.status = ?3)
+        AND (?3 IS NULL OR l.status = ?3 OR (?3 = 'Retriable'
+            AND (l.state = 'X' OR (l.failed_us IS NOT NULL AND coalesce(l.held = 'BREAKER_OPEN', 1)))))
         AND (?6 IS NULL OR l.error_code = ?6 OR l.held = ?6)
-        AND (?7 IS NULL OR l.failed_us < ?7)
+        AND (?7 IS NULL OR l.failed_us < ?7 OR (?3 = 'Retriable' AND l.state <> 'X'))
         AND (?8 IS NULL OR l.place > ?8)
     ORDER BY CASE WHEN ?8 IS NOT NULL THEN l.place END, l.state = 'X' DESC, l.attempts > 0 DESC, l.failed_us,
         l.tenant_id, l.aggregate_type, l.aggregate_key, l.name

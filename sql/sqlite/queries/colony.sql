@@ -27,6 +27,16 @@ ON CONFLICT (tipo_evento) DO UPDATE SET last_sequence = excluded.last_sequence, 
 -- Needs the write transaction. Index: the table's own.
 DELETE FROM core_consumer_progress WHERE colonia = ?1 AND tipo = ?2;
 
+-- name: rewind_letters
+-- Needs the write transaction. Index: core_dead_letter_queue_colonia_sequence_idx. ?1 colony, ?2 type, ?3 the position.
+INSERT OR REPLACE INTO core_dead_letter_rewind (dead_letter_id, status, tentativas)
+SELECT d.id, d.status, d.tentativas
+FROM core_dead_letter_queue d
+WHERE d.colonia = ?1
+    AND d.sequence_number > ?3
+    AND +d.status IN ('resolved', 'failed_permanent')
+    AND (SELECT e.tipo FROM core_event_position e WHERE e.event_id = d.event_id) = ?2;
+
 -- name: offsets_anchor
 -- Needs the write transaction. Index: the tables' own. Anchors the cursors of the lease (?1, ?2) that were seeded or moved without their anchor.
 INSERT INTO core_cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at)

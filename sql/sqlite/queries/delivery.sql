@@ -124,8 +124,14 @@ SELECT colonia, count(*) FROM core_dead_letter_queue WHERE status IN ('pendente'
 
 -- name: dead_letters_between
 -- Index: core_dead_letter_queue_colonia_sequence_idx. Whether each is closed, and how often it was tried.
-SELECT sequence_number, status IN ('resolved', 'failed_permanent'), tentativas FROM core_dead_letter_queue
-WHERE colonia = ?1 AND sequence_number BETWEEN ?2 AND ?3 ORDER BY sequence_number;
+SELECT sequence_number, status IN ('resolved', 'failed_permanent'), tentativas
+FROM core_dead_letter_queue d
+WHERE colonia = ?1 AND sequence_number BETWEEN ?2 AND ?3
+    AND NOT EXISTS (
+        SELECT 1
+        FROM core_dead_letter_rewind r
+        WHERE r.dead_letter_id = d.id AND r.status = d.status AND r.tentativas = d.tentativas)
+ORDER BY sequence_number;
 
 -- name: lease_find
 -- Index: core_consumer_lease's own.
@@ -266,11 +272,26 @@ SELECT criado_em, sequence_number FROM core_event_position WHERE tipo = ?1 AND s
 WITH n (newest) AS (SELECT max(d.sequence_number) FROM core_dead_letter_queue d WHERE d.colonia = ?4 AND d.sequence_number > ?2),
     f AS (SELECT e.event_id, e.sequence_number FROM core_event_position e WHERE e.tipo = ?1 AND e.sequence_number > ?2 ORDER BY e.sequence_number LIMIT 1),
     a (after) AS MATERIALIZED (SELECT iif(?5, n.newest, ?2) FROM n WHERE n.newest IS NOT NULL
-        AND (NOT ?5 OR EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = (SELECT f.event_id FROM f) AND d.colonia = ?4))),
+        AND (NOT ?5 OR EXISTS (
+            SELECT 1
+            FROM core_dead_letter_queue d
+            WHERE d.event_id = (SELECT f.event_id FROM f) AND d.colonia = ?4
+                AND NOT EXISTS (
+                    SELECT 1
+                    FROM core_dead_letter_rewind r
+                    WHERE r.dead_letter_id = d.id AND r.status = d.status AND r.tentativas = d.tentativas)))),
     w AS (SELECT e.event_id, e.criado_em, e.sequence_number FROM core_event_position e WHERE e.tipo = ?1 AND e.sequence_number > (SELECT a.after FROM a)
         ORDER BY e.sequence_number LIMIT ?3)
 SELECT l.oldest, l.lag FROM (SELECT min(w.criado_em) AS oldest, count(*) AS lag FROM w
-    WHERE NOT EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = w.event_id AND d.colonia = ?4)) l WHERE EXISTS (SELECT 1 FROM a);
+    WHERE NOT EXISTS (
+        SELECT 1
+        FROM core_dead_letter_queue d
+        WHERE d.event_id = w.event_id AND d.colonia = ?4
+            AND NOT EXISTS (
+                SELECT 1
+                FROM core_dead_letter_rewind r
+                WHERE r.dead_letter_id = d.id AND r.status = d.status AND r.tentativas = d.tentativas))) l
+WHERE EXISTS (SELECT 1 FROM a);
 
 -- name: request_insert
 -- Needs the write transaction. Index: core_consumer_lease's own. One row for each live lease of the colony.

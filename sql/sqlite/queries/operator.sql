@@ -76,6 +76,36 @@ FROM (
     WHERE a.tipo = ?4 AND a.sequence_number > ?1 AND a.sequence_number <= ?2
     LIMIT ?3) x;
 
+-- name: move_repeats
+-- No locks. Index: the one on a dead letter's colony and sequence number, and the primary keys.
+WITH due_letter AS MATERIALIZED (
+    SELECT d.id, d.sequence_number,
+        EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id) AS is_dismissed
+    FROM core_dead_letter_queue d
+    WHERE d.colonia = ?1
+        AND d.sequence_number > ?3
+        AND (SELECT e.tipo FROM core_event_position e WHERE e.event_id = d.event_id) = ?2
+        AND (?5 OR d.status IN ('pendente', 'retrying') OR EXISTS (
+            SELECT 1
+            FROM core_dead_letter_rewind r
+            WHERE r.dead_letter_id = d.id AND r.status = d.status AND r.tentativas = d.tentativas))
+), delivered AS (
+    SELECT l.sequence_number
+    FROM due_letter l
+    UNION
+    SELECT p.sequence_number
+    FROM core_consumer_progress p
+    WHERE ?5 AND p.colonia = ?1 AND p.tipo = ?2 AND p.finished AND p.sequence_number > ?3
+), total AS MATERIALIZED (
+    SELECT (SELECT count(*) FROM delivered e WHERE e.sequence_number > ?4) AS beyond_cursor,
+        (SELECT count(*) FROM due_letter l WHERE l.is_dismissed) AS dismissed
+)
+SELECT t.beyond_cursor, t.dismissed, l.id
+FROM total t
+LEFT JOIN due_letter l ON l.is_dismissed
+ORDER BY l.sequence_number
+LIMIT ?6;
+
 -- name: event_ids
 -- No locks. Index: a range of those on event_id, in the log and of the archived events.
 SELECT e.event_id, NULL

@@ -14,6 +14,7 @@
 
 /* The members of trilha_finding_extras. */
 typedef enum trilha_extra {
+  TRILHA_EXTRA_THROWER,
   TRILHA_EXTRA_EXAMPLE,
   TRILHA_EXTRA_PUBLIC_EXAMPLE,
   TRILHA_EXTRA_COMMANDS,

@@ -61,6 +61,7 @@ typedef struct trilha_finding_about {
 
 /* The sentences that depend on the reader, without their full stops. Each may be NULL or empty. */
 typedef struct trilha_finding_extras {
+  const char *thrower;        /* ends the headline of one cause with the code that threw, so it needs a login */
   const char *example;        /* names an aggregate and the code that threw, so it needs a login */
   const char *public_example; /* stands in for it in health reports, which are public and get logged */
   const char *commands;       /* for a reader without buttons */

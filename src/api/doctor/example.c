@@ -77,9 +77,9 @@ bool trilha_doctor_add_example(trilha_doctor *d, bool is_dead, trilha_arena *are
 }
 
 void trilha_doctor_add_thrower(trilha_doctor *d) {
-  const trilha_extra which = TRILHA_EXTRA_EXAMPLE;
+  const trilha_extra which = d->about.cause_id.data != NULL ? TRILHA_EXTRA_THROWER : TRILHA_EXTRA_EXAMPLE;
   if (d->about.error_class.size == 0) return;
-  if (d->extras[which].size == 0) trilha_doctor_extra(d, which, "Cause", "Causa");
+  if (which == TRILHA_EXTRA_EXAMPLE && d->extras[which].size == 0) trilha_doctor_extra(d, which, "Cause", "Causa");
   trilha_doctor_extra(d, which, ": %.*s", ": %.*s", TEXT_ARGUMENTS(d->about.error_class));
   if (d->about.error_location.size > 0)
     trilha_doctor_extra(d, which, " in %.*s", " em %.*s", TEXT_ARGUMENTS(d->about.error_location));

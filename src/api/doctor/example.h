@@ -10,7 +10,8 @@ enum { TRILHA_EXAMPLES_MAX = 20 }; /* for one outbox, because each costs two que
 /* Adds a message that matches d->about to the next finding, whose texts `arena` then holds. It asks the database, so
  * no visitor may call it. False: it found none. */
 bool trilha_doctor_add_example(trilha_doctor *d, bool is_dead, trilha_arena *arena);
-/* Ends the example's sentence with the class and location of d->about, or makes a sentence of them. */
+/* Adds the class and location of d->about: to the headline if the finding is about that one cause, and otherwise to the
+ * example. */
 void trilha_doctor_add_thrower(trilha_doctor *d);
 
 #endif

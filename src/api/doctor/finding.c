@@ -86,7 +86,8 @@ static void complete(const trilha_doctor *d, trilha_buffer *text, bool portugues
 }
 
 static trilha_finding_extras extras_of(const trilha_buffer extras[TRILHA_EXTRAS]) {
-  return (trilha_finding_extras){.example = trilha_buffer_text(&extras[TRILHA_EXTRA_EXAMPLE]).data,
+  return (trilha_finding_extras){.thrower = trilha_buffer_text(&extras[TRILHA_EXTRA_THROWER]).data,
+                                 .example = trilha_buffer_text(&extras[TRILHA_EXTRA_EXAMPLE]).data,
                                  .public_example = trilha_buffer_text(&extras[TRILHA_EXTRA_PUBLIC_EXAMPLE]).data,
                                  .commands = trilha_buffer_text(&extras[TRILHA_EXTRA_COMMANDS]).data};
 }

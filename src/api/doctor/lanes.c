@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "doctor/check.h"
 #include "doctor/example.h"
+#include "doctor/outage.h"
 #include "trilha/backfill.h"
 #include "trilha/breaker.h"
 #include "trilha/browse.h"
@@ -43,6 +44,11 @@ static destination *find(survey *s, trilha_text name) {
   size_t i = 0;
   while (i < s->count && !trilha_text_equal(s->items[i].name, name)) i++;
   return &s->items[i];
+}
+
+static const trilha_outbox_blocked_group *group_at(const survey *s, size_t index) {
+  const trilha_outbox_blocked_group *groups = (const void *)s->groups.data;
+  return index < s->groups.size / sizeof *groups ? &groups[index] : NULL;
 }
 
 static bool mentions(trilha_text text, const char *word) {
@@ -164,11 +170,33 @@ static trilha_status note_breaker(void *user, const trilha_outbox_breaker *break
   return TRILHA_OK;
 }
 
+/* Whether exceptions with findings of their own explain all that an open breaker holds: of one tenant, or with `tenant`
+ * absent of any. Lanes that have not been tried count once they are late. */
+static bool has_only_bugs(const survey *s, trilha_text name, trilha_text tenant) {
+  const trilha_outbox_blocked_group *group;
+  bool has_bug = false;
+  for (size_t i = 0; (group = group_at(s, i)) != NULL; i++) {
+    if (!trilha_text_equal(group->destination, name)) continue;
+    if (trilha_group_is_outage(group) &&
+        (group->error_text.data != NULL || trilha_doctor_age_s(group->since) >= FAILING_S))
+      return false;
+    has_bug |= trilha_group_is_thrown(group) && (tenant.data == NULL || trilha_text_equal(group->tenant_id, tenant));
+  }
+  return has_bug;
+}
+
+/* Offers to retry the messages of the finding's exception. */
+static void offer_retry_of_cause(trilha_doctor *d) {
+  if (d->about.cause_id.data != NULL && d->about.error_class.data != NULL)
+    d->about.actions |= TRILHA_ACTION_RETRY_LANES;
+}
+
 static void report_outage(survey *s, const trilha_outbox_blocked_group *group, const destination *to) {
   trilha_doctor *d = s->d;
   const bool is_gone = trilha_text_is(group->code, "ENDPOINT_GONE");
   d->about.kind = is_gone ? "lanes_held" : "breaker_open";
   d->about.actions = d->about.tenant.data == NULL ? TRILHA_ACTION_PROBE : 0;
+  offer_retry_of_cause(d);
   d->about.next_at = to->outage.next_at;
   if (!is_gone && to->outage.code.data != NULL) {
     d->about.code = to->outage.code;
@@ -228,6 +256,16 @@ static void report_failing_tenant(survey *s, const trilha_outbox_tenant_state *t
                                     .next_at = t->probe_at,
                                     .count = t->lanes,
                                     .actions = TRILHA_ACTION_PROBE | TRILHA_ACTION_PAUSE_TENANT};
+  const trilha_outbox_blocked_group *group;
+  for (size_t i = 0; (group = group_at(s, i)) != NULL; i++) {
+    if (!trilha_group_is_outage(group) || !trilha_text_equal(group->destination, t->destination) ||
+        !trilha_text_equal(group->tenant_id, t->tenant_id))
+      continue;
+    d->about.cause_id = group->cause->id;
+    d->about.error_class = group->cause->error_class;
+    d->about.error_location = group->cause->location;
+  }
+  offer_retry_of_cause(d);
   add_waiting(d);
   add_example(s, false, t->message_type);
   add_next_try(d);
@@ -250,7 +288,8 @@ static void check_tenant(survey *s, const trilha_outbox_tenant_state *t) {
         .name = t->destination,
         .outage = {.code = t->error_code, .cause = t->error_text, .since = t->failing_since, .next_at = t->probe_at}};
   } else if (!trilha_text_is(t->breaker, "failing") && !to->is_down && !to->is_stopped &&
-             !trilha_doctor_is_hung(s->d, t->destination) && to->tenants_named < TENANTS_NAMED) {
+             !trilha_doctor_is_hung(s->d, t->destination) && to->tenants_named < TENANTS_NAMED &&
+             !has_only_bugs(s, t->destination, t->tenant_id)) {
     to->tenants_named++;
     report_failing_tenant(s, t);
   }
@@ -272,11 +311,6 @@ static void check_unnamed_tenants(trilha_doctor *d, const destination *to) {
 static bool is_of_kafka(trilha_text code) {
   static const char prefix[] = "KAFKA_";
   return code.size >= sizeof prefix && memcmp(code.data, prefix, sizeof prefix - 1) == 0;
-}
-
-static const trilha_outbox_blocked_group *group_at(const survey *s, size_t index) {
-  const trilha_outbox_blocked_group *groups = (const void *)s->groups.data;
-  return index < s->groups.size / sizeof *groups ? &groups[index] : NULL;
 }
 
 /* Whether --code alone could select another cause's messages too, or only a part of these. */
@@ -328,7 +362,13 @@ static void report_failing(survey *s, const trilha_outbox_blocked_group *group, 
   if (of_topic && to->head_at.size > 0) d->about.since = to->head_at;
   add_whose(s, group);
   add_next_try(d);
-  fix_by_ending_wait(s);
+  offer_retry_of_cause(d);
+  if (trilha_group_is_thrown(group)) {
+    fix_for_tenant(d, "outbox retry --reason 'cause fixed' --yes");
+    trilha_doctor_fix_option(d, "cause", group->cause->id);
+  } else {
+    fix_by_ending_wait(s);
+  }
   fix_for_only_message(d);
   trilha_doctor_report(
       d, lasts ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
@@ -403,10 +443,10 @@ static void check_group(survey *s, const trilha_outbox_blocked_group *group) {
   trilha_doctor *d = s->d;
   destination *to = find(s, group->destination);
   const bool is_dead = trilha_text_is(group->state, "dead"), is_held = trilha_text_is(group->state, "held");
-  const bool is_outage =
-      is_held && (trilha_text_is(group->code, "BREAKER_OPEN") || trilha_text_is(group->code, "ENDPOINT_GONE"));
+  const bool is_outage = trilha_group_is_outage(group);
   to->is_explained = true;
   if (!is_dead && (is_outage || !is_held) && trilha_doctor_is_hung(d, group->destination)) return;
+  if (group->lanes == 0 || (is_outage && has_only_bugs(s, group->destination, (trilha_text){0}))) return;
   if (is_outage) to->tenants_failing += group->tenants;
   if ((is_outage && to->tenants_named > 0) || (is_held && trilha_text_is(group->code, "TENANT_PAUSED"))) return;
   if (s->tenant.data == NULL && trilha_text_is(group->code, "DISPATCH_HELD")) return; /* see the restore */
@@ -526,7 +566,19 @@ static trilha_status read_blocked(survey *s, trilha_error *error) {
   return status;
 }
 
+static void gather_outages(survey *s) {
+  const trilha_blocked_groups groups = {(void *)s->groups.data, s->groups.size / sizeof *groups.items};
+  const trilha_outbox_tenant_state *tenants = (const void *)s->tenants.data;
+  if (groups.count == 0) return;
+  for (size_t i = 0; i < s->count; i++)
+    if (s->items[i].is_down) trilha_outage_gather(groups, s->items[i].name, (trilha_text){0});
+  for (const trilha_outbox_tenant_state *t = tenants; t != NULL && t < tenants + s->tenants.size / sizeof *t; t++)
+    if (trilha_text_is(t->breaker, "open") && !find(s, t->destination)->is_down)
+      trilha_outage_gather(groups, t->destination, t->tenant_id);
+}
+
 static void check_blocked(survey *s) {
+  gather_outages(s);
   const trilha_outbox_tenant_state *tenants = (const void *)s->tenants.data;
   const trilha_outbox_blocked_group *group;
   for (size_t i = 0; i < s->tenants.size / sizeof *tenants; i++) check_tenant(s, &tenants[i]);

@@ -35,9 +35,11 @@ static void keep(trilha_picture *picture, trilha_finding f) {
                             &f.fix,
                             &f.headline,
                             &f.headline_pt,
+                            &f.extras.thrower,
                             &f.extras.example,
                             &f.extras.public_example,
                             &f.extras.commands,
+                            &f.extras_pt.thrower,
                             &f.extras_pt.example,
                             &f.extras_pt.public_example,
                             &f.extras_pt.commands};

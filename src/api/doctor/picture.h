@@ -55,6 +55,8 @@ typedef struct trilha_finding_style {
 const char *trilha_finding_level_name(trilha_finding_level level);
 /* The part of an error's text that `causes` allows; absent: none. */
 trilha_text trilha_doctor_shown_cause(trilha_text code, trilha_text cause, trilha_causes causes);
+/* Appends the first sentence for this reader, without its full stop. */
+void trilha_finding_add_headline(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style);
 /* Appends the text for this reader. It begins with the headline. */
 void trilha_finding_add_text(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style);
 /* Each adds members to a JSON object. */

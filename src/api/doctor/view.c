@@ -91,11 +91,17 @@ static void add_sentence(trilha_buffer *out, const char *sentence) {
   if (sentence != NULL && sentence[0] != '\0') trilha_buffer_add_format(out, ". %s", sentence);
 }
 
+void trilha_finding_add_headline(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style) {
+  const char *thrower = (style.portuguese ? &finding->extras_pt : &finding->extras)->thrower;
+  trilha_buffer_add_string(out, headline_of(finding, style));
+  if (thrower != NULL && style.causes != TRILHA_CAUSES_NONE) trilha_buffer_add_string(out, thrower);
+}
+
 void trilha_finding_add_text(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style) {
   const trilha_finding_extras *extras = style.portuguese ? &finding->extras_pt : &finding->extras;
   const char *text = text_of(finding, style);
   const size_t headline_size = strnlen(text, strlen(headline_of(finding, style)));
-  trilha_buffer_append(out, text, headline_size);
+  trilha_finding_add_headline(out, finding, style);
   add_sentence(out, style.causes == TRILHA_CAUSES_NONE ? extras->public_example : extras->example);
   trilha_buffer_add_string(out, text + headline_size);
   if (style.causes != TRILHA_CAUSES_REMOTE) add_sentence(out, extras->commands);
@@ -110,12 +116,13 @@ static void view_failure(trilha_buffer *out, const trilha_finding_about *about) 
 
 void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style) {
   const trilha_finding_about *about = &finding->about;
-  TRILHA_BUFFER_SCOPED text = {0};
+  TRILHA_BUFFER_SCOPED headline = {0}, text = {0};
+  trilha_finding_add_headline(&headline, finding, style);
   trilha_finding_add_text(&text, finding, style);
   trilha_json_put_string(out, "level", trilha_finding_level_name(finding->level));
   trilha_json_put_string(out, "subject", finding->subject);
   trilha_json_put_string(out, "check", finding->check);
-  trilha_json_put_string(out, "headline", headline_of(finding, style));
+  trilha_json_put_text(out, "headline", trilha_buffer_text(&headline));
   trilha_json_put_text(out, "text", trilha_buffer_text(&text));
   trilha_json_put_string(out, "fix", finding->fix);
   trilha_json_put_string(out, "state",

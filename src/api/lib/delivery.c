@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/exit.h"
 #include "base/position_name.h"
+#include "consumer/operate.h"
 #include "lib/handle.h"
 #include "trilha/private/bindings.h"
 
@@ -272,9 +273,11 @@ static trilha_status reposition(trilha *handle, trilha_text colonia, const trilh
   TRILHA_ARENA_SCOPED arena = {0};
   trilha_audit_row audit;
   trilha_status status = trilha_audit_row_build(&entry, &arena, &audit, error);
+  bool is_rewind = false;
+  if (status == TRILHA_OK) status = trilha_move_is_rewind(handle->store, state, after, &is_rewind, error);
   if (status != TRILHA_OK) return status;
-  return handle->store->delivery->cursor_set(handle->store, colonia, &cursor, &audit, trilha_deadline_in_ms(STORE_MS),
-                                             ret_found, error);
+  return handle->store->delivery->cursor_set(handle->store, colonia, &cursor, is_rewind, &audit,
+                                             trilha_deadline_in_ms(STORE_MS), ret_found, error);
 }
 
 static bool is_position_on_log(const trilha_consumer_states *states, size_t index, trilha_text tipo) {

@@ -74,17 +74,17 @@ static trilha_status note_dismissed(void *user, const trilha_dismissal *dismissa
   return TRILHA_OK;
 }
 
-/* Makes a dismissed dead letter pending, so that it can be retried. */
-static trilha_status reopen_dismissed(trilha *handle, const trilha_dead_letters_retry_options *options,
-                                      bool *ret_dismissed, trilha_error *error) {
-  trilha_status status = trilha_dead_letter_dismissals(handle, &options->id, 1, note_dismissed, ret_dismissed, error);
-  if (status != TRILHA_OK || !*ret_dismissed || options->dry_run) return status;
-  return trilha_dead_letter_retry(handle, options->id, user_or(handle, options->user), options->reason, error);
-}
+/* The dead letters of one retry. */
+typedef struct selection {
+  trilha_buffer ids; /* of int64_t */
+  trilha_text tipo;  /* of a single one; otherwise absent */
+  bool is_dismissed; /* likewise */
+  trilha_arena texts;
+} selection;
 
-/* Sets options->colonia to the dead letter's, in `arena`. */
-static trilha_status select_one(trilha *handle, trilha_dead_letters_retry_options *options, trilha_arena *arena,
-                                trilha_buffer *ids, trilha_error *error) {
+/* Sets options->colonia to the dead letter's. */
+static trilha_status select_one(trilha *handle, trilha_dead_letters_retry_options *options, selection *s,
+                                trilha_error *error) {
   const trilha_dead_letters_filter filter = {.id = options->id};
   trilha_dead_letters *dead_letters = NULL;
   trilha_status status = trilha_deadletter_query(handle->deadletter, &filter, &dead_letters, error);
@@ -93,19 +93,24 @@ static trilha_status select_one(trilha *handle, trilha_dead_letters_retry_option
     status = trilha_error_set(error, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
   } else {
     const trilha_dead_letter *dead_letter = &dead_letters->items[0];
-    options->colonia = trilha_text_of(trilha_arena_copy(arena, trilha_text_of(dead_letter->colonia)));
+    options->colonia = trilha_text_of(trilha_arena_copy(&s->texts, trilha_text_of(dead_letter->colonia)));
+    s->tipo = trilha_text_of(trilha_arena_copy(&s->texts, trilha_text_of(dead_letter->tipo)));
     bool open = strcmp(dead_letter->status, "pendente") == 0 || strcmp(dead_letter->status, "failed_permanent") == 0;
-    if (!open) status = reopen_dismissed(handle, options, &open, error);
-    if (open) trilha_buffer_append(ids, &dead_letter->id, sizeof dead_letter->id);
+    if (!open) status = trilha_dead_letter_dismissals(handle, &options->id, 1, note_dismissed, &s->is_dismissed, error);
+    if (open || s->is_dismissed) trilha_buffer_append(&s->ids, &dead_letter->id, sizeof dead_letter->id);
     if (status == TRILHA_OK)
-      status = options->colonia.data == NULL ? trilha_error_no_memory(error) : trilha_buffer_check(ids, error);
+      status = options->colonia.data == NULL || s->tipo.data == NULL ? trilha_error_no_memory(error)
+                                                                     : trilha_buffer_check(&s->ids, error);
   }
   trilha_deadletter_letters_free(dead_letters);
   return status;
 }
 
-static trilha_status request_retry(trilha *handle, const trilha_dead_letters_retry_options *options, const int64_t *ids,
+/* A retry that no process would take reopens nothing, and is audited as refused. */
+static trilha_status request_retry(trilha *handle, const trilha_dead_letters_retry_options *options, selection *s,
                                    trilha_dead_letters_retried *retried, trilha_error *error) {
+  trilha_status status = trilha_chosen_obstacle(handle->store, options->colonia, s->tipo, &retried->reason, error);
+  if (status != TRILHA_OK) return status;
   char count[24], id[24];
   snprintf(count, sizeof count, "%lld", (long long)retried->selected);
   snprintf(id, sizeof id, "%lld", (long long)options->id);
@@ -113,56 +118,67 @@ static trilha_status request_retry(trilha *handle, const trilha_dead_letters_ret
                                      {"selected", trilha_text_of(count)},
                                      {"error", options->error},
                                      {"cause", options->cause},
-                                     {"dead_letter", trilha_text_of(options->id == 0 ? NULL : id)}};
+                                     {"dead_letter", trilha_text_of(options->id == 0 ? NULL : id)},
+                                     {"outcome", trilha_text_of(retried->reason)}};
+  const bool is_refused = retried->reason != NULL;
   const trilha_audit_entry entry = {.entity = TRILHA_TEXT("dead-letter-queue"),
                                     .entity_id = options->colonia,
                                     .change_type = TRILHA_TEXT("Updated"),
-                                    .action = TRILHA_TEXT("trilha.dead-letter-queue.reprocessed"),
+                                    .action = is_refused ? TRILHA_TEXT("trilha.dead-letter-queue.retry-refused")
+                                                         : TRILHA_TEXT("trilha.dead-letter-queue.reprocessed"),
                                     .user = user_or(handle, options->user),
                                     .pairs = pairs,
                                     .pair_count = sizeof pairs / sizeof pairs[0]};
-  TRILHA_ARENA_SCOPED arena = {0};
+  if (is_refused) return trilha_audit_write(handle, &entry, error);
   trilha_audit_row audit;
   trilha_reprocessed done = {0};
   const trilha_reprocessor r = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
-  trilha_status status = trilha_audit_row_build(&entry, &arena, &audit, error);
+  status = trilha_audit_row_build(&entry, &s->texts, &audit, error);
+  if (status == TRILHA_OK && s->is_dismissed)
+    status = trilha_dead_letter_retry(handle, options->id, entry.user, options->reason, error);
   if (status == TRILHA_OK)
-    status = trilha_chosen_request(&r, options->colonia, ids, (size_t)retried->selected, &audit, options->wait_ms,
-                                   &done, error);
+    status = trilha_chosen_request(&r, options->colonia, (const int64_t *)(const void *)s->ids.data,
+                                   (size_t)retried->selected, &audit, options->wait_ms, &done, error);
   retried->succeeded = done.reprocessados;
   retried->failed = done.failed;
   retried->reason = done.reason;
   return status;
 }
 
+static trilha_status retry_selection(trilha *handle, trilha_dead_letters_retry_options *options, selection *s,
+                                     trilha_dead_letters_retried *retried, trilha_error *error) {
+  const trilha_status status =
+      options->id != 0 ? select_one(handle, options, s, error)
+                       : trilha_chosen_select(handle->store, options->colonia, options->error, options->cause,
+                                              options->after_id, options->limit + 1, &s->ids, error);
+  if (status != TRILHA_OK) return status;
+  retried->selected = (int64_t)(s->ids.size / sizeof(int64_t));
+  retried->more = retried->selected > options->limit;
+  if (retried->more) retried->selected = options->limit;
+  if (retried->selected == 0) {
+    retried->reason = "nothing pending";
+    return TRILHA_OK;
+  }
+  retried->last_id = ((const int64_t *)(const void *)s->ids.data)[retried->selected - 1];
+  return options->dry_run ? TRILHA_OK : request_retry(handle, options, s, retried, error);
+}
+
 trilha_status trilha_dead_letters_retry(trilha *handle, const trilha_dead_letters_retry_options *options,
                                         trilha_dead_letters_retried *ret_retried, trilha_error *error) {
   trilha_dead_letters_retry_options own = options != NULL ? *options : (trilha_dead_letters_retry_options){0};
   trilha_dead_letters_retried retried = {0};
-  TRILHA_ARENA_SCOPED arena = {0};
-  TRILHA_BUFFER_SCOPED ids;
-  trilha_buffer_init(&ids, 0);
   trilha_status status =
       check(handle, ret_retried != NULL && (own.id != 0 || own.colonia.data != NULL), "ret_retried and colonia", error);
   if (status == TRILHA_OK) *ret_retried = retried;
   if (status == TRILHA_OK && !own.dry_run) status = check_reason(own.reason, error);
   if (status != TRILHA_OK) return status;
   if (own.limit <= 0 || own.limit > TRILHA_RETRY_LETTERS_MAX) own.limit = TRILHA_RETRY_LETTERS_MAX;
-  status = own.id != 0 ? select_one(handle, &own, &arena, &ids, error)
-                       : trilha_chosen_select(handle->store, own.colonia, own.error, own.cause, own.after_id,
-                                              own.limit + 1, &ids, error);
-  if (status != TRILHA_OK) return status;
-  retried.selected = (int64_t)(ids.size / sizeof(int64_t));
-  retried.more = retried.selected > own.limit;
-  if (retried.more) retried.selected = own.limit;
-  if (retried.selected > 0) retried.last_id = ((const int64_t *)(const void *)ids.data)[retried.selected - 1];
-  if (retried.selected == 0)
-    retried.reason = "nothing pending";
-  else if (!own.dry_run)
-    status = request_retry(handle, &own, (const int64_t *)(const void *)ids.data, &retried, error);
-  if (status != TRILHA_OK) return status;
-  *ret_retried = retried;
-  return TRILHA_OK;
+  selection s = {0};
+  status = retry_selection(handle, &own, &s, &retried, error);
+  trilha_buffer_done(&s.ids);
+  trilha_arena_done(&s.texts);
+  if (status == TRILHA_OK) *ret_retried = retried;
+  return status;
 }
 
 /* --- consumers ---------------------------------------------------------------------------------------------------- */
@@ -188,43 +204,33 @@ trilha_status trilha_consumer_set_paused(trilha *handle, trilha_text colonia, bo
                              : status;
 }
 
-static trilha_status read_cursor(trilha *handle, trilha_text colonia, trilha_text tipo, int64_t *ret_sequence,
-                                 trilha_error *error) {
-  trilha_consumer_states *states = NULL;
-  bool found = false;
-  trilha_status status = trilha_consumer_states_list(handle->store, colonia, &states, error);
-  for (size_t i = 0; status == TRILHA_OK && !found && i < states->count; i++) {
-    found = trilha_text_is(tipo, states->items[i].tipo) && !states->items[i].is_subscription &&
-            states->items[i].kafka == NULL;
-    if (found) *ret_sequence = states->items[i].last_sequence;
-  }
-  trilha_consumer_states_release(states);
-  if (status != TRILHA_OK || found) return status;
-  return trilha_error_set(error, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
-                          "the colony never consumed this type; 'trilha consumers list' shows its cursors");
-}
-
-trilha_status trilha_consumer_preview_cursor(trilha *handle, trilha_text colonia, trilha_text tipo, int64_t after,
-                                             trilha_cursor_preview *ret_preview, trilha_error *error) {
-  trilha_cursor_preview preview = {0};
+static trilha_status preview_move(trilha *handle, const trilha_consumer_states *states, trilha_text tipo, int64_t after,
+                                  trilha_cursor_preview *ret_preview, trilha_error *error) {
+  const trilha_consumer_state *cursor = NULL;
+  for (size_t i = 0; cursor == NULL && i < states->count; i++)
+    if (trilha_text_is(tipo, states->items[i].tipo) && !states->items[i].is_subscription &&
+        states->items[i].kafka == NULL)
+      cursor = &states->items[i];
+  if (cursor == NULL)
+    return trilha_error_set(error, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
+                            "the colony never consumed this type; 'trilha consumers list' shows its cursors");
   int64_t log_end = 0;
-  trilha_status status = check(handle, colonia.data != NULL && tipo.data != NULL && ret_preview != NULL,
-                               "colonia, tipo and ret_preview", error);
-  if (status == TRILHA_OK) status = read_cursor(handle, colonia, tipo, &preview.previous_sequence, error);
-  if (status == TRILHA_OK) status = trilha_last_sequence(handle, &log_end, error);
+  const trilha_status status = trilha_last_sequence(handle, &log_end, error);
   if (status != TRILHA_OK) return status;
   if (after < 0 || after > log_end)
     return trilha_error_set(error, TRILHA_INVALID, "CURSOR_AHEAD",
                             "cannot resume after event %lld: choose a number from 0 to %lld, the end of the log",
                             (long long)after, (long long)log_end);
-  const bool forward = after > preview.previous_sequence;
-  const trilha_sql_events_count_params params = {.after = forward ? preview.previous_sequence : after,
-                                                 .until = forward ? after : preview.previous_sequence,
-                                                 .limit = TRILHA_CURSOR_COUNT_MAX,
-                                                 .tipo = tipo};
-  const trilha_statement_call call =
-      trilha_sql_events_count_into(&params, forward ? &preview.skipped : &preview.repeated);
-  status = trilha_statement_on_log(handle->store, call, error);
-  if (status == TRILHA_OK) *ret_preview = preview;
+  return trilha_move_preview(handle->store, cursor, after, ret_preview, error);
+}
+
+trilha_status trilha_consumer_preview_cursor(trilha *handle, trilha_text colonia, trilha_text tipo, int64_t after,
+                                             trilha_cursor_preview *ret_preview, trilha_error *error) {
+  trilha_consumer_states *states = NULL;
+  trilha_status status = check(handle, colonia.data != NULL && tipo.data != NULL && ret_preview != NULL,
+                               "colonia, tipo and ret_preview", error);
+  if (status == TRILHA_OK) status = trilha_consumer_states_list(handle->store, colonia, &states, error);
+  if (status == TRILHA_OK) status = preview_move(handle, states, tipo, after, ret_preview, error);
+  trilha_consumer_states_release(states);
   return status;
 }

@@ -99,6 +99,7 @@ void trilha_api_types(trilha_call *call) {
     trilha_answer_error(call, &error);
     return;
   }
+  trilha_view_sort_types(types);
   trilha_answer_result(call, trilha_view_explained_types(&call->answer->body, call->log, types, &error), &error);
   trilha_registered_types_free(types);
 }

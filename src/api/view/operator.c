@@ -1,6 +1,8 @@
 /* view/operator: JSON members of searches, pauses and retries. */
 #include "view/operator.h"
 
+#include <stdio.h>
+
 #include "view/cause.h"
 #include "view/log.h"
 
@@ -43,6 +45,17 @@ void trilha_view_pause_change(trilha_buffer *out, trilha_text name, bool paused,
   trilha_json_put_bool(out, "changed", changed);
 }
 
+static void view_dismissed(trilha_buffer *out, const trilha_cursor_preview *preview) {
+  trilha_json_put_number(out, "dismissed", preview->dismissed);
+  trilha_json_open_array(out, "dismissed_ids");
+  for (size_t i = 0; i < preview->dismissed_count; i++) {
+    char id[24];
+    (void)snprintf(id, sizeof id, "%lld", (long long)preview->dismissed_ids[i]);
+    trilha_json_put_item(out, trilha_text_of(id));
+  }
+  trilha_json_close_array(out);
+}
+
 void trilha_view_cursor_move(trilha_buffer *out, trilha_text colonia, trilha_text tipo, int64_t after,
                              const trilha_cursor_preview *preview, bool dry_run) {
   trilha_json_put_text(out, "colonia", colonia);
@@ -51,6 +64,7 @@ void trilha_view_cursor_move(trilha_buffer *out, trilha_text colonia, trilha_tex
   trilha_json_put_sequence(out, "last_sequence", after);
   trilha_json_put_number(out, "skipped", preview->skipped);
   trilha_json_put_number(out, "repeated", preview->repeated);
+  if (preview->dismissed > 0) view_dismissed(out, preview);
   trilha_json_put_bool(out, "dry_run", dry_run);
 }
 

@@ -2,10 +2,23 @@
 #include "view/types.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/error.h"
+#include "base/semver.h"
 #include "json/json.h"
 #include "trilha/registry.h"
+
+static int by_type_and_version(const void *left, const void *right) {
+  const trilha_registered_type *a = left, *b = right;
+  int order = strcmp(a->tipo, b->tipo);
+  if (order == 0) order = trilha_semver_compare(trilha_text_of(a->versao), trilha_text_of(b->versao));
+  return order != 0 ? order : strcmp(a->versao, b->versao);
+}
+
+void trilha_view_sort_types(trilha_registered_types *types) {
+  if (types->count > 1) qsort((void *)(uintptr_t)types->items, types->count, sizeof *types->items, by_type_and_version);
+}
 
 static void view_explained(trilha_buffer *out, const trilha_registered_type *type,
                            const trilha_json_value *explanation) {

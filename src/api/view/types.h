@@ -8,4 +8,7 @@
 trilha_status trilha_view_explained_types(trilha_buffer *out, trilha *handle, const trilha_registered_types *types,
                                           trilha_error *err) TRILHA_MUST_USE;
 
+/* Sorts a list of trilha_registry_list() by type, and then by semantic version. */
+void trilha_view_sort_types(trilha_registered_types *types);
+
 #endif

@@ -17,6 +17,30 @@ trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, tri
   return status == TRILHA_OK ? trilha_statement_on_log(store, call, err) : status;
 }
 
+typedef struct listeners {
+  trilha_text colonia, tipo;
+  bool has_subscription, has_consumer;
+} listeners;
+
+static trilha_status note_listener(void *user, const trilha_handler_guarantee *handler) {
+  listeners *l = user;
+  if (handler->running && trilha_text_equal(handler->colonia, l->colonia) &&
+      (l->tipo.data == NULL || trilha_text_equal(handler->tipo, l->tipo)))
+    *(trilha_text_is(handler->handler, "subscription") ? &l->has_subscription : &l->has_consumer) = true;
+  return TRILHA_OK;
+}
+
+/* A pause does not bind plain subscriptions. */
+trilha_status trilha_chosen_obstacle(trilha_store *store, trilha_text colonia, trilha_text tipo,
+                                     const char **ret_obstacle, trilha_error *err) {
+  listeners found = {.colonia = colonia, .tipo = tipo};
+  bool paused = false;
+  trilha_status status = trilha_consumer_handlers_list(store, note_listener, &found, err);
+  if (status == TRILHA_OK && !found.has_subscription) status = trilha_pause_read(store, colonia, &paused, err);
+  *ret_obstacle = paused ? "colony paused" : found.has_subscription || found.has_consumer ? NULL : "no live listener";
+  return status;
+}
+
 typedef struct stored_request {
   int64_t number;
   bool listening;

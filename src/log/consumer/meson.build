@@ -1,5 +1,5 @@
 consumer_rooms = [dep_base, dep_store, dep_eventlog, dep_deadletter, dep_bus, dep_json, dep_cloudevent, dep_kafka]
-lib_consumer = static_library('trilha_consumer', files('call.c', 'chores.c', 'chosen.c', 'consumer.c', 'crash.c', 'cursors.c', 'deliver.c', 'pause.c', 'reprocess.c', 'retirement.c', 'retry.c', 'limit.c', 'run.c', 'service.c', 'dead_letter_watch.c') +
+lib_consumer = static_library('trilha_consumer', files('call.c', 'chores.c', 'chosen.c', 'consumer.c', 'crash.c', 'cursors.c', 'deliver.c', 'pause.c', 'reprocess.c', 'retirement.c', 'retry.c', 'rewind.c', 'limit.c', 'run.c', 'service.c', 'dead_letter_watch.c') +
   files('concurrency.c', 'inherited.c', 'lease_name.c', 'pager.c', 'pool.c', 'progress.c', 'schedule.c', 'takeover.c', 'window.c') +
   files('kafka/assign.c', 'kafka/attach.c', 'kafka/dispatch.c', 'kafka/failures.c', 'kafka/forward.c', 'kafka/forward_holds.c', 'kafka/lag.c', 'kafka/log_reader.c', 'kafka/mapping.c', 'kafka/member.c', 'kafka/read.c') +
   files('kafka/entries.c', 'kafka/forward_queues.c', 'kafka/jobs.c', 'kafka/move.c', 'kafka/pending.c', 'kafka/survey.c', 'kafka/window.c') +

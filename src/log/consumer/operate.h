@@ -3,6 +3,7 @@
 #define TRILHA_CONSUMER_OPERATE_H
 
 #include "consumer/consumer.h"
+#include "trilha/pause.h"
 
 /* pause.c */
 /* NOT_FOUND (CURSOR_NOT_FOUND). */
@@ -13,6 +14,14 @@ trilha_status trilha_pause_read(trilha_store *store, trilha_text colonia, bool *
 /* Adds the pauses to a list of consumers. Their texts go into `arena`. */
 trilha_status trilha_pause_describe(trilha_store *store, trilha_text colonia, trilha_arena *arena,
                                     trilha_consumer_state *items, size_t count, trilha_error *err) TRILHA_MUST_USE;
+
+/* rewind.c */
+/* Whether moving this cursor to `after` is a rewind: it skips no event. The repair of a cursor is one only if it goes
+ * back before the events that the consumer can have seen. */
+trilha_status trilha_move_is_rewind(trilha_store *store, const trilha_consumer_state *cursor, int64_t after,
+                                    bool *ret_is_rewind, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_move_preview(trilha_store *store, const trilha_consumer_state *cursor, int64_t after,
+                                  trilha_cursor_preview *ret_preview, trilha_error *err) TRILHA_MUST_USE;
 
 /* retirement.c */
 /* What a retirement names: a cursor's type with the group "", or a Kafka group and kafka:TOPIC. Borrows its texts. */
@@ -45,6 +54,10 @@ trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, tr
 trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, trilha_text cause,
                                    int64_t after_id, int64_t limit, trilha_buffer *ids,
                                    trilha_error *err) TRILHA_MUST_USE;
+/* Why no process would take a request of this colony now: "colony paused" or "no live listener". NULL: one would.
+ * `tipo` absent: for any type. */
+trilha_status trilha_chosen_obstacle(trilha_store *store, trilha_text colonia, trilha_text tipo,
+                                     const char **ret_obstacle, trilha_error *err) TRILHA_MUST_USE;
 /* Stores a request for these dead letters, with its audit row, and waits for the colony's processes. */
 trilha_status trilha_chosen_request(const trilha_reprocessor *r, trilha_text colonia, const int64_t *ids, size_t count,
                                     const trilha_audit_row *audit, unsigned wait_ms, trilha_reprocessed *ret_done,

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/semver.h"
 #include "schema/inclusion.h"
 #include "schema/outline.h"
 
@@ -27,45 +28,16 @@ typedef struct trilha_version_review {
   bool usable; /* `loaded` compiled */
 } review;
 
-/* --- the order of versions (Semantic Versioning, 11) -------------------------------------------------------------- */
-
-static trilha_text take_until(trilha_text *text, char separator) {
-  const char *at = trilha_text_find(*text, separator);
-  trilha_text head = {text->data, at == NULL ? text->size : (size_t)(at - text->data)};
-  *text = at == NULL ? (trilha_text){NULL, 0} : (trilha_text){at + 1, text->size - head.size - 1};
-  return head;
-}
-
-static bool is_numeric(trilha_text text) {
-  for (size_t i = 0; i < text.size; i++)
-    if (text.data[i] < '0' || text.data[i] > '9') return false;
-  return true;
-}
-
-static int compare_dotted(trilha_text a, trilha_text b) {
-  while (a.size != 0 && b.size != 0) {
-    trilha_text x = take_until(&a, '.'), y = take_until(&b, '.');
-    if (is_numeric(x) != is_numeric(y)) return is_numeric(x) ? -1 : 1;
-    if (is_numeric(x) && x.size != y.size) return x.size < y.size ? -1 : 1;
-    if (!trilha_text_equal(x, y)) return trilha_text_compare(x, y);
-  }
-  return (a.size != 0) - (b.size != 0);
-}
+/* --- the order of versions ---------------------------------------------------------------------------------------- */
 
 static trilha_text major_of(trilha_text versao) {
-  return take_until(&versao, '.');
-}
-
-static int precedence(trilha_text a, trilha_text b) {
-  trilha_text x = take_until(&a, '+'), y = take_until(&b, '+');
-  int order = compare_dotted(take_until(&x, '-'), take_until(&y, '-'));
-  if (order == 0) order = x.size == 0 || y.size == 0 ? (x.size == 0) - (y.size == 0) : compare_dotted(x, y);
-  return order;
+  const char *dot = trilha_text_find(versao, '.');
+  return (trilha_text){versao.data, dot == NULL ? versao.size : (size_t)(dot - versao.data)};
 }
 
 static int by_precedence(const void *left, const void *right) {
   const trilha_text a = ((const review *)left)->known->versao, b = ((const review *)right)->known->versao;
-  const int order = precedence(a, b);
+  const int order = trilha_semver_compare(a, b);
   return order != 0 ? order : trilha_text_compare(a, b);
 }
 
@@ -90,7 +62,7 @@ static void rank_versions(review *all, size_t count) {
     r->may_require |= r[-1].may_require;
   }
   for (size_t i = count; i-- > 0;) {
-    const bool tied = i + 1 < count && precedence(all[i].known->versao, all[i + 1].known->versao) == 0;
+    const bool tied = i + 1 < count && trilha_semver_compare(all[i].known->versao, all[i + 1].known->versao) == 0;
     all[i].earlier_end = tied ? all[i + 1].earlier_end : i + 1;
     if (tied) all[i].may_require = all[i + 1].may_require;
   }

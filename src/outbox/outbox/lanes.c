@@ -55,7 +55,8 @@ static trilha_status visit_lane(void *user, const trilha_sql_lanes_row *row, tri
 }
 
 static trilha_status check_status(trilha_text status, trilha_error *error) {
-  static const char *const names[] = {"Pending", "Dispatching", "Failed", "DeadLettered", "ready", "waiting", "held"};
+  static const char *const names[] = {"Pending", "Dispatching", "Failed", "DeadLettered",
+                                      "ready",   "waiting",     "held",   TRILHA_LANES_RETRIABLE};
   if (status.data == NULL) return TRILHA_OK;
   for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
     if (trilha_text_is(status, names[i])) return TRILHA_OK;

@@ -199,7 +199,8 @@ static trilha_status keep_lane(void *user, const trilha_outbox_lane *lane) {
 
 static trilha_status select_lane(selected *s, const trilha_outbox_lane *lane) {
   if (lane->message_id.size != TRILHA_UUID_TEXT_SIZE - 1) return TRILHA_OK;
-  if (s->count == s->limit || is_left(s, lane->message_id, lane->head_at)) return TRILHA_OK;
+  const bool is_dead = trilha_text_is(lane->status, "DeadLettered"); /* any other is sent again anyway */
+  if (s->count == s->limit || (is_dead && is_left(s, lane->message_id, lane->head_at))) return TRILHA_OK;
   s->heads[s->count++] = (head){lane->message_id, lane->due_at};
   return s->operation->visit == NULL ? TRILHA_OK : s->operation->visit(s->operation->context, lane);
 }
@@ -252,6 +253,13 @@ static trilha_status operate_each(trilha_outbox *outbox, const selected *s, tril
   return trilha_error_copy(error, &first);
 }
 
+/* A bug is fixed for all its messages, so the retry of an exception also takes those that are not dead yet. */
+static trilha_text status_to_select(const trilha_outbox_lanes_filter *asked, bool discard) {
+  if (discard && trilha_text_is(asked->error_code, "ROUTE_REMOVED")) return (trilha_text){0};
+  const bool of_exception = asked->cause.data != NULL && !trilha_text_is(asked->cause, "none");
+  return !discard && of_exception ? TRILHA_TEXT(TRILHA_LANES_RETRIABLE) : TRILHA_TEXT("DeadLettered");
+}
+
 static trilha_status operate_on_selection(trilha_outbox *outbox, selected *s, bool discard, trilha_outbox_tally *tally,
                                           trilha_error *error) {
   trilha_outbox_operation each = *s->operation;
@@ -262,8 +270,7 @@ static trilha_status operate_on_selection(trilha_outbox *outbox, selected *s, bo
   if (status == TRILHA_OK) status = trilha_outbox_check_destination(asked.destination, error);
   if (status == TRILHA_OK) status = read_window(outbox, s, discard, error);
   if (status != TRILHA_OK) return status;
-  bool of_removed_route = discard && trilha_text_is(asked.error_code, "ROUTE_REMOVED");
-  asked.status = of_removed_route ? (trilha_text){0} : TRILHA_TEXT("DeadLettered");
+  asked.status = status_to_select(&asked, discard);
   if (asked.limit <= 0 || asked.limit > TRILHA_OUTBOX_LANES_MAX) asked.limit = TRILHA_OUTBOX_LANES_MAX;
   each.destination = asked.destination;
   s->heads = calloc((size_t)asked.limit, sizeof *s->heads);

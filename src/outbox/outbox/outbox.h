@@ -30,6 +30,9 @@ trilha_status trilha_outbox_was_refused(trilha_outbox *outbox, trilha_text desti
 /* *ret_id stays as it is if there is no such aggregate. */
 trilha_status trilha_outbox_find_aggregate(trilha_outbox *outbox, trilha_text tenant, trilha_text type, trilha_text key,
                                            int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
+/* A status for trilha_outbox_lanes(): the dead lanes, and the failed ones that at most a breaker holds. failed_before
+ * then applies only to the dead ones, because the others keep failing. */
+#define TRILHA_LANES_RETRIABLE "Retriable"
 enum { TRILHA_OUTBOX_NOTICE_SIZE = 128 };
 /* Returns a stored error text for its reader. The notice that stands for a hidden text gets the command that reveals
  * it, and is then in `out`. Every error_text of a public record passes through here. */

@@ -34,8 +34,8 @@ trilha_status trilha_pg_log_verify(trilha_store *store, trilha_log_mark *mark, t
 }
 
 trilha_status trilha_pg_cursor_set(trilha_store *store, trilha_text colonia, const trilha_cursor *cursor,
-                                   const trilha_audit_row *audit, trilha_deadline deadline, bool *ret_found,
-                                   trilha_error *err) {
+                                   bool is_rewind, const trilha_audit_row *audit, trilha_deadline deadline,
+                                   bool *ret_found, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *result = NULL;
   trilha_pg_parameters_init(&p);
@@ -43,8 +43,8 @@ trilha_status trilha_pg_cursor_set(trilha_store *store, trilha_text colonia, con
   trilha_pg_add_text(&p, cursor->tipo);
   trilha_pg_add_i64(&p, cursor->last_sequence);
   trilha_pg_add_audit_row(&p, audit);
-  trilha_status status =
-      trilha_pg_write_one(trilha_pg_of(store), trilha_sql_postgres_cursor_set, &p, deadline, &result, err);
+  const char *sql = is_rewind ? trilha_sql_postgres_cursor_rewind : trilha_sql_postgres_cursor_set;
+  trilha_status status = trilha_pg_write_one(trilha_pg_of(store), sql, &p, deadline, &result, err);
   if (status == TRILHA_OK) *ret_found = trilha_pg_get_bool(result, 0, 0);
   return status;
 }

@@ -32,8 +32,8 @@ trilha_status trilha_pg_mark_answer(trilha_pg_store *s, const PGresult *has_mark
 trilha_status trilha_pg_log_verify(trilha_store *store, trilha_log_mark *mark, trilha_deadline deadline,
                                    trilha_error *err);
 trilha_status trilha_pg_cursor_set(trilha_store *store, trilha_text colonia, const trilha_cursor *cursor,
-                                   const trilha_audit_row *audit, trilha_deadline deadline, bool *ret_found,
-                                   trilha_error *err);
+                                   bool is_rewind, const trilha_audit_row *audit, trilha_deadline deadline,
+                                   bool *ret_found, trilha_error *err);
 trilha_status trilha_pg_lease_begin(trilha_store *store, const trilha_lease *lease, trilha_deadline deadline,
                                     trilha_lease_history *ret_history, trilha_error *err);
 trilha_status trilha_pg_lease_record_attempt(trilha_store *store, const trilha_lease *lease, int64_t sequence_number,

@@ -90,6 +90,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20270103235959_needs_0_3_0.sql',
     '../../../sql/postgres/migrations/20270104120000_drop_old_guards.sql',
     '../../../sql/postgres/migrations/20270104150000_shared_role_duties.sql',
+    '../../../sql/postgres/migrations/20270104200000_rewinds.sql',
     '../../../sql/postgres/migrations/20270104220000_retry_reason.sql',
     '../../../sql/postgres/migrations/20270104230000_routines.sql',
     '../../../sql/postgres/migrations/20270104235959_needs_0_7_0.sql',

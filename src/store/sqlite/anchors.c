@@ -200,9 +200,22 @@ trilha_status trilha_sqlite_forget_finished(trilha_sqlite_connection *c, trilha_
   return status;
 }
 
+static trilha_status rewind_letters(trilha_sqlite_connection *c, trilha_text colonia, const char *schema,
+                                    const trilha_cursor *cursor, trilha_error *err) {
+  sqlite3_stmt *s = NULL;
+  trilha_status status = trilha_sqlite_prepare_colony(c, trilha_sql_sqlite_colony_rewind_letters, schema, &s, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(s, 1, colonia);
+  trilha_sqlite_bind(s, 2, cursor->tipo);
+  sqlite3_bind_int64(s, 3, cursor->last_sequence);
+  status = trilha_sqlite_execute(c, s, err);
+  sqlite3_finalize(s);
+  return status;
+}
+
 trilha_status trilha_sqlite_cursor_set(trilha_store *store, trilha_text colonia, const trilha_cursor *cursor,
-                                       const trilha_audit_row *audit, trilha_deadline deadline, bool *ret_found,
-                                       trilha_error *err) {
+                                       bool is_rewind, const trilha_audit_row *audit, trilha_deadline deadline,
+                                       bool *ret_found, trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   trilha_sqlite_connection *c = NULL;
   char schema[TRILHA_COLONY_SCHEMA_SIZE];
@@ -215,9 +228,11 @@ trilha_status trilha_sqlite_cursor_set(trilha_store *store, trilha_text colonia,
   trilha_cursor before = {.tipo = cursor->tipo};
   status = has_cursor(c, colonia, schema, &before, ret_found, err);
   if (status != TRILHA_OK || !*ret_found) return trilha_sqlite_write_end(s, status, err);
-  const bool replays = before.problem == TRILHA_CURSOR_FITS && cursor->last_sequence <= before.last_sequence;
+  const bool replays =
+      is_rewind || (before.problem == TRILHA_CURSOR_FITS && cursor->last_sequence <= before.last_sequence);
   status = void_token(c, colonia, cursor->tipo, err);
   if (status == TRILHA_OK && replays) status = trilha_sqlite_forget_finished(c, colonia, schema, cursor->tipo, err);
+  if (status == TRILHA_OK && is_rewind) status = rewind_letters(c, colonia, schema, cursor, err);
   if (status == TRILHA_OK) status = write_cursor(c, schema, cursor, m.now, err);
   if (status == TRILHA_OK) status = trilha_sqlite_anchor_put(c, &nobody, cursor, m.now, err);
   if (status == TRILHA_OK) status = trilha_sqlite_audit_write(c, audit, m.now, err);

@@ -109,8 +109,8 @@ trilha_status trilha_sqlite_mark_verify(trilha_sqlite_connection *c, trilha_log_
 trilha_status trilha_sqlite_log_verify(trilha_store *store, trilha_log_mark *mark, trilha_deadline deadline,
                                        trilha_error *err);
 trilha_status trilha_sqlite_cursor_set(trilha_store *store, trilha_text colonia, const trilha_cursor *cursor,
-                                       const trilha_audit_row *audit, trilha_deadline deadline, bool *ret_found,
-                                       trilha_error *err);
+                                       bool is_rewind, const trilha_audit_row *audit, trilha_deadline deadline,
+                                       bool *ret_found, trilha_error *err);
 trilha_status trilha_sqlite_lease_begin(trilha_store *store, const trilha_lease *lease, trilha_deadline deadline,
                                         trilha_lease_history *ret_history, trilha_error *err);
 trilha_status trilha_sqlite_lease_record_attempt(trilha_store *store, const trilha_lease *lease,

@@ -78,6 +78,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20270103122000_causes.sql',
     '../../../sql/sqlite/migrations/20270103235959_needs_0_3_0.sql',
     '../../../sql/sqlite/migrations/20270104120000_drop_old_guards.sql',
+    '../../../sql/sqlite/migrations/20270104200000_rewinds.sql',
     '../../../sql/sqlite/migrations/20270104220000_retry_reason.sql',
     '../../../sql/sqlite/migrations/20270104235959_needs_0_7_0.sql',
   ),

@@ -33,7 +33,10 @@ if (settings.Billing is not null)
         t.Message<InvoiceIssued>("billing.invoice.issued", to: "shop").Handle<OrderPlaced, Issue>()
     );
 }
-if (settings.Relay)
+services.AddSingleton(settings);
+if (settings.Relay && settings.Defaults)
+    services.AddTrilhaRelay();
+else if (settings.Relay)
     services.AddTrilhaRelay(o => o.InitialBackoff = o.MaxBackoff = TimeSpan.FromDays(1));
 else
     services.AddTrilhaOperator(o =>
@@ -133,6 +136,8 @@ static string ConnectionString(string url)
 sealed record Settings(
     string Url,
     bool Relay,
+    bool Defaults,
+    string? Down,
     bool Bearer,
     bool Log,
     bool Testing,
@@ -167,14 +172,24 @@ sealed class Ship : IMessageHandler<InvoiceIssued>
         File.Exists("shippable") ? Task.CompletedTask : throw new FormatException("the address has no zip code");
 }
 
-sealed class Bill : IMessageHandler<OrderPlaced>
+sealed class Bill(Settings settings) : IMessageHandler<OrderPlaced>
 {
+    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
+
+    private async Task AskCrmAsync() => await Http.GetAsync(settings.Down);
+
+    private async Task AskErpAsync() => await Http.GetAsync(settings.Down);
+
     public Task HandleAsync(OrderPlaced message, MessageContext context, CancellationToken cancellationToken)
     {
         if (message.Key.StartsWith("dead-period"))
             throw new MessageRejectedException("the period is closed");
         if (File.Exists($"fixed-{message.Key}"))
             return File.WriteAllTextAsync($"billed-{message.Key}", "", cancellationToken);
+        if (message.Key.StartsWith("call"))
+            return message.Key.EndsWith('0') ? AskCrmAsync() : AskErpAsync();
+        if (message.Key.StartsWith("range"))
+            throw new ArithmeticException("the amount is negative");
         throw message.Key.StartsWith("dead")
             ? new MessageRejectedException("the customer has no tax id")
             : new InvalidOperationException("the customer has no tax id");

@@ -9,4 +9,6 @@ test('console storage', python, args : [files('test_storage.py'), exe_trilha], p
 foreach store : ['sqlite', 'postgresql']
   test('console-screens-' + store, python, args : [files('test_screens.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], priority : 1,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  test('console-results-' + store, python, args : [files('test_results.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'],
+    depends : exe_trilha, timeout : 600, env : ['TRILHA_TEST_STORE=' + store])
 endforeach

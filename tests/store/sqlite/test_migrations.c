@@ -127,6 +127,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_outbox_progress; DROP TRIGGER core_dead_letter_queue_reopened;"
               "DROP TRIGGER core_dead_letter_queue_failed_again; DROP TRIGGER core_dead_letter_queue_takes_cause;"
               "DROP TABLE core_dead_letter_cause;"
+              "DROP TRIGGER core_dead_letter_queue_takes_rewind; DROP TABLE core_dead_letter_rewind;"
               "DROP TABLE core_dead_letter_dismissal; DROP TABLE core_consumer_retirement;"
               "DROP TABLE core_restore_step; DROP INDEX core_event_log_aggregate_sequence_idx;"
               "DROP TABLE core_cursor_anchor; DROP TABLE core_consumer_pause; DROP TABLE core_consumer_progress;"

@@ -1,5 +1,6 @@
 using System.Data.Common;
 using System.Diagnostics;
+using System.Net.Sockets;
 using System.Reflection;
 using System.Text.RegularExpressions;
 
@@ -28,8 +29,13 @@ internal sealed partial record FailureCause(string Class, string? Location)
         Stack<Exception> chain = new();
         for (var each = error; each is not null; each = each.InnerException)
             chain.Push(each);
-        // One save can break several kinds of constraint, and each is another bug.
-        var state = chain.Peek() is DbException { SqlState: { Length: 5 } code } ? $" (SQLSTATE {code})" : "";
+        // One save can break several kinds of constraint, and each is another bug. A failed connection is none.
+        var state = chain.Peek() switch
+        {
+            DbException { SqlState: { Length: 5 } code } => $" (SQLSTATE {code})",
+            SocketException socket => $" (socket {socket.SocketErrorCode})",
+            _ => "",
+        };
         foreach (var each in chain)
         {
             if (LocationOf(each, handlers) is { } location)

@@ -22,17 +22,24 @@ export function withCauseOf<E extends Error>(replacement: E, original: unknown):
   return replacement;
 }
 
+/** The code of a failed system call, or of a connection that fetch() lost. */
+function systemCodeOf(thrown: unknown): string | undefined {
+  const { code, syscall } = Object(thrown) as NodeJS.ErrnoException;
+  const pattern = syscall === undefined ? /^UND_ERR_(SOCKET|(CONNECT|HEADERS|BODY)_TIMEOUT)$/ : /^E[A-Z_]+$/;
+  return pattern.test(String(code)) ? String(code) : undefined;
+}
+
 /** @internal A class, with the code of a system error, a database or Trilha. Another `code`, or a `name`, can be any value. */
 export function classOf(thrown: unknown): string {
   if (typeof thrown !== 'object' || thrown === null) return `a value of type ${typeof thrown}`;
   const name = (Object.getPrototypeOf(thrown) as object | null)?.constructor?.name || 'Object';
   if (thrown instanceof TrilhaError) return [name, thrown.code, thrown.sqlstate].filter(Boolean).join(' ');
-  const { code, syscall } = thrown as NodeJS.ErrnoException;
+  const { code } = thrown as NodeJS.ErrnoException;
   const sqlstate = sqlStateOf(thrown);
   if (sqlstate !== undefined && /^[0-9A-Z]{5}$/.test(sqlstate)) return `${name} (SQLSTATE ${sqlstate})`;
   if (typeof code === 'string' && /^SQLITE_[A-Z_]+$/.test(code)) return `${name} ${code}`;
   if (name.startsWith('PrismaClient') && /^P\d{4}$/.test(String(code))) return `${name} ${code}`;
-  return syscall !== undefined && /^E[A-Z_]+$/.test(String(code)) ? `${name} ${code}` : name;
+  return systemCodeOf(thrown) === undefined ? name : `${name} ${code}`;
 }
 
 /** V8 puts the message before the frames. Where its end cannot be told, no line is trusted. */
@@ -69,9 +76,10 @@ export function causeOf(thrown: unknown): { errorClass: string; location?: strin
     if (typeof inner !== 'object' || inner === null || chain.includes(inner)) break;
     chain.unshift(inner);
   }
-  for (const error of chain) {
-    const location = locationOf(error);
-    if (location !== undefined) return { errorClass: classOf(error), location };
-  }
-  return { errorClass: classOf(chain[0]) };
+  const error = chain.find((each) => locationOf(each) !== undefined) ?? chain[0];
+  // fetch() wraps a failed connection in a TypeError, which would pass for a bug.
+  const code = systemCodeOf(error) === undefined ? systemCodeOf(chain[0]) : undefined;
+  const errorClass = code === undefined ? classOf(error) : `${classOf(error)} ${code}`;
+  const location = locationOf(error);
+  return location === undefined ? { errorClass } : { errorClass, location };
 }

@@ -69,6 +69,10 @@ BEGIN
         IF NOT EXISTS (
             SELECT FROM core.dead_letter_queue d
             WHERE d.colonia = p_colonia
+                AND (
+                    SELECT (r.status, r.tentativas) = (d.status, d.tentativas)
+                    FROM core.dead_letter_rewind r
+                    WHERE r.dead_letter_id = d.id) IS NOT TRUE
                 AND d.event_id = (
                     SELECT e.event_id
                     FROM core.event_position e
@@ -90,7 +94,11 @@ BEGIN
         WHERE (
             SELECT d.id
             FROM core.dead_letter_queue d
-            WHERE d.event_id = w.event_id AND d.colonia = p_colonia) IS NULL;
+            WHERE d.event_id = w.event_id AND d.colonia = p_colonia
+                AND (
+                    SELECT (r.status, r.tentativas) = (d.status, d.tentativas)
+                    FROM core.dead_letter_rewind r
+                    WHERE r.dead_letter_id = d.id) IS NOT TRUE) IS NULL;
 END
 $$;
 

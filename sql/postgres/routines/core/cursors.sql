@@ -48,6 +48,29 @@ BEGIN
 END
 $$;
 
+-- core.cursor_set for a rewind: every event after p_sequence becomes due, also if it was finished or its dead letter is
+-- closed. Index: the one on a dead letter's colony and sequence number.
+CREATE OR REPLACE FUNCTION core.cursor_rewind(p_colonia text, p_tipo text, p_sequence bigint, p_entity text,
+    p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+BEGIN
+    IF NOT core.cursor_set(p_colonia, p_tipo, p_sequence, p_entity, p_entity_id, p_change, p_action, p_user, p_metadata)
+    THEN
+        RETURN false;
+    END IF;
+    DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = p_tipo;
+    INSERT INTO core.dead_letter_rewind (dead_letter_id, status, tentativas)
+    SELECT d.id, d.status, d.tentativas
+    FROM core.dead_letter_queue d
+    WHERE d.colonia = p_colonia
+        AND d.sequence_number > p_sequence
+        AND d.status IN ('resolved', 'failed_permanent')
+        AND (SELECT e.tipo FROM core.event_position e WHERE e.sequence_number = d.sequence_number) = p_tipo
+    ON CONFLICT (dead_letter_id) DO UPDATE SET status = excluded.status, tentativas = excluded.tentativas;
+    RETURN true;
+END
+$$;
+
 -- core.cursors_advance for one event. While another session holds an old snapshot, no version of the anchor's and the
 -- cursor's row can be removed, and a lookup by key visits them all. So the caller passes the ctids that its last moves
 -- returned: p_anchor and p_cursor of this type, and p_last_anchor of its latest move of any type. A ctid that is stale

@@ -236,6 +236,7 @@ BEGIN
     IF chosen = '{}' THEN RETURN 0; END IF;
     DELETE FROM core.dead_letter_lease l WHERE l.dead_letter_id = ANY (chosen);
     DELETE FROM core.dead_letter_cause c WHERE c.dead_letter_id = ANY (chosen);
+    DELETE FROM core.dead_letter_rewind r WHERE r.dead_letter_id = ANY (chosen);
     DELETE FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = ANY (chosen);
     WITH purged AS (
         DELETE FROM core.dead_letter_queue d

@@ -48,6 +48,14 @@ static int run_resume(trilha_cli *cli, const trilha_cli_args *args) {
   return set_paused(cli, args, false);
 }
 
+static void print_dismissed(trilha_cli *cli, const trilha_cursor_preview *preview) {
+  trilha_cli_tell(cli, "These include events that an operator dismissed: %lld (dead letter",
+                  "Entre eles há eventos que um operador dispensou: %lld (dead letter", (long long)preview->dismissed);
+  for (size_t i = 0; i < preview->dismissed_count; i++)
+    trilha_cli_putf(&cli->out, "%s %lld", i == 0 ? "" : ",", (long long)preview->dismissed_ids[i]);
+  trilha_cli_puts(&cli->out, preview->dismissed > (int64_t)preview->dismissed_count ? ", ...)\n" : ")\n");
+}
+
 static trilha_status move(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, int64_t after,
                           trilha_error *error) {
   const trilha_text colony = trilha_cli_text(args, "colony"), type = trilha_cli_text(args, "type");
@@ -67,6 +75,7 @@ static trilha_status move(trilha_cli *cli, const trilha_cli_args *args, trilha *
   else
     trilha_cli_tell(cli, SAY_CURSOR_MOVED, (long long)preview.previous_sequence, (long long)after);
   trilha_cli_tell(cli, SAY_MOVE_COUNTS, (long long)preview.skipped, (long long)preview.repeated);
+  if (preview.dismissed > 0) print_dismissed(cli, &preview);
   return TRILHA_OK;
 }
 

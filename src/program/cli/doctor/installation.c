@@ -111,15 +111,16 @@ void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool
   static const trilha_cli_style styles[] = {TRILHA_STYLE_DIM, TRILHA_STYLE_WARN, TRILHA_STYLE_WARN, TRILHA_STYLE_BAD};
   TRILHA_BUFFER_SCOPED text;
   trilha_buffer_init(&text, 0);
-  TRILHA_BUFFER_SCOPED whole = {0};
-  trilha_finding_add_text(&whole, finding, (trilha_finding_style){.causes = TRILHA_CAUSES_ALL});
+  TRILHA_BUFFER_SCOPED headline = {0}, whole = {0};
+  const trilha_finding_style style = {.causes = TRILHA_CAUSES_ALL};
+  trilha_finding_add_headline(&headline, finding, style);
+  trilha_finding_add_text(&whole, finding, style);
   if (finding->about.destination.data != NULL)
     trilha_buffer_add_format(&text, "%s: ", finding->subject);
   else
     trilha_buffer_add_format(&text, "%s, %s: ", finding->subject, finding->check);
-  const char *headline = finding->headline == NULL ? finding->text : finding->headline;
-  const size_t rest = strlen(headline) + strlen(". ");
-  trilha_cli_escape(&text, trilha_text_of(headline));
+  const size_t rest = headline.size + strlen(". ");
+  trilha_cli_escape(&text, trilha_buffer_text(&headline));
   trilha_cli_style_set(&cli->out, styles[finding->level]);
   trilha_cli_putf(&cli->out, "%-*s", LEVEL_COLUMNS, trilha_cli_choose(cli, names[finding->level]));
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);

@@ -7,6 +7,7 @@
 #include "cli/log/registry_review.h"
 #include "trilha/registry.h"
 #include "view/log.h"
+#include "view/types.h"
 
 static trilha_cli_words words_of(trilha_registry_change change, bool dry_run) {
   switch (change) {
@@ -124,6 +125,13 @@ static void list_table(trilha_cli *cli, const trilha_registered_types *types) {
   trilha_cli_table_done(&table);
 }
 
+static trilha_status list_in_order(trilha *handle, trilha_text tipo, trilha_registered_types **ret_types,
+                                   trilha_error *error) {
+  const trilha_status status = trilha_registry_list(handle, tipo, ret_types, error);
+  if (status == TRILHA_OK) trilha_view_sort_types(*ret_types);
+  return status;
+}
+
 static int trilha_cli_run_registry_list(trilha_cli *cli, const trilha_cli_args *args) {
   (void)args;
   trilha *handle = NULL;
@@ -131,7 +139,7 @@ static int trilha_cli_run_registry_list(trilha_cli *cli, const trilha_cli_args *
   trilha_error error = {0};
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
-  if (trilha_registry_list(handle, (trilha_text){NULL, 0}, &types, &error) != TRILHA_OK) {
+  if (list_in_order(handle, (trilha_text){NULL, 0}, &types, &error) != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else if (cli->json) {
     for (size_t i = 0; i < types->count; i++) TRILHA_CLI_PUT_RECORD(cli, trilha_view_type, &types->items[i]);
@@ -181,7 +189,7 @@ static int trilha_cli_run_registry_show(trilha_cli *cli, const trilha_cli_args *
   const char *tipo = args->operands[0], *versao = args->operand_count > 1 ? args->operands[1] : NULL;
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
-  if (trilha_registry_list(handle, trilha_text_of(tipo), &types, &error) != TRILHA_OK) {
+  if (list_in_order(handle, trilha_text_of(tipo), &types, &error) != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else if (show_types(cli, types, versao) == 0) {
     trilha_cli_say(cli, SAY_NO_SUCH_TYPE, tipo, versao == NULL ? "" : "@", versao == NULL ? "" : versao);

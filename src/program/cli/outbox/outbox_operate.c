@@ -256,7 +256,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_retry =
    .explains = {"Sends a lane's dead head again under the same id, with its attempts reset. A failed head that waits for its next attempt becomes due now. User and reason are audited.",
                 "Reenvia a dead letter do início de uma faixa com o mesmo id e as tentativas zeradas. Uma mensagem que falhou e espera a próxima tentativa fica pronta agora. "
                 "Usuário e motivo são auditados."},
-   .manual = "--code and --before select up to 1,000 dead heads of the destination, or with --all every one. `trilha outbox lanes --by-cause` lists the causes.",
+   .manual = "--code and --before select up to 1,000 dead heads of the destination, or with --all every one. --cause takes every dead or failed head of an exception. `trilha outbox lanes --by-cause` lists the causes.",
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,

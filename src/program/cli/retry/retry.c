@@ -140,7 +140,11 @@ static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, tril
     trilha_cli_hint(cli, "`trilha dlq list --colony %s` shows the errors",
                     "`trilha dlq list --colony %s` mostra os erros", colony);
   if (done.succeeded + done.failed == done.selected) return TRILHA_EXIT_FAILED;
-  if (done.reason != NULL && strcmp(done.reason, "no live listener") == 0)
+  if (done.reason != NULL && strcmp(done.reason, "colony paused") == 0)
+    trilha_cli_say(cli, "%s is paused: run `trilha consumers resume --colony %s --reason TEXT`, and retry again",
+                   "%s está pausada: execute `trilha consumers resume --colony %s --reason TEXT` e repita", colony,
+                   colony);
+  else if (done.reason != NULL && strcmp(done.reason, "no live listener") == 0)
     trilha_cli_say(cli,
                    "no consumer of %s is running: start it and retry again, or use `trilha dlq reprocess --colony %s "
                    "--exec PROGRAM`",
