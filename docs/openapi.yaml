@@ -3427,6 +3427,22 @@ components:
             waiting: {type: integer, description: 'on PostgreSQL an estimate above 100000'}
             overdue: {type: integer, description: 'counted up to 100000'}
             next_due_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
+        schedules:
+          type: array
+          description: of the whole outbox; absent in an answer for one tenant
+          items: {$ref: '#/components/schemas/OutboxSchedule'}
+    OutboxSchedule:
+      type: object
+      required: [name, cron, time_zone, last_at, last_message_id, next_at, state]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        cron: {type: string}
+        time_zone: {type: string}
+        last_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
+        last_message_id: {oneOf: [{$ref: '#/components/schemas/Id'}, {type: 'null'}]}
+        next_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
+        state: {type: string, enum: [scheduled, waiting, overdue], description: '`waiting`: the last occurrence waits for an earlier one; `overdue`: `next_at` passed over a minute ago'}
     OutboxCancelled:
       type: object
       required: [message_id, cancelled]

@@ -1302,6 +1302,19 @@ export interface OutboxDelayed {
     overdue: number;
     next_due_at: string | null;
   };
+  /** of the whole outbox; absent in an answer for one tenant */
+  schedules?: OutboxSchedule[];
+}
+
+export interface OutboxSchedule {
+  name: string;
+  cron: string;
+  time_zone: string;
+  last_at: string | null;
+  last_message_id: string | null;
+  next_at: string | null;
+  /** `waiting`: the last occurrence waits for an earlier one; `overdue`: `next_at` passed over a minute ago */
+  state: 'scheduled' | 'waiting' | 'overdue';
 }
 
 export interface OutboxCancelled {

@@ -706,6 +706,11 @@ CREATE FUNCTION billing.outbox_numbering(p_aggregates bigint[]) RETURNS bigint
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_occurrence_runs(p_message uuid) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_only_refused(p_destination text, p_messages jsonb) RETURNS SETOF uuid
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1360,6 +1365,13 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_move_obstacle', '', 'SELECT', ''),
     ('function', 'outbox_route_obstacles()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_declared_handlers()', 'operator,reader', 'EXECUTE', ''),
+    ('table', 'outbox_declared_schedule', '', 'SELECT', ''),
+    ('table', 'outbox_schedule', '', 'SELECT', ''),
+    ('function', 'outbox_occurrence_runs(uuid)', '', 'EXECUTE', ''),
+    ('function', 'outbox_schedule_holds(text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_schedule_read(text, text, text, uuid)', 'producer', 'EXECUTE', ''),
+    ('function', 'outbox_schedule_advance(text, text, text, timestamptz, timestamptz, text, text, text, text, text, text, text, text)', 'producer', 'EXECUTE', ''),
+    ('function', 'outbox_schedules(bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_aggregates_of_key(text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_messages_in_state(text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_message_search(uuid, uuid, bigint, text, text, text, text, uuid, text, text, bigint, bigint, jsonb, bigint, bigint)', 'operator,reader', 'EXECUTE', ''),
@@ -1546,6 +1558,22 @@ CREATE FUNCTION billing.outbox_saved_lease(p_destination text, p_message uuid, p
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_schedule_advance(p_name text, p_cron text, p_time_zone text, p_next timestamp with time zone, p_at timestamp with time zone, p_tenant text, p_company text, p_aggregate_type text, p_aggregate_key text, p_type text, p_version text, p_origin text, p_payload text) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_schedule_holds(p_name text) RETURNS boolean
+    LANGUAGE plpgsql STABLE STRICT
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_schedule_read(p_name text, p_cron text, p_time_zone text, p_id_seed uuid, OUT is_in_force boolean, OUT now_us bigint, OUT done_us bigint, OUT next_us bigint) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_schedules(p_late_ms bigint) RETURNS TABLE(name text, cron text, time_zone text, last_at timestamp with time zone, last_message_id uuid, next_at timestamp with time zone, is_waiting boolean, is_overdue boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_sent_sequence(p_destination smallint, p_aggregate bigint, p_sequence bigint) RETURNS bigint
     LANGUAGE sql STABLE SECURITY DEFINER
@@ -2176,6 +2204,13 @@ CREATE VIEW billing.outbox_declared_at AS
     COALESCE(c.destination_name, d.name) AS destination_name
    FROM (billing.outbox_declared d
      LEFT JOIN billing.outbox_move_current c ON (((c.type_pattern = d.type_pattern) AND (c.move = d.move))));
+CREATE TABLE billing.outbox_declared_schedule (
+    build text NOT NULL,
+    name text NOT NULL,
+    cron text NOT NULL,
+    time_zone text NOT NULL,
+    since timestamp with time zone NOT NULL
+);
 CREATE UNLOGGED TABLE billing.outbox_deferred_counter (
     aggregate_id bigint NOT NULL,
     tenant_id text NOT NULL COLLATE pg_catalog."C",
@@ -2202,7 +2237,8 @@ CREATE TABLE billing.outbox_delayed (
     causation_id uuid,
     traceparent text,
     occurred_at timestamp with time zone NOT NULL,
-    payload text NOT NULL
+    payload text NOT NULL,
+    schedule text
 )
 WITH (autovacuum_vacuum_scale_factor='0.02', autovacuum_vacuum_threshold='2000', autovacuum_analyze_scale_factor='0.02');
 ALTER TABLE ONLY billing.outbox_delayed ALTER COLUMN payload SET STATISTICS 0;
@@ -2772,6 +2808,17 @@ CREATE TABLE billing.outbox_routing (
     minimum_sequence bigint DEFAULT 1 NOT NULL,
     lane_keys boolean DEFAULT false NOT NULL
 );
+CREATE TABLE billing.outbox_schedule (
+    name text NOT NULL,
+    cron text NOT NULL,
+    time_zone text NOT NULL,
+    id_seed uuid NOT NULL,
+    done_until timestamp with time zone NOT NULL,
+    next_at timestamp with time zone,
+    last_at timestamp with time zone,
+    last_message_id uuid,
+    awaited_message_id uuid
+);
 ALTER TABLE billing.outbox_service_change ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME billing.outbox_service_change_id_seq
     START WITH 1
@@ -2907,6 +2954,8 @@ ALTER TABLE ONLY billing.outbox_debt
     ADD CONSTRAINT outbox_debt_pkey PRIMARY KEY (type_pattern, destination_name);
 ALTER TABLE ONLY billing.outbox_declared
     ADD CONSTRAINT outbox_declared_pkey PRIMARY KEY (build, type_pattern, name, place, role);
+ALTER TABLE ONLY billing.outbox_declared_schedule
+    ADD CONSTRAINT outbox_declared_schedule_pkey PRIMARY KEY (build, name);
 ALTER TABLE ONLY billing.outbox_deferred_counter
     ADD CONSTRAINT outbox_deferred_counter_pkey PRIMARY KEY (aggregate_id);
 ALTER TABLE ONLY billing.outbox_delayed
@@ -2981,6 +3030,8 @@ ALTER TABLE ONLY billing.outbox_route
     ADD CONSTRAINT outbox_route_pkey PRIMARY KEY (type_pattern, destination);
 ALTER TABLE ONLY billing.outbox_routing
     ADD CONSTRAINT outbox_routing_pkey PRIMARY KEY (lowest);
+ALTER TABLE ONLY billing.outbox_schedule
+    ADD CONSTRAINT outbox_schedule_pkey PRIMARY KEY (name);
 ALTER TABLE ONLY billing.outbox_aggregate
     ADD CONSTRAINT outbox_sequence_behind_run_trilha_restore_acknowledge UNIQUE (aggregate_id);
 ALTER TABLE ONLY billing.outbox_service_change

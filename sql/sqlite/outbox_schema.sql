@@ -475,6 +475,15 @@ SELECT d.build, d.type_pattern, d.name, d.place, d.role, d.move,
 FROM billing_outbox_declared d
 LEFT JOIN billing_outbox_move_current c ON c.type_pattern = d.type_pattern AND c.move = d.move;
 
+CREATE TABLE billing_outbox_declared_schedule (
+    build     TEXT NOT NULL,
+    name      TEXT NOT NULL,
+    cron      TEXT NOT NULL,
+    time_zone TEXT NOT NULL,
+    since_us  INTEGER NOT NULL,
+    CONSTRAINT outbox_declared_schedule_pkey PRIMARY KEY (build, name)
+) STRICT, WITHOUT ROWID;
+
 CREATE TABLE billing_outbox_delayed (
     id             INTEGER NOT NULL PRIMARY KEY, -- orders messages with the same due time
     message_id     TEXT    NOT NULL,
@@ -496,7 +505,7 @@ CREATE TABLE billing_outbox_delayed (
     traceparent    TEXT,
     occurred_us    INTEGER NOT NULL,
     payload        TEXT    NOT NULL
-) STRICT;
+, schedule TEXT) STRICT;
 
 CREATE INDEX billing_outbox_delayed_due ON billing_outbox_delayed (due_us);
 
@@ -1764,6 +1773,39 @@ SELECT DISTINCT d.build, d.type_pattern, coalesce(m.destination_name, d.name) AS
 FROM billing_outbox_declared d
 LEFT JOIN billing_outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move AND m.since_us IS NOT NULL
 WHERE d.role IN ('handler', 'listener', 'retired');
+
+CREATE TABLE billing_outbox_schedule (
+    name               TEXT NOT NULL,
+    cron               TEXT NOT NULL,
+    time_zone          TEXT NOT NULL,
+    id_seed            TEXT NOT NULL,
+    done_us            INTEGER NOT NULL,
+    next_us            INTEGER,
+    last_us            INTEGER,
+    last_message_id    TEXT,
+    awaited_message_id TEXT,
+    CONSTRAINT outbox_schedule_pkey PRIMARY KEY (name)
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_schedule_holding AS
+SELECT r.name
+FROM billing_outbox_schedule_running r
+UNION ALL
+SELECT s.name
+FROM billing_outbox_schedule s
+WHERE coalesce(s.next_us, 0) <= (julianday('now') - 2440587.5) * 86400000000
+    AND s.name IN (SELECT d.name FROM billing_outbox_declared_schedule d);
+
+CREATE VIEW billing_outbox_schedule_running AS
+SELECT s.name
+FROM billing_outbox_schedule s
+WHERE EXISTS (
+    SELECT 1
+    FROM billing_outbox_message m
+    CROSS JOIN billing_outbox_destination t
+    CROSS JOIN billing_outbox_lane l ON l.destination = t.destination AND l.aggregate_id = m.aggregate_id
+    WHERE m.message_id = s.awaited_message_id AND l.head_sequence <= m.aggregate_sequence AND l.state <> 'X'
+        AND l.error_code IS NOT 'COPY_HELD');
 
 CREATE TABLE billing_outbox_service_change (
     id          INTEGER NOT NULL PRIMARY KEY,

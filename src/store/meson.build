@@ -1,6 +1,6 @@
 statement_files = []
 foreach name : ['archive', 'archive_boundary', 'backfill', 'causes', 'copy', 'declarations', 'delayed', 'expiry', 'growth', 'history', 'instances', 'kafka_handover', 'kafka_operator', 'operator',
-    'partition', 'person', 'progress', 'purge', 'registry_applied', 'repair', 'resend', 'story', 'subjects', 'takeover', 'transition', 'window']
+    'partition', 'person', 'progress', 'purge', 'registry_applied', 'repair', 'resend', 'schedules', 'story', 'subjects', 'takeover', 'transition', 'window']
   statement_files += files('../../sql/postgres/queries/' + name + '.sql')
 endforeach
 statements = custom_target('statements', output : ['statements.c', 'statements.h'], input : statement_files,

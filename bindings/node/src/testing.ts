@@ -10,6 +10,7 @@ import { Outbox, type OutboxMessage, type OutboxOptions } from './outbox/outbox.
 import { type EnqueuedMembers, type Recorded, Recorder } from './outbox/recorded.js';
 import type { OutboxEnvelope } from './relay/relay.js';
 import { type BusOptions, TEST_SETTINGS, type TestSettings, checkMilliseconds } from './options.js';
+import { schedulesOfBus } from './relay/schedules.js';
 import { createTemporaryStore } from './session/temporary-stores.js';
 import { now, sleep } from './foundation/timers.js';
 
@@ -100,6 +101,19 @@ export async function advanceOutboxTime(bus: EventBus, ms: number, timeoutMs?: n
   checkDelayMs('ms', ms);
   for (const relay of oneRelayPerOutbox(bus)) await relay.advanceDelayed(ms);
   await waitForOutbox(bus, timeoutMs);
+}
+
+/**
+ * Enqueues an occurrence of one of OutboxModule's schedules, then calls waitForOutbox() if the bus runs a relay.
+ *
+ * `at` is its scheduled time; by default the schedule's next one. In a test, schedules have no other occurrences.
+ */
+export async function triggerSchedule(bus: EventBus, name: string, at?: Date, timeoutMs?: number): Promise<void> {
+  const schedules = schedulesOfBus.get(bus.session);
+  if (schedules === undefined) throw invalidArgument('this bus has no schedules: give them to OutboxModule.forRoot()');
+  if (at !== undefined && !(at?.getTime?.() >= 0)) throw invalidArgument('at must be a valid Date, from 1970 on');
+  await schedules.trigger(name, at);
+  if (bus.relays.length > 0) await waitForOutbox(bus, timeoutMs);
 }
 
 /**

@@ -71,6 +71,13 @@ export async function emptyStore(): Promise<string> {
   return onPostgres ? urlOf(await createDatabase('template0')) : await freshStore();
 }
 
+/** A copy of a PostgreSQL database. It ends the original's sessions. */
+export async function copyOfDatabase(url: string): Promise<string> {
+  const name = new URL(url).pathname.slice(1);
+  await sql(server, `SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = '${name}'`);
+  return urlOf(await createDatabase(name));
+}
+
 after(async () => {
   // Windows cannot remove the files that libsql keeps open until its statements are collected.
   if (process.platform !== 'win32') rmSync(scratch, { recursive: true, force: true });

@@ -53,6 +53,7 @@ export const STATES = new Map(
   Object.entries({
     Pending: ['Pending', 'Pendente', ''],
     delayed: ['Delayed', 'Adiada', ''],
+    scheduled: ['Scheduled', 'Agendada', ''],
     overdue: ['Overdue', 'Atrasada', 'bad'],
     id_taken: ['Id taken', 'Id em uso', 'bad'],
     Dispatching: ['Sending', 'Enviando', 'info'],

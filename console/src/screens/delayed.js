@@ -1,11 +1,11 @@
-// Delayed messages that wait, and the action that cancels one.
-/** @import { OutboxDelayed } from '../records.js' */
+// Delayed messages that wait, the action that cancels one, and the schedules of recurring messages.
+/** @import { OutboxDelayed, OutboxSchedule } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 /** @import { Action, Values } from '../core/dialog.js' */
 import { ONCE, PAGE_ROWS, outbox, post, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, pick } from '../core/state.js';
-import { card, code, e, exactly, facts, filters, heading, list, shortId, stateColumn } from '../core/view.js';
+import { card, code, e, exactly, facts, filters, heading, list, shortId, stateColumn, table } from '../core/view.js';
 import { number, t } from '../core/words.js';
 import { scope, tenantFilter } from './messages.js';
 
@@ -48,6 +48,41 @@ function warnings({ linhas }) {
   ];
 }
 
+/** @param {OutboxSchedule[]} rows */
+function schedules(rows) {
+  return [
+    rows.some((row) => row.state === 'overdue') &&
+      e(
+        'div.callout.bad',
+        t(
+          'A schedule’s next time passed over a minute ago. Start the application that declares it, or find schedule.failed in its log.',
+          'O próximo horário de um agendamento passou há mais de um minuto. Inicie a aplicação que o declara ou procure schedule.failed no log dela.',
+        ),
+      ),
+    card(
+      t('Recurring messages', 'Mensagens recorrentes'),
+      table(
+        rows,
+        [
+          { title: t('Schedule', 'Agendamento'), value: (row) => row.name },
+          stateColumn((row) => row.state),
+          { title: 'Cron', value: (row) => row.cron, show: (row) => code(row.cron) },
+          { title: t('Time zone', 'Fuso horário'), value: (row) => row.time_zone },
+          { title: t('Last', 'Última'), value: (row) => row.last_at, show: (row) => exactly(row.last_at) },
+          { title: t('Next', 'Próxima'), value: (row) => row.next_at, show: (row) => exactly(row.next_at) },
+          {
+            title: t('Last message', 'Última mensagem'),
+            value: (row) => row.last_message_id,
+            show: (row) => row.last_message_id && shortId(row.last_message_id),
+          },
+        ],
+        '',
+        (row) => row.name,
+      ),
+    ),
+  ];
+}
+
 export function delayedList() {
   const source = currentSource(),
     tenant = currentTenant();
@@ -68,6 +103,7 @@ export function delayedList() {
       ),
       scope(),
     ),
+    !!page.data?.schedules?.length && schedules(page.data.schedules),
     filters(
       ...tenantFilter(),
       { name: 'key', label: t('Key', 'Chave') },

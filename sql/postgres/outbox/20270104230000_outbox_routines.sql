@@ -1820,7 +1820,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_declare_build 879d6d20786942b453dbd1ad027efa3ef38ac9d27e3e715c165cf7145dafb79f
+-- source: outbox/outbox_declare_build 402bb73f0fd1b5990a821885149d9dd16b7070bf1b44dabb6fec28bdc3c1a0a1
 
 -- The part of outbox_declare that changes no route. Locks outbox_destination, like every change of routes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declare_build(p_build text, p_declaration jsonb, p_steps bigint,
@@ -1837,6 +1837,10 @@ BEGIN
     SELECT p_build, d.type, d.name, d.place, d.lineage, d.role, d.move, d.label
     FROM jsonb_to_recordset(p_declaration -> 'declared')
         d (type text, name text, place text, lineage text, role text, move text, label text)
+    ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_declared_schedule (build, name, cron, time_zone, since)
+    SELECT p_build, s.name, s.cron, s.time_zone, clock_timestamp()
+    FROM jsonb_to_recordset(p_declaration -> 'schedules') s (name text, cron text, time_zone text)
     ON CONFLICT DO NOTHING;
     -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
     UPDATE {{p}}outbox_declared d
@@ -1932,6 +1936,156 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declared_handlers()
     JOIN {{p}}outbox_worker w ON w.build = d.build AND w.expected_by > statement_timestamp()
     WHERE d.role IN ('handler', 'listener', 'retired')
     GROUP BY d.name, d.type_pattern, d.place, d.role = 'retired', d.destination_name
+$$;
+
+-- source: outbox/outbox_schedule_holds 96c4b9de98916b1bf103f5e9678b301775cc7b37df9d5b479ec8eaba6623bd1d
+
+-- Whether the schedule's waiting occurrence must not be promoted: an earlier one runs, or a later one is due and about
+-- to replace it. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_schedule_holds(p_name text) RETURNS boolean
+    LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+BEGIN
+    RETURN EXISTS (
+        SELECT
+        FROM {{p}}outbox_schedule s
+        WHERE s.name = p_name AND ({{p}}outbox_occurrence_runs(s.awaited_message_id)
+            OR ((s.next_at > statement_timestamp()) IS NOT TRUE
+                AND EXISTS (SELECT FROM {{p}}outbox_declared_schedule d WHERE d.name = p_name))));
+END
+$$;
+
+-- source: outbox/outbox_delayed_list 394b4bc30932aba532882aa0e80876537e2b6feda7c9dfba0caf664300085cf8
+
+-- Waiting messages after a position, without their payloads: those that can be promoted, or with p_taken the others.
+-- NULL filters match all. No locks.
+-- Index: outbox_delayed_due, or the one that a filter names.
+CREATE OR REPLACE FUNCTION {{p}}outbox_delayed_list(p_taken boolean, p_due timestamptz, p_written timestamptz,
+    p_id uuid, p_limit bigint, p_late_ms bigint, p_overdue boolean, p_tenant text, p_key text, p_type text,
+    p_aggregate_key text, p_message uuid)
+    RETURNS TABLE (message_id uuid, tenant_id text, delay_key text, aggregate_type text, aggregate_key text,
+        message_type text, version text, correlation_id uuid, due_at timestamptz, written_at timestamptz,
+        overdue boolean)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    SET plan_cache_mode = force_custom_plan SET jit = off AS $$
+DECLARE
+    late CONSTANT timestamptz := statement_timestamp() - p_late_ms * interval '1 ms';
+BEGIN
+    RETURN QUERY
+        SELECT d.message_id, d.tenant_id, d.delay_key, d.aggregate_type, d.aggregate_key, d.message_type, d.version,
+            d.correlation_id, d.due_at, d.written_at,
+            d.id_taken OR (greatest(d.due_at, d.written_at) < late
+                AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule)))
+        FROM {{p}}outbox_delayed d
+        WHERE d.id_taken = p_taken
+            AND (d.due_at, d.written_at, d.message_id) > (p_due, p_written, p_id)
+            AND (NOT p_overdue OR p_taken OR (d.due_at < late AND d.written_at < late
+                AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule))))
+            AND (p_tenant IS NULL OR d.tenant_id = p_tenant COLLATE "C")
+            AND (p_key IS NULL OR d.delay_key = p_key COLLATE "C")
+            AND (p_type IS NULL OR d.message_type = p_type)
+            AND (p_aggregate_key IS NULL OR d.aggregate_key = p_aggregate_key COLLATE "C")
+            AND (p_message IS NULL OR d.message_id = p_message)
+        ORDER BY d.due_at, d.written_at, d.message_id
+        LIMIT p_limit;
+END
+$$;
+
+-- source: outbox/outbox_delayed_next bf27f8089e46a194a0c2a4f1e88b6df66a5c229157fe7969308ebd10e5963535
+
+-- Microseconds until the next promotion; 0 or less: one is due. NULL: nothing waits, or a restore holds dispatch. No
+-- locks.
+-- Index: outbox_delayed_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_delayed_next() RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_sort = off SET jit = off AS $$
+BEGIN
+    RETURN (
+        SELECT CASE
+            WHEN NOT (SELECT s.dispatch_held FROM {{p}}outbox_state s WHERE s.id = 1)
+                THEN extract(epoch FROM d.due_at - clock_timestamp()) * 1000000
+        END
+        FROM {{p}}outbox_delayed d
+        WHERE NOT d.id_taken
+            AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule))
+        ORDER BY d.due_at
+        LIMIT 1);
+END
+$$;
+
+-- source: outbox/outbox_delayed_promote 2b30431cf4d1fe1e77f4eeb52bed1863870619d1ea6e7f21d8182f0d319cb504
+
+-- Promotes up to p_limit due messages, in the order of their due times, and returns how many it handled. It does not
+-- outwait a business transaction: where one has locked a message or its aggregate, it passes over that aggregate's due
+-- messages, which keeps their order.
+-- Locks: the rows that it promotes and their aggregates, for about 100 ms at most. Index: outbox_delayed_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_delayed_promote(p_limit bigint) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET enable_bitmapscan = off SET enable_sort = off SET jit = off AS $$
+DECLARE
+    begun CONSTANT timestamptz := clock_timestamp();
+    d record;
+    passed jsonb := '{}'; -- aggregates, as keys
+    locked boolean;
+    subtransactions integer := 0; -- a backend caches 64
+    waits integer := 0;
+    handled bigint := 0;
+    first_at timestamptz;
+BEGIN
+    IF (SELECT s.dispatch_held FROM {{p}}outbox_state s WHERE s.id = 1) THEN RETURN 0; END IF;
+    FOR d IN
+        SELECT o.message_id, o.due_at, o.written_at, o.tenant_id, o.aggregate_type, o.aggregate_key,
+            ARRAY[o.tenant_id, o.aggregate_type, o.aggregate_key]::text AS aggregate
+        FROM {{p}}outbox_delayed o
+        WHERE NOT o.id_taken AND o.due_at <= begun
+            AND (o.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(o.schedule))
+        ORDER BY o.due_at, o.written_at, o.message_id
+    LOOP
+        CONTINUE WHEN passed ? d.aggregate;
+        -- written_at differs if the message was replaced under the same id since the scan began.
+        PERFORM FROM {{p}}outbox_delayed o
+        WHERE o.message_id = d.message_id AND o.written_at = d.written_at
+        FOR UPDATE SKIP LOCKED;
+        locked := FOUND;
+        IF locked AND EXISTS (SELECT FROM {{p}}outbox_message m WHERE m.message_id = d.message_id) THEN
+            UPDATE {{p}}outbox_delayed o SET id_taken = true WHERE o.message_id = d.message_id;
+            handled := handled + 1;
+            CONTINUE;
+        ELSIF locked THEN
+            PERFORM FROM {{p}}outbox_aggregate k
+            WHERE k.tenant_id = d.tenant_id
+                AND k.aggregate_type = d.aggregate_type
+                AND k.aggregate_key = d.aggregate_key
+            FOR NO KEY UPDATE SKIP LOCKED;
+            locked := FOUND;
+            IF NOT locked
+                AND NOT EXISTS (
+                    SELECT FROM {{p}}outbox_aggregate k
+                    WHERE k.tenant_id = d.tenant_id
+                        AND k.aggregate_type = d.aggregate_type
+                        AND k.aggregate_key = d.aggregate_key) THEN
+                -- an insert cannot skip a locked row
+                locked := {{p}}outbox_aggregate_try_lock(d.tenant_id, d.aggregate_type, d.aggregate_key, '5ms');
+                subtransactions := subtransactions + locked::integer;
+            ELSIF NOT locked AND waits < 2 AND d.due_at < begun - interval '1 s' THEN
+                -- A busy aggregate may never be free, so a late message queues for the lock for a moment.
+                locked := {{p}}outbox_aggregate_try_lock(d.tenant_id, d.aggregate_type, d.aggregate_key, '30ms');
+                waits := waits + 1;
+            END IF;
+        END IF;
+        IF locked THEN
+            PERFORM {{p}}outbox_delayed_append(d.message_id);
+            handled := handled + 1;
+            first_at := coalesce(first_at, clock_timestamp());
+        ELSE
+            passed := passed || jsonb_build_object(d.aggregate, true);
+        END IF;
+        EXIT WHEN handled >= p_limit
+            OR subtransactions = 60
+            OR clock_timestamp() > coalesce(first_at + interval '100 ms', begun + interval '2 s');
+    END LOOP;
+    IF first_at IS NOT NULL THEN PERFORM {{p}}outbox_hint(); END IF;
+    RETURN handled;
+END
 $$;
 
 -- source: outbox/outbox_enqueue_delayed c30f490019088adad104bff28e90a66f6e55f83d9a499188825096dac6e7e7cc
@@ -2139,7 +2293,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_follow_builds 1c9e2613da1195f7d6c5f8e5d0da443e81b63db5b3d519db56eea3894099158e
+-- source: outbox/outbox_follow_builds 38e62abe55a5061edf85b8c0ac4e86891655dcc73b50b1402859936a34f830fc
 
 -- Forgets the builds that have ended, begins the moves that waited for them, and removes the routes that they kept.
 -- Locks outbox_destination. Without p_waits it does nothing while a migration holds that lock.
@@ -2164,6 +2318,8 @@ BEGIN
         DELETE FROM {{p}}outbox_build b
         WHERE b.build IN (SELECT {{p}}outbox_builds_gone(p_steady))
         RETURNING b.build, b.ended_at
+    ), unscheduled AS (
+        DELETE FROM {{p}}outbox_declared_schedule s WHERE s.build IN (SELECT g.build FROM gone g)
     ), remembered AS (
         INSERT INTO {{p}}outbox_ended_listener
             (type_pattern, destination_name, build, place, lineage, move, label, ended_at)
@@ -2633,6 +2789,29 @@ BEGIN
     any_blamed := aggregate_id IS NOT NULL AND EXISTS (SELECT FROM {{p}}outbox_lane l
         WHERE l.destination = d AND l.expired_leases >= 3 AND l.attempts > 0 AND l.state::text = 'R');
     RETURN NEXT;
+END
+$$;
+
+-- source: outbox/outbox_occurrence_runs 654e69f281deb295a802e7b9f62b95a049e605e4aee7eaf94a9d09be488b3a39
+
+-- Whether an occurrence runs or retries at any of its destinations. One that a copy has inherited does neither.
+-- No locks. Index: outbox_lane_due, for the lanes of the message's tenant.
+CREATE OR REPLACE FUNCTION {{p}}outbox_occurrence_runs(p_message uuid) RETURNS boolean
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    m record;
+BEGIN
+    SELECT o.tenant_id, o.aggregate_id, o.aggregate_sequence, o.destinations INTO m
+    FROM {{p}}outbox_message o
+    WHERE o.message_id = p_message;
+    IF NOT FOUND THEN RETURN false; END IF;
+    RETURN EXISTS (
+        SELECT
+        FROM {{p}}outbox_lane l
+        WHERE l.destination = ANY (ARRAY(
+                SELECT n::smallint FROM generate_series(0, 62) n WHERE (m.destinations >> n) & 1 = 1))
+            AND l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id AND l.state <> 'X'
+            AND l.head_sequence <= m.aggregate_sequence AND l.error_code IS DISTINCT FROM 'COPY_HELD');
 END
 $$;
 
@@ -3290,6 +3469,91 @@ BEGIN
     END IF;
     RETURN targets;
 END
+$$;
+
+-- source: outbox/outbox_schedule_advance 62cbc7bb72e39fc569099c73f13047862eea1b10d8cb30cf86c1a0c03337947a
+
+-- Stores the schedule's next time, and enqueues the occurrence at p_at, if there is one. It does nothing for a
+-- definition that is not in force, or for an occurrence that is done or not due.
+-- Locks the schedule's row, and then the occurrence that waited. A promotion locks only the latter.
+CREATE OR REPLACE FUNCTION {{p}}outbox_schedule_advance(p_name text, p_cron text, p_time_zone text, p_next timestamptz,
+    p_at timestamptz, p_tenant text, p_company text, p_aggregate_type text, p_aggregate_key text, p_type text,
+    p_version text, p_origin text, p_payload text) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    s {{p}}outbox_schedule%ROWTYPE;
+    id uuid;
+BEGIN
+    UPDATE {{p}}outbox_schedule o
+    SET next_at = p_next
+    WHERE (o.name, o.cron, o.time_zone) = (p_name, p_cron, p_time_zone) AND coalesce(p_at, p_next) > o.done_until
+        AND (p_at IS NULL OR p_at <= clock_timestamp())
+    RETURNING * INTO s;
+    IF NOT FOUND OR p_at IS NULL THEN RETURN; END IF;
+    id := lpad(to_hex({{p}}outbox_to_us(p_at) / 1000), 12, '0') || substr(s.id_seed::text, 14);
+    DELETE FROM {{p}}outbox_delayed d WHERE d.message_id = s.last_message_id;
+    -- After the delete, which has waited for a promotion of that message.
+    IF EXISTS (SELECT FROM {{p}}outbox_message m WHERE m.message_id = s.last_message_id) THEN
+        s.awaited_message_id := s.last_message_id;
+    END IF;
+    UPDATE {{p}}outbox_schedule o
+    SET done_until = p_at, last_at = p_at, last_message_id = id, awaited_message_id = s.awaited_message_id
+    WHERE o.name = p_name;
+    IF {{p}}outbox_occurrence_runs(s.awaited_message_id) THEN
+        PERFORM {{p}}outbox_enqueue_delayed(p_tenant, p_aggregate_type, p_aggregate_key, p_type, p_version, p_payload,
+            p_origin, id, p_at, message_id => id, company_id => p_company, occurred_at => p_at);
+        UPDATE {{p}}outbox_delayed d SET schedule = p_name WHERE d.message_id = id;
+    ELSE
+        PERFORM {{p}}outbox_enqueue(p_tenant, p_aggregate_type, p_aggregate_key, p_type, p_version, p_payload,
+            p_origin, id, message_id => id, company_id => p_company, occurred_at => p_at);
+        PERFORM {{p}}outbox_hint();
+    END IF;
+END
+$$;
+
+-- source: outbox/outbox_schedule_read 18e6bc80f4c4cf272a8361d88c25f7216e4b70d79eff34e5254c425135d50c09
+
+-- Creates the schedule, or puts the caller's definition in force once no live build has the stored one. The new one
+-- counts from its first declaration, or from an occurrence that the old one has missed. Only then it locks the row.
+CREATE OR REPLACE FUNCTION {{p}}outbox_schedule_read(p_name text, p_cron text, p_time_zone text, p_id_seed uuid,
+    OUT is_in_force boolean, OUT now_us bigint, OUT done_us bigint, OUT next_us bigint)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+BEGIN
+    INSERT INTO {{p}}outbox_schedule (name, cron, time_zone, id_seed, done_until)
+    VALUES (p_name, p_cron, p_time_zone, p_id_seed, clock_timestamp())
+    ON CONFLICT DO NOTHING;
+    WITH live AS (
+        SELECT d.cron, d.time_zone, min(d.since) AS since
+        FROM {{p}}outbox_declared_schedule d
+        WHERE d.name = p_name AND d.build NOT IN (SELECT {{p}}outbox_builds_gone(false))
+        GROUP BY d.cron, d.time_zone)
+    UPDATE {{p}}outbox_schedule s
+    SET cron = p_cron, time_zone = p_time_zone, next_at = NULL,
+        done_until = greatest(s.done_until, least(l.since, s.next_at - interval '1 us'))
+    FROM live l
+    WHERE s.name = p_name AND (l.cron, l.time_zone) = (p_cron, p_time_zone)
+        AND (s.cron, s.time_zone) NOT IN (SELECT o.cron, o.time_zone FROM live o);
+    SELECT (s.cron, s.time_zone) = (p_cron, p_time_zone) AND (p_name, p_cron, p_time_zone) IN (
+            SELECT d.name, d.cron, d.time_zone FROM {{p}}outbox_declared_schedule d),
+        {{p}}outbox_to_us(clock_timestamp()), {{p}}outbox_to_us(s.done_until), {{p}}outbox_to_us(s.next_at)
+    INTO STRICT is_in_force, now_us, done_us, next_us
+    FROM {{p}}outbox_schedule s
+    WHERE s.name = p_name;
+END
+$$;
+
+-- source: outbox/outbox_schedules d0200fef4afb0f1c2456a942ad5f0530ec1148e4cc0aa846f08f344dab78d9fb
+
+-- The schedules that a build declares. is_overdue: the next time has passed by more than p_late_ms. No locks.
+CREATE OR REPLACE FUNCTION {{p}}outbox_schedules(p_late_ms bigint)
+    RETURNS TABLE (name text, cron text, time_zone text, last_at timestamptz, last_message_id uuid, next_at timestamptz,
+        is_waiting boolean, is_overdue boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT s.name, s.cron, s.time_zone, s.last_at, s.last_message_id, s.next_at,
+        (SELECT true FROM {{p}}outbox_delayed o WHERE o.message_id = s.last_message_id) IS TRUE,
+        coalesce(s.next_at, s.done_until) < statement_timestamp() - p_late_ms * interval '1 ms'
+    FROM {{p}}outbox_schedule s
+    WHERE s.name IN (SELECT d.name FROM {{p}}outbox_declared_schedule d)
 $$;
 
 -- source: outbox/outbox_service_may d0aeed10a0640fee45d1a9baa33e55b717dc409ea59bcd8c4a9989ac7950406e
@@ -4970,6 +5234,44 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
             (array_agg(n.destination_name ORDER BY n.step DESC))[1] AS destination_name
         FROM {{p}}outbox_move n
         WHERE n.type_pattern = m.type_pattern AND n.move = m.move AND n.since IS NOT NULL) last
+$$;
+
+-- source: outbox/outbox_delayed_count 4a96c204b7c29ab5c550794b98751546a74147cd94904771a40cd096dc4ca064
+
+-- How many wait (above 100,000: the planner's estimate), how many of them are late by more than p_late_ms or can never
+-- be promoted (up to 100,000), the earliest due time, and how late that message is. No locks.
+-- Index: outbox_delayed_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_delayed_count(p_late_ms bigint)
+    RETURNS TABLE (waiting bigint, overdue bigint, id_taken bigint, next_due_at timestamptz, late_us bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_sort = off SET jit = off AS $$
+    SELECT CASE
+        WHEN w.n < 100000 THEN w.n
+        ELSE greatest(w.n, (SELECT c.reltuples::bigint FROM pg_class c WHERE c.oid = '{{p}}outbox_delayed'::regclass))
+    END,
+        t.n
+            + (
+                SELECT count(*)
+                FROM (
+                    SELECT FROM {{p}}outbox_delayed d
+                    WHERE NOT d.id_taken
+                        AND d.due_at < statement_timestamp() - p_late_ms * interval '1 ms'
+                        AND d.written_at < statement_timestamp() - p_late_ms * interval '1 ms'
+                        AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule))
+                    ORDER BY d.due_at
+                    LIMIT 100000) o),
+        t.n, f.due_at,
+        greatest(extract(epoch FROM statement_timestamp() - greatest(f.due_at, f.written_at)) * 1000000, 0)::bigint
+    FROM (SELECT count(*) FROM (SELECT FROM {{p}}outbox_delayed LIMIT 100000) a) w (n)
+    CROSS JOIN (
+        SELECT count(*)
+        FROM (SELECT FROM {{p}}outbox_delayed d WHERE d.id_taken ORDER BY d.due_at LIMIT 100000) i) t (n)
+    LEFT JOIN (
+        SELECT d.due_at, d.written_at
+        FROM {{p}}outbox_delayed d
+        WHERE NOT d.id_taken AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule))
+        ORDER BY d.due_at
+        LIMIT 1) f
+        ON true
 $$;
 
 -- source: outbox/outbox_only_refused 75201f1621a7c2efe91e835f6df5bbb2650c8c02fb69ad63f1fdc644cdfdd6a8

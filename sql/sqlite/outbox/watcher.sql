@@ -9,4 +9,7 @@ LIMIT 1;
 
 -- name: watch_delayed
 -- ?3 microseconds, ?4 now_us. A row if a delayed message falls due within them. Index: outbox_delayed_due.
-SELECT 1 FROM {{p}}outbox_delayed WHERE due_us <= ?4 + ?3 LIMIT 1;
+SELECT 1
+FROM {{p}}outbox_delayed
+WHERE due_us <= ?4 + ?3 AND (schedule IS NULL OR schedule NOT IN {{p}}outbox_schedule_holding)
+LIMIT 1;

@@ -64,6 +64,11 @@ SELECT ?1, json_extract(d.value, '$.type'), json_extract(d.value, '$.name'), jso
 FROM json_each(?2, '$.declared') d
 WHERE true
 ON CONFLICT DO NOTHING;
+INSERT INTO {{p}}outbox_declared_schedule (build, name, cron, time_zone, since_us)
+SELECT ?1, json_extract(s.value, '$.name'), json_extract(s.value, '$.cron'), json_extract(s.value, '$.time_zone'), ?20
+FROM json_each(?2, '$.schedules') s
+WHERE true
+ON CONFLICT DO NOTHING;
 UPDATE {{p}}outbox_declared AS d
 SET move = (
     SELECT m.move
@@ -166,6 +171,7 @@ WHERE build NOT IN (SELECT b.build FROM {{p}}outbox_build b);
 UPDATE {{p}}outbox_known_handler
 SET ended_us = ?20
 WHERE (type_pattern, name, place) IN (SELECT d.type_pattern, d.name, d.place FROM {{p}}outbox_handler_end_due d);
+DELETE FROM {{p}}outbox_declared_schedule WHERE build NOT IN (SELECT b.build FROM {{p}}outbox_build b);
 DELETE FROM {{p}}outbox_move AS m
 WHERE m.since_us IS NULL AND NOT EXISTS (
     SELECT 1

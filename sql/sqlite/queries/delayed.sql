@@ -5,7 +5,8 @@
 -- No locks. Index: outbox_delayed_due.
 SELECT min(due_us) - ?20
 FROM {{p}}outbox_delayed
-WHERE NOT (SELECT s.dispatch_held FROM {{p}}outbox_state s);
+WHERE NOT (SELECT s.dispatch_held FROM {{p}}outbox_state s)
+    AND (schedule IS NULL OR schedule NOT IN {{p}}outbox_schedule_holding);
 
 -- name: delayed_promote
 -- Needs the write transaction.
@@ -13,6 +14,7 @@ WHERE NOT (SELECT s.dispatch_held FROM {{p}}outbox_state s);
 PRAGMA secure_delete = ON;
 CREATE TEMP TABLE trilha_promoted AS SELECT id, message_id, tenant_id, aggregate_type, aggregate_key,
     message_type FROM {{p}}outbox_delayed WHERE due_us <= ?20 AND NOT (SELECT s.dispatch_held FROM {{p}}outbox_state s)
+    AND (schedule IS NULL OR schedule NOT IN {{p}}outbox_schedule_holding)
     ORDER BY due_us, id LIMIT ?1;
 INSERT INTO {{p}}outbox_delayed_promote (id, message_id, tenant_id, aggregate_type, aggregate_key, message_type)
 SELECT *
@@ -29,14 +31,23 @@ SELECT (SELECT count(*) FROM {{p}}outbox_delayed), (
         SELECT 1
         FROM {{p}}outbox_delayed
         WHERE due_us < ?20 - ?1 * 1000 AND written_us < ?20 - ?1 * 1000
+            AND (schedule IS NULL OR schedule NOT IN {{p}}outbox_schedule_holding)
         LIMIT 100000)),
     0, min(f.due_us), coalesce(max(?20 - max(f.due_us, f.written_us), 0), 0)
-FROM (SELECT due_us, written_us FROM {{p}}outbox_delayed ORDER BY due_us, id LIMIT 1) f;
+FROM (
+    SELECT due_us, written_us
+    FROM {{p}}outbox_delayed
+    WHERE schedule IS NULL OR schedule NOT IN {{p}}outbox_schedule_holding
+    ORDER BY due_us, id
+    LIMIT 1) f;
 
 -- name: delayed_list
 -- No locks. Index: outbox_delayed_due, or the one that a filter names. The position is the due time and the row's id.
 SELECT d.message_id, d.tenant_id, d.delay_key, d.aggregate_type, d.aggregate_key, d.message_type, d.version,
-    d.correlation_id, d.due_us, d.written_us, max(d.due_us, d.written_us) < ?20 - ?6 * 1000, d.due_us, d.id
+    d.correlation_id, d.due_us, d.written_us,
+    max(d.due_us, d.written_us) < ?20 - ?6 * 1000
+        AND (d.schedule IS NULL OR d.schedule NOT IN {{p}}outbox_schedule_holding),
+    d.due_us, d.id
 FROM (
     SELECT *
     FROM {{p}}outbox_delayed
@@ -55,7 +66,8 @@ FROM (
         AND due_us < iif(?7, ?20 - ?6 * 1000, 9223372036854775807)) d
 WHERE NOT ?1
     AND (d.due_us, d.id) > (?2, ?3)
-    AND (NOT ?7 OR max(d.due_us, d.written_us) < ?20 - ?6 * 1000)
+    AND (NOT ?7 OR (max(d.due_us, d.written_us) < ?20 - ?6 * 1000
+        AND (d.schedule IS NULL OR d.schedule NOT IN {{p}}outbox_schedule_holding)))
     AND (?8 IS NULL OR d.tenant_id = ?8)
     AND (?9 IS NULL OR d.delay_key = ?9)
     AND (?10 IS NULL OR d.message_type = ?10)

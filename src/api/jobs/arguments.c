@@ -14,7 +14,7 @@ static const char LISTS[] =
 /* Those that may be objects. */
 static const char OBJECTS[] = "erasures retention";
 /* Those that are lists of objects. */
-static const char OBJECT_LISTS[] = "handlers outboxes webhooks";
+static const char OBJECT_LISTS[] = "handlers outboxes schedules webhooks";
 
 typedef struct trilha_job_argument {
   const char *name;

@@ -37,6 +37,20 @@ static trilha_status read_declaration(trilha_job *job, trilha_declaration *ret, 
   return TRILHA_OK;
 }
 
+static trilha_status read_schedules(trilha_job *job, trilha_declaration *declaration, trilha_error *error) {
+  trilha_job *given = trilha_job_items(job, "schedules", &declaration->schedule_count);
+  trilha_recurring_definition *all = trilha_arena_array(&job->arena, declaration->schedule_count, sizeof *all);
+  if (all == NULL) return trilha_error_no_memory(error);
+  for (size_t i = 0; i < declaration->schedule_count; i++) {
+    all[i] = (trilha_recurring_definition){.name = trilha_job_required(&given[i], "schedules.name"),
+                                           .cron = trilha_job_required(&given[i], "schedules.cron"),
+                                           .time_zone = trilha_job_required(&given[i], "schedules.timeZone")};
+    (void)trilha_error_copy(&job->invalid, &given[i].invalid);
+  }
+  declaration->schedules = all;
+  return TRILHA_OK;
+}
+
 static void placement_members(trilha_buffer *out, const trilha_placement *placement) {
   static const char *const past_names[] = {[TRILHA_PAST_STARTED] = "started", [TRILHA_PAST_IGNORED] = "ignored"};
   trilha_json_open_array(out, "runsAt");
@@ -71,6 +85,7 @@ static trilha_status declare_handlers(trilha_job *job, trilha_error *error) {
   trilha_declaration declaration = {0};
   trilha_declared_result result;
   trilha_status status = read_declaration(job, &declaration, error);
+  if (status == TRILHA_OK) status = read_schedules(job, &declaration, error);
   if (status == TRILHA_OK) status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_declare(job->outbox, &declaration, &job->arena, &result, error);
   if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&job->out, result_members, &result, declaration.count);
@@ -81,7 +96,8 @@ const trilha_job_kind trilha_declare_jobs[] = {
     {"declareHandlers", declare_handlers,
      .arguments = TRILHA_JOB_OUTBOX "handlers handlers.role handlers.type handlers.name handlers.place "
                                     "handlers.formerly handlers.from handlers.formerPlace handlers.inbox "
-                                    "routes onlyEnqueues dryRun formerLine",
+                                    "routes onlyEnqueues dryRun formerLine "
+                                    "schedules schedules.name schedules.cron schedules.timeZone",
      .without_log = true},
     {0},
 };

@@ -10,13 +10,21 @@ static trilha_status add_message(void *user, const trilha_delayed_message *messa
   return TRILHA_OK;
 }
 
-/* The counts are of the whole outbox, so a request for one tenant gets none. */
-static trilha_status add_counts(trilha_buffer *out, trilha_outbox *outbox, trilha_text tenant, trilha_error *error) {
+static trilha_status add_schedule(void *user, const trilha_outbox_schedule *schedule) {
+  TRILHA_JSON_PUT_OBJECT(user, trilha_view_schedule, schedule);
+  return TRILHA_OK;
+}
+
+/* The counts and schedules are of the whole outbox, so a request for one tenant gets none. */
+static trilha_status add_totals(trilha_buffer *out, trilha_outbox *outbox, trilha_text tenant, trilha_error *error) {
   trilha_delayed_counts counts = {0};
   if (tenant.data != NULL) return TRILHA_OK;
-  const trilha_status status = trilha_outbox_delayed_count(outbox, &counts, error);
+  trilha_status status = trilha_outbox_delayed_count(outbox, &counts, error);
   trilha_json_put_name(out, "counts");
   TRILHA_JSON_PUT_OBJECT(out, trilha_view_delayed_counts, &counts);
+  trilha_json_open_array(out, "schedules");
+  if (status == TRILHA_OK) status = trilha_outbox_schedules(outbox, add_schedule, out, error);
+  trilha_json_close_array(out);
   return status;
 }
 
@@ -38,7 +46,7 @@ static trilha_status list(trilha_call *call, trilha_outbox *outbox, void *user, 
   trilha_status status = trilha_outbox_delayed_list(outbox, &filter, add_message, out, next, error);
   trilha_json_close_array(out);
   trilha_json_put_string(out, "proximo", next[0] == '\0' ? NULL : next);
-  if (status == TRILHA_OK) status = add_counts(out, outbox, filter.tenant_id, error);
+  if (status == TRILHA_OK) status = add_totals(out, outbox, filter.tenant_id, error);
   trilha_json_close(out);
   return status;
 }

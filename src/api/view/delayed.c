@@ -30,3 +30,18 @@ void trilha_view_delayed_cancelled(trilha_buffer *out, trilha_text message_id) {
   trilha_json_put_text(out, "message_id", message_id);
   trilha_json_put_bool(out, "cancelled", true);
 }
+
+const char *trilha_view_schedule_state(const trilha_outbox_schedule *schedule) {
+  if (schedule->overdue) return "overdue";
+  return schedule->waiting ? "waiting" : "scheduled";
+}
+
+void trilha_view_schedule(trilha_buffer *out, const trilha_outbox_schedule *schedule) {
+  trilha_json_put_text(out, "name", schedule->name);
+  trilha_json_put_text(out, "cron", schedule->cron);
+  trilha_json_put_text(out, "time_zone", schedule->time_zone);
+  trilha_json_put_text(out, "last_at", schedule->last_at);
+  trilha_json_put_text(out, "last_message_id", schedule->last_message_id);
+  trilha_json_put_text(out, "next_at", schedule->next_at);
+  trilha_json_put_string(out, "state", trilha_view_schedule_state(schedule));
+}

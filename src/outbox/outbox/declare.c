@@ -188,6 +188,19 @@ static void write_declared(const plan *p, trilha_buffer *out) {
   trilha_json_close_array(out);
 }
 
+static void schedule_members(trilha_buffer *out, const trilha_recurring_definition *schedule) {
+  trilha_json_put_text(out, "name", schedule->name);
+  trilha_json_put_text(out, "cron", schedule->cron);
+  trilha_json_put_text(out, "time_zone", schedule->time_zone);
+}
+
+static void write_schedules(const plan *p, trilha_buffer *out) {
+  trilha_json_open_array(out, "schedules");
+  for (size_t i = 0; i < p->declaration->schedule_count; i++)
+    TRILHA_JSON_PUT_OBJECT(out, schedule_members, &p->declaration->schedules[i]);
+  trilha_json_close_array(out);
+}
+
 static void write_steps(const plan *p, trilha_buffer *out) {
   trilha_json_open_array(out, "steps");
   for (const trilha_move *move = p->history.moves; move != NULL; move = move->next) {
@@ -245,6 +258,7 @@ static trilha_status store_build(trilha_outbox *outbox, const plan *p, bool *ret
   char id[2 * TRILHA_SHA256_SIZE + 1];
   trilha_json_open(&out);
   write_declared(p, &out);
+  write_schedules(p, &out);
   trilha_sha256(trilha_buffer_text(&out), digest);
   trilha_hex(digest, sizeof digest, id);
   trilha_json_put_string(&out, "build", id);

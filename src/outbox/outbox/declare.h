@@ -10,6 +10,7 @@
 #define TRILHA_OUTBOX_DECLARE_H
 
 #include "base/arena.h"
+#include "outbox/recurring.h"
 #include "trilha/outbox.h"
 
 typedef enum trilha_role {
@@ -48,6 +49,8 @@ typedef struct trilha_declared {
 typedef struct trilha_declaration {
   const trilha_declared *items;
   size_t count;
+  const trilha_recurring_definition *schedules;
+  size_t schedule_count;
   trilha_route_policy routes;
   bool only_enqueues; /* it runs no relay, so it adds routes and changes nothing else */
   bool dry_run;

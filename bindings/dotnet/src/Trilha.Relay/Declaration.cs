@@ -49,6 +49,8 @@ internal sealed class Declaration
         items.AddRange(routes.Select(route => new DeclaredHandler("route", route.Message, route.Destination)));
     }
 
+    public IReadOnlyList<DeclaredSchedule> Schedules { get; init; } = [];
+
     /// <summary>A relay that only purges has no heartbeat, and so declares nothing.</summary>
     private bool IsNeeded => items.Count > 0 && relay.Destinations.Count + relay.Webhooks.Count > 0;
 
@@ -59,7 +61,7 @@ internal sealed class Declaration
                 .RunBlocking(() =>
                     RelayHandle.CallWithoutRelay<DeclareResult>(
                         "declareHandlers",
-                        new DeclareArguments(relay.Url, relay.Schema, items, "restore", "movingFrom: \"{}\"")
+                        new DeclareArguments(relay.Url, relay.Schema, items, "restore", "movingFrom: \"{}\"", Schedules)
                     )
                 )
                 .ConfigureAwait(false)

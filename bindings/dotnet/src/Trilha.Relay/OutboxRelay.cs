@@ -31,10 +31,14 @@ internal sealed class OutboxRelay(
     };
 
     private readonly Channel<bool> wakeUps = Channel.CreateBounded<bool>(1);
+    private readonly TaskCompletionSource started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task<Attempt>? attempt;
     private long id;
 
     public RelayArguments Planned => planned;
+
+    /// <summary>Completes when the relay runs with its declaration.</summary>
+    public Task Started => started.Task;
 
     /// <summary>The C library's relay, or 0 before its start.</summary>
     public long Id => Volatile.Read(ref id);
@@ -56,7 +60,12 @@ internal sealed class OutboxRelay(
 
     private Attempt? Last => attempt is { IsCompletedSuccessfully: true } ended ? ended.Result : null;
 
-    public static List<OutboxRelay> AllOf(TrilhaHost host, RelayPlan plan, PasswordRefresh passwords)
+    public static List<OutboxRelay> AllOf(
+        TrilhaHost host,
+        RelayPlan plan,
+        PasswordRefresh passwords,
+        List<ScheduleRunner> schedules
+    )
     {
         var connections = plan
             .Relays.Select(relay => relay.Url)
@@ -70,7 +79,10 @@ internal sealed class OutboxRelay(
                         host,
                         relay,
                         index,
-                        new(host, relay, plan.OwnerOf(relay)),
+                        new(host, relay, plan.OwnerOf(relay))
+                        {
+                            Schedules = [.. schedules.Where(each => each.Relay == relay).Select(each => each.Declared)],
+                        },
                         connections[relay.Url],
                         passwords
                     )
@@ -181,6 +193,7 @@ internal sealed class OutboxRelay(
         Receivers = declared.Receivers;
         Volatile.Write(ref id, handle.StartRelay(declared.Relay, token));
         Finding = null;
+        started.TrySetResult();
     }
 
     private void Report(TrilhaException error)

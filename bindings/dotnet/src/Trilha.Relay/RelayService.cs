@@ -24,6 +24,7 @@ internal sealed class RelayService(
         OutboxRelay[]
     > relaysOfProducers = new();
     private List<OutboxRelay> outboxes = [];
+    private List<ScheduleRunner> schedules = [];
     private PasswordRefresh? passwords;
     private RelayPlan? plan;
     private Started? started;
@@ -60,7 +61,8 @@ internal sealed class RelayService(
         if (plan.IsInMemory)
             return;
         passwords = new(host, options.Value, plan.Databases);
-        outboxes = OutboxRelay.AllOf(host, plan, passwords);
+        schedules = ScheduleRunner.AllOf(host, plan, await host.AddressesAsync().ConfigureAwait(false));
+        outboxes = OutboxRelay.AllOf(host, plan, passwords, host.Recorder is null ? schedules : []);
         // Before the web server, so that older replicas know of a new handler when its build saves the first message.
         await DeclareAsync(outboxes, cancellationToken).ConfigureAwait(false);
     }
@@ -86,6 +88,12 @@ internal sealed class RelayService(
         }
         started = new(handle, new(host, handle, plan.Slots, stopping.Token), new(handle, plan.Relays, ExpectsNoRoute));
         _ = passwords!.RunAsync(stopping.Token);
+        foreach (var schedule in host.Recorder is null ? schedules : [])
+            schedule.Start(
+                outboxes.Single(outbox => outbox.Planned == schedule.Relay).Started,
+                passwords,
+                stopping.Token
+            );
         host.Relay = this;
         AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
         // Without the starter's execution context, so that no handler inherits an AsyncLocal.
@@ -138,6 +146,12 @@ internal sealed class RelayService(
         started!.Handle.EndReservation(lane, report, mayBeLeased, isCommitted);
 
     public bool HasWebhook(string destination) => options.Value.Webhooks.ContainsKey(destination);
+
+    public Task TriggerAsync(ScheduleDefinition schedule, DateTimeOffset at) =>
+        schedules.Find(each => each.Schedule == schedule)?.TriggerAsync(at)
+        ?? throw new InvalidOperationException(
+            $"The relay cannot read the database of the schedule \"{schedule.Name}\". Call AddTrilhaTesting() without keepRelay."
+        );
 
     public RelayHandle? Handle => started?.Handle;
 

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Trilha.Tests;
 
-/// <summary>With "worker STORE CONNECTION [PASSWORD_FILE]" it runs a relay, with "saver" one that also saves, and with "crasher" one that bad messages kill; with "receiver BROKER CONNECTION" the guide's receiver; otherwise a small web application.</summary>
+/// <summary>With "worker STORE CONNECTION [PASSWORD_FILE]" it runs a relay, with "saver" one that also saves, and with "crasher" one that bad messages kill, with "scheduler" one that its schedule kills; with "receiver BROKER CONNECTION" the guide's receiver; otherwise a small web application.</summary>
 public class Program
 {
     public static async Task Main(string[] args)
@@ -16,6 +16,11 @@ public class Program
         if (args is ["crasher", var kind, var crashing])
         {
             await CrashAsync(new(Enum.Parse<Store>(kind), crashing));
+            return;
+        }
+        if (args is ["scheduler", var scheduling, var scheduled])
+        {
+            await ScheduleTests.DieAtOccurrenceAsync(new(Enum.Parse<Store>(scheduling), scheduled));
             return;
         }
         if (args is ["saver", _, var saved])

@@ -9,6 +9,7 @@ import { majorOf, refuseSharedType } from '../outbox/message.js';
 import { sharedConsumerError } from '../outbox/shared-consumers.js';
 import { type OutboxHandler, type RelayOptions, outboxUrl } from '../relay/relay.js';
 import { type Route, routeCommand, routesOf, storedRoutes } from '../relay/routes.js';
+import type { Schedule } from '../relay/schedules.js';
 import type { KnownOutbox, Session } from '../session/session.js';
 import { whenDatabaseAnswers } from './database-wait.js';
 import { itemsOfRoutes, withoutDataInErrors } from './destination-handlers.js';
@@ -35,6 +36,7 @@ export interface HandlerSettings {
   relay: false | RelayOptions | undefined;
   /** Those of `install.routes`. */
   routes: Record<string, string | readonly string[]> | undefined;
+  schedules: readonly Schedule[] | undefined;
 }
 
 /** @internal */
@@ -78,7 +80,13 @@ export class MessageHandlers {
       ...this.byType().map((methods) => this.itemOf(methods)),
       ...itemsOfRoutes(routesOf(routes), others, relay),
     ];
-    const declaration = new OutboxDeclaration(session, outbox, { installs, relays: relay !== false, inTest });
+    const schedules = inTest ? [] : this.settings.schedules;
+    const declaration = new OutboxDeclaration(session, outbox, {
+      installs,
+      relays: relay !== false,
+      inTest,
+      schedules,
+    });
     this.declaration = declaration;
     declared.unroutedTypes = this.unrouted = new UnroutedTypes(session, outbox, routeRemedy(installs, schema));
     if (!inTest && (relay === false || this.methods.size === 0)) this.unrouted.watchLoadedTypes();

@@ -7,6 +7,7 @@ import { type DeclarationResult, declareHandlers } from '../relay/declaration.js
 import { BUILD, type OutboxHandler, type OutboxLocation, type RelayOptions, RunningRelay } from '../relay/relay.js';
 import { inFlightArguments, relayLimits } from '../relay/relay-limits.js';
 import { type Route, expectNoRoute, routeCommand } from '../relay/routes.js';
+import type { Schedule } from '../relay/schedules.js';
 import { completeAdvice } from '../session/native.js';
 import type { Session } from '../session/session.js';
 import { whenDatabaseAnswers } from './database-wait.js';
@@ -25,6 +26,7 @@ export interface DeclarationSettings {
   installs: boolean;
   relays: boolean;
   inTest: boolean;
+  schedules?: readonly Schedule[];
 }
 
 type Outcome = DeclarationResult | TrilhaError;
@@ -60,7 +62,8 @@ export class OutboxDeclaration {
   }
 
   async #declare(onlyEnqueues: boolean): Promise<DeclarationResult> {
-    const mode = { routes: this.#settings.installs ? 'change' : 'keep', onlyEnqueues } as const;
+    const { installs, schedules } = this.#settings;
+    const mode = { routes: installs ? 'change' : 'keep', onlyEnqueues, schedules } as const;
     try {
       return await declareHandlers(this.#session, this.#location, this.#items, mode);
     } catch (error) {
@@ -126,7 +129,7 @@ export class OutboxDeclaration {
     clearInterval(this.#renewals);
     this.#use(items);
     const unplaced = withPlacedHandlers(this.#session, options, items);
-    if (items.length === 0) return start(unplaced);
+    if (items.length === 0 && !this.#settings.schedules?.length) return start(unplaced);
     // A limit must name what the code names, and a mistake must stop the start before it retires anything.
     relayLimits(this.#session, unplaced);
     inFlightArguments(unplaced);

@@ -9,8 +9,9 @@ import {
 import { ModuleRef, ModulesContainer } from '@nestjs/core';
 import { invalidArgument } from '../foundation/errors.js';
 import { BUS_OPTIONS, type BusOptions } from '../options.js';
-import type { OutboxOptions } from '../outbox/outbox.js';
-import type { InstallOutboxOptions, RelayOptions } from '../relay/relay.js';
+import { Outbox, type OutboxOptions } from '../outbox/outbox.js';
+import { type InstallOutboxOptions, type RelayOptions, outboxUrl } from '../relay/relay.js';
+import { type Schedule, Schedules } from '../relay/schedules.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import { providersOf } from './discovery.js';
 import { EventBusHealthIndicator } from './event-bus.health.js';
@@ -35,6 +36,8 @@ interface OwnOptions extends Pick<OutboxOptions, 'tenant_id' | 'busDestination'>
   install?: boolean | Pick<InstallOutboxOptions, 'routes'>;
   /** The settings of the relay, which delivers the messages, or false for an instance that only enqueues. */
   relay?: false | Omit<RelayOptions, 'schema' | 'url'>;
+  /** Recurring messages, which the replicas with a relay enqueue. They need the package croner. */
+  schedules?: readonly Schedule[];
 }
 
 /** It takes the bus's options too, unless the application imports EventBusModule. */
@@ -55,6 +58,7 @@ const OWN_OPTIONS: OptionNames<OwnOptions> = {
   busDestination: true,
   install: true,
   relay: true,
+  schedules: true,
 };
 
 const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN: ROOT_OPTIONS } =
@@ -97,6 +101,18 @@ function moduleOptionsOf(options: OutboxRootOptions, imported: unknown, modules:
   return { schema, origin, tenant_id, busDestination, relay, ...(imported && store ? { url: store } : {}) };
 }
 
+/** Null if there are none, or if a test has replaced the bus with a mock. */
+async function schedulesOf(
+  { schedules }: OutboxRootOptions,
+  { schema, url }: { schema: string; url?: string },
+  bus: EventBusService,
+  outbox: Outbox,
+): Promise<Schedules | null> {
+  if (schedules === undefined || schedules?.length === 0 || !EventBusService.isOpened(bus)) return null;
+  const location = { url: outboxUrl(bus.session, url === undefined ? {} : { url }), schema };
+  return await Schedules.create(schedules, bus.session, location, outbox);
+}
+
 function providers(moduleOptions: InjectionToken): Provider[] {
   return [
     { provide: moduleOptions, inject: [ROOT_OPTIONS, OPTIONAL_BUS, ModulesContainer], useFactory: moduleOptionsOf },
@@ -112,15 +128,16 @@ function providers(moduleOptions: InjectionToken): Provider[] {
       provide: MessageHandlers,
       inject: [ROOT_OPTIONS, moduleOptions, EventBusService, ModuleRef],
       useFactory: (
-        { client, install = true, relay }: OutboxRootOptions,
+        { client, install = true, relay, schedules }: OutboxRootOptions,
         { schema, url }: { schema: string; url?: string },
         ...rest: [EventBusService, ModuleRef]
       ) => {
         const routes = typeof install === 'object' ? install.routes : undefined;
-        const settings = { schema, url, client, routes, installs: install !== false, relay };
+        const settings = { schema, url, client, routes, installs: install !== false, relay, schedules };
         return new MessageHandlers(settings, ...rest);
       },
     },
+    { provide: Schedules, inject: [ROOT_OPTIONS, moduleOptions, EventBusService, Outbox], useFactory: schedulesOf },
   ];
 }
 

@@ -23,6 +23,7 @@ import { OUTBOX_WAIT_MS, OutboxDeclaration } from '../nestjs/outbox-declaration.
 import { type OutboxRootAsyncOptions, type OutboxRootOptions, rootModule } from '../nestjs/outbox-root.js';
 import type { RelayItem } from '../nestjs/placement.js';
 import {
+  BUILD,
   type InstallOutboxOptions,
   type OutboxHandler,
   type OutboxLocation,
@@ -32,6 +33,7 @@ import {
   outboxUrl,
 } from '../relay/relay.js';
 import { installedRoutes, warnOfUndeclaredRoutes } from '../relay/routes.js';
+import { Schedules } from '../relay/schedules.js';
 import { sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { within } from '../foundation/timers.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
@@ -40,6 +42,7 @@ import { isClient, warnIfUnreachable, warnOfOtherDatabase } from './reachability
 
 export * from './index.js';
 export { Handle, type HandleOptions } from '../nestjs/handle.js';
+export type { Schedule } from '../relay/schedules.js';
 export type { HandlerHistoryOptions, OutboxRootAsyncOptions, OutboxRootOptions };
 
 export interface OutboxModuleOptions extends OutboxOptions {
@@ -190,6 +193,7 @@ class RelayStarter implements OnApplicationBootstrap {
     private readonly modules: ModulesContainer,
     /** Only under forRoot(). */
     @Optional() private readonly methods?: MessageHandlers,
+    @Optional() private readonly schedules?: Schedules,
   ) {
     if (methods && outbox instanceof Outbox) outbox.onNoRoute = (type) => methods.noteUnrouted(type);
   }
@@ -206,18 +210,26 @@ class RelayStarter implements OnApplicationBootstrap {
     if (relay === false) return;
     const items = this.methods?.items ?? itemsOf(this.options, this.modules);
     const options = { ...relay, ...locationOf(this.options), ...this.destinationHandlers(items) };
-    if (
-      Object.keys(options.handlers).length === 0 &&
-      items.every(({ role }) => role === 'route') &&
-      !relay?.retention &&
-      (relay?.busDestination ?? this.options.busDestination) === undefined
-    ) {
+    const hasDestination =
+      Object.keys(options.handlers).length > 0 ||
+      items.some(({ role }) => role !== 'route') ||
+      (relay?.busDestination ?? this.options.busDestination) !== undefined;
+    const schedules = this.schedules && !this.bus.declared.inTest ? this.schedules : undefined;
+    if (schedules && !hasDestination)
+      throw invalidArgument(
+        'schedules run beside a relay, and this process has no handler: add a @Handle() method, or set relay: false if other replicas have one',
+      );
+    if (!hasDestination && !relay?.retention) {
       if (this.methods !== undefined) return this.noteStart(); // this process imports no handlers
       throw invalidArgument(
         'the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false',
       );
     }
-    const start = (complete: RelayOptions): RunningRelay => this.start(complete) as RunningRelay;
+    const start = (complete: RelayOptions): RunningRelay => {
+      const started = this.start(complete) as RunningRelay;
+      if (BUILD in complete) schedules?.runBeside(started);
+      return started;
+    };
     const declaration = this.methods?.declaration ?? declarations.get(this.options);
     const running = declaration ? await declaration.startRelay(options, items, start) : start(options);
     this.noteStart();

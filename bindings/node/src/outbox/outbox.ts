@@ -415,6 +415,11 @@ export class Outbox {
     return memory.enqueue(membersOf(values), values.slice(NAMES.length));
   }
 
+  /** @internal The message's members as enqueue() would store them. */
+  storedMembers(message: OutboxMessage): Record<string, Values[number]> {
+    return membersOf(this.#values(message, undefined));
+  }
+
   #explain(error: TrilhaError, values: Values): TrilhaError {
     if (error.code !== 'NO_ROUTE') return error;
     const type = String(values[NAMES.indexOf('message_type')]);

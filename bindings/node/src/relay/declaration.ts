@@ -1,6 +1,7 @@
 // The job declareHandlers, whose rules are in the library's outbox/declare.h.
 import type { Session } from '../session/session.js';
 import type { OutboxLocation } from './relay.js';
+import type { Schedule } from './schedules.js';
 
 /** @internal One type of one handler, or a route whose handler runs elsewhere. */
 export interface Declared {
@@ -39,6 +40,7 @@ export interface DeclarationMode {
   routes: 'change' | 'keep';
   /** Adds routes, and stores nothing else. */
   onlyEnqueues: boolean;
+  schedules?: readonly Schedule[];
 }
 
 /** @internal */
@@ -56,6 +58,7 @@ export async function declareHandlers(
     formerly,
     from,
   }));
-  const options = { ...location, ...mode, handlers, formerLine: "formerly: '{}'" };
+  const schedules = mode.schedules?.map(({ name, cron, timeZone }) => ({ name, cron, timeZone }));
+  const options = { ...location, ...mode, handlers, schedules, formerLine: "formerly: '{}'" };
   return (await session.job('declareHandlers', options)) as DeclarationResult;
 }

@@ -154,6 +154,10 @@ BEGIN
     FROM jsonb_to_recordset(p_declaration -> 'declared')
         d (type text, name text, place text, lineage text, role text, move text, label text)
     ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_declared_schedule (build, name, cron, time_zone, since)
+    SELECT p_build, s.name, s.cron, s.time_zone, clock_timestamp()
+    FROM jsonb_to_recordset(p_declaration -> 'schedules') s (name text, cron text, time_zone text)
+    ON CONFLICT DO NOTHING;
     -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
     UPDATE {{p}}outbox_declared d
     SET move = m.move
@@ -269,6 +273,8 @@ BEGIN
         DELETE FROM {{p}}outbox_build b
         WHERE b.build IN (SELECT {{p}}outbox_builds_gone(p_steady))
         RETURNING b.build, b.ended_at
+    ), unscheduled AS (
+        DELETE FROM {{p}}outbox_declared_schedule s WHERE s.build IN (SELECT g.build FROM gone g)
     ), remembered AS (
         INSERT INTO {{p}}outbox_ended_listener
             (type_pattern, destination_name, build, place, lineage, move, label, ended_at)

@@ -141,6 +141,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_delayed_count(p_late_ms bigint)
                     WHERE NOT d.id_taken
                         AND d.due_at < statement_timestamp() - p_late_ms * interval '1 ms'
                         AND d.written_at < statement_timestamp() - p_late_ms * interval '1 ms'
+                        AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule))
                     ORDER BY d.due_at
                     LIMIT 100000) o),
         t.n, f.due_at,
@@ -152,7 +153,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_delayed_count(p_late_ms bigint)
     LEFT JOIN (
         SELECT d.due_at, d.written_at
         FROM {{p}}outbox_delayed d
-        WHERE NOT d.id_taken
+        WHERE NOT d.id_taken AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule))
         ORDER BY d.due_at
         LIMIT 1) f
         ON true
@@ -174,11 +175,14 @@ DECLARE
 BEGIN
     RETURN QUERY
         SELECT d.message_id, d.tenant_id, d.delay_key, d.aggregate_type, d.aggregate_key, d.message_type, d.version,
-            d.correlation_id, d.due_at, d.written_at, d.id_taken OR greatest(d.due_at, d.written_at) < late
+            d.correlation_id, d.due_at, d.written_at,
+            d.id_taken OR (greatest(d.due_at, d.written_at) < late
+                AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule)))
         FROM {{p}}outbox_delayed d
         WHERE d.id_taken = p_taken
             AND (d.due_at, d.written_at, d.message_id) > (p_due, p_written, p_id)
-            AND (NOT p_overdue OR p_taken OR (d.due_at < late AND d.written_at < late))
+            AND (NOT p_overdue OR p_taken OR (d.due_at < late AND d.written_at < late
+                AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule))))
             AND (p_tenant IS NULL OR d.tenant_id = p_tenant COLLATE "C")
             AND (p_key IS NULL OR d.delay_key = p_key COLLATE "C")
             AND (p_type IS NULL OR d.message_type = p_type)
@@ -203,6 +207,7 @@ BEGIN
         END
         FROM {{p}}outbox_delayed d
         WHERE NOT d.id_taken
+            AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule))
         ORDER BY d.due_at
         LIMIT 1);
 END
@@ -231,6 +236,7 @@ BEGIN
             ARRAY[o.tenant_id, o.aggregate_type, o.aggregate_key]::text AS aggregate
         FROM {{p}}outbox_delayed o
         WHERE NOT o.id_taken AND o.due_at <= begun
+            AND (o.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(o.schedule))
         ORDER BY o.due_at, o.written_at, o.message_id
     LOOP
         CONTINUE WHEN passed ? d.aggregate;

@@ -14,6 +14,11 @@
                       "atrasada: vencida há mais de um minuto. Execute um worker, conclua a restauração ou encerre a transação que retém o agregado"
 #define SAY_ID_TAKEN  "id_taken: another message got its id, so it is never sent. Enqueue it again if it is needed, then use `trilha outbox cancel ID --reason TEXT`", \
                       "id em uso: outra mensagem ficou com o id, e esta nunca será enviada. Enfileire-a de novo se for necessária e use `trilha outbox cancel ID --reason TEXT`"
+#define SAY_NO_SCHEDULE "No schedule is declared.", "Nenhum agendamento está declarado."
+#define SAY_MISSED    "overdue: the next time passed over a minute ago. Start the application that declares the schedule, or find schedule.failed in its log", \
+                      "atrasado: o próximo horário passou há mais de um minuto. Inicie a aplicação que declara o agendamento ou procure schedule.failed no log dela"
+#define SAY_BEHIND    "waiting: the last occurrence waits for an earlier one that runs or retries; `trilha outbox lanes` lists that one", \
+                      "em espera: a última ocorrência espera por uma anterior que executa ou se repete; `trilha outbox lanes` a lista"
 #define SAY_NEXT      "there may be more: add --after %s", "pode haver mais: acrescente --after %s"
 #define SAY_CANCELLED ": cancelled; it will never be sent\n", ": cancelada; nunca será enviada\n"
 /* clang-format on */
@@ -95,6 +100,55 @@ static trilha_status count(trilha_cli *cli, const trilha_cli_args *args, trilha_
   return TRILHA_OK;
 }
 
+typedef struct schedules {
+  trilha_cli_rows rows;
+  bool overdue, waiting;
+} schedules;
+
+static trilha_status put_schedule(void *user, const trilha_outbox_schedule *schedule) {
+  schedules *s = user;
+  const trilha_text texts[] = {trilha_text_of(trilha_view_schedule_state(schedule)),
+                               schedule->name,
+                               schedule->cron,
+                               schedule->time_zone,
+                               schedule->last_at,
+                               schedule->next_at};
+  s->rows.count++;
+  s->overdue |= schedule->overdue;
+  s->waiting |= schedule->waiting && !schedule->overdue;
+  if (s->rows.cli->json) {
+    TRILHA_CLI_PUT_RECORD(s->rows.cli, trilha_view_schedule, schedule);
+    return TRILHA_OK;
+  }
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) trilha_cli_table_add(&s->rows.table, texts[i]);
+  return TRILHA_OK;
+}
+
+/* Without --schedules they follow the messages, and only if there are any. */
+static trilha_status list_schedules(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
+                                    trilha_error *error) {
+  static const char *const headings[] = {"STATE", "SCHEDULE", "CRON", "TIME_ZONE", "LAST_AT", "NEXT_AT"};
+  const bool alone = trilha_cli_has(args, "schedules");
+  schedules s = {0};
+  trilha_cli_rows_begin(&s.rows, cli, headings, sizeof headings / sizeof headings[0]);
+  s.rows.table.firm[4] = s.rows.table.firm[5] = true;
+  const trilha_status status = trilha_outbox_schedules(outbox, put_schedule, &s, error);
+  if (!alone && s.rows.count > 0) trilha_cli_puts(&cli->out, "\n");
+  trilha_cli_rows_end(&s.rows, alone || s.rows.count > 0 ? status : TRILHA_NOT_FOUND,
+                      (trilha_cli_words){SAY_NO_SCHEDULE});
+  if (s.overdue && !cli->json) trilha_cli_hint(cli, SAY_MISSED);
+  if (s.waiting && !cli->json) trilha_cli_hint(cli, SAY_BEHIND);
+  return status;
+}
+
+/* The first of them that was given, or NULL. */
+static const char *find_filter(const trilha_cli_args *args) {
+  static const char *const filters[] = {"tenant", "key", "type", "aggregate-key", "overdue", "after", "limit"};
+  for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++)
+    if (trilha_cli_has(args, filters[i])) return filters[i];
+  return NULL;
+}
+
 static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   const trilha_delayed_filter filter = {.tenant_id = trilha_cli_text(args, "tenant"),
                                         .key = trilha_cli_text(args, "key"),
@@ -109,17 +163,18 @@ static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   const trilha_status status = trilha_outbox_delayed_list(outbox, &filter, put_message, &l, next, error);
   end_listing(&l, status);
   if (status == TRILHA_OK && next[0] != '\0') trilha_cli_hint(cli, SAY_NEXT, next);
-  return status;
+  if (status != TRILHA_OK || cli->json || find_filter(args) != NULL) return status;
+  return list_schedules(cli, args, outbox, error);
 }
 
 static int run_delayed(trilha_cli *cli, const trilha_cli_args *args) {
-  static const char *const filters[] = {"tenant", "key", "type", "aggregate-key", "overdue", "after", "limit"};
-  if (!trilha_cli_has(args, "count")) return trilha_cli_with_outbox(cli, args, list);
-  for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++)
-    if (trilha_cli_has(args, filters[i]))
-      return trilha_cli_usage(cli, "--count is for the whole outbox: leave out --%s",
-                              "--count vale para o outbox inteiro: omita --%s", filters[i]);
-  return trilha_cli_with_outbox(cli, args, count);
+  const bool counts = trilha_cli_has(args, "count"), only_schedules = trilha_cli_has(args, "schedules");
+  if (!counts && !only_schedules) return trilha_cli_with_outbox(cli, args, list);
+  const char *surplus = counts && only_schedules ? "schedules" : find_filter(args);
+  if (surplus != NULL)
+    return trilha_cli_usage(cli, "--%s is for the whole outbox: leave out --%s",
+                            "--%s vale para o outbox inteiro: omita --%s", counts ? "count" : "schedules", surplus);
+  return trilha_cli_with_outbox(cli, args, counts ? count : list_schedules);
 }
 
 static trilha_status cancel(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
@@ -151,6 +206,7 @@ static const trilha_cli_option delayed_options[] = {
     {"aggregate-key", 0, TRILHA_CLI_TEXT, false, 0, "KEY", {"only of aggregates with this key", "só de agregados com esta chave"}},
     {"overdue", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"only those that have been due for over a minute", "só as vencidas há mais de um minuto"}},
     {"count", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"count all of them instead", "contar todas, em vez de listar"}},
+    {"schedules", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list only the schedules of recurring messages", "listar só os agendamentos de mensagens recorrentes"}},
     {"after", 0, TRILHA_CLI_TEXT, false, 0, "CURSOR", {"continue where the previous page ended", "continuar de onde a página anterior terminou"}},
     {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"maximum number of rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
     TRILHA_CLI_OPTIONS_END};
@@ -160,9 +216,9 @@ const trilha_cli_verb trilha_cli_verb_outbox_delayed =
    .name = "delayed",
    .summary = {"list the delayed messages that are waiting", "listar as mensagens adiadas que estão à espera"},
    .explains = {"Lists delayed messages by due time, without their payloads. When one is due, a worker moves it into its aggregate's lanes, and it "
-                "leaves this list. One that is still here a minute later is overdue.",
+                "leaves this list. One that is still here a minute later is overdue. Without filters and --json, the schedules of recurring messages follow, with their last and next times.",
                 "Lista as mensagens adiadas por vencimento, sem os payloads. Quando uma vence, um worker a move para as faixas do seu agregado, e "
-                "ela sai desta lista. A que ainda está aqui um minuto depois está atrasada."},
+                "ela sai desta lista. A que ainda está aqui um minuto depois está atrasada. Sem filtros nem --json, seguem os agendamentos de mensagens recorrentes, com o último e o próximo horário."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = delayed_options,

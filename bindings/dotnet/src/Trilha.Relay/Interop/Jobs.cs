@@ -66,7 +66,16 @@ internal sealed record DeclareArguments(
     string Schema,
     IReadOnlyList<DeclaredHandler> Handlers,
     string Routes,
-    string FormerLine
+    string FormerLine,
+    IReadOnlyList<DeclaredSchedule> Schedules
+);
+
+internal sealed record DeclaredSchedule(string Name, string Cron, string TimeZone);
+
+internal sealed record ScheduleState(
+    long Now,
+    long Done,
+    [property: System.Text.Json.Serialization.JsonPropertyName("wait_ms")] long WaitMs
 );
 
 internal sealed record HandlerPlacement(List<string> RunsAt, string? Move, string? Past);

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 
 namespace Trilha;
 
@@ -25,6 +26,8 @@ internal sealed class InMemoryRelay(TrilhaHost host) : IHostedLifecycleService, 
         var addresses = await host.AddressesAsync().ConfigureAwait(false);
         if (addresses.Values.Any(address => address.Dialect is null))
             running = RunAsync(queue);
+        foreach (var schedule in host.Schedules.Where(each => addresses[each.Module].IsInMemory))
+            _ = RunAsync(queue, schedule);
     }
 
     public async Task StopAsync(CancellationToken cancellationToken)
@@ -42,6 +45,27 @@ internal sealed class InMemoryRelay(TrilhaHost host) : IHostedLifecycleService, 
             var recorded = await queue.TakeAsync(stopping.Token).ConfigureAwait(false);
             foreach (var destination in recorded.Destinations)
                 await DeliverAsync(recorded.ToContext(destination)).ConfigureAwait(false);
+        }
+    }
+
+    // One process without stored state, so its own clock decides.
+    private async Task RunAsync(InMemoryQueue queue, ScheduleDefinition schedule)
+    {
+        using PeriodicTimer timer = new(TimeSpan.FromSeconds(1));
+        var done = DateTimeOffset.UtcNow;
+        while (await timer.WaitForNextTickAsync(stopping.Token).ConfigureAwait(false))
+        {
+            if (schedule.Times.Latest(done, DateTimeOffset.UtcNow) is not { } due)
+                continue;
+            done = due;
+            try
+            {
+                queue.Add(schedule.Module, [schedule.MessageAt(due)]);
+            }
+            catch (Exception error) when (error is not OutOfMemoryException)
+            {
+                host.Logger.ScheduleFailed(LogLevel.Error, error, schedule.Name);
+            }
         }
     }
 

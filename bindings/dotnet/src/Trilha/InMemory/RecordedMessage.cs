@@ -40,7 +40,7 @@ internal sealed record RecordedMessage(
             CorrelationId = headers.CorrelationId,
             CausationId = headers.CausationId,
             TraceParent = headers.TraceParent,
-            OccurredAt = headers.DueAt ?? WrittenAt,
+            OccurredAt = headers.ScheduledAt ?? headers.DueAt ?? WrittenAt,
             Payload = Encoding.UTF8.GetBytes(payload),
         };
     }

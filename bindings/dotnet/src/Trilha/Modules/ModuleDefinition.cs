@@ -89,6 +89,7 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public List<Mapper> Mappers { get; } = [];
     public List<Listener> Listeners { get; } = [];
     public List<HandlerDefinition> Handlers { get; } = [];
+    public List<ScheduleDefinition> Schedules { get; } = [];
     public Dictionary<string, Type> Transports { get; } = [];
     public List<Type> Middleware { get; } = [];
     public List<Action<MessageContext, Exception>> FailureHooks { get; } = [];

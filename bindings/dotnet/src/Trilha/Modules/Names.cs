@@ -24,6 +24,14 @@ internal static partial class Names
             "The name of a module or destination starts with a letter, and has up to 63 lower-case letters, digits and hyphens"
         );
 
+    public static string Schedule(string name) =>
+        Check(
+            name,
+            DestinationForm(),
+            nameof(name),
+            "A schedule's name starts with a letter, and has up to 63 lower-case letters, digits and hyphens"
+        );
+
     public static string Schema(string schema) =>
         Check(
             schema,

@@ -16,6 +16,7 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
             host.Inbox(guard.Destination, "AddTrilhaInboxGuard");
         await ignored.CheckAsync(host).ConfigureAwait(false);
         host.SharedOutboxes.CheckRoutes(addresses);
+        ScheduleDefinition.Check(host.Schedules);
         var relay = services.GetService<IRelay>();
         // A relay makes this check itself. A connection could create a SQLite file.
         if (relay is null && host.Recorder is null)

@@ -58,6 +58,29 @@ public sealed class TrilhaBuilder<TContext>
         return this;
     }
 
+    /// <summary>Enqueues one message at each time of a cron expression, however many replicas run. The processes with <c>AddTrilhaRelay</c> do so.</summary>
+    /// <remarks>Each occurrence is an aggregate of its own, and has its scheduled time as <see cref="MessageContext.OccurredAt"/>.</remarks>
+    /// <typeparam name="TMessage">A type that this module declares with <see cref="Message"/>.</typeparam>
+    /// <param name="name">The stored name: lower-case letters, digits and hyphens.</param>
+    /// <param name="cron">The minute, hour, day, month and weekday, such as <c>30 2 * * *</c>. The second may come first.</param>
+    /// <param name="timeZone">An IANA name, such as <c>Europe/Lisbon</c> or <c>UTC</c>.</param>
+    /// <param name="message">Returns the message of the occurrence at that time, which is in UTC. Several replicas may call it, so let it depend on nothing else.</param>
+    /// <param name="tenantId">The messages' tenant. A module with <see cref="TenantFrom"/> must name it.</param>
+    public TrilhaBuilder<TContext> Schedule<TMessage>(
+        string name,
+        string cron,
+        string timeZone,
+        Func<DateTimeOffset, TMessage> message,
+        string? tenantId = null
+    )
+        where TMessage : notnull
+    {
+        ArgumentNullException.ThrowIfNull(message);
+        CronTimes times = new(Names.Schedule(name), cron, timeZone);
+        module.Schedules.Add(new(module, name, times, typeof(TMessage), at => message(at), tenantId));
+        return this;
+    }
+
     /// <summary>Turns an event into messages. It runs after the rows are written, so entities have their generated keys, and may run again in a retry.</summary>
     /// <remarks>It adds messages: an event that is itself a <c>Message</c> is sent too. It cannot lazy-load rows that the save has deleted.</remarks>
     /// <param name="map">Returns a declared message, a sequence of them, or null. It must not change entities.</param>

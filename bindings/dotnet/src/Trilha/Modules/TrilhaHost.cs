@@ -21,6 +21,9 @@ internal interface IRelay
     void EndReservation(LaneReservation lane, string? report, bool mayBeLeased, bool isCommitted);
 
     bool HasWebhook(string destination);
+
+    /// <summary>For tests: enqueues an occurrence at once.</summary>
+    Task TriggerAsync(ScheduleDefinition schedule, DateTimeOffset at);
 }
 
 /// <summary>The modules of one service provider. Hosts in one process share nothing.</summary>
@@ -62,6 +65,7 @@ internal sealed class TrilhaHost
     public static bool IsBuildTool => Assembly.GetEntryAssembly()?.GetName().Name == "GetDocument.Insider";
 
     public IReadOnlyList<ModuleDefinition> Modules { get; }
+    public IEnumerable<ScheduleDefinition> Schedules => Modules.SelectMany(module => module.Schedules);
     public IServiceScopeFactory Scopes { get; }
     public ILogger Logger { get; }
     public MessageRecorder? Recorder { get; }

@@ -18,6 +18,9 @@ internal sealed record MessageHeaders(
 {
     public const string DefaultTenant = "default";
 
+    /// <summary>Of a schedule's occurrence.</summary>
+    public DateTimeOffset? ScheduledAt { get; init; }
+
     public static MessageHeaders Capture(ModuleDefinition module, object context, EnqueueOptions? options)
     {
         if (options is { DelayKey: not null, DueAt: null })
@@ -102,7 +105,7 @@ internal sealed record OutgoingMessage(
         return messages.ConvertAll(message => Serialize(module, message, aggregate, headers));
     }
 
-    private static OutgoingMessage Serialize(
+    public static OutgoingMessage Serialize(
         ModuleDefinition module,
         object message,
         AggregateKey aggregate,

@@ -70,6 +70,29 @@ public sealed class TrilhaTester
         }
     }
 
+    /// <summary>Enqueues an occurrence of a schedule, and then calls <see cref="DeliverAsync"/>. In a test, schedules have no other occurrences.</summary>
+    /// <param name="name">The name given to <c>Schedule</c>.</param>
+    /// <param name="at">Its scheduled time; by default the schedule's next one.</param>
+    /// <param name="cancellationToken">Passed to the handlers.</param>
+    public async Task TriggerScheduleAsync(
+        string name,
+        DateTimeOffset? at = null,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var schedule = host.Schedules.FirstOrDefault(each => each.Name == name)
+            ?? throw new ArgumentException(
+                $"There is no schedule \"{name}\". The modules have: {string.Join(", ", host.Schedules.Select(each => each.Name))}.",
+                nameof(name)
+            );
+        var time = at?.ToUniversalTime() ?? schedule.Times.Next(DateTimeOffset.UtcNow);
+        if (host.Relay is { } relay)
+            await relay.TriggerAsync(schedule, time).ConfigureAwait(false);
+        else
+            await WriteAsync(schedule.Module, schedule.MessageAt(time), cancellationToken).ConfigureAwait(false);
+        await DeliverAsync(null, cancellationToken).ConfigureAwait(false);
+    }
+
     /// <summary>Deletes all messages and inbox rows of every module, and keeps the routes and the audit trail. A relay may keep running. On PostgreSQL it needs the schema's owner.</summary>
     public async Task ResetAsync(CancellationToken cancellationToken = default)
     {
@@ -89,6 +112,41 @@ public sealed class TrilhaTester
                 .Select(row => (row[0] as string, (string)row[1]))
                 .Distinct(),
         ];
+
+    private async Task WriteAsync(ModuleDefinition module, OutgoingMessage message, CancellationToken cancellationToken)
+    {
+        if ((await host.AddressesAsync().ConfigureAwait(false))[module].Dialect is null)
+        {
+            recorder.Add(module, [message]);
+            return;
+        }
+        await host.ConnectAsync(
+                module,
+                async outside =>
+                {
+                    var transaction = await outside
+                        .Connection.BeginTransactionAsync(cancellationToken)
+                        .ConfigureAwait(false);
+                    await using var ending = transaction.ConfigureAwait(false);
+                    await new Producer(host, module)
+                        .WriteAsync(
+                            outside with
+                            {
+                                Transaction = transaction,
+                            },
+                            null,
+                            new([message], []),
+                            [],
+                            WriteEnd.Open
+                        )
+                        .ConfigureAwait(false);
+                    await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+                    return true;
+                },
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+    }
 
     private async Task DeliverDueAsync(DateTimeOffset? dueBy, CancellationToken cancellationToken)
     {

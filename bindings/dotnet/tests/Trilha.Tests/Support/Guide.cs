@@ -29,6 +29,14 @@ internal sealed partial class Snippets
     public int id = 1;
 }
 
+internal sealed record ReportDue(DateTimeOffset At);
+
+internal sealed class WriteReport : IMessageHandler<ReportDue>
+{
+    public Task HandleAsync(ReportDue message, MessageContext context, CancellationToken cancellationToken) =>
+        Task.CompletedTask;
+}
+
 internal interface IDomainEvent : MediatR.INotification;
 
 internal sealed record OrderApproved(int OrderId, decimal Total) : IDomainEvent, IHasUser

@@ -1,0 +1,247 @@
+/* outbox: the store decides which occurrences of a schedule are enqueued. */
+#include <pthread.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "outbox/declare.h"
+#include "outbox/producer.h"
+#include "support/cases.h"
+#include "support/expect.h"
+#include "trilha/delayed.h"
+
+#define HOUR(n)   (INT64_C(1577836800000) + (n)*INT64_C(3600000)) /* of 1 January 2020 */
+#define FUTURE_MS INT64_C(7258118400000)
+
+enum { RACERS = 4, RACED = 20, LIST_SIZE = 512 };
+
+#define REPORT(cron) ((trilha_recurring_definition){TRILHA_TEXT("report"), TRILHA_TEXT(cron), TRILHA_TEXT("UTC")})
+#define HOURLY       REPORT("0 * * * *")
+#define DAILY        REPORT("0 0 * * *")
+
+typedef struct world {
+  trilha_producer p;
+  trilha_outbox *outbox;
+} world;
+
+/* Each build is live for the whole test, unless end_builds() is called. */
+static void declare(const world *w, const trilha_recurring_definition *schedule) {
+  const trilha_declaration declaration = {.schedules = schedule, .schedule_count = schedule != NULL};
+  trilha_arena arena = {0};
+  trilha_declared_result result;
+  CHECKED(trilha_outbox_declare(w->outbox, &declaration, &arena, &result, error));
+  trilha_arena_done(&arena);
+  trilha_producer_run(&w->p, w->p.pg != NULL ? "UPDATE {p}outbox_build SET starts_until = 'infinity'"
+                                             : "UPDATE {p}outbox_build SET starts_us = 1 << 62");
+}
+
+static void end_builds(const world *w) {
+  trilha_producer_run(&w->p, w->p.pg != NULL ? "UPDATE {p}outbox_build SET starts_until = NULL"
+                                             : "UPDATE {p}outbox_build SET starts_us = NULL");
+}
+
+static trilha_recurring_state read_state(const world *w, const trilha_recurring_definition *schedule) {
+  trilha_recurring_state state;
+  CHECKED(trilha_recurring_read(w->outbox, schedule, &state, error));
+  return state;
+}
+
+/* The schedule has existed since 2020. */
+static world begin(void **state) {
+  const world w = {.p = trilha_producer_open(*state, true), .outbox = trilha_producer_outbox(*state)};
+  declare(&w, &HOURLY);
+  const trilha_recurring_state first = read_state(&w, &HOURLY);
+  assert_true(first.wait_ms == 0 && first.done_ms > HOUR(24) && first.done_ms <= first.now_ms);
+  trilha_producer_run(&w.p, w.p.pg != NULL ? "UPDATE {p}outbox_schedule SET done_until = '2020-01-01 00:00+00'"
+                                           : "UPDATE {p}outbox_schedule SET done_us = 1577836800000000");
+  return w;
+}
+
+static void end(world *w) {
+  trilha_outbox_close(w->outbox);
+  trilha_producer_close(&w->p);
+}
+
+static trilha_occurrence occurrence_at(int64_t at_ms) {
+  return (trilha_occurrence){.at_ms = at_ms,
+                             .tenant_id = TRILHA_TEXT("acme"),
+                             .message_type = TRILHA_TEXT("report.due"),
+                             .version = TRILHA_TEXT("1.0.0"),
+                             .origin = TRILHA_TEXT("reports"),
+                             .payload = TRILHA_TEXT("{}")};
+}
+
+static void offer(const world *w, const trilha_recurring_definition *schedule, int64_t at_ms, int64_t next_ms) {
+  const trilha_occurrence due = occurrence_at(at_ms);
+  CHECKED(trilha_recurring_advance(w->outbox, schedule, &due, next_ms, error));
+}
+
+static trilha_status note_hour(void *user, const trilha_envelope *e, trilha_error *err) {
+  char *sent = user, key[64];
+  (void)snprintf(key, sizeof key, "report/%.19sZ", e->occurred_at.data);
+  if (trilha_text_is(e->aggregate_key, key)) (void)snprintf(sent + strlen(sent), 4, "%.2s ", e->occurred_at.data + 11);
+  return TRILHA_OK;
+}
+
+static void assert_sends(const world *w, const char *destination, const char *hours) {
+  char sent[LIST_SIZE] = "";
+  trilha_producer_deliver(w->p.f, destination, note_hour, sent);
+  assert_string_equal(sent, hours);
+}
+
+static trilha_status note_schedule(void *user, const trilha_outbox_schedule *s) {
+  (void)snprintf(user, LIST_SIZE, "%s|%s|%s%s%s", s->cron.data, s->last_at.size > 0 ? s->last_at.data : "",
+                 s->next_at.size > 0 ? s->next_at.data : "", s->waiting ? " waiting" : "",
+                 s->overdue ? " overdue" : "");
+  return TRILHA_OK;
+}
+
+static void assert_listed(const world *w, const char *expected) {
+  char listed[LIST_SIZE] = "";
+  CHECKED(trilha_outbox_schedules(w->outbox, note_schedule, listed, error));
+  assert_string_equal(listed, expected);
+}
+
+static void an_occurrence_is_taken_once_and_not_before_its_time(void **state) {
+  world w = begin(state);
+  offer(&w, &HOURLY, FUTURE_MS - 1000, FUTURE_MS);
+  offer(&w, &HOURLY, HOUR(0), HOUR(1));
+  assert_sends(&w, "everything", "");
+  offer(&w, &HOURLY, HOUR(2), HOUR(3));
+  assert_listed(&w, "0 * * * *|2020-01-01T02:00:00Z|2020-01-01T03:00:00Z overdue");
+  assert_int_equal(read_state(&w, &HOURLY).wait_ms, 0);
+  assert_sends(&w, "everything", "02 ");
+  offer(&w, &HOURLY, HOUR(3), FUTURE_MS);
+  offer(&w, &HOURLY, HOUR(3), HOUR(4));
+  offer(&w, &HOURLY, HOUR(1), HOUR(2));
+  CHECKED(trilha_recurring_advance(w.outbox, &HOURLY, NULL, HOUR(3), error));
+  assert_sends(&w, "everything", "03 ");
+  assert_listed(&w, "0 * * * *|2020-01-01T03:00:00Z|2200-01-01T00:00:00Z");
+  assert_int_equal(read_state(&w, &HOURLY).wait_ms, 3600000);
+  end(&w);
+}
+
+static void a_refused_message_leaves_its_occurrence_due(void **state) {
+  world w = begin(state);
+  trilha_occurrence due = occurrence_at(HOUR(1));
+  trilha_error err = {0};
+  due.payload = TRILHA_TEXT("[]");
+  assert_int_equal(trilha_recurring_advance(w.outbox, &HOURLY, &due, FUTURE_MS, &err), TRILHA_INVALID);
+  assert_string_equal(err.code, "MESSAGE_REFUSED");
+  assert_int_equal(read_state(&w, &HOURLY).done_ms, HOUR(0));
+  offer(&w, &HOURLY, HOUR(1), FUTURE_MS);
+  assert_sends(&w, "everything", "01 ");
+  end(&w);
+}
+
+static void only_the_latest_waits_until_every_handler_has_finished_the_earlier_one(void **state) {
+  world w = begin(state);
+  CHECKED(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("*"), TRILHA_TEXT("slow"), error));
+  for (int hour = 1; hour <= 3; hour++) offer(&w, &HOURLY, HOUR(hour), FUTURE_MS);
+  assert_sends(&w, "everything", "01 ");
+  assert_listed(&w, "0 * * * *|2020-01-01T03:00:00Z|2200-01-01T00:00:00Z waiting");
+  trilha_producer_run(&w.p, w.p.pg != NULL ? "UPDATE {p}outbox_delayed SET written_at = due_at"
+                                           : "UPDATE {p}outbox_delayed SET written_us = due_us");
+  trilha_delayed_counts counts;
+  CHECKED(trilha_outbox_delayed_count(w.outbox, &counts, error));
+  assert_true(counts.waiting == 1 && counts.overdue == 0 && counts.late_us == 0);
+
+  /* An operator's cancellation skips one occurrence, and the next still waits. */
+  char id[40];
+  trilha_producer_text(&w.p, "SELECT message_id FROM {p}outbox_delayed", id, sizeof id);
+  CHECKED(trilha_outbox_delayed_cancel(w.outbox, trilha_text_of(id), TRILHA_TEXT("ana"), TRILHA_TEXT("skip"), error));
+  offer(&w, &HOURLY, HOUR(4), HOUR(5));
+  assert_sends(&w, "everything", "");
+
+  /* After downtime, the one that waited gives way to the latest. */
+  assert_sends(&w, "slow", "01 ");
+  assert_sends(&w, "everything", "");
+  offer(&w, &HOURLY, HOUR(9), FUTURE_MS);
+  offer(&w, &HOURLY, HOUR(10), FUTURE_MS);
+  assert_sends(&w, "slow", "09 ");
+  assert_sends(&w, "slow", "");
+  trilha_producer_run(&w.p, "UPDATE {p}outbox_lane SET state = 'X'");
+  assert_sends(&w, "everything", "10 ");
+  end(&w);
+}
+
+static void a_definition_stays_in_force_while_a_live_build_has_it(void **state) {
+  world w = begin(state);
+  offer(&w, &HOURLY, HOUR(1), FUTURE_MS);
+  declare(&w, &DAILY);
+  assert_int_equal(read_state(&w, &DAILY).wait_ms, 5000);
+  offer(&w, &DAILY, HOUR(24), FUTURE_MS);
+  assert_sends(&w, "everything", "01 ");
+
+  /* What the new expression had before its deployment was not missed. */
+  end_builds(&w);
+  declare(&w, &DAILY);
+  const trilha_recurring_state changed = read_state(&w, &DAILY);
+  assert_true(changed.wait_ms == 0 && changed.done_ms > HOUR(24));
+  offer(&w, &DAILY, HOUR(24), FUTURE_MS);
+  offer(&w, &HOURLY, HOUR(2), FUTURE_MS);
+  assert_sends(&w, "everything", "");
+  CHECKED(trilha_recurring_advance(w.outbox, &DAILY, NULL, FUTURE_MS, error));
+  assert_listed(&w, "0 0 * * *|2020-01-01T01:00:00Z|2200-01-01T00:00:00Z");
+
+  end_builds(&w);
+  declare(&w, NULL);
+  assert_listed(&w, "");
+  assert_int_equal(read_state(&w, &DAILY).wait_ms, 5000);
+  end(&w);
+}
+
+static void a_change_after_downtime_counts_from_the_first_missed_occurrence(void **state) {
+  world w = begin(state);
+  offer(&w, &HOURLY, HOUR(1), HOUR(2));
+  end_builds(&w);
+  declare(&w, &DAILY);
+  assert_int_equal(read_state(&w, &DAILY).done_ms, HOUR(2) - 1);
+  end(&w);
+}
+
+static void *race(void *outbox) {
+  trilha_status status = TRILHA_OK;
+  for (int hour = 1; status == TRILHA_OK && hour <= RACED; hour++) {
+    const trilha_occurrence due = occurrence_at(HOUR(hour));
+    status = trilha_recurring_advance(outbox, &HOURLY, &due, FUTURE_MS, &(trilha_error){0});
+  }
+  return status == TRILHA_OK ? outbox : NULL;
+}
+
+static void replicas_that_race_leave_the_first_occurrence_and_the_latest(void **state) {
+  world w = begin(state);
+  pthread_t threads[RACERS];
+  for (int i = 0; i < RACERS; i++)
+    assert_int_equal(pthread_create(&threads[i], NULL, race, trilha_producer_outbox(*state)), 0);
+  for (int i = 0; i < RACERS; i++) {
+    void *outbox = NULL;
+    assert_int_equal(pthread_join(threads[i], &outbox), 0);
+    assert_non_null(outbox);
+    trilha_outbox_close(outbox);
+  }
+  char sent[LIST_SIZE] = "";
+  for (int pass = 0; pass < 2; pass++) trilha_producer_deliver(*state, "everything", note_hour, sent);
+  assert_string_equal(sent, "01 20 ");
+  end(&w);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+
+int main(void) {
+  if (trilha_fixture_skips()) return 0;
+  const struct CMUnitTest tests[] = {
+      TEST(an_occurrence_is_taken_once_and_not_before_its_time),
+      TEST(a_refused_message_leaves_its_occurrence_due),
+      TEST(only_the_latest_waits_until_every_handler_has_finished_the_earlier_one),
+      TEST(a_definition_stays_in_force_while_a_live_build_has_it),
+      TEST(a_change_after_downtime_counts_from_the_first_missed_occurrence),
+      TEST(replicas_that_race_leave_the_first_occurrence_and_the_latest),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
