@@ -3,11 +3,6 @@
 #include "view/cause.h"
 #include "view/operator.h"
 
-void trilha_operation_put_lane(trilha_operation_call *call, const trilha_outbox_lane *lane) {
-  TRILHA_JSON_PUT_OBJECT(&call->rows, trilha_view_lane_with_cause, lane);
-  if (call->on_row != NULL) call->on_row(call, lane);
-}
-
 typedef struct page {
   trilha_operation_call *call;
   int64_t count, last;
@@ -17,7 +12,7 @@ static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
   page *p = user;
   p->count++;
   p->last = lane->place;
-  trilha_operation_put_lane(p->call, lane);
+  TRILHA_OPERATION_PUT_ROW(p->call, trilha_view_lane_with_cause, lane);
   return TRILHA_OK;
 }
 
@@ -29,9 +24,8 @@ trilha_status trilha_operation_lanes(trilha_operation_call *call, trilha_error *
                                        .status = in->status,
                                        .error_code = in->code,
                                        .cause = in->cause,
-                                       .limit = in->limit == 0 ? TRILHA_OPERATION_ROWS_DEFAULT : in->limit,
+                                       .limit = trilha_operation_limit(call, TRILHA_OUTBOX_LANES_MAX),
                                        .by_place = in->after.data != NULL};
-  if (filter.limit > TRILHA_OUTBOX_LANES_MAX) filter.limit = TRILHA_OUTBOX_LANES_MAX;
   page p = {.call = call};
   trilha_status status = trilha_operation_read_after(in->after, &filter.after_place, error);
   if (status == TRILHA_OK) status = trilha_outbox_lanes(call->outbox, &filter, add_lane, &p, error);

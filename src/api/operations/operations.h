@@ -10,29 +10,43 @@
 
 enum { TRILHA_OPERATION_ROWS_DEFAULT = 100 }; /* of a list without `limit` */
 
-/* Every argument: its type, its name in a request's body, and the other members of its trilha_argument. A command's
- * option has the same name with dashes. */
-#define TRILHA_ARGUMENTS(X)                                  \
-  X(TEXT, user, .is_local = true)                            \
-  X(TEXT, reason, .chars_max = 2000)                         \
-  X(TEXT, message_id, .chars_max = 64)                       \
-  X(TEXT, destination, .chars_max = 255)                     \
-  X(TEXT, tenant, .chars_max = 255, .in_job = "tenant_id")   \
-  X(TEXT, status, .chars_max = 64)                           \
-  X(TEXT, code, .chars_max = 255, .in_job = "error_code")    \
-  X(TEXT, cause, .chars_max = 2000)                          \
-  X(TEXT, before, .chars_max = 64)                           \
-  X(TEXT, since, .chars_max = 64)                            \
-  X(TEXT, reconciliation, .chars_max = 2000)                 \
-  X(CURSOR, after, .in_query = "apos")                       \
-  X(NUMBER, limit, .in_query = "limite")                     \
+/* Every argument: its type, its name in a request's body, and the other members of its trilha_argument. */
+/* clang-format off */
+#define TRILHA_ARGUMENTS(X) \
+  X(TEXT, user, .is_local = true) \
+  X(TEXT, reason, .chars_max = 2000) \
+  X(TEXT, message_id, .chars_max = 64, .in_command = "message") \
+  X(TEXT, destination, .chars_max = 255) \
+  X(TEXT, tenant, .chars_max = 255, .in_job = "tenant_id") \
+  X(TEXT, status, .chars_max = 64) \
+  X(TEXT, code, .chars_max = 255, .in_job = "error_code") \
+  X(TEXT, cause, .chars_max = 2000) \
+  X(TEXT, before, .chars_max = 64) \
+  X(TEXT, since, .chars_max = 64) \
+  X(TEXT, reconciliation, .chars_max = 2000) \
+  X(TEXT, payload, .chars_max = 1048576) \
+  X(TEXT, fact, .chars_max = 255, .in_command = "says") \
+  X(TEXT, operation_id, .chars_max = 255, .in_command = "operation") \
+  X(TEXT, stated_at, .chars_max = 64, .in_command = "at") \
+  X(TEXT, note, .chars_max = 2000) \
+  X(TEXT, worker, .chars_max = 255) \
+  X(TEXT, consumer, .chars_max = 255) \
+  X(TEXT, credential, .chars_max = 255) \
+  X(TEXT, company, .chars_max = 255, .in_job = "company_id") \
+  X(TEXT, operation, .chars_max = 255) \
+  X(TEXT, place, .in_query = "apos", .in_job = "after", .in_command = "after") \
+  X(CURSOR, after, .in_query = "apos") \
+  X(NUMBER, limit, .in_query = "limite") \
+  X(NUMBER, revision, .in_job = "revision") \
   X(NUMBER, retry_ms, .is_local = true, .in_job = "retryMs") \
-  X(FLAG, all, .is_local = true)                             \
-  X(FLAG, lost, .in_job = "lost")                            \
-  X(FLAG, override, .in_job = "override")                    \
-  X(FLAG, abandon_purged, .in_job = "abandonPurged")         \
-  X(FLAG, allow_old, .in_job = "allowOld")                   \
-  X(FLAG, dry_run, .in_job = "dryRun")
+  X(FLAG, all, .is_local = true) \
+  X(FLAG, callback, .is_local = true) \
+  X(FLAG, lost, .in_job = "lost") \
+  X(FLAG, override, .in_job = "override") \
+  X(FLAG, abandon_purged, .in_job = "abandonPurged", .in_command = "abandon-purged") \
+  X(FLAG, allow_old, .in_job = "allowOld", .in_command = "allow-old") \
+  X(FLAG, dry_run, .in_job = "dryRun", .in_command = "dry-run")
+/* clang-format on */
 
 typedef enum trilha_argument_type {
   TRILHA_ARGUMENT_TEXT,
@@ -42,7 +56,7 @@ typedef enum trilha_argument_type {
 } trilha_argument_type;
 
 typedef struct trilha_argument {
-  const char *name, *in_query, *in_job; /* the last two are NULL where they equal the first */
+  const char *name, *in_query, *in_job, *in_command; /* the others are NULL where they equal the first */
   trilha_argument_type type;
   size_t offset;
   size_t chars_max; /* in a request's body */

@@ -7,11 +7,28 @@
 typedef trilha_status trilha_operation_function(trilha_operation_call *call, trilha_error *error);
 /* repair.c */
 trilha_operation_function trilha_operation_retry, trilha_operation_discard, trilha_operation_resend;
+/* message.c */
+trilha_operation_function trilha_operation_reveal, trilha_operation_reveal_errors, trilha_operation_correct,
+    trilha_operation_record, trilha_operation_cancel;
+/* workers.c */
+trilha_operation_function trilha_operation_probe, trilha_operation_drain, trilha_operation_grant,
+    trilha_operation_revoke;
+/* lists.c */
+trilha_operation_function trilha_operation_inbox, trilha_operation_conflicts, trilha_operation_grants;
 /* lanes.c */
 trilha_operation_function trilha_operation_pause, trilha_operation_resume, trilha_operation_lanes,
     trilha_operation_dead_lanes;
 
-/* Adds a row to the result. */
-void trilha_operation_put_lane(trilha_operation_call *call, const trilha_outbox_lane *lane);
+/* Adds a row to the result, with the members that `render(out, record)` writes. */
+#define TRILHA_OPERATION_PUT_ROW(call, render, record)            \
+  do {                                                            \
+    TRILHA_JSON_PUT_OBJECT(&(call)->rows, render, record);        \
+    if ((call)->on_row != NULL) (call)->on_row((call), (record)); \
+  } while (0)
+
+/* The rows of a page: the argument `limit`, or its default, up to `most`. */
+static inline int64_t trilha_operation_limit(const trilha_operation_call *call, int64_t most) {
+  return call->in.limit == 0 ? TRILHA_OPERATION_ROWS_DEFAULT : call->in.limit < most ? call->in.limit : most;
+}
 
 #endif

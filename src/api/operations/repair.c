@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/moment.h"
 #include "operations/operations_internal.h"
+#include "view/cause.h"
 #include "view/outbox.h"
 #include "view/repair.h"
 #include "view/resend.h"
@@ -92,7 +93,7 @@ static trilha_status repair_one(repair *r, trilha_outbox_tally *tally, trilha_er
 static trilha_status add_selected(void *user, const trilha_outbox_lane *lane) {
   repair *r = user;
   trilha_view_heads_add(&r->heads, lane);
-  trilha_operation_put_lane(r->call, lane);
+  TRILHA_OPERATION_PUT_ROW(r->call, trilha_view_lane_with_cause, lane);
   return TRILHA_OK;
 }
 

@@ -6,6 +6,9 @@
 #define SELECTION "tenant limit after all dry_run "
 #define AGE       "retry_ms allow_old "
 #define RECONCILE "reconciliation override "
+#define AUDITED   "message_id user reason"
+#define GRANT     "credential destination tenant operation user reason"
+#define INBOX     "tenant consumer message_id limit place"
 #define LANES     "tenant destination code cause limit after "
 
 /* clang-format off */
@@ -26,6 +29,27 @@ const trilha_operation trilha_operations[] = {
      .right = TRILHA_RIGHT_ALL_TENANTS, .audit = "trilha.outbox-destination.paused"},
     {"resumeDelivery", trilha_operation_resume, .needs = "destination|tenant user reason",
      .right = TRILHA_RIGHT_ALL_TENANTS, .audit = "trilha.outbox-destination.resumed"},
+    {"revealMessage", trilha_operation_reveal, .needs = AUDITED, .takes = "revision",
+     .right = TRILHA_RIGHT_MESSAGE, .audit = "trilha.outbox-message.revealed"},
+    {"revealErrors", trilha_operation_reveal_errors, .needs = AUDITED,
+     .right = TRILHA_RIGHT_MESSAGE, .audit = "trilha.outbox-message.revealed"},
+    {"correctMessage", trilha_operation_correct, .needs = AUDITED " payload", .takes = "revision dry_run",
+     .right = TRILHA_RIGHT_MESSAGE, .audit = "trilha.outbox-message.corrected"},
+    {"recordReceipt", trilha_operation_record, .needs = "message_id destination fact user",
+     .takes = "revision operation_id stated_at note callback", .right = TRILHA_RIGHT_MESSAGE},
+    {"cancelDelayed", trilha_operation_cancel, .needs = AUDITED,
+     .right = TRILHA_RIGHT_MESSAGE, .audit = "trilha.outbox-delayed.cancelled"},
+    {"probeDestination", trilha_operation_probe, .needs = "destination user", .takes = "reason",
+     .right = TRILHA_RIGHT_ALL_TENANTS, .audit = "trilha.outbox-destination.probed"},
+    {"drainWorker", trilha_operation_drain, .needs = "worker user reason",
+     .right = TRILHA_RIGHT_ALL_TENANTS, .audit = "trilha.outbox-worker.drained"},
+    {"grantService", trilha_operation_grant, .needs = GRANT, .takes = "company"},
+    {"revokeService", trilha_operation_revoke, .needs = GRANT, .takes = "company"},
+    {"listServiceGrants", trilha_operation_grants, .has_rows = true, .is_list = true},
+    {"listInbox", trilha_operation_inbox, .takes = INBOX,
+     .right = TRILHA_RIGHT_TENANT, .audit = "trilha.inbox-message.viewed", .has_rows = true, .is_list = true},
+    {"listInboxConflicts", trilha_operation_conflicts, .takes = INBOX,
+     .right = TRILHA_RIGHT_TENANT, .audit = "trilha.inbox-conflict.viewed", .has_rows = true, .is_list = true},
     {"listLanes", trilha_operation_lanes, .takes = LANES "status",
      .right = TRILHA_RIGHT_TENANT, .audit = "trilha.outbox-lane.viewed", .has_rows = true, .is_list = true},
     {"listDeadMessages", trilha_operation_dead_lanes, .takes = LANES, .has_rows = true, .is_list = true},

@@ -1,11 +1,8 @@
-/* routes: the routes that show a registered outbox's circuit breakers and ask for a probe. */
+/* routes: the route that shows a registered outbox's circuit breakers. */
 #include "routes/routes_internal.h"
 #include "trilha/browse.h"
 #include "trilha/repair.h"
 #include "view/breaker.h"
-
-enum { DESTINATION_CHARS = 255 };
-enum { DESTINATION, REASON, MEMBERS };
 
 static trilha_status add_breaker(void *user, const trilha_outbox_breaker *breaker) {
   trilha_buffer *out = user;
@@ -46,22 +43,4 @@ static trilha_status list_breakers(trilha_call *call, trilha_outbox *outbox, voi
 
 void trilha_api_outbox_breakers(trilha_call *call) {
   if (trilha_api_no_parameters(call) && trilha_api_all_tenants(call)) trilha_api_with_outbox(call, list_breakers, NULL);
-}
-
-static trilha_status probe(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const trilha_member *m = user;
-  bool asked = false;
-  trilha_status status = trilha_outbox_probe(outbox, m[DESTINATION].text, trilha_text_of(call->caller.identity.subject),
-                                             m[REASON].text, &asked, error);
-  if (status == TRILHA_OK) TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_probe, m[DESTINATION].text, asked);
-  return status;
-}
-
-void trilha_api_outbox_probe(trilha_call *call) {
-  trilha_member m[MEMBERS] = {[DESTINATION] = {.name = "destination", .needed = true, .chars_max = DESTINATION_CHARS},
-                              [REASON] = {.name = "reason"}};
-  trilha_json_document *document = NULL;
-  if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
-  if (trilha_api_body(call, m, MEMBERS, &document)) trilha_api_with_outbox(call, probe, m);
-  trilha_json_document_free(document);
 }

@@ -1,4 +1,4 @@
-/* routes/outbox_delayed: listing and cancelling the delayed messages of a registered outbox. Never a payload. */
+/* routes/outbox_delayed: listing the delayed messages of a registered outbox. Never a payload. */
 #include "base/error.h"
 #include "routes/routes_internal.h"
 #include "view/delayed.h"
@@ -65,23 +65,4 @@ void trilha_api_outbox_delayed(trilha_call *call) {
   if (trilha_api_parameters(call, p, COUNT, &memory) &&
       trilha_api_tenant(call, &p[TENANT].text, "trilha.outbox-message.viewed"))
     trilha_api_with_outbox(call, list, p);
-}
-
-static trilha_status cancel(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const trilha_member *reason = user;
-  trilha_status status = trilha_api_check_message(call, outbox, error);
-  if (status == TRILHA_OK)
-    status = trilha_outbox_delayed_cancel(outbox, call->operands[1], trilha_text_of(call->caller.identity.subject),
-                                          reason->text, error);
-  if (status == TRILHA_OK)
-    TRILHA_JSON_PUT_OBJECT(&call->answer->body, trilha_view_delayed_cancelled, call->operands[1]);
-  return status;
-}
-
-void trilha_api_outbox_cancel(trilha_call *call) {
-  trilha_member reason = {.name = "reason", .needed = true};
-  trilha_json_document *document = NULL;
-  if (!trilha_api_no_parameters(call)) return;
-  if (trilha_api_body(call, &reason, 1, &document)) trilha_api_with_outbox(call, cancel, &reason);
-  trilha_json_document_free(document);
 }

@@ -3,11 +3,10 @@
 #include "view/outbox.h"
 #include "view/quota_holders.h"
 
-/* The rows of an answer, and where a next page goes on. */
+/* The rows of an answer. */
 typedef struct rows {
   trilha_buffer *out;
   int64_t count;
-  trilha_buffer *place; /* of the last row, where it is a text */
 } rows;
 
 static rows rows_begin(trilha_call *call) {
@@ -112,93 +111,6 @@ static trilha_status receipts(trilha_call *call, trilha_outbox *outbox, void *us
 
 void trilha_api_outbox_receipts(trilha_call *call) {
   if (trilha_api_no_parameters(call)) trilha_api_with_outbox(call, receipts, NULL);
-}
-
-/* --- inbox ------------------------------------------------------------------------------------------------------- */
-
-static void keep_place(rows *r, trilha_text place) {
-  trilha_buffer_clear(r->place);
-  trilha_buffer_add_text(r->place, place);
-}
-
-static trilha_status add_accepted(void *user, const trilha_inbox_entry *e) {
-  rows *r = user;
-  r->count++;
-  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_inbox_entry, e);
-  keep_place(r, e->place);
-  return TRILHA_OK;
-}
-
-static trilha_status add_conflict(void *user, const trilha_inbox_conflict *c) {
-  rows *r = user;
-  r->count++;
-  TRILHA_JSON_PUT_OBJECT(r->out, trilha_view_inbox_conflict, c);
-  keep_place(r, c->place);
-  return TRILHA_OK;
-}
-
-/* A page that was full has a next one, which may be empty. */
-static void end_inbox(const rows *r, int64_t limit) {
-  trilha_json_close_array(r->out);
-  trilha_json_put_text(r->out, "proximo", r->count == limit ? trilha_buffer_text(r->place) : (trilha_text){0});
-  trilha_buffer_add_char(r->out, '}');
-}
-
-static trilha_status inbox(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  TRILHA_BUFFER_SCOPED place;
-  trilha_buffer_init(&place, 0);
-  const trilha_inbox_filter *filter = user;
-  rows r = rows_begin(call);
-  r.place = &place;
-  trilha_status status = trilha_inbox_list(outbox, filter, add_accepted, &r, error);
-  end_inbox(&r, filter->limit);
-  return status;
-}
-
-static trilha_status conflicts(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  TRILHA_BUFFER_SCOPED place;
-  trilha_buffer_init(&place, 0);
-  const trilha_inbox_filter *filter = user;
-  rows r = rows_begin(call);
-  r.place = &place;
-  trilha_status status = trilha_inbox_conflicts(outbox, filter, add_conflict, &r, error);
-  end_inbox(&r, filter->limit);
-  return status;
-}
-
-/* The default and the most of the library. */
-static int64_t limit_of(const trilha_parameter *parameter, int64_t most) {
-  enum { ROWS_DEFAULT = 100 };
-  if (!parameter->given) return ROWS_DEFAULT;
-  return parameter->number > most ? most : parameter->number;
-}
-
-static void look_into_inbox(trilha_call *call, trilha_outbox_work work, const char *action) {
-  enum { TENANT, CONSUMER, MESSAGE_ID, LIMITE, APOS, COUNT };
-  trilha_parameter p[COUNT] = {
-      [TENANT] = {.name = "tenant"},
-      [CONSUMER] = {.name = "consumer"},
-      [MESSAGE_ID] = {.name = "message_id"},
-      [LIMITE] = {.name = "limite", .is_number = true, .least = 1},
-      [APOS] = {.name = "apos"},
-  };
-  TRILHA_BUFFER_SCOPED memory;
-  trilha_buffer_init(&memory, 0);
-  if (!trilha_api_parameters(call, p, COUNT, &memory) || !trilha_api_tenant(call, &p[TENANT].text, action)) return;
-  trilha_inbox_filter filter = {.tenant_id = p[TENANT].text,
-                                .consumer = p[CONSUMER].text,
-                                .message_id = p[MESSAGE_ID].text,
-                                .after = p[APOS].text,
-                                .limit = limit_of(&p[LIMITE], TRILHA_INBOX_ROWS_MAX)};
-  trilha_api_with_outbox(call, work, &filter);
-}
-
-void trilha_api_outbox_inbox(trilha_call *call) {
-  look_into_inbox(call, inbox, "trilha.inbox-message.viewed");
-}
-
-void trilha_api_outbox_conflicts(trilha_call *call) {
-  look_into_inbox(call, conflicts, "trilha.inbox-conflict.viewed");
 }
 
 /* --- workers ----------------------------------------------------------------------------------------------------- */

@@ -1,4 +1,4 @@
-/* routes/repair: dismissing dead letters, retiring consumers, and revealing answers.
+/* routes/repair: dismissing dead letters and retiring consumers.
  * The library writes each audit row in the transaction of its change. */
 #include "view/repair.h"
 
@@ -98,48 +98,4 @@ void trilha_api_consumer_retire(trilha_call *call) {
                                      [RETIRE_GROUP] = {.name = "grupo", .chars_max = COLONY_CHARS},
                                      [RETIRE_TYPE] = {.name = "tipo", .chars_max = NAME_CHARS}};
   trilha_api_act_on_log(call, m, RETIRE_MEMBERS, retire);
-}
-
-/* --- messages ----------------------------------------------------------------------------------------------------- */
-
-typedef struct revealed {
-  trilha_buffer *attempts;
-  trilha_buffer answers;
-} revealed;
-
-static trilha_status add_attempt(void *user, const trilha_outbox_attempt *attempt) {
-  TRILHA_JSON_PUT_OBJECT(((revealed *)user)->attempts, trilha_view_attempt, attempt);
-  return TRILHA_OK;
-}
-
-static trilha_status add_answer(void *user, const trilha_outbox_answer *answer) {
-  TRILHA_JSON_PUT_OBJECT(&((revealed *)user)->answers, trilha_view_answer, answer);
-  return TRILHA_OK;
-}
-
-static trilha_status reveal(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const trilha_member *reason = user;
-  revealed r = {.attempts = &call->answer->body};
-  trilha_buffer_init(&r.answers, 0);
-  trilha_json_open(r.attempts);
-  trilha_json_open_array(r.attempts, "attempts");
-  trilha_json_close_array(&r.answers);
-  trilha_json_open_array(&r.answers, "answers");
-  trilha_status status = trilha_api_check_message(call, outbox, error);
-  if (status == TRILHA_OK)
-    status = trilha_outbox_reveal_attempts(outbox, call->operands[1], subject_of(call), reason->text, add_attempt,
-                                           add_answer, &r, error);
-  if (status == TRILHA_OK) status = trilha_buffer_check(&r.answers, error);
-  trilha_buffer_add_text(r.attempts, trilha_buffer_text(&r.answers));
-  trilha_view_close_list(r.attempts);
-  trilha_buffer_done(&r.answers);
-  return status;
-}
-
-void trilha_api_outbox_attempts_reveal(trilha_call *call) {
-  trilha_member reason = REASON;
-  trilha_json_document *document = NULL;
-  if (trilha_api_no_parameters(call) && trilha_api_body(call, &reason, 1, &document))
-    trilha_api_with_outbox(call, reveal, &reason);
-  trilha_json_document_free(document);
 }

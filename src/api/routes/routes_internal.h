@@ -23,20 +23,13 @@ void trilha_api_consumers(trilha_call *call);
 void trilha_api_audit(trilha_call *call);
 void trilha_api_error_codes(trilha_call *call);
 void trilha_api_log(trilha_call *call);
-/* Of registered outboxes (outbox_look.c, outbox_act.c): the same calls of the library as the command line's. */
+/* Of registered outboxes (outbox_look.c): the same calls of the library as the command line's. */
 void trilha_api_outbox_status(trilha_call *call);
-void trilha_api_outbox_inbox(trilha_call *call);
-void trilha_api_outbox_conflicts(trilha_call *call);
 void trilha_api_outbox_workers(trilha_call *call);
 void trilha_api_outbox_message(trilha_call *call);
 void trilha_api_outbox_revisions(trilha_call *call);
 void trilha_api_outbox_receipts(trilha_call *call);
-void trilha_api_outbox_record(trilha_call *call);
-void trilha_api_outbox_reveal(trilha_call *call);
-void trilha_api_outbox_correct(trilha_call *call);
-void trilha_api_outbox_drain(trilha_call *call);
 void trilha_api_outbox_breakers(trilha_call *call);
-void trilha_api_outbox_probe(trilha_call *call);
 
 /* find.c, story.c */
 void trilha_api_outbox_find(trilha_call *call);
@@ -72,7 +65,6 @@ void trilha_api_consumer_cursor(trilha_call *call);
 
 /* outbox_delayed.c */
 void trilha_api_outbox_delayed(trilha_call *call);
-void trilha_api_outbox_cancel(trilha_call *call);
 
 /* outbox_browse.c */
 void trilha_api_outbox_routes(trilha_call *call);
@@ -89,7 +81,6 @@ void trilha_api_outbox_message_operations(trilha_call *call);
 void trilha_api_letters_dismiss(trilha_call *call);
 void trilha_api_letter_dismiss(trilha_call *call);
 void trilha_api_consumer_retire(trilha_call *call);
-void trilha_api_outbox_attempts_reveal(trilha_call *call);
 
 /* --- CloudEvents (cloudevents.c)
  * ------------------------------------------------------------------------------------------ */

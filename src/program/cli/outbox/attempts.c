@@ -4,8 +4,8 @@
 #include "base/cause.h"
 #include "base/error.h"
 #include "cli/core/record.h"
+#include "cli/outbox/operation.h"
 #include "view/operator.h"
-#include "view/repair.h"
 
 static trilha_status put_attempt(void *user, const trilha_outbox_attempt *attempt) {
   trilha_cli_rows *rows = user;
@@ -43,82 +43,60 @@ trilha_status trilha_cli_put_attempts(trilha_cli *cli, trilha_outbox *outbox, tr
   return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(error, &own);
 }
 
-/* Nothing is printed before the audit row is committed. */
-typedef struct revealed {
-  trilha_cli *cli;
-  trilha_buffer lines;
-} revealed;
-
-static void add_indented(trilha_buffer *out, trilha_text text) {
+static void print_indented(trilha_cli *cli, trilha_text text) {
   while (text.size > 0) {
     const char *end = trilha_text_find(text, '\n');
     const size_t size = end == NULL ? text.size : (size_t)(end - text.data), taken = size + (end != NULL);
-    trilha_buffer_add_string(out, "  ");
-    trilha_buffer_append(out, text.data, size > 0 && text.data[size - 1] == '\r' ? size - 1 : size);
-    trilha_buffer_add_char(out, '\n');
+    trilha_cli_puts(&cli->out, "  ");
+    trilha_cli_put_safe(&cli->out, (trilha_text){text.data, size > 0 && text.data[size - 1] == '\r' ? size - 1 : size});
+    trilha_cli_puts(&cli->out, "\n");
     text = (trilha_text){text.data + taken, text.size - taken};
   }
 }
 
-static trilha_status add_attempt(void *user, const trilha_outbox_attempt *attempt) {
-  revealed *r = user;
-  if (r->cli->json) {
-    trilha_buffer_add_char(&r->lines, '{');
-    trilha_view_attempt(&r->lines, attempt);
-    trilha_buffer_add_string(&r->lines, "}\n");
-    return TRILHA_OK;
-  }
-  trilha_buffer_add_format(&r->lines, "%s  %s  %s %lld  %s\n", attempt->at.data, attempt->destination.data,
-                           trilha_cli_choose(r->cli, (trilha_cli_words){"attempt", "tentativa"}),
-                           (long long)attempt->attempt, attempt->error_code.size == 0 ? "" : attempt->error_code.data);
-  TRILHA_BUFFER_SCOPED cause = {0};
-  trilha_cause_describe(&cause, attempt->cause);
-  add_indented(&r->lines, trilha_buffer_text(&cause));
-  add_indented(&r->lines, attempt->error_text);
-  return TRILHA_OK;
+/* Prints nothing for a member that is absent or null. */
+static void print_member(trilha_cli *cli, const trilha_json_value *row, const char *before, const char *name,
+                         const char *after) {
+  const trilha_json_value *v = trilha_json_member(row, name);
+  if (v == NULL || v->type == TRILHA_JSON_NULL) return;
+  trilha_cli_puts(&cli->out, before);
+  trilha_cli_put_safe(&cli->out, trilha_json_text(v));
+  trilha_cli_puts(&cli->out, after);
 }
 
-static trilha_status add_answer(void *user, const trilha_outbox_answer *answer) {
-  revealed *r = user;
-  if (r->cli->json) {
-    trilha_buffer_add_char(&r->lines, '{');
-    trilha_view_answer(&r->lines, answer);
-    trilha_buffer_add_string(&r->lines, "}\n");
-    return TRILHA_OK;
+/* An attempt or an answer. */
+static void print_revealed(trilha_cli *cli, const trilha_json_value *row) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  if (cli->json) {
+    trilha_json_write(&text, row);
+    trilha_cli_put_record(cli, &text);
+    return;
   }
-  trilha_buffer_add_format(&r->lines, "%s  %s  %s  %s", answer->at.data, answer->destination.data,
-                           trilha_cli_choose(r->cli, (trilha_cli_words){"last answer", "última resposta"}),
-                           answer->error_code.size == 0 ? "" : answer->error_code.data);
-  if (answer->status != 0) trilha_buffer_add_format(&r->lines, "  HTTP %lld", (long long)answer->status);
-  if (answer->duration_ms >= 0) trilha_buffer_add_format(&r->lines, "  %lld ms", (long long)answer->duration_ms);
-  trilha_buffer_add_char(&r->lines, '\n');
-  add_indented(&r->lines, answer->body);
-  return TRILHA_OK;
+  print_member(cli, row, "", "at", "");
+  print_member(cli, row, "  ", "destination", "");
+  print_member(cli, row, cli->portuguese ? "  tentativa " : "  attempt ", "attempt", "");
+  if (trilha_json_member(row, "attempt") == NULL) trilha_cli_tell(cli, "  last answer", "  última resposta");
+  print_member(cli, row, "  ", "error_code", "");
+  print_member(cli, row, "  HTTP ", "status", "");
+  print_member(cli, row, "  ", "duration_ms", " ms");
+  trilha_cli_puts(&cli->out, "\n");
+  trilha_cause_describe(&text, &(trilha_cause){.error_class = trilha_json_member_string(row, "error_class"),
+                                               .location = trilha_json_member_string(row, "error_location")});
+  print_indented(cli, trilha_buffer_text(&text));
+  print_indented(cli, trilha_json_member_string(row, "error_text"));
+  print_indented(cli, trilha_json_member_string(row, "body"));
 }
 
-static void put_lines(trilha_cli *cli, trilha_text text) {
-  for (const char *end; text.size > 0 && (end = trilha_text_find(text, '\n')) != NULL;) {
-    const size_t size = (size_t)(end - text.data);
-    if (cli->json)
-      trilha_cli_putf(&cli->out, "%.*s", (int)size, text.data);
-    else
-      trilha_cli_put_safe(&cli->out, (trilha_text){text.data, size});
-    trilha_cli_puts(&cli->out, "\n");
-    text = (trilha_text){end + 1, text.size - size - 1};
-  }
+static void print_errors(trilha_cli_operation *o) {
+  const trilha_json_value *lists[] = {trilha_json_member(o->result, "attempts"),
+                                      trilha_json_member(o->result, "answers")};
+  for (size_t i = 0; i < 2; i++)
+    for (const trilha_json_value *row = lists[i] + 1; row < trilha_json_next(lists[i]); row = trilha_json_next(row))
+      print_revealed(o->cli, row);
+  if (lists[0]->size + lists[1]->size == 0 && !o->cli->json)
+    trilha_cli_tell(o->cli, "No attempt has failed.\n", "Nenhuma tentativa falhou.\n");
 }
 
-trilha_status trilha_cli_reveal_attempts(trilha_cli *cli, trilha_outbox *outbox, trilha_text message_id,
-                                         trilha_text reason, trilha_error *error) {
-  char name[256];
-  revealed r = {.cli = cli};
-  trilha_buffer_init(&r.lines, 0);
-  trilha_status status = trilha_outbox_reveal_attempts(outbox, message_id, trilha_cli_user(name, sizeof name), reason,
-                                                       add_attempt, add_answer, &r, error);
-  if (status == TRILHA_OK) status = trilha_buffer_check(&r.lines, error);
-  if (status == TRILHA_OK) put_lines(cli, trilha_buffer_text(&r.lines));
-  if (status == TRILHA_OK && r.lines.size == 0 && !cli->json)
-    trilha_cli_tell(cli, "No attempt has failed.\n", "Nenhuma tentativa falhou.\n");
-  trilha_buffer_done(&r.lines);
-  return status;
+int trilha_cli_reveal_attempts(trilha_cli *cli, const trilha_cli_args *args) {
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print_errors, .prints_json = true}, args, "revealErrors");
 }

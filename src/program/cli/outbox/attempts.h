@@ -9,8 +9,7 @@
  * are none, or where the outbox is too old to keep them. */
 trilha_status trilha_cli_put_attempts(trilha_cli *cli, trilha_outbox *outbox, trilha_text message_id, bool appendix,
                                       trilha_error *error) TRILHA_MUST_USE;
-/* Prints them with their whole error texts, and the destinations' last answers. It is audited. */
-trilha_status trilha_cli_reveal_attempts(trilha_cli *cli, trilha_outbox *outbox, trilha_text message_id,
-                                         trilha_text reason, trilha_error *error) TRILHA_MUST_USE;
+/* Prints them with their whole error texts, and the destinations' last answers. Returns the exit status. */
+int trilha_cli_reveal_attempts(trilha_cli *cli, const trilha_cli_args *args);
 
 #endif

@@ -2,6 +2,7 @@
 #include "view/breaker.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -147,28 +148,16 @@ static int run_breakers(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, list);
 }
 
-static trilha_status probe(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  trilha_text destination = trilha_cli_text(args, "destination");
-  bool asked = false;
-  char name[256];
-  trilha_status status = trilha_outbox_probe(outbox, destination, trilha_cli_user(name, sizeof name),
-                                             trilha_cli_text(args, "reason"), &asked, error);
-  if (status != TRILHA_OK) return status;
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_probe, destination, asked);
-    return TRILHA_OK;
-  }
-  if (asked)
-    trilha_cli_tell(cli, SAY_PROBE_ASKED, destination.data);
+static void print_probe(trilha_cli_operation *o) {
+  if (trilha_cli_result(o, "asked"))
+    trilha_cli_tell(o->cli, SAY_PROBE_ASKED, o->call.in.destination.data);
   else
-    trilha_cli_tell(cli, SAY_PROBE_NEEDLESS, destination.data);
-  trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_OK;
+    trilha_cli_tell(o->cli, SAY_PROBE_NEEDLESS, o->call.in.destination.data);
+  trilha_cli_puts(&o->cli->out, "\n");
 }
 
 static int run_probe(trilha_cli *cli, const trilha_cli_args *args) {
-  if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
-  return trilha_cli_with_outbox(cli, args, probe);
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print_probe}, args, "probeDestination");
 }
 
 /* clang-format off */

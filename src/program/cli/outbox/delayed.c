@@ -3,6 +3,7 @@
 
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_options.h"
 #include "view/delayed.h"
 
@@ -177,24 +178,13 @@ static int run_delayed(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, counts ? count : list_schedules);
 }
 
-static trilha_status cancel(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  const trilha_text id = trilha_text_of(args->operands[0]);
-  char name[256];
-  const trilha_status status = trilha_outbox_delayed_cancel(outbox, id, trilha_cli_user(name, sizeof name),
-                                                            trilha_cli_text(args, "reason"), error);
-  if (status != TRILHA_OK) return status;
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_delayed_cancelled, id);
-    return TRILHA_OK;
-  }
-  trilha_cli_put_safe(&cli->out, id);
-  trilha_cli_puts(&cli->out, trilha_cli_choose(cli, (trilha_cli_words){SAY_CANCELLED}));
-  return TRILHA_OK;
+static void print_cancelled(trilha_cli_operation *o) {
+  trilha_cli_put_safe(&o->cli->out, o->call.in.message_id);
+  trilha_cli_puts(&o->cli->out, trilha_cli_choose(o->cli, (trilha_cli_words){SAY_CANCELLED}));
 }
 
 static int run_cancel(trilha_cli *cli, const trilha_cli_args *args) {
-  if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
-  return trilha_cli_with_outbox(cli, args, cancel);
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print_cancelled}, args, "cancelDelayed");
 }
 
 /* clang-format off */

@@ -1,47 +1,17 @@
 /* cli/outbox/inbox: what consumers accepted, and what came again. */
-#include "cli/core/record.h"
-#include "cli/outbox/outbox_internal.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
-#include "view/outbox.h"
-
-static trilha_inbox_filter filter_of(const trilha_cli_args *args) {
-  return (trilha_inbox_filter){.tenant_id = trilha_cli_text(args, "tenant"),
-                               .consumer = trilha_cli_text(args, "consumer"),
-                               .message_id = trilha_cli_text(args, "message"),
-                               .limit = trilha_cli_number(args, "limit", 0),
-                               .after = trilha_cli_text(args, "after")};
-}
-
-static trilha_status put_entry(void *user, const trilha_inbox_entry *e) {
-  trilha_cli_rows *r = user;
-  r->count++;
-  if (r->cli->json) {
-    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_inbox_entry, e);
-    return TRILHA_OK;
-  }
-  trilha_cli_table_add(&r->table, e->tenant_id);
-  trilha_cli_table_add(&r->table, e->consumer);
-  trilha_cli_table_add(&r->table, e->message_id);
-  trilha_cli_table_add(&r->table, e->accepted_at);
-  trilha_cli_table_add_number(&r->table, e->duplicates);
-  trilha_cli_table_add_number(&r->table, e->conflicts);
-  return TRILHA_OK;
-}
-
-static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  static const char *const headings[] = {"TENANT", "CONSUMER", "MESSAGE_ID", "ACCEPTED", "DUPLICATES", "CONFLICTS"};
-  const trilha_inbox_filter filter = filter_of(args);
-  trilha_cli_rows r;
-  trilha_cli_rows_begin(&r, cli, headings, sizeof headings / sizeof headings[0]);
-  r.table.firm[2] = r.table.right[4] = r.table.right[5] = true;
-  trilha_status status = trilha_inbox_list(outbox, &filter, put_entry, &r, error);
-  trilha_cli_rows_end(&r, status, (trilha_cli_words){SAY_NO_INBOX});
-  return status;
-}
 
 static int trilha_cli_run_inbox_list(trilha_cli *cli, const trilha_cli_args *args) {
-  return trilha_cli_with_outbox(cli, args, list);
+  static const trilha_cli_column columns[] = {{"TENANT", "tenant_id"},
+                                              {"CONSUMER", "consumer"},
+                                              {"MESSAGE_ID", "message_id", .firm = true},
+                                              {"ACCEPTED", "accepted_at"},
+                                              {"DUPLICATES", "duplicates", .right = true},
+                                              {"CONFLICTS", "conflicts", .right = true},
+                                              {0}};
+  return trilha_cli_list(&(trilha_cli_operation){cli}, args, "listInbox", columns, (trilha_cli_words){SAY_NO_INBOX});
 }
 
 #define SAY_NOTHING_ACCEPTED                                                                                           \
@@ -52,42 +22,25 @@ static int trilha_cli_run_inbox_list(trilha_cli *cli, const trilha_cli_args *arg
       "Sequências são reusadas depois que o banco do produtor é restaurado: execute `trilha restore begin --store " \
       "URL` lá"
 
-typedef struct conflict_rows {
-  trilha_cli_rows rows;
-  bool any_without_accepted;
-} conflict_rows;
-
-static trilha_status put_conflict(void *user, const trilha_inbox_conflict *c) {
-  conflict_rows *all = user;
-  trilha_cli_rows *r = &all->rows;
-  if (c->accepted_sha256.size == 0) all->any_without_accepted = true;
-  r->count++;
-  if (!r->cli->json) {
-    const trilha_text cells[] = {c->received_at, c->tenant_id,       c->consumer,
-                                 c->message_id,  c->accepted_sha256, c->received_sha256};
-    for (size_t i = 0; i < sizeof cells / sizeof cells[0]; i++) trilha_cli_table_add(&r->table, cells[i]);
-    return TRILHA_OK;
-  }
-  TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_inbox_conflict, c);
-  return TRILHA_OK;
+static void note_conflict(trilha_cli_operation *o, const void *record) {
+  *(bool *)o->context |= ((const trilha_inbox_conflict *)record)->accepted_sha256.size == 0;
 }
 
-static trilha_status conflicts(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
-                               trilha_error *error) {
-  static const char *const headings[] = {"RECEIVED",   "TENANT",          "CONSUMER",
-                                         "MESSAGE_ID", "ACCEPTED_SHA256", "RECEIVED_SHA256"};
-  const trilha_inbox_filter filter = filter_of(args);
-  conflict_rows all = {0};
-  trilha_cli_rows_begin(&all.rows, cli, headings, sizeof headings / sizeof headings[0]);
-  all.rows.table.firm[3] = true;
-  trilha_status status = trilha_inbox_conflicts(outbox, &filter, put_conflict, &all, error);
-  trilha_cli_rows_end(&all.rows, status, (trilha_cli_words){SAY_NO_CONFLICTS});
-  if (status == TRILHA_OK && !cli->json && all.any_without_accepted) trilha_cli_hint(cli, SAY_NOTHING_ACCEPTED);
-  return status;
+static void hint_at_restore(trilha_cli_operation *o) {
+  if (*(bool *)o->context) trilha_cli_hint(o->cli, SAY_NOTHING_ACCEPTED);
 }
 
 static int trilha_cli_run_inbox_conflicts(trilha_cli *cli, const trilha_cli_args *args) {
-  return trilha_cli_with_outbox(cli, args, conflicts);
+  static const trilha_cli_column columns[] = {{"RECEIVED", "received_at"},
+                                              {"TENANT", "tenant_id"},
+                                              {"CONSUMER", "consumer"},
+                                              {"MESSAGE_ID", "message_id", .firm = true},
+                                              {"ACCEPTED_SHA256", "accepted_sha256"},
+                                              {"RECEIVED_SHA256", "received_sha256"},
+                                              {0}};
+  bool lacks_accepted = false;
+  trilha_cli_operation o = {cli, hint_at_restore, note_conflict, .context = &lacks_accepted};
+  return trilha_cli_list(&o, args, "listInboxConflicts", columns, (trilha_cli_words){SAY_NO_CONFLICTS});
 }
 
 /* clang-format off */

@@ -6,32 +6,54 @@
 #include "cli/core/record.h"
 #include "cli/outbox/sources.h"
 
+static const char *option_of(const trilha_argument *a) {
+  return a->in_command != NULL ? a->in_command : a->name;
+}
+
 static void spell(trilha_buffer *out, const trilha_argument *a) {
-  trilha_buffer_add_string(out, out->size > 0 ? " / --" : "");
-  for (const char *c = a->name; *c != '\0'; c++) trilha_buffer_add_char(out, *c == '_' ? '-' : *c);
+  trilha_buffer_add_format(out, "%s%s", out->size > 0 ? " / --" : "", option_of(a));
 }
 
 static void read_arguments(trilha_cli_operation *o, const trilha_cli_args *args) {
   trilha_arguments *in = &o->call.in;
   for (const trilha_argument *a = NULL; (a = trilha_operation_next(o->call.operation, a)) != NULL;) {
-    TRILHA_BUFFER_SCOPED spelled = {0};
-    spell(&spelled, a);
-    const char *name = trilha_buffer_text(&spelled).data;
+    const char *name = option_of(a);
     if (strcmp(a->name, "retry_ms") == 0) in->retry_ms = trilha_cli_retry_ms(o->cli, args);
     if (trilha_cli_has(args, name))
       trilha_operation_set(&o->call, a, trilha_cli_text(args, name),
                            a->type == TRILHA_ARGUMENT_NUMBER ? trilha_cli_number(args, name, 0) : 1);
+    if (args->operand_count > 0 && strcmp(a->name, o->operand != NULL ? o->operand : "message_id") == 0)
+      trilha_operation_set(&o->call, a, trilha_text_of(args->operands[0]), 0);
   }
-  if (args->operand_count > 0) in->message_id = trilha_text_of(args->operands[0]);
   in->dry_run = o->cli->dry_run || (o->call.operation->previews && !trilha_cli_has(args, "yes"));
+}
+
+typedef struct trilha_cli_listing {
+  trilha_cli_rows rows;
+  const trilha_cli_column *columns;
+  trilha_cli_words none;
+} listing;
+
+static void add_to_table(listing *l, const trilha_buffer *json) {
+  trilha_json_document *row = NULL;
+  l->rows.count++;
+  if (trilha_json_parse(trilha_buffer_text(json), &TRILHA_JSON_LIMITS, &row, NULL, NULL) != TRILHA_OK) {
+    l->rows.table.cells.failed = TRILHA_NO_MEMORY;
+    return;
+  }
+  for (const trilha_cli_column *c = l->columns; c->heading != NULL; c++) {
+    const trilha_json_value *v = trilha_json_member(row->values, c->member);
+    trilha_cli_table_add(&l->rows.table,
+                         v == NULL || v->type == TRILHA_JSON_NULL ? (trilha_text){0} : trilha_json_text(v));
+  }
+  trilha_json_document_free(row);
 }
 
 static void on_row(trilha_operation_call *call, const void *record) {
   trilha_cli_operation *o = call->context;
-  if (o->cli->json)
-    trilha_cli_put_record(o->cli, &call->rows);
-  else if (o->print_row != NULL)
-    o->print_row(o, record);
+  if (o->cli->json) trilha_cli_put_record(o->cli, &call->rows);
+  if (!o->cli->json && o->listing != NULL) add_to_table(o->listing, &call->rows);
+  if (!o->cli->json && o->print_row != NULL) o->print_row(o, record);
   trilha_buffer_clear(&call->rows);
 }
 
@@ -49,8 +71,11 @@ static trilha_status report(trilha_cli_operation *o, trilha_error *error) {
   if (status != TRILHA_OK) return status;
   o->result = document->values;
   if (o->warn != NULL) o->warn(o);
-  if (!o->cli->json) o->print(o);
-  if (o->cli->json && !o->call.operation->is_list) trilha_cli_put_record(o->cli, &json);
+  if (o->listing != NULL) trilha_cli_rows_end(&o->listing->rows, TRILHA_OK, o->listing->none);
+  if (o->print != NULL && (!o->cli->json || o->prints_json))
+    o->print(o);
+  else if (!o->call.operation->is_list)
+    trilha_cli_put_record(o->cli, &json);
   trilha_json_document_free(document);
   return TRILHA_OK;
 }
@@ -77,6 +102,25 @@ int trilha_cli_operate(trilha_cli_operation *o, const trilha_cli_args *args, con
   trilha_outbox_close(call->outbox);
   trilha_operation_done(call);
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(o->cli, &error);
+}
+
+int trilha_cli_list(trilha_cli_operation *o, const trilha_cli_args *args, const char *name,
+                    const trilha_cli_column *columns, trilha_cli_words none) {
+  const char *headings[TRILHA_CLI_COLUMNS_MAX] = {0};
+  listing l = {.columns = columns, .none = none};
+  size_t count = 0;
+  for (; columns[count].heading != NULL; count++) headings[count] = columns[count].heading;
+  trilha_cli_rows_begin(&l.rows, o->cli, headings, count);
+  for (size_t i = 0; i < count; i++) {
+    l.rows.table.right[i] = columns[i].right;
+    l.rows.table.firm[i] = columns[i].firm;
+    l.rows.table.spare[i] = columns[i].spare;
+  }
+  o->listing = &l;
+  const int code = trilha_cli_operate(o, args, name);
+  o->listing = NULL;
+  trilha_cli_table_done(&l.rows.table);
+  return code;
 }
 
 long long trilha_cli_result(const trilha_cli_operation *o, const char *name) {

@@ -5,13 +5,11 @@
 #include "base/uuid.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
-#include "cli/core/record.h"
 #include "cli/outbox/discard_type.h"
 #include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
-#include "view/outbox.h"
 
 enum { PAYLOAD_BYTES_MAX = 1048576, ASK_SECONDS_MAX = 3600 };
 
@@ -142,80 +140,48 @@ static trilha_text without_last_line_feed(trilha_text text) {
   return text;
 }
 
-static void tell_corrected(trilha_cli *cli, const char *id, const trilha_outbox_corrected *corrected) {
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_corrected, corrected, cli->dry_run);
-    return;
-  }
-  trilha_cli_put_safe(&cli->out, trilha_text_of(corrected->diff));
+static void print_corrected(trilha_cli_operation *o) {
+  trilha_cli *cli = o->cli;
+  const trilha_text accepted = trilha_json_member_string(o->result, "accepted");
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_json_write(&text, trilha_json_member(o->result, "diff"));
+  trilha_cli_put_safe(&cli->out, trilha_buffer_text(&text));
   trilha_cli_puts(&cli->out, "\n");
   if (cli->dry_run)
-    trilha_cli_tell(cli, SAY_CORRECTED_WOULD, id, (long long)corrected->revision);
+    trilha_cli_tell(cli, SAY_CORRECTED_WOULD, o->call.in.message_id.data, trilha_cli_result(o, "revision"));
   else
-    trilha_cli_tell(cli, SAY_CORRECTED, id, (long long)corrected->revision);
+    trilha_cli_tell(cli, SAY_CORRECTED, o->call.in.message_id.data, trilha_cli_result(o, "revision"));
   trilha_cli_puts(&cli->out, "\n");
-  if (corrected->accepted == NULL) return;
-  trilha_cli_tell(cli, SAY_CORRECTED_LATE, corrected->accepted);
+  if (accepted.data == NULL) return;
+  trilha_buffer_clear(&text);
+  trilha_buffer_add_text(&text, accepted);
+  trilha_cli_tell(cli, SAY_CORRECTED_LATE, trilha_buffer_text(&text).data);
   trilha_cli_puts(&cli->out, "\n");
-}
-
-static trilha_status correct(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  char user[256];
-  TRILHA_BUFFER_SCOPED file;
-  trilha_status status = trilha_cli_read_file(args->operands[1], PAYLOAD_BYTES_MAX + 1, &file, error);
-  if (status != TRILHA_OK) return status;
-  trilha_outbox_corrected corrected = {0};
-  const trilha_outbox_correction correction = {.message_id = trilha_text_of(args->operands[0]),
-                                               .payload = without_last_line_feed(trilha_buffer_text(&file)),
-                                               .revision = trilha_cli_number(args, "revision", 0),
-                                               .user = trilha_cli_user(user, sizeof user),
-                                               .reason = trilha_cli_text(args, "reason"),
-                                               .dry_run = cli->dry_run};
-  status = trilha_outbox_correct(outbox, &correction, &corrected, error);
-  if (status == TRILHA_OK) tell_corrected(cli, args->operands[0], &corrected);
-  trilha_outbox_corrected_done(&corrected);
-  return status;
 }
 
 static int trilha_cli_run_outbox_correct(trilha_cli *cli, const trilha_cli_args *args) {
-  static const char *const needed[] = {"reason"};
-  int status = check_needed(cli, args, needed, 1);
-  return status == TRILHA_EXIT_OK ? trilha_cli_with_outbox(cli, args, correct) : status;
+  if (trilha_cli_text(args, "reason").size == 0) /* before it waits for standard input */
+    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  TRILHA_BUFFER_SCOPED file;
+  trilha_error error = {0};
+  if (trilha_cli_read_file(args->operands[1], PAYLOAD_BYTES_MAX + 1, &file, &error) != TRILHA_OK)
+    return trilha_cli_fail(cli, &error);
+  trilha_cli_operation o = {cli, print_corrected, .call.in.payload = without_last_line_feed(trilha_buffer_text(&file))};
+  if (o.call.in.payload.size == 0)
+    return trilha_cli_usage(cli, "the file is empty; it must hold the whole new payload",
+                            "o arquivo está vazio; ele deve conter todo o novo payload");
+  return trilha_cli_operate(&o, args, "correctMessage");
 }
 
 /* --- what destinations say --------------------------------------------------------------------------------------- */
 
-static trilha_status record(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_text fact,
-                            trilha_error *error) {
-  char user[256];
-  bool is_new = false;
-  const trilha_outbox_receipt receipt = {.message_id = trilha_text_of(args->operands[0]),
-                                         .destination = trilha_cli_text(args, "destination"),
-                                         .fact = fact,
-                                         .revision = trilha_cli_number(args, "revision", 0),
-                                         .operation_id = trilha_cli_text(args, "operation"),
-                                         .stated_at = trilha_cli_text(args, "at"),
-                                         .source = TRILHA_TEXT("operator"),
-                                         .user = trilha_cli_user(user, sizeof user),
-                                         .note = trilha_cli_text(args, "note")};
-  trilha_status status = trilha_outbox_record(outbox, &receipt, &is_new, error);
-  if (status != TRILHA_OK) return status;
-  if (is_new)
-    trilha_cli_tell(cli, SAY_RECORDED, args->operands[0], fact.data, receipt.destination.data);
+static void print_recorded(trilha_cli_operation *o) {
+  const trilha_arguments *in = &o->call.in;
+  if (trilha_cli_result(o, "recorded"))
+    trilha_cli_tell(o->cli, SAY_RECORDED, in->message_id.data, in->fact.data, in->destination.data);
   else
-    trilha_cli_tell(cli, SAY_RECORDED_BEFORE, args->operands[0], fact.data, receipt.destination.data);
-  trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_OK;
-}
-
-static trilha_status reconcile(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
-                               trilha_error *error) {
-  return record(cli, args, outbox, trilha_cli_text(args, "says"), error);
-}
-
-static trilha_status applied(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  return record(cli, args, outbox, trilha_cli_has(args, "received") ? TRILHA_TEXT("Received") : TRILHA_TEXT("Applied"),
-                error);
+    trilha_cli_tell(o->cli, SAY_RECORDED_BEFORE, in->message_id.data, in->fact.data, in->destination.data);
+  trilha_cli_puts(&o->cli->out, "\n");
 }
 
 static int check_asking(trilha_cli *cli, const trilha_cli_args *args) {
@@ -229,20 +195,19 @@ static int check_asking(trilha_cli *cli, const trilha_cli_args *args) {
 }
 
 static int trilha_cli_run_outbox_reconcile(trilha_cli *cli, const trilha_cli_args *args) {
-  static const char *const needed[] = {"destination", "says"};
-  bool asks = trilha_cli_has(args, "exec");
+  static const char *const needed[] = {"destination"};
+  const bool asks = trilha_cli_has(args, "exec");
   if (asks == trilha_cli_has(args, "says")) return trilha_cli_usage(cli, SAY_SAYS_OR_EXEC);
-  int status = check_needed(cli, args, needed, asks ? 1 : 2);
-  if (status == TRILHA_EXIT_OK && asks) status = check_asking(cli, args);
-  if (status == TRILHA_EXIT_OK && !asks && args->operand_count == 0) status = trilha_cli_usage(cli, SAY_ONE_OR_MANY);
-  return status == TRILHA_EXIT_OK ? trilha_cli_with_outbox(cli, args, asks ? trilha_cli_outbox_ask : reconcile)
-                                  : status;
+  if (!asks && args->operand_count == 0) return trilha_cli_usage(cli, SAY_ONE_OR_MANY);
+  if (!asks) return trilha_cli_operate(&(trilha_cli_operation){cli, print_recorded}, args, "recordReceipt");
+  int status = check_needed(cli, args, needed, 1);
+  if (status == TRILHA_EXIT_OK) status = check_asking(cli, args);
+  return status == TRILHA_EXIT_OK ? trilha_cli_with_outbox(cli, args, trilha_cli_outbox_ask) : status;
 }
 
 static int trilha_cli_run_outbox_applied(trilha_cli *cli, const trilha_cli_args *args) {
-  static const char *const needed[] = {"destination"};
-  int status = check_needed(cli, args, needed, 1);
-  return status == TRILHA_EXIT_OK ? trilha_cli_with_outbox(cli, args, applied) : status;
+  const trilha_text fact = trilha_text_of(trilha_cli_has(args, "received") ? "Received" : "Applied");
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print_recorded, .call.in.fact = fact}, args, "recordReceipt");
 }
 
 /* clang-format off */

@@ -6,6 +6,7 @@
 #include "cli/core/record.h"
 #include "cli/outbox/attempts.h"
 #include "cli/outbox/delayed.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -120,27 +121,16 @@ static trilha_status put_receipt(void *user, const trilha_outbox_receipt *r) {
   return TRILHA_OK;
 }
 
-static trilha_status reveal(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  char name[256], *payload = NULL;
-  trilha_status status =
-      trilha_outbox_reveal(outbox, trilha_text_of(args->operands[0]), trilha_cli_number(args, "revision", 0),
-                           trilha_cli_user(name, sizeof name), trilha_cli_text(args, "reason"), &payload, NULL, error);
-  if (status != TRILHA_OK) return status;
-  if (cli->out.terminal)
-    trilha_cli_put_safe(&cli->out, trilha_text_of(payload));
-  else
-    trilha_cli_puts(&cli->out, payload); /* byte for byte, so that it can be corrected */
-  trilha_cli_puts(&cli->out, "\n");
-  trilha_free(payload);
-  return TRILHA_OK;
+static void print_payload(trilha_cli_operation *o) {
+  const trilha_text payload = trilha_json_member_string(o->result, "payload");
+  /* Off a terminal byte for byte, so that it can be corrected. */
+  (o->cli->out.terminal ? trilha_cli_put_safe : trilha_cli_put)(&o->cli->out, payload);
+  trilha_cli_puts(&o->cli->out, "\n");
 }
 
 static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   const trilha_text id = trilha_text_of(args->operands[0]);
   shown s = {.cli = cli};
-  if (trilha_cli_has(args, "errors"))
-    return trilha_cli_reveal_attempts(cli, outbox, id, trilha_cli_text(args, "reason"), error);
-  if (trilha_cli_has(args, "reveal")) return reveal(cli, args, outbox, error);
   if (trilha_cli_has(args, "revisions")) return trilha_outbox_revisions(outbox, id, put_revision, cli, error);
   if (trilha_cli_has(args, "receipts")) return trilha_outbox_receipts(outbox, id, put_receipt, cli, error);
   if (trilha_cli_has(args, "attempts")) return trilha_cli_put_attempts(cli, outbox, id, false, error);
@@ -153,8 +143,9 @@ static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *ar
   const int code = trilha_cli_check_story_options(cli, args);
   if (code != TRILHA_EXIT_OK) return code;
   if (trilha_cli_has(args, "story")) return trilha_cli_run_story(cli, args);
-  const bool audited = trilha_cli_has(args, "reveal") || trilha_cli_has(args, "errors");
-  if (audited && trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  if (trilha_cli_has(args, "errors")) return trilha_cli_reveal_attempts(cli, args);
+  if (trilha_cli_has(args, "reveal"))
+    return trilha_cli_operate(&(trilha_cli_operation){cli, print_payload, .prints_json = true}, args, "revealMessage");
   return trilha_cli_with_outbox(cli, args, show);
 }
 

@@ -1,6 +1,7 @@
 /* cli/outbox/worker_list: who delivers an outbox, and asking one of them to drain. */
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -66,20 +67,13 @@ static int trilha_cli_run_worker_list(trilha_cli *cli, const trilha_cli_args *ar
   return trilha_cli_with_outbox(cli, args, trilha_cli_has(args, "handlers") ? list_handlers : list);
 }
 
-static trilha_status drain(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  char user[256];
-  trilha_status status =
-      trilha_outbox_worker_drain(outbox, trilha_text_of(args->operands[0]), trilha_cli_user(user, sizeof user),
-                                 trilha_cli_text(args, "reason"), error);
-  if (status != TRILHA_OK) return status;
-  trilha_cli_tell(cli, SAY_DRAIN_ASKED, args->operands[0], TRILHA_RELAY_BEAT_MS / 1000);
-  trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_OK;
+static void print_drain(trilha_cli_operation *o) {
+  trilha_cli_tell(o->cli, SAY_DRAIN_ASKED, o->call.in.worker.data, TRILHA_RELAY_BEAT_MS / 1000);
+  trilha_cli_puts(&o->cli->out, "\n");
 }
 
 static int trilha_cli_run_worker_drain(trilha_cli *cli, const trilha_cli_args *args) {
-  if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
-  return trilha_cli_with_outbox(cli, args, drain);
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print_drain, .operand = "worker"}, args, "drainWorker");
 }
 
 /* clang-format off */
