@@ -1091,7 +1091,7 @@ paths:
       requestBody:
         required: true
         content:
-          application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
+          application/json: {schema: {$ref: '#/components/schemas/DeadLetterAction'}}
       responses:
         '200':
           description: The counts; selected is 0 if it is resolved or being retried
@@ -1142,7 +1142,7 @@ paths:
       requestBody:
         required: true
         content:
-          application/json: {schema: {$ref: '#/components/schemas/DeadLetterDismiss'}}
+          application/json: {schema: {$ref: '#/components/schemas/DeadLetterAction'}}
       responses:
         '200':
           description: The count
@@ -2958,7 +2958,7 @@ components:
         dry_run: {type: boolean, default: true}
         cause: {$ref: '#/components/schemas/Cause'}
         limit: {type: integer, minimum: 1, description: only the oldest so many}
-    DeadLetterDismiss:
+    DeadLetterAction:
       type: object
       required: [reason]
       additionalProperties: false

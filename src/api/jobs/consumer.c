@@ -15,15 +15,6 @@ static trilha_status list_consumers(trilha_job *job, trilha_error *error) {
   return TRILHA_OK;
 }
 
-static trilha_status set_cursor(trilha_job *job, trilha_error *error) {
-  int64_t after = trilha_job_integer(job, "after");
-  if (trilha_job_text(job, "after").data == NULL)
-    trilha_error_set(&job->invalid, TRILHA_USAGE, "ARGUMENT_INVALID", "after is required; 0 goes back to the start");
-  if (job->invalid.status != TRILHA_OK) return trilha_error_copy(error, &job->invalid);
-  return trilha_consumer_set_cursor(job->handle, trilha_job_text(job, "colonia"), trilha_job_text(job, "tipo"), after,
-                                    trilha_job_text(job, "user"), trilha_job_text(job, "reason"), error);
-}
-
 /* --- started and caught up --- */
 
 enum { DUE_PAGE = 20 };
@@ -169,7 +160,6 @@ static trilha_status consumer_caught_up(trilha_job *job, trilha_error *error) {
 
 const trilha_job_kind trilha_consumer_jobs[] = {
     {"listConsumers", list_consumers, .arguments = "colonia"},
-    {"setCursor", set_cursor, .arguments = "colonia tipo after user reason"},
     {"consumerStarted", consumer_started, .arguments = "colonia grupo tipos concurrency"},
     {"consumerCaughtUp", consumer_caught_up, .arguments = "colonia grupo tipos concurrency"},
     {0},

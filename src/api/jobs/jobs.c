@@ -42,7 +42,8 @@ trilha_status trilha_jobs_run(const trilha_job_caller *caller, const char *name,
   TRILHA_BUFFER_SCOPED names = {0};
   job.operation = trilha_operation_find(name);
   if (job.operation != NULL) trilha_job_operation_arguments(&names, job.operation);
-  const trilha_job_kind operation = {name, trilha_job_operate, trilha_buffer_text(&names).data, .without_log = true};
+  const trilha_job_kind operation = {name, trilha_job_operate, trilha_buffer_text(&names).data,
+                                     .without_log = job.operation != NULL && !job.operation->on_log};
   const trilha_job_kind *kind = job.operation != NULL ? &operation : find(name);
   if (kind == NULL) return refuse_name(name, err);
   if (job.handle == NULL && !kind->without_log) return trilha_async_refuse_without_log(err);

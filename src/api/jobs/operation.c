@@ -6,14 +6,14 @@ static void spell(trilha_buffer *out, const trilha_argument *a) {
 }
 
 void trilha_job_operation_arguments(trilha_buffer *out, const trilha_operation *operation) {
-  trilha_buffer_add_string(out, TRILHA_JOB_OUTBOX);
+  if (!operation->on_log) trilha_buffer_add_string(out, TRILHA_JOB_OUTBOX);
   for (const trilha_argument *a = NULL; (a = trilha_operation_next(operation, a)) != NULL;)
     trilha_buffer_add_format(out, "%s ", a->in_job != NULL ? a->in_job : a->name);
 }
 
 trilha_status trilha_job_operate(trilha_job *job, trilha_error *error) {
   const trilha_operation *o = job->operation;
-  trilha_operation_call call = {.operation = o};
+  trilha_operation_call call = {.operation = o, .log = job->handle};
   for (const trilha_argument *a = NULL; (a = trilha_operation_next(o, a)) != NULL;) {
     const char *name = a->in_job != NULL ? a->in_job : a->name;
     const int64_t number = a->type == TRILHA_ARGUMENT_FLAG   ? trilha_job_flag(job, name)
@@ -26,7 +26,7 @@ trilha_status trilha_job_operate(trilha_job *job, trilha_error *error) {
   if (trilha_operation_lacks(&call, NULL, spell, &missing))
     trilha_error_set(&job->invalid, TRILHA_USAGE, "ARGUMENT_INVALID", "%s is required",
                      trilha_buffer_text(&missing).data);
-  trilha_status status = trilha_job_open_outbox(job, error);
+  trilha_status status = o->on_log ? trilha_error_copy(error, &job->invalid) : trilha_job_open_outbox(job, error);
   call.outbox = job->outbox;
   if (status == TRILHA_OK) status = trilha_operation_run(&call, error);
   if (o->is_list)

@@ -2,7 +2,7 @@
 #include <stddef.h>
 
 #include "base/error.h"
-#include "operations/operations.h"
+#include "operations/operations_internal.h"
 
 #define ROW(kind, member, ...) \
   {.name = #member, .type = TRILHA_ARGUMENT_##kind, .offset = offsetof(trilha_arguments, member), __VA_ARGS__},

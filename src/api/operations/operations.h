@@ -1,14 +1,18 @@
 /* operations: what an operator can do, defined once for commands, routes and jobs. Module header.
  *
- * An interface finds a row, sets its arguments, checks them, opens the outbox and runs the row. A call belongs to one
- * thread. */
+ * An interface finds a row, sets its arguments, checks them, opens the outbox or the log, and runs the row. A call
+ * belongs to one thread. */
 #ifndef TRILHA_OPERATIONS_OPERATIONS_H
 #define TRILHA_OPERATIONS_OPERATIONS_H
 
+#include "trilha/browse.h"
 #include "trilha/outbox.h"
 #include "view/object.h"
 
-enum { TRILHA_OPERATION_ROWS_DEFAULT = 100 }; /* of a list without `limit` */
+enum {
+  TRILHA_OPERATION_ROWS_DEFAULT = 100, /* of a list without `limit` */
+  TRILHA_OPERATION_GROUP_CHARS = 200   /* of an error text, which name its group of dead letters */
+};
 
 /* Every argument: its type, its name in a request's body, and the other members of its trilha_argument. */
 /* clang-format off */
@@ -34,6 +38,12 @@ enum { TRILHA_OPERATION_ROWS_DEFAULT = 100 }; /* of a list without `limit` */
   X(TEXT, credential, .chars_max = 255) \
   X(TEXT, company, .chars_max = 255, .in_job = "company_id") \
   X(TEXT, operation, .chars_max = 255) \
+  X(TEXT, colonia, .chars_max = 100, .in_command = "colony") \
+  X(TEXT, grupo, .chars_max = 100, .in_command = "group") \
+  X(TEXT, tipo, .chars_max = 300, .in_command = "type") \
+  X(TEXT, id, .chars_max = 64) \
+  X(TEXT, newest_id, .chars_max = 64) \
+  X(TEXT, error, .chars_max = TRILHA_OPERATION_GROUP_CHARS) \
   X(TEXT, place, .in_query = "apos", .in_job = "after", .in_command = "after") \
   X(CURSOR, after, .in_query = "apos") \
   X(NUMBER, limit, .in_query = "limite") \
@@ -91,20 +101,27 @@ typedef struct trilha_operation {
   trilha_right right;
   const char *audit;   /* the action of a change, or of a route's view of all tenants */
   const char *partial; /* the name under which a route reports what was done before a failure */
-  bool previews;       /* a command and a route make a dry run unless they are told otherwise */
+  bool previews;       /* a route, and a command that has --yes, make a dry run by default */
+  bool on_log;         /* it works on the event log, and not on an outbox */
   bool has_rows;
   bool is_list; /* it changes nothing, and its rows are the whole result of a command or a job */
 } trilha_operation;
 
 struct trilha_operation_call {
   const trilha_operation *operation;
-  trilha_arguments in; /* borrows its texts */
+  trilha_arguments in;    /* borrows its texts */
+  const char *const *ids; /* a command's values of `id`, if it has several */
+  size_t id_count;
   trilha_outbox *outbox;
+  trilha *log;
   trilha_buffer rows, members; /* the result: the items of an array, and the members of an object */
   bool is_partial;             /* it failed, and `members` says what was done before */
-  /* Both may be NULL. on_row gets the library's record of each row, and may empty `rows`. */
+  /* These may be NULL. on_row gets the library's record of each row, and may empty `rows`. */
   void (*on_row)(trilha_operation_call *call, const void *record);
-  void (*on_progress)(trilha_operation_call *call, int64_t messages, bool checking);
+  void (*on_progress)(trilha_operation_call *call, int64_t count, bool checking);
+  /* Replaces trilha_dead_letters_retry(), for a host that limits the wait for a consumer. */
+  trilha_status (*retry_dead_letters)(trilha_operation_call *call, trilha_dead_letters_retry_options options,
+                                      trilha_dead_letters_retried *ret_retried, trilha_error *error);
   void *context;
 };
 
@@ -126,10 +143,5 @@ trilha_status trilha_operation_run(trilha_operation_call *call, trilha_error *er
 /* Writes the result as one object, with the rows in "linhas". */
 void trilha_operation_write(trilha_buffer *out, const trilha_operation_call *call, bool with_rows);
 void trilha_operation_done(trilha_operation_call *call);
-
-/* Reads 1 to 18 decimal digits. */
-bool trilha_operation_read_digits(trilha_text text, int64_t *ret_number);
-/* Reads a cursor, 0 if it is absent. INVALID (REQUEST_INVALID). */
-trilha_status trilha_operation_read_after(trilha_text after, int64_t *ret_number, trilha_error *error) TRILHA_MUST_USE;
 
 #endif

@@ -18,6 +18,16 @@ trilha_operation_function trilha_operation_inbox, trilha_operation_conflicts, tr
 /* lanes.c */
 trilha_operation_function trilha_operation_pause, trilha_operation_resume, trilha_operation_lanes,
     trilha_operation_dead_lanes;
+/* consumers.c */
+trilha_operation_function trilha_operation_pause_consumer, trilha_operation_resume_consumer,
+    trilha_operation_move_cursor, trilha_operation_retire;
+/* dead_letters.c */
+trilha_operation_function trilha_operation_run_dead_letters, trilha_operation_dismiss;
+
+/* Reads 1 to 18 decimal digits. */
+bool trilha_operation_read_digits(trilha_text text, int64_t *ret_number);
+/* Reads a cursor, 0 if it is absent. INVALID (REQUEST_INVALID). */
+trilha_status trilha_operation_read_after(trilha_text after, int64_t *ret_number, trilha_error *error) TRILHA_MUST_USE;
 
 /* Adds a row to the result, with the members that `render(out, record)` writes. */
 #define TRILHA_OPERATION_PUT_ROW(call, render, record)            \

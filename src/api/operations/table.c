@@ -9,6 +9,8 @@
 #define AUDITED   "message_id user reason"
 #define GRANT     "credential destination tenant operation user reason"
 #define INBOX     "tenant consumer message_id limit place"
+#define ON_LOG    .on_log = true, .needs_unless_dry = "reason"
+#define GROUP     "user error cause limit all dry_run "
 #define LANES     "tenant destination code cause limit after "
 
 /* clang-format off */
@@ -43,8 +45,10 @@ const trilha_operation trilha_operations[] = {
      .right = TRILHA_RIGHT_ALL_TENANTS, .audit = "trilha.outbox-destination.probed"},
     {"drainWorker", trilha_operation_drain, .needs = "worker user reason",
      .right = TRILHA_RIGHT_ALL_TENANTS, .audit = "trilha.outbox-worker.drained"},
-    {"grantService", trilha_operation_grant, .needs = GRANT, .takes = "company"},
-    {"revokeService", trilha_operation_revoke, .needs = GRANT, .takes = "company"},
+    {"grantService", trilha_operation_grant, .needs = GRANT, .takes = "company",
+     .audit = "trilha.service-grant.granted"},
+    {"revokeService", trilha_operation_revoke, .needs = GRANT, .takes = "company",
+     .audit = "trilha.service-grant.revoked"},
     {"listServiceGrants", trilha_operation_grants, .has_rows = true, .is_list = true},
     {"listInbox", trilha_operation_inbox, .takes = INBOX,
      .right = TRILHA_RIGHT_TENANT, .audit = "trilha.inbox-message.viewed", .has_rows = true, .is_list = true},
@@ -52,7 +56,25 @@ const trilha_operation trilha_operations[] = {
      .right = TRILHA_RIGHT_TENANT, .audit = "trilha.inbox-conflict.viewed", .has_rows = true, .is_list = true},
     {"listLanes", trilha_operation_lanes, .takes = LANES "status",
      .right = TRILHA_RIGHT_TENANT, .audit = "trilha.outbox-lane.viewed", .has_rows = true, .is_list = true},
-    {"listDeadMessages", trilha_operation_dead_lanes, .takes = LANES, .has_rows = true, .is_list = true},
+    {"listDeadMessages", trilha_operation_dead_lanes, .takes = LANES,
+     .right = TRILHA_RIGHT_TENANT, .audit = "trilha.outbox-lane.viewed", .has_rows = true, .is_list = true},
+
+    {"pauseConsumer", trilha_operation_pause_consumer, ON_LOG, .needs = "colonia", .takes = "user",
+     .audit = "trilha.consumer.paused"},
+    {"resumeConsumer", trilha_operation_resume_consumer, ON_LOG, .needs = "colonia", .takes = "user",
+     .audit = "trilha.consumer.resumed"},
+    {"setCursor", trilha_operation_move_cursor, ON_LOG, .needs = "colonia tipo after", .takes = "user grupo dry_run",
+     .previews = true, .audit = "trilha.consumer.repositioned"},
+    {"retireConsumer", trilha_operation_retire, ON_LOG, .needs = "colonia", .takes = "user grupo tipo dry_run",
+     .previews = true, .audit = "trilha.consumer.retired"},
+    {"runDeadLetter", trilha_operation_run_dead_letters, ON_LOG, .needs = "id", .takes = "user dry_run",
+     .audit = "trilha.dead-letter-queue.reprocessed"},
+    {"runDeadLetters", trilha_operation_run_dead_letters, ON_LOG, .needs = "colonia", .takes = GROUP "after",
+     .previews = true, .audit = "trilha.dead-letter-queue.reprocessed"},
+    {"dismissDeadLetter", trilha_operation_dismiss, ON_LOG, .needs = "id", .takes = "user dry_run",
+     .audit = "trilha.dead-letter-queue.dismissed"},
+    {"dismissDeadLetters", trilha_operation_dismiss, ON_LOG, .needs = "colonia", .takes = GROUP "newest_id",
+     .previews = true, .audit = "trilha.dead-letter-queue.dismissed"},
     {0},
 };
 /* clang-format on */

@@ -44,13 +44,16 @@ static void spell(trilha_buffer *out, const trilha_argument *a) {
 static bool read_arguments(trilha_call *call, const trilha_api_route *route, request *r) {
   for (const trilha_argument *a = NULL; (a = trilha_operation_next(r->call.operation, a)) != NULL;) {
     if (trilha_text_is(trilha_text_of(route->operand), a->name))
-      trilha_operation_set(&r->call, a, call->operands[1], 0);
+      trilha_operation_set(&r->call, a, call->operands[r->call.operation->on_log ? 0 : 1], 0);
     else if (!a->is_local && !trilha_text_is(trilha_text_of(route->omits), a->name) && r->count < ARGUMENTS_MAX)
       r->arguments[r->count++] = a;
   }
   if (!(strcmp(route->method, "GET") == 0 ? read_query : read_body)(call, r)) return false;
   TRILHA_BUFFER_SCOPED missing = {0};
-  if (!trilha_operation_lacks(&r->call, route->needs, spell, &missing)) return true;
+  /* A request gives its reason also for a dry run. */
+  if (!trilha_operation_lacks(&r->call, route->needs, spell, &missing) &&
+      !trilha_operation_lacks(&r->call, r->call.operation->needs_unless_dry, spell, &missing))
+    return true;
   trilha_buffer_add_string(&missing, " is required in the body");
   trilha_answer_problem(call->answer, 400, "REQUEST_INVALID", trilha_buffer_text(&missing).data);
   return false;
@@ -66,16 +69,35 @@ static trilha_status run(trilha_call *call, trilha_outbox *outbox, void *user, t
   return status;
 }
 
+static trilha_status retry_on_host(trilha_operation_call *operation, trilha_dead_letters_retry_options options,
+                                   trilha_dead_letters_retried *ret_retried, trilha_error *error) {
+  trilha_call *call = operation->context;
+  return call->host->retry_dead_letters(call, options, ret_retried, error);
+}
+
+static void answer(trilha_call *call, trilha_operation_call *operation) {
+  trilha_error error = {0};
+  if (!operation->operation->on_log)
+    trilha_api_with_outbox(call, run, operation);
+  else if (run(call, NULL, operation, &error) == TRILHA_OK)
+    trilha_answer_json(call);
+  else
+    trilha_api_write_failed(call, TRILHA_API_LOG, &error);
+}
+
 void trilha_api_operate(trilha_call *call, const trilha_api_route *route) {
   const trilha_operation *o = trilha_operation_find(route->operation);
   request r = {.call = {.operation = o,
+                        .log = call->log,
+                        .retry_dead_letters = retry_on_host,
+                        .context = call,
                         .in = {.user = trilha_text_of(call->caller.identity.subject),
                                .retry_ms = trilha_api_source_named(call, call->operands[0]).retry_ms,
                                .dry_run = o->previews}}};
   if ((o->right != TRILHA_RIGHT_ALL_TENANTS || trilha_api_all_tenants(call)) && read_arguments(call, route, &r) &&
       (o->right != TRILHA_RIGHT_TENANT || trilha_api_tenant(call, &r.call.in.tenant, o->is_list ? o->audit : NULL)))
-    trilha_api_with_outbox(call, run, &r.call);
-  if (r.call.is_partial) {
+    answer(call, &r.call);
+  if (r.call.is_partial && o->partial != NULL) {
     TRILHA_BUFFER_SCOPED done = {0};
     trilha_json_put_name(&done, o->partial);
     trilha_operation_write(&done, &r.call, false);

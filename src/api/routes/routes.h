@@ -58,7 +58,7 @@ typedef struct trilha_api_route {
   trilha_route route;
   void (*run)(trilha_call *call);
   /* Instead of `run`: a row of the table of operations. The others may be NULL, and name its arguments: the one that is
-   * the path's second operand, those that this route needs besides, and one that it does not take. */
+   * the path's last operand, those that this route needs besides, and one that it does not take. */
   const char *operation, *operand, *needs, *omits;
 } trilha_api_route;
 

@@ -51,18 +51,6 @@ void trilha_api_handlers(trilha_call *call);
 /* search.c */
 void trilha_api_payload_search(trilha_call *call);
 
-/* log_act.c */
-typedef trilha_status (*trilha_log_work)(trilha_call *call, const trilha_member *members, trilha_error *error);
-/* Reads the body, does the work, and answers with what it wrote or with its error. */
-void trilha_api_act_on_log(trilha_call *call, trilha_member *members, size_t count, trilha_log_work work);
-/* An action on many rows is a dry run unless the request has "dry_run": false. */
-bool trilha_api_is_dry_run(const trilha_member *dry_run);
-void trilha_api_letters_retry(trilha_call *call);
-void trilha_api_letter_retry(trilha_call *call);
-void trilha_api_consumer_pause(trilha_call *call);
-void trilha_api_consumer_resume(trilha_call *call);
-void trilha_api_consumer_cursor(trilha_call *call);
-
 /* outbox_delayed.c */
 void trilha_api_outbox_delayed(trilha_call *call);
 
@@ -76,11 +64,6 @@ void trilha_api_outbox_messages(trilha_call *call);
 void trilha_api_outbox_attempts(trilha_call *call);
 void trilha_api_outbox_operations(trilha_call *call);
 void trilha_api_outbox_message_operations(trilha_call *call);
-
-/* repair.c */
-void trilha_api_letters_dismiss(trilha_call *call);
-void trilha_api_letter_dismiss(trilha_call *call);
-void trilha_api_consumer_retire(trilha_call *call);
 
 /* --- CloudEvents (cloudevents.c)
  * ------------------------------------------------------------------------------------------ */

@@ -1,10 +1,10 @@
 /* cli/consumer/pause: `trilha consumers pause`, `resume` and `move`. */
+#include "trilha/pause.h"
 #include "base/position_name.h"
 #include "cli/consumer/delivery_messages.h"
 #include "cli/core/messages.h"
-#include "cli/core/record.h"
 #include "cli/kafka/settings.h"
-#include "view/operator.h"
+#include "cli/outbox/operation.h"
 
 /* clang-format off */
 #define SAY_PAUSED ": paused; a running consumer stops after its current event\n", ": pausada; um consumidor em execução para após o evento atual\n"
@@ -14,69 +14,38 @@
 #define SAY_MOVE_COUNTS "; events skipped: %lld, delivered again: %lld\n", "; eventos pulados: %lld, entregues de novo: %lld\n"
 /* clang-format on */
 
-static void print_pause(trilha_cli *cli, trilha_text colony, bool paused, bool changed) {
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_pause_change, colony, paused, changed);
-    return;
-  }
+static void print_pause(trilha_cli_operation *o) {
   const trilha_cli_words texts[2][2] = {{{SAY_NOT_PAUSED}, {SAY_RESUMED}}, {{SAY_ALREADY_PAUSED}, {SAY_PAUSED}}};
-  trilha_cli_put_safe(&cli->out, colony);
-  trilha_cli_puts(&cli->out, trilha_cli_choose(cli, texts[paused][changed]));
-}
-
-static int set_paused(trilha_cli *cli, const trilha_cli_args *args, bool paused) {
-  const trilha_text colony = trilha_cli_text(args, "colony"), reason = trilha_cli_text(args, "reason");
-  if (colony.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "colony");
-  if (reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
-  trilha *handle = NULL;
-  trilha_error error = {0};
-  bool changed = false;
-  int exit_status = trilha_cli_open(cli, &handle);
-  if (exit_status != TRILHA_EXIT_OK) return exit_status;
-  trilha_status status = trilha_consumer_set_paused(handle, colony, paused, (trilha_text){0}, reason, &changed, &error);
-  trilha_close(handle);
-  if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
-  print_pause(cli, colony, paused, changed);
-  return TRILHA_EXIT_OK;
+  const trilha_cli_words text = texts[trilha_cli_result(o, "paused")][trilha_cli_result(o, "changed")];
+  trilha_cli_put_safe(&o->cli->out, o->call.in.colonia);
+  trilha_cli_puts(&o->cli->out, trilha_cli_choose(o->cli, text));
 }
 
 static int run_pause(trilha_cli *cli, const trilha_cli_args *args) {
-  return set_paused(cli, args, true);
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print_pause}, args, "pauseConsumer");
 }
 
 static int run_resume(trilha_cli *cli, const trilha_cli_args *args) {
-  return set_paused(cli, args, false);
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print_pause}, args, "resumeConsumer");
 }
 
-static void print_dismissed(trilha_cli *cli, const trilha_cursor_preview *preview) {
-  trilha_cli_tell(cli, "These include events that an operator dismissed: %lld (dead letter",
-                  "Entre eles há eventos que um operador dispensou: %lld (dead letter", (long long)preview->dismissed);
-  for (size_t i = 0; i < preview->dismissed_count; i++)
-    trilha_cli_putf(&cli->out, "%s %lld", i == 0 ? "" : ",", (long long)preview->dismissed_ids[i]);
-  trilha_cli_puts(&cli->out, preview->dismissed > (int64_t)preview->dismissed_count ? ", ...)\n" : ")\n");
-}
-
-static trilha_status move(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, int64_t after,
-                          trilha_error *error) {
-  const trilha_text colony = trilha_cli_text(args, "colony"), type = trilha_cli_text(args, "type");
-  trilha_cursor_preview preview = {0};
-  trilha_status status = trilha_consumer_preview_cursor(handle, colony, type, after, &preview, error);
-  if (status == TRILHA_OK && !cli->dry_run)
-    status = trilha_consumer_set_cursor(handle, colony, type, after, (trilha_text){0}, trilha_cli_text(args, "reason"),
-                                        error);
-  if (status != TRILHA_OK) return status;
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_cursor_move, colony, type, after, &preview, cli->dry_run);
-    return TRILHA_OK;
-  }
-  trilha_cli_put_safe(&cli->out, type);
+static void print_move(trilha_cli_operation *o) {
+  trilha_cli *cli = o->cli;
+  const long long from = trilha_cli_result(o, "previous_sequence"), to = trilha_cli_result(o, "last_sequence");
+  trilha_cli_put_safe(&cli->out, o->call.in.tipo);
   if (cli->dry_run)
-    trilha_cli_tell(cli, SAY_CURSOR_WOULD_MOVE, (long long)preview.previous_sequence, (long long)after);
+    trilha_cli_tell(cli, SAY_CURSOR_WOULD_MOVE, from, to);
   else
-    trilha_cli_tell(cli, SAY_CURSOR_MOVED, (long long)preview.previous_sequence, (long long)after);
-  trilha_cli_tell(cli, SAY_MOVE_COUNTS, (long long)preview.skipped, (long long)preview.repeated);
-  if (preview.dismissed > 0) print_dismissed(cli, &preview);
-  return TRILHA_OK;
+    trilha_cli_tell(cli, SAY_CURSOR_MOVED, from, to);
+  trilha_cli_tell(cli, SAY_MOVE_COUNTS, trilha_cli_result(o, "skipped"), trilha_cli_result(o, "repeated"));
+  const trilha_json_value *ids = trilha_json_member(o->result, "dismissed_ids");
+  if (ids == NULL) return;
+  trilha_cli_tell(cli, "These include events that an operator dismissed: %lld (dead letter",
+                  "Entre eles há eventos que um operador dispensou: %lld (dead letter",
+                  trilha_cli_result(o, "dismissed"));
+  for (size_t i = 1; i <= ids->size; i++)
+    trilha_cli_putf(&cli->out, "%s %.*s", i == 1 ? "" : ",", (int)ids[i].size, ids[i].u.text);
+  trilha_cli_puts(&cli->out, trilha_cli_result(o, "dismissed") > ids->size ? ", ...)\n" : ")\n");
 }
 
 /* An event type may begin with "kafka:" too. Its cursor is meant, unless a group is given. Returns an exit status. */
@@ -105,18 +74,11 @@ static int run_move(trilha_cli *cli, const trilha_cli_args *args) {
     return trilha_cli_usage(cli, "--group applies only to a type of the form kafka:TOPIC/PARTITION",
                             "--group vale só para um tipo da forma kafka:TÓPICO/PARTIÇÃO");
   const char *position = trilha_cli_value(args, "after");
-  const bool to_end = strcmp(position, "end") == 0;
   int64_t after = 0;
-  if (!to_end && strcmp(position, "start") != 0 && (!trilha_cli_whole_number(position, &after) || after < 0))
+  if (strcmp(position, "end") != 0 && strcmp(position, "start") != 0 &&
+      (!trilha_cli_whole_number(position, &after) || after < 0))
     return trilha_cli_usage(cli, SAY_AFTER_INVALID, position);
-  trilha *handle = NULL;
-  trilha_error error = {0};
-  exit_status = trilha_cli_open(cli, &handle);
-  if (exit_status != TRILHA_EXIT_OK) return exit_status;
-  trilha_status status = to_end ? trilha_last_sequence(handle, &after, &error) : TRILHA_OK;
-  if (status == TRILHA_OK) status = move(cli, args, handle, after, &error);
-  trilha_close(handle);
-  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print_move}, args, "setCursor");
 }
 
 /* clang-format off */

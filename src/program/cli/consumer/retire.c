@@ -1,7 +1,5 @@
 /* cli/consumer/retire: `trilha consumers retire`. */
-#include "cli/core/messages.h"
-#include "cli/core/record.h"
-#include "view/repair.h"
+#include "cli/outbox/operation.h"
 
 /* clang-format off */
 #define SAY_WOULD   ": cursors and partitions that would be retired: %lld\n", ": cursores e partições que seriam aposentados: %lld\n"
@@ -16,45 +14,26 @@
 #define SAY_TWICE   "name the colony once, with --colony or as the operand", "indique a colônia uma vez, com --colony ou como operando"
 /* clang-format on */
 
-static void print_counts(trilha_cli *cli, const trilha_retire_options *o, const trilha_retire_counts *counts) {
-  if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_retired, o, counts);
-    return;
-  }
-  trilha_cli_put_safe(&cli->out, o->colonia);
-  if (o->dry_run)
-    trilha_cli_tell(cli, SAY_WOULD, (long long)counts->cursors);
+static void print_counts(trilha_cli_operation *o) {
+  trilha_cli *cli = o->cli;
+  const long long cursors = trilha_cli_result(o, "cursors"), dead_letters = trilha_cli_result(o, "dead_letters");
+  trilha_cli_put_safe(&cli->out, o->call.in.colonia);
+  if (o->call.in.dry_run)
+    trilha_cli_tell(cli, SAY_WOULD, cursors);
   else
-    trilha_cli_tell(cli, SAY_RETIRED, (long long)counts->cursors);
-  trilha_cli_tell(cli, SAY_WAITING, (long long)counts->waiting);
-  trilha_cli_tell(cli, SAY_LETTERS, (long long)counts->dead_letters);
+    trilha_cli_tell(cli, SAY_RETIRED, cursors);
+  trilha_cli_tell(cli, SAY_WAITING, trilha_cli_result(o, "waiting"));
+  trilha_cli_tell(cli, SAY_LETTERS, dead_letters);
   trilha_cli_tell(cli, SAY_ARCHIVE);
   trilha_cli_tell(cli, SAY_RESTART);
-  if (counts->paused) trilha_cli_tell(cli, SAY_PAUSED);
+  if (trilha_cli_result(o, "paused")) trilha_cli_tell(cli, SAY_PAUSED);
   trilha_cli_flush(&cli->out); /* before the hint */
-  if (o->dry_run && !cli->dry_run && counts->cursors + counts->dead_letters > 0) trilha_cli_hint(cli, SAY_CONFIRM);
+  if (o->call.in.dry_run && !cli->dry_run && cursors + dead_letters > 0) trilha_cli_hint(cli, SAY_CONFIRM);
 }
 
 static int run(trilha_cli *cli, const trilha_cli_args *args) {
-  const trilha_retire_options options = {
-      .colonia = args->operand_count > 0 ? trilha_text_of(args->operands[0]) : trilha_cli_text(args, "colony"),
-      .grupo = trilha_cli_text(args, "group"),
-      .tipo = trilha_cli_text(args, "type"),
-      .reason = trilha_cli_text(args, "reason"),
-      .dry_run = cli->dry_run || !trilha_cli_has(args, "yes")};
   if (args->operand_count > 0 && trilha_cli_has(args, "colony")) return trilha_cli_usage(cli, SAY_TWICE);
-  if (options.colonia.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "colony");
-  if (!options.dry_run && options.reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
-  trilha *handle = NULL;
-  trilha_error error = {0};
-  trilha_retire_counts counts = {0};
-  int exit_status = trilha_cli_open(cli, &handle);
-  if (exit_status != TRILHA_EXIT_OK) return exit_status;
-  trilha_status status = trilha_consumer_retire(handle, &options, &counts, &error);
-  trilha_close(handle);
-  if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
-  print_counts(cli, &options, &counts);
-  return TRILHA_EXIT_OK;
+  return trilha_cli_operate(&(trilha_cli_operation){cli, print_counts, .operand = "colonia"}, args, "retireConsumer");
 }
 
 /* clang-format off */

@@ -25,7 +25,8 @@ static void read_arguments(trilha_cli_operation *o, const trilha_cli_args *args)
     if (args->operand_count > 0 && strcmp(a->name, o->operand != NULL ? o->operand : "message_id") == 0)
       trilha_operation_set(&o->call, a, trilha_text_of(args->operands[0]), 0);
   }
-  in->dry_run = o->cli->dry_run || (o->call.operation->previews && !trilha_cli_has(args, "yes"));
+  in->dry_run = o->cli->dry_run || (o->call.operation->previews && !trilha_cli_has(args, "yes") &&
+                                    trilha_cli_own_option(o->cli->verb, "yes") != NULL);
 }
 
 typedef struct trilha_cli_listing {
@@ -57,9 +58,11 @@ static void on_row(trilha_operation_call *call, const void *record) {
   trilha_buffer_clear(&call->rows);
 }
 
-static void on_progress(trilha_operation_call *call, int64_t messages, bool checking) {
-  static const trilha_cli_words words[] = {{"messages", "mensagens"}, {"messages checked", "mensagens conferidas"}};
-  trilha_cli_progress_show(((trilha_cli_operation *)call->context)->cli, messages, words[checking]);
+static void on_progress(trilha_operation_call *call, int64_t count, bool checking) {
+  static const trilha_cli_words words[] = {
+      {"messages", "mensagens"}, {"messages checked", "mensagens conferidas"}, {"dead letters", "dead letters"}};
+  trilha_cli_progress_show(((trilha_cli_operation *)call->context)->cli, count,
+                           words[call->operation->on_log ? 2 : checking]);
 }
 
 static trilha_status report(trilha_cli_operation *o, trilha_error *error) {
@@ -70,14 +73,20 @@ static trilha_status report(trilha_cli_operation *o, trilha_error *error) {
       trilha_json_parse(trilha_buffer_text(&json), &TRILHA_JSON_LIMITS, &document, NULL, error);
   if (status != TRILHA_OK) return status;
   o->result = document->values;
-  if (o->warn != NULL) o->warn(o);
   if (o->listing != NULL) trilha_cli_rows_end(&o->listing->rows, TRILHA_OK, o->listing->none);
   if (o->print != NULL && (!o->cli->json || o->prints_json))
     o->print(o);
   else if (!o->call.operation->is_list)
     trilha_cli_put_record(o->cli, &json);
+  trilha_cli_flush(&o->cli->out);
+  if (o->warn != NULL) o->warn(o);
   trilha_json_document_free(document);
   return TRILHA_OK;
+}
+
+static trilha_status open_outbox(trilha_cli_operation *o, const trilha_cli_args *args, trilha_error *error) {
+  const trilha_outbox_options where = trilha_cli_outbox_options(o->cli, args);
+  return trilha_outbox_open(&where, &o->call.outbox, error);
 }
 
 int trilha_cli_operate(trilha_cli_operation *o, const trilha_cli_args *args, const char *name) {
@@ -92,16 +101,20 @@ int trilha_cli_operate(trilha_cli_operation *o, const trilha_cli_args *args, con
   call->context = o;
   call->on_row = on_row;
   call->on_progress = o->cli->json && call->operation->has_rows ? NULL : on_progress;
-  const trilha_outbox_options where = trilha_cli_outbox_options(o->cli, args);
+  trilha *own_log = NULL;
+  const int code = call->operation->on_log && call->log == NULL ? trilha_cli_open(o->cli, &own_log) : TRILHA_EXIT_OK;
+  if (code != TRILHA_EXIT_OK) return code;
+  if (own_log != NULL) call->log = own_log;
   trilha_error error = {0};
   trilha_cli_progress_begin(o->cli);
-  trilha_status status = trilha_outbox_open(&where, &call->outbox, &error);
+  trilha_status status = call->operation->on_log ? TRILHA_OK : open_outbox(o, args, &error);
   if (status == TRILHA_OK) status = trilha_operation_run(call, &error);
   trilha_cli_progress_hide(o->cli);
   if ((status == TRILHA_OK || call->is_partial) && report(o, &error) != TRILHA_OK) status = error.status;
   trilha_outbox_close(call->outbox);
+  trilha_close(own_log);
   trilha_operation_done(call);
-  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(o->cli, &error);
+  return status == TRILHA_OK ? o->exit_status : trilha_cli_fail(o->cli, &error);
 }
 
 int trilha_cli_list(trilha_cli_operation *o, const trilha_cli_args *args, const char *name,
@@ -125,5 +138,10 @@ int trilha_cli_list(trilha_cli_operation *o, const trilha_cli_args *args, const 
 
 long long trilha_cli_result(const trilha_cli_operation *o, const char *name) {
   const trilha_json_value *v = trilha_json_member(o->result, name);
-  return v == NULL ? 0 : v->type == TRILHA_JSON_NUMBER ? trilha_json_small(v) : v->type == TRILHA_JSON_TRUE;
+  int64_t number = 0;
+  if (v != NULL && v->type == TRILHA_JSON_STRING) /* a sequence */
+    for (size_t i = 0; i < v->size; i++) number = number * 10 + (v->u.text[i] - '0');
+  return v == NULL || v->type == TRILHA_JSON_STRING ? number
+         : v->type == TRILHA_JSON_NUMBER            ? trilha_json_small(v)
+                                                    : v->type == TRILHA_JSON_TRUE;
 }

@@ -16,9 +16,10 @@ typedef struct trilha_cli_operation {
   /* Warns on standard error, also with --json. */
   void (*warn)(struct trilha_cli_operation *o);
   void *context;
-  const char *operand; /* the argument that its first operand is; NULL: message_id */
-  bool prints_json;    /* `print` is called with --json too */
-  trilha_operation_call call;
+  const char *operand;                /* the argument that its first operand is; NULL: message_id */
+  bool prints_json;                   /* `print` is called with --json too */
+  int exit_status;                    /* after a success; `warn` may set it */
+  trilha_operation_call call;         /* with a `log`, it opens none */
   struct trilha_cli_listing *listing; /* of trilha_cli_list() */
   const trilha_json_value *result;
 } trilha_cli_operation;
@@ -34,7 +35,7 @@ typedef struct trilha_cli_column {
 int trilha_cli_list(trilha_cli_operation *o, const trilha_cli_args *args, const char *name,
                     const trilha_cli_column *columns, trilha_cli_words none);
 
-/* A member of the result: a number, or 1 for true. 0 if it is absent. */
+/* A member of the result: a number or a sequence, or 1 for true. 0 if it is absent. */
 long long trilha_cli_result(const trilha_cli_operation *o, const char *name);
 
 #endif

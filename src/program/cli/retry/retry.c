@@ -1,15 +1,14 @@
 /* cli/retry/retry: `trilha retry`: runs a failed message, a dead letter or a set-aside Kafka record again. */
+#include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/position_name.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
-#include "cli/core/record.h"
+#include "cli/outbox/operation.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/retry/targets.h"
-#include "view/operator.h"
 
 typedef struct option_value {
   const char *name, *value; /* a NULL value leaves the option out */
@@ -71,80 +70,42 @@ static int retry_destination(trilha_cli_targets *t, const char *destination) {
 
 /* --- dead letters of the log -------------------------------------------------------------------------------------- */
 
-static void report_dead_letters(trilha_cli *cli, const trilha_dead_letters_retried *done, bool counted) {
-  if (cli->json)
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_retried, done, counted);
-  else if (counted)
+static void print_dead_letters(trilha_cli_operation *o) {
+  trilha_cli *cli = o->cli;
+  const long long selected = trilha_cli_result(o, "selected");
+  if (o->call.in.dry_run)
     trilha_cli_tell(cli, "dead letters that would be retried: %lld\n", "dead letters que seriam repetidas: %lld\n",
-                    (long long)done->selected);
+                    selected);
   else
     trilha_cli_tell(cli, "dead letters: %lld selected, %lld resolved, %lld failed again\n",
-                    "dead letters: %lld selecionadas, %lld resolvidas, %lld falharam de novo\n",
-                    (long long)done->selected, (long long)done->succeeded, (long long)done->failed);
-  trilha_cli_flush(&cli->out);
-  if (counted && !cli->dry_run && done->selected > 0)
+                    "dead letters: %lld selecionadas, %lld resolvidas, %lld falharam de novo\n", selected,
+                    trilha_cli_result(o, "succeeded"), trilha_cli_result(o, "failed"));
+}
+
+/* Says what is left to do, and returns the exit status. */
+static int advise_on_dead_letters(const trilha_cli_operation *o) {
+  trilha_cli *cli = o->cli;
+  const char *colony = o->call.in.colonia.data;
+  const int64_t number = *(const int64_t *)o->context;
+  const trilha_json_value *reason = trilha_json_member(o->result, "reason");
+  const long long selected = trilha_cli_result(o, "selected"), succeeded = trilha_cli_result(o, "succeeded"),
+                  failed = trilha_cli_result(o, "failed");
+  if (o->call.in.dry_run && !cli->dry_run && selected > 0)
     trilha_cli_hint(cli, "add --reason and --yes to retry them", "acrescente --reason e --yes para repeti-las");
-  if (done->more)
+  if (trilha_cli_result(o, "more"))
     trilha_cli_hint(cli, "there are more; run the command again, with --all for all of them",
                     "há mais; execute o comando de novo, com --all para todas");
-}
-
-/* Pages follow the consumer's speed, because one that it does not finish in time ends the run. */
-static trilha_status retry_all_pages(trilha_cli *cli, trilha *log, trilha_dead_letters_retry_options options,
-                                     trilha_dead_letters_retried *sum, trilha_error *error) {
-  enum { FIRST_PAGE_ROWS = 10, PAGE_ROWS_MAX = 2000, PAGE_MS = 4000 };
-  trilha_dead_letters_retried page = {0};
-  trilha_status status;
-  options.limit = options.dry_run ? 0 : FIRST_PAGE_ROWS;
-  trilha_cli_progress_begin(cli);
-  do {
-    const int64_t begun_ns = trilha_clock_monotonic_ns();
-    status = trilha_dead_letters_retry(log, &options, &page, error);
-    const int64_t rows = 1 + options.limit * PAGE_MS / (1 + (trilha_clock_monotonic_ns() - begun_ns) / 1000000);
-    if (!options.dry_run) options.limit = rows < PAGE_ROWS_MAX ? rows : PAGE_ROWS_MAX;
-    sum->selected += page.selected;
-    sum->succeeded += page.succeeded;
-    sum->failed += page.failed;
-    sum->reason = page.reason;
-    sum->more = page.more;
-    sum->last_id = options.after_id = page.last_id;
-    trilha_cli_progress_show(cli, sum->selected, (trilha_cli_words){"dead letters", "dead letters"});
-  } while (status == TRILHA_OK && page.more && (page.reason == NULL || strcmp(page.reason, "nothing pending") == 0));
-  trilha_cli_progress_hide(cli);
-  return status;
-}
-
-/* `number` 0: those of the colony. */
-static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *log, const char *colony,
-                              int64_t number) {
-  const trilha_dead_letters_retry_options options = {.id = number,
-                                                     .colonia = trilha_text_of(colony),
-                                                     .error = trilha_cli_text(args, "error"),
-                                                     .cause = trilha_cli_text(args, "cause"),
-                                                     .reason = trilha_cli_text(args, "reason"),
-                                                     .dry_run = number == 0 ? only_counts(cli, args) : cli->dry_run};
-  trilha_dead_letters_retried done = {0};
-  trilha_error error = {0};
-  const bool whole = options.cause.data != NULL || trilha_cli_has(args, "all");
-  const trilha_status status = whole ? retry_all_pages(cli, log, options, &done, &error)
-                                     : trilha_dead_letters_retry(log, &options, &done, &error);
-  if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
-  report_dead_letters(cli, &done, options.dry_run);
-  if (number != 0 && done.selected == 0) {
+  if (number != 0 && selected == 0) {
     trilha_cli_say(cli, "dead letter %lld is resolved, or its retry is running",
                    "a dead letter %lld está resolvida, ou sua repetição está em andamento", (long long)number);
     return TRILHA_EXIT_FAILED;
   }
-  if (options.dry_run || done.succeeded == done.selected) return TRILHA_EXIT_OK;
-  if (done.failed > 0)
+  if (o->call.in.dry_run || succeeded == selected) return TRILHA_EXIT_OK;
+  if (failed > 0)
     trilha_cli_hint(cli, "`trilha dlq list --colony %s` shows the errors",
                     "`trilha dlq list --colony %s` mostra os erros", colony);
-  if (done.succeeded + done.failed == done.selected) return TRILHA_EXIT_FAILED;
-  if (done.reason != NULL && strcmp(done.reason, "colony paused") == 0)
-    trilha_cli_say(cli, "%s is paused: run `trilha consumers resume --colony %s --reason TEXT`, and retry again",
-                   "%s está pausada: execute `trilha consumers resume --colony %s --reason TEXT` e repita", colony,
-                   colony);
-  else if (done.reason != NULL && strcmp(done.reason, "no live listener") == 0)
+  if (succeeded + failed == selected) return TRILHA_EXIT_FAILED;
+  if (trilha_json_is(reason, "no live listener"))
     trilha_cli_say(cli,
                    "no consumer of %s is running: start it and retry again, or use `trilha dlq reprocess --colony %s "
                    "--exec PROGRAM`",
@@ -155,6 +116,23 @@ static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, tril
     trilha_cli_say(cli, "the consumer of %s has not finished; `trilha dlq list` shows the result later",
                    "o consumidor de %s não terminou; `trilha dlq list` mostra o resultado depois", colony);
   return TRILHA_EXIT_FAILED;
+}
+
+static void warn_of_dead_letters(trilha_cli_operation *o) {
+  o->exit_status = advise_on_dead_letters(o);
+}
+
+/* `number` 0: those of the colony. */
+static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *log, const char *colony,
+                              int64_t number) {
+  char id[24];
+  snprintf(id, sizeof id, "%lld", (long long)number);
+  trilha_cli_operation o = {cli, print_dead_letters, .warn = warn_of_dead_letters, .context = &number,
+                            .call = {.log = log,
+                                     .in = {.colonia = trilha_text_of(colony),
+                                            .id = trilha_text_of(number == 0 ? NULL : id),
+                                            .all = trilha_cli_has(args, "cause")}}};
+  return trilha_cli_operate(&o, args, number == 0 ? "runDeadLetters" : "runDeadLetter");
 }
 
 static int retry_colony(trilha_cli_targets *t, const char *colony) {
