@@ -273,10 +273,11 @@ static trilha_status store_retry_window(purge *p, trilha_error *error) {
   return ask(p, trilha_sql_retry_window_store(&(trilha_sql_retry_window_store_params){.retry_ms = o->retry_ms}), error);
 }
 
-/* In this order: the window applies before anything goes, and each stage deletes what an earlier one left behind. */
+/* In this order: each stage deletes what an earlier one left behind. A purge that fails keeps the old window, and its
+ * audit rows then say what the inbox has forgotten. */
 static trilha_status run_stages(purge *p, trilha_error *error) {
-  trilha_status (*const stages[])(purge *, trilha_error *) = {store_retry_window, purge_messages, purge_receipts,
-                                                              purge_aggregates,   purge_inbox,    purge_inbox_marks};
+  trilha_status (*const stages[])(purge *, trilha_error *) = {purge_messages, purge_receipts,    purge_aggregates,
+                                                              purge_inbox,    purge_inbox_marks, store_retry_window};
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && !p->stopped && i < sizeof stages / sizeof stages[0]; i++)
     status = stages[i](p, error);

@@ -30,7 +30,7 @@ NO_REASON, NO_MESSAGE = ({"reason": None}, "MISSING"), ({"message_id": UNKNOWN},
 NO_DESTINATION, NO_COLONY = ({"destination": "nowhere"}, "DESTINATION_UNKNOWN"), ({"colonia": "nobody"}, "CURSOR_NOT_FOUND")
 MESSAGE, DESTINATION = f"POST {OUTBOX}/messages/{{message_id}}/", f"POST {OUTBOX}/destinations/{{destination}}/"
 CONSUMER, LETTERS = "POST /api/v1/consumers/{colonia}/", "POST /api/v1/dead-letters/"
-GRANT = {"credential": "relay", "tenant": "acme", "operation": "invoice.issued", **TO}
+GRANT = {"credential": "<login>", "tenant": "acme", "operation": "invoice.issued", **TO}
 
 LISTS = [
     Case("listLanes", "outbox lanes", f"GET {OUTBOX}/lanes", {"destination": "OWN", "after": 0}, {"rows": 7},
@@ -79,9 +79,9 @@ OWN_THINGS = [
     Case("drainWorker", "worker drain {worker}", f"POST {OUTBOX}/workers/{{worker}}/drain", {"worker": "<OWN worker>", **WHY}, {},
          [NO_REASON, ({"worker": "nobody"}, "WORKER_NOT_FOUND")], from_text=lambda text: {}),
     Case("grantService", "service grant {credential}", None, GRANT, {"changed": True}, [NO_REASON, ({"tenant": None}, "MISSING")],
-         from_text=lambda text: {"changed": "relay" in text}),
+         from_text=lambda text: {"changed": "invoice.issued" in text}),
     Case("revokeService", "service revoke {credential}", None, GRANT, {"changed": True}, [NO_REASON],
-         from_text=lambda text: {"changed": "relay" in text}),
+         from_text=lambda text: {"changed": "invoice.issued" in text}),
     Case("listServiceGrants", "service list", None, {}, {"rows": 2}),
 ]
 # Each interface's colony has five dead letters, and its handler works now.

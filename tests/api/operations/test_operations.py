@@ -155,6 +155,7 @@ def test_the_interfaces_agree_on_messages_and_workers_of_their_own() -> None:
         wait_until(lambda: len(site.rows(OUTBOX + "/workers")) == len(INTERFACES), "the workers run")
         site.names |= {f"{row['destinations']} worker": row["worker"] for row in site.rows(OUTBOX + "/workers")}
         site.names |= {f"{row['key']} delayed": row["message_id"] for row in site.rows(OUTBOX + "/delayed")}
+        site.names["login"] = "relay" if KIND == "sqlite" else site.outbox.ask("SELECT current_user")[0][0]
         check(site, cases.OWN_THINGS)
 
 

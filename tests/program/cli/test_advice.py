@@ -255,7 +255,7 @@ def test_every_quoted_command_for_repairs_runs_or_names_what_is_missing():
             filled = filled.replace(" --store URL", "")  # here, the other database is this one
             text = completed(f"`trilha {re.sub(r'%[.*]*s', 'erp', filled)}`", schema="billing")
             output = follow(store, text.replace("npx trilha", LAUNCHER), "trilha", succeeds=None)
-            assert "--help" not in output or re.search("is required|missing argument|: give |name what", output), (words, output)
+            assert "--help" not in output or re.search("is required|missing argument|: give |name what|name one message", output), (words, output)
             assert "STORE_URL" not in output and "OUTBOX_NOT_INSTALLED" not in output, (words, output)
 
 
