@@ -19,7 +19,7 @@ from support.stores import order
 SOURCE = ("--source", "billing")
 # Refuses the payloads that say so, and fails with an unknown effect for those that say that.
 RECEIVER = 'case "$(cat)" in *refuse-it*) exit 65;; *fail-it*) exit 1;; esac'
-HANDLER = 'test -e fixed && exit; grep -q "P-[01]" && echo first >&2 || echo other >&2; exit 1'
+HANDLER = 'test -e fixed && exit; grep -q "P-[01]" && echo first >&2 || printf "other %0250d" 0 >&2; exit 1'
 # What each destination, colony or entry has of its own.
 INCIDENTAL = re.compile(r"(^|_)(at|em|dead_letter)$|^(place|cause|id|newest_id|timestamp)$")
 
@@ -105,7 +105,9 @@ def deliver(site: Site, *messages: tuple[str, str]) -> None:
 def fill_outbox(site: Site) -> None:
     for destination in INTERFACES:
         site.run("outbox", "route", *SOURCE, "*", destination)
-    deliver(site, ("acme", "sent-1"), ("beta", "sent-2"), ("beta", "sent-3"), ("acme", "dead-1"), ("acme", "dead-2"), ("acme", "dead-3"))
+    deliver(site, ("acme", "dead-1"), ("acme", "dead-2"), ("acme", "dead-3"))
+    # A run of its own, so that no destination has five failures in a row, which would open its breaker.
+    deliver(site, ("acme", "sent-1"), ("beta", "sent-2"), ("beta", "sent-3"))
 
 
 def fill_inbox(site: Site, consumer: str) -> None:
@@ -167,6 +169,9 @@ def test_the_interfaces_agree_on_the_log() -> None:
         for name in INTERFACES:
             letters = site.rows(f"/api/v1/dead-letters?colonia={name}")
             site.names |= {f"{name} letter {n}": row["id"] for n, row in enumerate(letters, 1)} | {"first error": letters[0]["mensagem_erro"]}
+        long_error = site.rows("/api/v1/dead-letters?colonia=command")[-1]["mensagem_erro"]
+        assert len(long_error) > 200  # a group is named by the start of its text
+        assert json.loads(site.run("retry", "--colony", "command", "--error", long_error, "--json"))["selected"] == 3
         site.server.store.write("fixed", "")
         check(site, cases.DEAD_LETTERS)
         for stop in stops:

@@ -105,7 +105,11 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
     trilha_cli_hint(cli, "`trilha dlq list --colony %s` shows the errors",
                     "`trilha dlq list --colony %s` mostra os erros", colony);
   if (succeeded + failed == selected) return TRILHA_EXIT_FAILED;
-  if (trilha_json_is(reason, "no live listener"))
+  if (trilha_json_is(reason, "colony paused"))
+    trilha_cli_say(cli, "%s is paused: run `trilha consumers resume --colony %s --reason TEXT`, and retry again",
+                   "%s está pausada: execute `trilha consumers resume --colony %s --reason TEXT` e repita", colony,
+                   colony);
+  else if (trilha_json_is(reason, "no live listener"))
     trilha_cli_say(cli,
                    "no consumer of %s is running: start it and retry again, or use `trilha dlq reprocess --colony %s "
                    "--exec PROGRAM`",
