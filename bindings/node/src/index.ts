@@ -64,6 +64,7 @@ export type { HealthFinding, HealthWarning } from './health/checks.js';
 export type { DeadMessage, DeadMessageFilter, DeadMessageId, RetryDeadMessageOptions } from './relay/dead-messages.js';
 export { DeliveryError, type DeliveryErrorOptions } from './handlers/delivery-error.js';
 export type { PasswordProvider } from './session/password.js';
+export type { PgConfig } from './session/pg-config.js';
 export type {
   CorrectOptions,
   DiscardOptions,

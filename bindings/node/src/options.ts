@@ -7,6 +7,7 @@ import { type OptionNames, refuseUnknownOptions, toJobJson } from './session/nat
 import { refuseIgnoredValues } from './session/option-values.js';
 import { hasTracer } from './foundation/tracing.js';
 import type { PasswordProvider } from './session/password.js';
+import { type PgConfig, connectionStringOf, isPgConfig } from './session/pg-config.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
@@ -68,10 +69,10 @@ export const ARCHIVE_OPTIONS: OptionNames<ArchiveOptions> = {
 
 export interface BusOptions {
   /**
-   * 'sqlite:PATH' or 'postgresql://…'. Default: 'sqlite:trilha.db', but with NODE_ENV=production an event log needs it.
-   * A member that is present but undefined is refused.
+   * 'sqlite:PATH', 'postgresql://…', or the configuration object of `pg`. Default: 'sqlite:trilha.db', but with
+   * NODE_ENV=production an event log needs it. A member that is present but undefined is refused.
    */
-  store?: string;
+  store?: string | PgConfig;
   /**
    * The PostgreSQL password, or a function that returns the current one. It also serves outboxes with the store's user,
    * host, port and database. For an outbox with another login, open a second bus with `eventLog: false`.
@@ -188,6 +189,16 @@ export const LOG_LEVELS: readonly LogLevel[] = ['debug', 'info', 'warn', 'error'
 export function checkMilliseconds(name: string, value: number): number {
   if (Number.isInteger(value) && value >= 0 && value < 2 ** 31) return value;
   throw invalidArgument(`${name} must be an integer from 0 to ${2 ** 31 - 1}`);
+}
+
+/** @internal */
+export type OpenOptions = BusOptions & { store?: string };
+
+/** @internal Replaces pg's configuration with a connection string. */
+export function withConnectionString(options: BusOptions): OpenOptions {
+  if (!isPgConfig(options?.store)) return options as OpenOptions;
+  const { url, password = options.password } = connectionStringOf(options.store, Boolean(options.password));
+  return { ...options, store: url, password };
 }
 
 function keyringArguments(options: BusOptions): Pick<BusOptions, 'keyring' | 'keys'> {

@@ -9,8 +9,14 @@ import { acceptMocks } from './outbox/mock-transaction.js';
 import { Outbox, type OutboxMessage, type OutboxOptions } from './outbox/outbox.js';
 import { type EnqueuedMembers, type Recorded, Recorder } from './outbox/recorded.js';
 import type { OutboxEnvelope } from './relay/relay.js';
-import { type BusOptions, TEST_SETTINGS, type TestSettings, checkMilliseconds } from './options.js';
 import { schedulesOfBus } from './relay/schedules.js';
+import {
+  type BusOptions,
+  TEST_SETTINGS,
+  type TestSettings,
+  checkMilliseconds,
+  withConnectionString,
+} from './options.js';
 import { createTemporaryStore } from './session/temporary-stores.js';
 import { now, sleep } from './foundation/timers.js';
 
@@ -33,8 +39,9 @@ const OUTBOX_POLL_MS = 10;
  *
  * Your own options take precedence. Closing the bus removes the store's files; opening it again brings them back.
  */
-export function testBusOptions(given: TestBusOptions = {}): BusOptions {
-  const { outboxUrl, retryDelayMs, now: clock, ...options } = given;
+export function testBusOptions(given: TestBusOptions = {}): BusOptions & { store: string } {
+  const { outboxUrl, retryDelayMs, now: clock, ...rest } = given;
+  const options = withConnectionString(rest);
   if (Object.hasOwn(given, 'outboxUrl') && !outboxUrl)
     throw invalidArgument('outboxUrl is undefined or empty: set the variable that it comes from');
   if (checkMilliseconds('retryDelayMs', retryDelayMs ?? 1) === 0)

@@ -91,7 +91,7 @@ export async function freshOptions(
   overrides: BusOptions = {},
 ): Promise<{ options: BusOptions; store: string; logged: Diagnostic[] }> {
   const logged: Diagnostic[] = [];
-  const store = overrides.store ?? (await freshStore());
+  const store = (overrides.store as string | undefined) ?? (await freshStore());
   const logger = (diagnostic: Diagnostic) => logged.push(diagnostic);
   return {
     options: { migrate: !onPostgres, keys: KEYS, types: TYPES, unsafeNoFsync: true, logger, ...overrides, store },

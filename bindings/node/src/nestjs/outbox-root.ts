@@ -13,6 +13,7 @@ import { Outbox, type OutboxOptions } from '../outbox/outbox.js';
 import { type InstallOutboxOptions, type RelayOptions, outboxUrl } from '../relay/relay.js';
 import { type Schedule, Schedules } from '../relay/schedules.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { type PgConfig, connectionStringOf, isPgConfig } from '../session/pg-config.js';
 import { providersOf } from './discovery.js';
 import { EventBusHealthIndicator } from './event-bus.health.js';
 import { EVENT_BUS_OPTIONS, IMPORTED_BUS } from './event-bus.module.js';
@@ -21,8 +22,8 @@ import { EventBusFirstModule, EventBusLastModule } from './lifecycle.js';
 import { MessageHandlers } from './message-handlers.js';
 
 interface OwnOptions extends Pick<OutboxOptions, 'tenant_id' | 'busDestination'> {
-  /** The database that your ORM writes to: 'postgresql://…' or 'sqlite:PATH'. With an imported EventBusModule, the default is its store. */
-  store?: string;
+  /** The database that your ORM writes to: 'postgresql://…', 'sqlite:PATH', or the configuration object of `pg`. With an imported EventBusModule, the default is its store. */
+  store?: string | PgConfig;
   /** The provider that begins the handlers' transactions, such as DataSource, PrismaService or TransactionHost. Required if a method has a transaction. */
   client?: InjectionToken;
   /** The PostgreSQL schema for Trilha's tables; on SQLite their prefix. Default: 'outbox'. */
@@ -94,11 +95,21 @@ function busOptionsOf(options: OutboxRootOptions, imported: unknown): BusOptions
   return { ...bus, eventLog: bus.eventLog ?? false, store: options.store };
 }
 
+/** The imported bus supplies the passwords that change. */
+function urlOf(store: string | PgConfig): string {
+  if (!isPgConfig(store)) return store;
+  const { url, password } = connectionStringOf(store);
+  if (password === undefined) return url;
+  throw invalidArgument(
+    'store.password cannot be a function beside an imported EventBusModule: give that module the store',
+  );
+}
+
 /** The options that register() would take. The installation is MessageHandlers' part. */
 function moduleOptionsOf(options: OutboxRootOptions, imported: unknown, modules: ModulesContainer): object {
   check(options, modules);
   const { schema = 'outbox', origin = 'app', tenant_id, busDestination, relay, store } = options;
-  return { schema, origin, tenant_id, busDestination, relay, ...(imported && store ? { url: store } : {}) };
+  return { schema, origin, tenant_id, busDestination, relay, ...(imported && store ? { url: urlOf(store) } : {}) };
 }
 
 /** Null if there are none, or if a test has replaced the bus with a mock. */

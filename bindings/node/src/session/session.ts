@@ -36,6 +36,7 @@ import {
 import {
   type BusOptions,
   DEFAULT_STORE,
+  type OpenOptions,
   type Diagnostic,
   LOG_LEVELS,
   TEST_SETTINGS,
@@ -44,6 +45,7 @@ import {
   formatDiagnostic,
   erasureArguments,
   openArguments,
+  withConnectionString,
 } from '../options.js';
 import { inAmbientTransaction } from '../outbox/ambient.js';
 import { inTransaction } from '../outbox/scope.js';
@@ -202,7 +204,7 @@ export class Session implements Acknowledger {
   #leaveSignals: (() => void) | undefined;
   #onClosed: (() => void) | undefined;
 
-  private constructor(options: BusOptions) {
+  private constructor(options: OpenOptions) {
     this.shutdownTimeoutMs = options.shutdownTimeoutMs ?? SHUTDOWN_TIMEOUT_MS;
     this.handlerTimeoutMs = options.handlerTimeoutMs ?? HANDLER_TIMEOUT_MS;
     this.runsConsumers = options.consumers ?? true;
@@ -233,7 +235,8 @@ export class Session implements Acknowledger {
     return this.#erasures;
   }
 
-  static async open(options: BusOptions): Promise<Session> {
+  static async open(given: BusOptions): Promise<Session> {
+    const options = withConnectionString(given);
     const opening = openArguments(options);
     const types = options.types === undefined ? undefined : await typeArguments(options.types);
     const session = new Session(options);
