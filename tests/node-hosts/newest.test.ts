@@ -7,6 +7,7 @@ import { createPool, sql } from 'slonik';
 import { Inbox, type QueryFunction, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
 import './typed.test.ts'; // before typeorm-transactional patches TypeORM
 import './oldest.test.ts';
+import './mikro-orm.test.ts';
 import { describeJoining } from './joining.test.ts';
 import { connect, insert } from './prisma8.ts';
 import { INBOX, Shop, ignore, keepsWorkTogether, message, received, undo } from './shop.ts';

@@ -14,7 +14,7 @@ import { Inbox, Outbox, allowSeparateCommit, sqlStateOf, transaction } from 'tri
 import { DataSource, EntitySchema, type QueryRunner } from 'typeorm';
 import type { PrismaClient } from '../generated/client.js';
 import { type Site, failure, gate, ignore, message, testJoining, undo } from './joining.js';
-import { LIBRARIES, type Library, quietPool } from './libraries.js';
+import { LIBRARIES, type Library, knowsOwn, quietPool } from './libraries.js';
 
 const server = process.env.TRILHA_TEST_POSTGRES_URL as string;
 const database = `joining_${randomBytes(8).toString('hex')}`;
@@ -111,7 +111,12 @@ describe('joining on PostgreSQL', () => {
       let lib: Library;
       before(async () => void (lib = await open(url)));
       after(() => lib.close());
-      testJoining(() => siteOf(lib), { concurrent: true, oneConnection: false, own: true, callback: name !== 'pg' });
+      testJoining(() => siteOf(lib), {
+        concurrent: true,
+        oneConnection: false,
+        own: true,
+        callback: name !== 'pg' && knowsOwn(name),
+      });
 
       test('a second client stays separate, and allowSeparateCommit() leaves the transaction', async () => {
         const key = randomUUID();
@@ -190,33 +195,38 @@ describe('joining on PostgreSQL', () => {
         await transaction(lib.db, work, { isolationLevel: 'repeatable read' });
       });
 
-      test("an inbox's effect in the library's own transaction joins that", async () => {
-        const key = randomUUID();
-        const inbox = new Inbox(lib.db, { schema: 'shop', consumer: name });
-        const accept = (tx: object) =>
-          inbox.accept(tx, { message_id: key, body: '' }, async () => void (await lib.insert(lib.db, key)));
-        await assert.rejects(
-          lib.own((tx) => accept(tx).then(undo)),
-          /undone/,
-        );
-        await lib.own(accept);
-        assert.deepEqual(await stored(key), [1, 0]);
-      });
+      if (knowsOwn(name))
+        test("an inbox's effect in the library's own transaction joins that", async () => {
+          const key = randomUUID();
+          const inbox = new Inbox(lib.db, { schema: 'shop', consumer: name });
+          const accept = (tx: object) =>
+            inbox.accept(tx, { message_id: key, body: '' }, async () => void (await lib.insert(lib.db, key)));
+          await assert.rejects(
+            lib.own((tx) => accept(tx).then(undo)),
+            /undone/,
+          );
+          await lib.own(accept);
+          assert.deepEqual(await stored(key), [1, 0]);
+        });
 
-      test("the library's own transaction cannot report success after a caught failure", async () => {
-        const key = randomUUID();
-        const inbox = new Inbox(lib.db, { schema: 'shop', consumer: name });
-        const failures: ((tx: object) => Promise<unknown>)[] = [
-          (tx: object) => outbox.enqueue(tx, message(key, 'unrouted')),
-          (tx: object) => inbox.accept(tx, { message_id: key, body: '' }, undo),
-        ];
-        for (const fail of failures) {
-          const run = () => lib.own((tx) => lib.insert(tx, key).then(() => fail(tx).catch(ignore)));
-          await assert.rejects(run(), failure('TRANSACTION_ABORTED'));
-          await transaction(lib.db, () => assert.rejects(run(), failure('TRANSACTION_ABORTED')));
-        }
-        assert.deepEqual(await stored(key), [0, 0]);
-      });
+      if (knowsOwn(name))
+        test("the library's own transaction cannot report success after a caught failure", async () => {
+          const key = randomUUID();
+          const inbox = new Inbox(lib.db, { schema: 'shop', consumer: name });
+          const failures: ((tx: object) => Promise<unknown>)[] = [
+            (tx: object) => outbox.enqueue(tx, message(key, 'unrouted')),
+            (tx: object) => inbox.accept(tx, { message_id: key, body: '' }, undo),
+          ];
+          for (const fail of failures) {
+            const run = () => lib.own((tx) => lib.insert(tx, key).then(() => fail(tx).catch(ignore)));
+            await assert.rejects(run(), failure('TRANSACTION_ABORTED'));
+            // MikroORM's nested transaction is a savepoint, whose release the server refuses.
+            await transaction(lib.db, () =>
+              assert.rejects(run(), failure(name === 'mikroorm' ? '25P02' : 'TRANSACTION_ABORTED')),
+            );
+          }
+          assert.deepEqual(await stored(key), [0, 0]);
+        });
 
       test('tx costs no further round trip, a joined read none, and a joined write one', async (t) => {
         const proxy = await countingProxy();
@@ -237,7 +247,14 @@ describe('joining on PostgreSQL', () => {
             own: await thrice(() => counted.own((tx) => counted.insert(tx, 'counted'))),
             nested: await thrice(() => transaction(counted.db, (tx) => counted.insert(tx, 'counted'))),
           },
-          { empty: 3, tx: 6, enqueue: 6, read: 6, write: 9, own: 9, nested: 9 },
+          // MikroORM's global EntityManager is tx, and it makes and releases savepoints of its own.
+          {
+            empty: 3,
+            tx: 6,
+            enqueue: 6,
+            read: 6,
+            ...(name === 'mikroorm' ? { write: 6, own: 15, nested: 15 } : { write: 9, own: 9, nested: 9 }),
+          },
         );
         const handler = new Inbox(counted.db, { schema: 'shop', consumer: 'counted' }).handler(async (tx) => {
           await counted.value(tx, 'SELECT count(*) AS value FROM effect');

@@ -17,10 +17,12 @@ import { EventBusModule, EventBusService } from 'trilha/nestjs';
 import { OutboxModule } from 'trilha/outbox/nestjs';
 import { type TestBusOptions, advanceOutboxTime, testBusOptions, waitForOutbox } from 'trilha/testing';
 import { describeFailedTransactions } from './failed-transactions.js';
-import { LIBRARIES, type Library, quietPool } from './libraries.js';
+import { LIBRARIES, type Library, knowsOwn, quietPool } from './libraries.js';
 import { QUERY_LIBRARIES } from './query-functions.js';
+import './adapters.test.js';
 import './joining.test.js';
 import './lost-updates.test.js';
+import './recipes.test.js';
 import './sqlite.test.js';
 
 const SECRET = 'cpf-529.982.247-25';
@@ -157,7 +159,7 @@ for (const [name, open] of Object.entries(LIBRARIES))
     test('an event keeps its place among messages, and an invalid one aborts both kinds of transaction', async () => {
       await bus.installOutbox({ schema: 'shop', routes: { [name]: 'bus' } });
       const attached = new Outbox({ schema: 'shop' }).attach(bus);
-      for (const run of [watched, (work: (tx: object) => Promise<unknown>) => lib.own(work)]) {
+      for (const run of knowsOwn(name) ? [watched, lib.own] : [watched]) {
         const key = randomUUID();
         const event = { tipo: name, origem: 'shop', aggregate_type: 'order', aggregate_key: key, payload: { key } };
         await run(async (tx) => {
@@ -242,8 +244,11 @@ for (const [name, open] of Object.entries(LIBRARIES))
       let finished!: object;
       await watched(async (tx) => {
         finished = tx;
-        await assert.rejects(outbox.enqueue(lib.db, message(key)), safeError('NOT_IN_TRANSACTION'));
+        // MikroORM's stands for the transaction around its caller.
+        if (name !== 'mikroorm')
+          await assert.rejects(outbox.enqueue(lib.db, message(key)), safeError('NOT_IN_TRANSACTION'));
       });
+      await assert.rejects(outbox.enqueue(lib.db, message(key)), safeError('NOT_IN_TRANSACTION'));
       await assert.rejects(outbox.enqueue(finished, message(key)), safeError('NOT_IN_TRANSACTION'));
       assert.deepEqual(await stored(key), [0, 0]);
     });
@@ -463,10 +468,6 @@ for (const [name, open] of Object.entries(QUERY_LIBRARIES))
     await assert.rejects(place({ message_id }), safeError('MESSAGE_ID_TAKEN'));
     await assert.rejects(place({ payload: { SECRET, file: Buffer.alloc(2 ** 21) } }), safeError('MESSAGE_REFUSED'));
     await assert.rejects(outbox.enqueue(lib.outer, message(key)), safeError('NOT_IN_TRANSACTION'));
-    await assert.rejects(
-      lib.transaction((_, own) => outbox.enqueue(own, message(key))),
-      /a function \(sql, values\)/,
-    );
     await assert.rejects(
       lib.transaction((query) => outbox.enqueue(async (...call) => void (await query(...call)), message(key))),
       /must return/,

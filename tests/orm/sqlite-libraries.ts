@@ -1,5 +1,9 @@
 // The libraries on SQLite. better-sqlite3's prebuilt addon needs Node 22, so on Node 20 libsql provides its API.
+import assert from 'node:assert/strict';
+import { existsSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { BetterSqliteDriver, MikroORM, EntitySchema as MikroSchema } from '@mikro-orm/better-sqlite';
 import { PrismaBetterSqlite3 } from '@prisma/adapter-better-sqlite3';
 import { PrismaLibSql } from '@prisma/adapter-libsql';
 import { sql } from 'drizzle-orm';
@@ -9,6 +13,7 @@ import { sqliteTable, text } from 'drizzle-orm/sqlite-core';
 import { knex } from 'knex';
 import { CompiledQuery, Kysely, SqliteDialect } from 'kysely';
 import type Libsql from 'libsql';
+import { DataTypes, QueryTypes, Sequelize, Transaction } from 'sequelize';
 import type { TransactionOf } from 'trilha/outbox';
 import { DataSource, EntitySchema } from 'typeorm';
 import { PrismaClient } from '../generated-sqlite/client.js';
@@ -33,6 +38,8 @@ export interface SqliteLibrary<Tx = object> {
 const load = createRequire(__filename);
 const isNewNode = Number.parseInt(process.versions.node) >= 22;
 const Driver = load(isNewNode ? 'better-sqlite3' : 'libsql') as typeof Libsql;
+// Knex and MikroORM load their driver by its name.
+if (!isNewNode) load.cache[load.resolve('better-sqlite3')] = { loaded: true, exports: Driver } as NodeJS.Module;
 const INSERT = 'INSERT INTO effect (note) VALUES (?)';
 const READ = 'SELECT count(*) FROM effect';
 const TABLE = sqliteTable('effect', { note: text() });
@@ -69,6 +76,19 @@ const driver = (db: Libsql.Database, prepared = db.prepare(INSERT)): SqliteLibra
     value: (tx, query) => first(tx.prepare(query).all()),
     close: () => db.close(),
   });
+
+function knexOn(filename: string, client: string): SqliteLibrary {
+  const db = knex({ client, connection: { filename }, useNullAsDefault: true });
+  return library(db, {
+    read: (tx) => tx('effect').count(),
+    insert: (tx, note) => tx('effect').insert({ note }),
+    run: (tx, statement) => tx.raw(statement),
+    value: (tx, query) => first(tx.raw(query)),
+    save: (note) => db('effect').insert({ note }),
+    own: (work) => db.transaction(work),
+    close: () => db.destroy(),
+  });
+}
 
 export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | Promise<SqliteLibrary>> = {
   'Prisma with libsql': (file) => prisma(new PrismaLibSql({ url: `file:${file}` })),
@@ -113,6 +133,51 @@ export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | 
       close: () => client.close(),
     });
   },
+  Knex: (filename) => knexOn(filename, 'better-sqlite3'),
+  'Knex with node-sqlite3': (filename) => knexOn(filename, 'sqlite3'),
+  Kysely(file) {
+    const db = new Kysely<{ effect: { note: string } }>({ dialect: new SqliteDialect({ database: connect(file) }) });
+    return library(db, {
+      read: (tx) => tx.selectFrom('effect').selectAll().execute(),
+      insert: (tx, note) => tx.insertInto('effect').values({ note }).execute(),
+      run: (tx, statement) => tx.executeQuery(CompiledQuery.raw(statement)),
+      value: async (tx, query) => first((await tx.executeQuery(CompiledQuery.raw(query))).rows),
+      save: (note) => db.withSchema('main').insertInto('effect').values({ note }).execute(),
+      own: (work) => db.transaction().execute(work),
+      close: () => db.destroy(),
+    });
+  },
+  Sequelize(storage) {
+    const db = new Sequelize({ dialect: 'sqlite', storage, logging: false });
+    const effects = db.define('effect', { note: DataTypes.TEXT }, { tableName: 'effect', timestamps: false });
+    const on = (tx: object) => ({ transaction: tx instanceof Transaction ? tx : undefined });
+    return library(db, {
+      read: (tx) => effects.count(on(tx)),
+      insert: async (tx, note) => assert.ok((await effects.create({ note }, on(tx))).get('id')),
+      run: (tx, statement) => db.query(statement, on(tx)),
+      value: (tx, query) => first(db.query(query, { type: QueryTypes.SELECT, ...on(tx) })),
+      save: (note) => effects.create({ note }),
+      own: (work) => db.transaction(work),
+      close: () => db.close(),
+    });
+  },
+  async MikroORM(dbName) {
+    const properties = { id: { type: 'integer', primary: true }, note: { type: 'text' } } as const;
+    const effect = new MikroSchema<{ id: number; note: string }>({ name: 'effect', properties });
+    const orm = await MikroORM.init({ driver: BetterSqliteDriver, dbName, entities: [effect] });
+    return library(orm.em, {
+      read: (em) => em.execute(READ),
+      insert: (em, note) => em.execute(INSERT, [note]),
+      run: (em, statement) => em.execute(statement),
+      value: (em, query) => first(em.execute(query)),
+      save(note) {
+        const em = orm.em.fork();
+        return em.persist(em.create(effect, { note })).flush();
+      },
+      own: (work) => orm.em.transactional(work),
+      close: () => orm.close(),
+    });
+  },
   'a synchronous driver': (file) => driver(connect(file)),
   ...(isNewNode && {
     'Prisma with better-sqlite3': (file) => prisma(new PrismaBetterSqlite3({ url: `file:${file}` })),
@@ -120,10 +185,15 @@ export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | 
   }),
 };
 
+/** tools/install-tools compiles its addon only where Node's headers are. */
+export const lacksDriver = (name: string): string | false =>
+  /Sequelize|node-sqlite3/.test(name) &&
+  !existsSync(join(dirname(realpathSync('node_modules/sequelize')), 'sqlite3/build/node_sqlite3.node')) &&
+  'node-sqlite3 is not compiled';
+
 export const SQLITE_QUERY_LIBRARIES: Record<string, (file: string) => QueryLibrary> = {
   Knex(filename) {
     const db = knex({ client: 'better-sqlite3', connection: { filename }, useNullAsDefault: true });
-    db.client.driver = Driver;
     return {
       transaction: (work) =>
         db.transaction((trx) => work((sql, values) => trx.raw(sql.replace(/\$\d+/g, '?'), values), trx)),

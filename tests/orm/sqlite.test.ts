@@ -15,7 +15,13 @@ import { Inbox, Outbox, type OutboxMessage, OutboxModule, afterCommit, transacti
 import { testBusOptions, waitForOutbox } from 'trilha/testing';
 import type { DataSource, QueryRunner } from 'typeorm';
 import { testJoining } from './joining.js';
-import { SQLITE_LIBRARIES, SQLITE_QUERY_LIBRARIES, type SqliteLibrary, connect } from './sqlite-libraries.js';
+import {
+  SQLITE_LIBRARIES,
+  SQLITE_QUERY_LIBRARIES,
+  type SqliteLibrary,
+  connect,
+  lacksDriver,
+} from './sqlite-libraries.js';
 
 type Run = (work: (tx: object) => Promise<unknown>) => Promise<unknown>;
 
@@ -98,7 +104,7 @@ async function enqueuesAndDelays(outbox: Outbox, file: string, run: Run, insert:
 }
 
 for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
-  describe(`SQLite: ${name}`, () => {
+  describe(`SQLite: ${name}`, { skip: lacksDriver(name) }, () => {
     let lib: SqliteLibrary, file: string, bus: EventBus, outbox: Outbox;
     before(async () => {
       ({ file, bus, outbox } = await openShop());
@@ -173,7 +179,9 @@ for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
       let finished!: object;
       await watched(async (tx) => {
         finished = tx;
-        await assert.rejects(async () => outbox.enqueue(lib.db, message('k')), safeError('NOT_IN_TRANSACTION'));
+        // MikroORM's stands for the transaction around its caller.
+        if (name !== 'MikroORM')
+          await assert.rejects(async () => outbox.enqueue(lib.db, message('k')), safeError('NOT_IN_TRANSACTION'));
         await assert.rejects(bus.publish({ tipo: 'counted', origem: 'shop', payload: {} }), /use outbox\.publish/);
         const dead = { message_id: randomUUID(), destination: 'stock' };
         await assert.rejects(bus.retryDeadMessage(dead, { reason: 'fixed' }), safeError('TRANSACTION_DEADLOCK'));

@@ -80,7 +80,7 @@ test('a failure at any step rejects, stores nothing, and leaves the connection u
   await fails((tx) => tx.query('SELECT 1 / 0').catch(ignore), { code: 'TRANSACTION_ABORTED' });
   await fails((tx) => void outbox.enqueue(tx, { ...ORDER, message_type: 'other' }), {
     code: 'TRANSACTION_ABORTED',
-    message: /TL002/,
+    message: /no route takes other/,
   });
   await fails(insert, { code: '23505' }); // at the COMMIT
   assert.deepEqual([await stored(), callbacks], [[0, 0], 0]);

@@ -31,17 +31,35 @@ function holds(value: unknown, test: (item: unknown) => boolean, depth = 0): boo
 
 const isWork = (value: unknown): boolean => isThenable(value) || isObservable(value);
 
-/** TypeORM's query builders, unlike Drizzle's, are no thenables. */
-function isWriteBuilder(value: unknown): boolean {
-  const type = (value as { expressionMap?: { queryType?: unknown } } | null | undefined)?.expressionMap?.queryType;
-  return typeof type === 'string' && type !== 'select';
+interface Builder {
+  expressionMap?: { queryType?: unknown };
+  toOperationNode?(): { kind: string };
+  getFormattedQuery?: unknown;
+  type?: unknown;
+}
+
+/** The library of a query builder that would write, and that is no thenable as those of Drizzle and Knex are. */
+function writeBuilderOf(value: unknown): string | undefined {
+  const builder = value as Builder | null | undefined;
+  const type = builder?.expressionMap?.queryType;
+  if (typeof type === 'string' && type !== 'select') return 'TypeORM';
+  if (
+    typeof builder?.toOperationNode === 'function' &&
+    /^(Insert|Update|Delete|Merge)/.test(builder.toOperationNode().kind)
+  )
+    return 'Kysely';
+  const writes =
+    typeof builder?.getFormattedQuery === 'function' &&
+    /^(INSERT|UPSERT|UPDATE|DELETE|TRUNCATE)/.test(String(builder.type));
+  return writes && !isThenable(value) ? 'MikroORM' : undefined;
 }
 
 function refuseBuilders(result: unknown, delivery: Delivery | undefined): void {
-  if (!holds(result, isWriteBuilder)) return;
+  let library: string | undefined;
+  if (!holds(result, (item) => (library = writeBuilderOf(item)) !== undefined)) return;
   const who = (delivery as RunningDelivery | undefined)?.handlerName ?? "a transaction's work";
   throw invalidArgument(
-    `${who} returned a query builder of TypeORM, which writes nothing by itself: call its execute()`,
+    `${who} returned a query builder of ${library}, which writes nothing by itself: call its execute()`,
   );
 }
 

@@ -1,8 +1,8 @@
-// Finds the ambient transaction of nestjs-cls or typeorm-transactional around the running code, and leaves it.
+// Finds the ambient transaction of nestjs-cls, typeorm-transactional, MikroORM or Sequelize around the running code, and leaves it.
 import { createRequire } from 'node:module';
 import { invalidArgument } from '../foundation/errors.js';
 import { withHooksAtEnd } from './commit-hooks.js';
-import { type Shapes, dataSourceOf, isRunner, isTransaction } from './database.js';
+import { type Shapes, dataSourceOf, fullAdapterOf, isRunner, isTransaction } from './database.js';
 import { realConnection } from './pg-lease.js';
 import { frameOn, leaveTransactions } from './scope.js';
 import { wrapMethod } from './wrap-method.js';
@@ -37,10 +37,13 @@ function isSource(value: object): boolean {
 
 /** @internal Remembers `value` if it tells the ambient transaction. */
 export function noteAmbientSource(value: unknown): void {
-  if (typeof value !== 'object' || value === null || known.has(value) || !holds(() => isSource(value))) return;
-  known.add(value);
-  sources.add(new WeakRef(value));
-  keepSeparateModes(value);
+  if (typeof value !== 'object' || value === null) return;
+  let source: object | undefined;
+  if (!holds(() => (source = isSource(value) ? value : fullAdapterOf(value)?.ambientOf?.(value)) !== undefined)) return;
+  if (source === undefined || known.has(source)) return;
+  known.add(source);
+  sources.add(new WeakRef(source));
+  keepSeparateModes(source);
 }
 
 /** A method that asks its library for a separate commit leaves Trilha's transaction too. */
@@ -72,7 +75,7 @@ const clientOf = (source: Source): Shapes => (source.tx ?? source.manager) as Sh
 const isActive = (source: Source): boolean => source.isTransactionActive?.() ?? isTransaction(clientOf(source));
 /** @internal The same for an ORM's client and its transactions. */
 export const rootOf = (db: Shapes): unknown =>
-  dataSourceOf(db)?.driver ?? db._engine ?? db.dialect ?? db.raw ?? realConnection(db);
+  fullAdapterOf(db)?.rootOf(db) ?? dataSourceOf(db)?.driver ?? db._engine ?? db.dialect ?? db.raw ?? realConnection(db);
 
 /** @internal */
 export function inAmbientTransaction(): boolean {

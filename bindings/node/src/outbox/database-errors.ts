@@ -106,6 +106,15 @@ export function isProvenRace(conflict: unknown): boolean {
   );
 }
 
+function isOfMikroOrm(error: object | null): boolean {
+  if (error === null) return false;
+  return (
+    error.constructor?.name === 'DriverException' ||
+    Object.hasOwn(error, 'getEntity') ||
+    isOfMikroOrm(Object.getPrototypeOf(error) as object | null)
+  );
+}
+
 /** @internal Whether a driver or ORM threw it. */
 export function isDatabaseError(error: unknown): boolean {
   if (sqliteErrorOf(error) !== undefined) return true;
@@ -114,7 +123,8 @@ export function isDatabaseError(error: unknown): boolean {
       (layer.severity !== undefined && layer.code !== undefined) ||
       layer.driverError !== undefined ||
       (layer.query !== undefined && layer.params !== undefined) ||
-      /^(PrismaClient|DriverAdapter|EntityNotFound)/.test(String(layer.name)),
+      isOfMikroOrm(layer) ||
+      /^(PrismaClient|DriverAdapter|EntityNotFound|Sequelize)/.test(String(layer.name)),
   );
 }
 

@@ -1,9 +1,15 @@
-// What differs between pg, Prisma, TypeORM, Drizzle and SQLite's drivers. They are recognised by shape, so none of them has to be installed.
+// Finds the adapter of a client or transaction, and has those of pg, Prisma, TypeORM, Drizzle and SQLite's drivers.
+// Libraries are recognised by shape, so none of them has to be installed.
 import { createRequire } from 'node:module';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { type Adapter, type BeginOptions, type FullAdapter, applicationAdapterOf, rowsOf } from './adapter.js';
 import { databaseError } from './database-errors.js';
+import { isKnex, knexAdapter } from './knex.js';
+import { isKysely, kyselyAdapter } from './kysely.js';
+import { isMikroOrm, mikroOrmAdapter } from './mikro-orm.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { type Prisma8, prisma8Queries } from './prisma8.js';
+import { isSequelize, sequelizeAdapter } from './sequelize.js';
 import { markOwn } from './sql-text.js';
 
 /** Runs the application's ambient transactions. The TransactionHost of nestjs-cls is one. */
@@ -14,8 +20,22 @@ export interface TransactionRunner<Tx extends object = object> {
   withTransaction(work: () => Promise<unknown>): Promise<unknown>;
 }
 
-/** The transaction object of a pg Pool or Client, a PrismaClient, a TypeORM DataSource, a Drizzle or SQLite database, or a runner. */
-export type TransactionOf<D> = D extends { $connect: unknown }
+/** The transaction object of a client that transaction() takes, or of a runner. */
+export type TransactionOf<D> = D extends { '~transaction': infer Tx }
+  ? Tx
+  : D extends { discoverEntity: unknown; em: infer Manager }
+    ? Manager
+    : D extends { fork: unknown; getUnitOfWork: unknown }
+      ? D
+      : D extends { transactionProvider(): () => Promise<infer Tx> }
+        ? Tx
+        : D extends { getExecutor: unknown; transaction(): { execute(work: (tx: infer Tx) => never): unknown } }
+          ? Tx
+          : D extends { getQueryInterface: unknown; transaction(): Promise<infer Tx> }
+            ? Tx
+            : TransactionOfOther<D>;
+
+type TransactionOfOther<D> = D extends { $connect: unknown }
   ? Omit<D, '$connect' | '$disconnect' | '$on' | '$use' | '$extends'>
   : D extends { withTransaction: unknown; tx: infer Tx }
     ? Tx
@@ -102,24 +122,28 @@ export interface PrismaExtensions {
 }
 
 /** @internal 'like pg': any other object with query(), such as an application's wrapper of a client. */
-export type Library = 'prisma' | 'prisma 8' | 'typeorm' | 'drizzle' | 'pg' | 'like pg' | 'sqlite';
+export type Library = PlainLibrary | FullLibrary;
+type PlainLibrary = 'prisma' | 'prisma 8' | 'typeorm' | 'drizzle' | 'pg' | 'like pg' | 'sqlite';
+/** Those with a FullAdapter. 'adapted': the application has given one. */
+type FullLibrary = 'knex' | 'kysely' | 'sequelize' | 'mikro-orm' | 'adapted';
 
 /** @internal */
 export type Work = (tx: object) => Promise<unknown>;
 /** @internal */
 export interface Shapes {
-  /** Of MikroORM's EntityManager and of Sequelize, which otherwise look like TypeORM's and like pg. */
+  /** Of unsupported versions and drivers of MikroORM and Sequelize, which otherwise look like TypeORM and like pg. */
   fork?: unknown;
   getQueryInterface?: unknown;
   $connect?: unknown;
   _engine?: PrismaEngine;
   _requestHandler?: object;
-  _engineConfig?: { adapter?: { adapterName?: string } };
+  _engineConfig?: { adapter?: { adapterName?: string; externalPool?: object | null } };
   _activeProvider?: unknown;
   _extensions?: PrismaExtensions;
   _appliedParent?: Shapes;
   $client?: Shapes;
   slaves?: object[];
+  master?: object;
   orm?: unknown;
   runtime?(): object;
   raw?: { sql?: unknown };
@@ -169,7 +193,7 @@ export function notInTransaction(what: string): TrilhaError {
 
 function unknownLibrary(): TrilhaError {
   return invalidArgument(
-    'expected a client or transaction of pg, Prisma, TypeORM, Drizzle or better-sqlite3; with another library, give enqueue() or accept() a function (sql, values) => result that runs in its transaction',
+    'expected a client or transaction of pg, Prisma, TypeORM, Drizzle, MikroORM, Kysely, Knex, Sequelize or better-sqlite3; with another library, call adaptClient(), or give enqueue() or accept() a function (sql, values) => result that runs in its transaction',
   );
 }
 
@@ -184,15 +208,42 @@ export function isRunner(value: object): value is TransactionRunner {
   return typeof withTransaction === 'function' && 'tx' in value && !(query ?? transaction ?? $transaction);
 }
 
-/** @internal */
-export function libraryOf(value: Shapes): Library {
+function fullLibraryOf(value: object): FullLibrary | undefined {
+  if (Object(value) !== value) return undefined;
+  if (applicationAdapterOf(value)) return 'adapted';
+  if (typeof value === 'function') return isKnex(value) ? 'knex' : undefined;
+  if (typeof (value as Shapes).$queryRawUnsafe === 'function') return undefined;
+  if (isKysely(value)) return 'kysely';
+  if (isSequelize(value)) return 'sequelize';
+  return isMikroOrm(value) ? 'mikro-orm' : undefined;
+}
+
+/** @internal Undefined for the libraries whose details are spread over this folder, and for any other object. */
+export function fullAdapterOf(db: object): FullAdapter | undefined {
+  switch (fullLibraryOf(db)) {
+    case 'knex':
+      return knexAdapter;
+    case 'kysely':
+      return kyselyAdapter;
+    case 'sequelize':
+      return sequelizeAdapter;
+    case 'mikro-orm':
+      return mikroOrmAdapter;
+    default:
+      return applicationAdapterOf(db);
+  }
+}
+
+function findLibrary(value: Shapes): Library | undefined {
+  const full = fullLibraryOf(value);
+  if (full !== undefined) return full;
   if (
     typeof value === 'function' ||
     [value?.fork, value?.getQueryInterface].some((method) => typeof method === 'function')
   )
-    throw unknownLibrary();
+    return undefined;
   if (typeof value?.$queryRawUnsafe === 'function') return 'prisma';
-  if (isRunner(value as object)) throw invalidArgument("this call takes the runner's tx, not the runner");
+  if (isRunner(value as object)) return undefined;
   if ((value?.createQueryBuilder ?? value?.isTransactionActive) !== undefined) return 'typeorm';
   if (typeof (value?.execute ?? value?.all) === 'function' && value.session !== undefined) return 'drizzle';
   if (typeof value?.raw?.sql === 'function' && value.orm !== undefined) return 'prisma 8';
@@ -200,7 +251,25 @@ export function libraryOf(value: Shapes): Library {
     return (value.connectionParameters ?? value.totalCount) === undefined ? 'like pg' : 'pg';
   // node-sqlite3 has these methods too, with callbacks.
   if (typeof value?.prepare === 'function' && typeof value.exec === 'function' && !value.all) return 'sqlite';
-  throw unknownLibrary();
+  return undefined;
+}
+
+/** @internal */
+export function libraryOf(value: Shapes): Library {
+  const library = findLibrary(value);
+  if (library !== undefined) return library;
+  throw isRunner(value) ? invalidArgument("this call takes the runner's tx, not the runner") : unknownLibrary();
+}
+
+/** @internal Of a client or a transaction. */
+export function adapterOf(db: object): Adapter {
+  return fullAdapterOf(db) ?? ADAPTERS[libraryOf(db) as PlainLibrary];
+}
+
+/** @internal The Pool of `pg` that a client shows. `db` may be any object. */
+export function pgPoolOf(db: object): object | undefined {
+  const pool = findLibrary(db) && (adapterOf(db).pool(db) as Shapes | undefined);
+  return typeof pool?.totalCount === 'number' ? pool : undefined;
 }
 
 /** @internal Of any object of TypeORM; undefined for another library. */
@@ -211,7 +280,10 @@ export function dataSourceOf(db: Shapes): Shapes | undefined {
 /** @internal */
 export function dialectOf(db: Shapes): 'postgres' | 'sqlite' {
   const library = libraryOf(db);
-  const kind = library === 'prisma' ? db._activeProvider : (dataSourceOf(db)?.options?.type ?? library);
+  const kind =
+    library === 'prisma'
+      ? db._activeProvider
+      : (fullAdapterOf(db)?.driverOf(db) ?? dataSourceOf(db)?.options?.type ?? library);
   const onSqlite = kind === 'sqlite' || kind === 'better-sqlite3' || (kind === 'drizzle' && db.execute === undefined);
   if (typeof kind === 'string' && !onSqlite && kind !== library && !/postgres|cockroach/.test(kind))
     throw invalidArgument(`this client's driver is ${kind}: an outbox needs PostgreSQL or an SQLite file`);
@@ -254,48 +326,18 @@ const start = <T>(call: () => T | PromiseLike<T>): Promise<T> =>
     else resolve(result as T);
   });
 
-/** @internal */
-export function noRows(): TrilhaError {
-  return invalidArgument("the query function must return the driver's result, with its rows");
-}
-
-/** Drivers return the rows, an object with `rows`, or a pair of the rows and metadata. */
-function rowsOf(result: unknown): Row[] {
-  const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows;
-  if (!Array.isArray(rows)) throw noRows();
-  return (Array.isArray(rows[0]) ? rows[0] : rows) as Row[];
-}
-
 /** @internal The transactions of Knex and postgres.js are functions too. */
 export function isQueryFunction(value: object): value is QueryFunction {
-  return typeof value === 'function' && !('raw' in value) && !('unsafe' in value);
+  return typeof value === 'function' && !('raw' in value) && !('unsafe' in value) && !applicationAdapterOf(value);
 }
 
 /** @internal Of a client or a transaction. */
 export function queriesOf(client: object): Queries {
-  const db = client as Required<Shapes>;
-  switch (libraryOf(db)) {
-    case 'prisma':
-      return {
-        query: (sql, values) => start(() => db.$queryRawUnsafe(sql, ...values)),
-        execute: (sql) => start(() => db.$executeRawUnsafe(sql)),
-      };
-    case 'prisma 8':
-      return prisma8Queries(client as Prisma8);
-    case 'drizzle':
-      return {
-        query: (sql, values) =>
-          start<unknown>(() => (db.execute ?? db.all).call(db, drizzleStatement(sql, values))).then(rowsOf),
-        execute: (sql) => start(() => (db.execute ?? db.run).call(db, drizzleStatement(sql, []))),
-      };
-    case 'sqlite':
-      return {
-        query: (sql, values) => start(() => db.prepare(sql).all(...values)),
-        execute: (sql) => start(() => db.exec(sql)),
-      };
-    default:
-      return { query: async (sql, values) => rowsOf(await db.query(sql, values)), execute: (sql) => db.query(sql) };
-  }
+  const adapter = adapterOf(client);
+  return {
+    query: (sql, values) => start(() => adapter.query(client, sql, values)).then(rowsOf),
+    execute: (sql) => start(() => (adapter.execute ? adapter.execute(client, sql) : adapter.query(client, sql, []))),
+  };
 }
 
 type State = Pick<Connection, 'key' | 'knownOpen' | 'prisma' | 'extensions' | 'client'>;
@@ -315,7 +357,13 @@ function prismaStateOf(tx: Required<Shapes>): State {
 }
 
 function stateOf(tx: Required<Shapes>): State {
-  switch (libraryOf(tx)) {
+  const full = fullAdapterOf(tx);
+  if (full !== undefined) {
+    const key = full.keyOf(tx);
+    if (key === undefined) throw notInTransaction('this client');
+    return { key, knownOpen: true };
+  }
+  switch (libraryOf(tx) as PlainLibrary) {
     case 'prisma':
       return prismaStateOf(tx);
     case 'prisma 8':
@@ -428,8 +476,8 @@ async function pgTransaction(
   }
 }
 
-/** If its ROLLBACK fails too, Drizzle throws that error in place of the cause. */
-function drizzleTransaction(db: Required<Shapes>, work: Work, isolationLevel: string | undefined): Promise<unknown> {
+/** If its ROLLBACK fails too, a library such as Drizzle, Knex or Kysely throws that error in place of the cause. */
+async function keepingCause(work: Work, start: (work: Work) => PromiseLike<unknown>): Promise<unknown> {
   let result: Promise<unknown> | undefined;
   let failed = false;
   const noted: Work = (tx) => {
@@ -437,9 +485,12 @@ function drizzleTransaction(db: Required<Shapes>, work: Work, isolationLevel: st
     result.catch(() => (failed = true));
     return result;
   };
-  return db
-    .transaction(noted, isolationLevel && { isolationLevel })
-    .catch((error) => (failed ? result : Promise.reject(error)));
+  try {
+    return await start(noted);
+  } catch (error) {
+    if (failed) await result;
+    throw error;
+  }
 }
 
 const PRISMA_LEVELS = {
@@ -460,7 +511,7 @@ export function isTransaction(db: Shapes): boolean {
     case 'drizzle':
       return db.rollback !== undefined;
     default:
-      return synchronousTransactions.has(db);
+      return fullAdapterOf(db)?.isTransaction(db) ?? synchronousTransactions.has(db);
   }
 }
 
@@ -473,7 +524,7 @@ export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWai
       );
     if (isSynchronous(database.tx) || libraryOf(database.tx).endsWith('pg'))
       throw invalidArgument(
-        "a runner's tx must be that of Prisma, TypeORM or asynchronous Drizzle: pass the client itself",
+        "a runner's tx must be that of Prisma, TypeORM, Kysely, Knex or asynchronous Drizzle: pass the client itself",
       );
     return;
   }
@@ -491,33 +542,65 @@ export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWai
 }
 
 /** @internal Runs `work` in a new top-level transaction of the asynchronous library that `database` belongs to. */
-export function begin(
-  database: object,
-  work: Work,
-  { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions,
-  pipeline?: PgPipeline,
-): Promise<unknown> {
-  if (isRunner(database)) return database.withTransaction(() => work(database.tx));
-  const db = database as Required<Shapes>;
-  switch (libraryOf(db)) {
-    case 'prisma 8':
-      return db.transaction(work, {
-        isolationLevel: isolationLevel && PRISMA_LEVELS[isolationLevel],
-        timeout: timeoutMs,
-      });
-    case 'prisma':
-      return db.$transaction(work, {
+export async function begin(database: object, work: Work, options: BeginOptions): Promise<unknown> {
+  if (isRunner(database)) return await database.withTransaction(() => work(database.tx));
+  const start = (given: Work): PromiseLike<unknown> => adapterOf(database).begin(database, given, options);
+  return await (fullAdapterOf(database) ? keepingCause(work, start) : start(work));
+}
+
+type Db = Required<Shapes>;
+
+const PG: Adapter = {
+  pool: (db) => db,
+  begin: (db: Db, work, { isolationLevel, pipeline } = {}) => pgTransaction(db, work, isolationLevel, pipeline),
+  query: (db: Db, sql, values) => db.query(sql, values),
+  execute: (db: Db, sql) => db.query(sql),
+};
+
+const ADAPTERS: Record<PlainLibrary, Adapter> = {
+  pg: PG,
+  'like pg': PG,
+  prisma: {
+    pool: (db: Shapes) => db._engineConfig?.adapter?.externalPool ?? undefined,
+    begin: (db: Db, work, { isolationLevel, timeoutMs, maxWaitMs } = {}) =>
+      db.$transaction(work, {
         isolationLevel: isolationLevel && PRISMA_LEVELS[isolationLevel],
         timeout: timeoutMs,
         maxWait: maxWaitMs,
-      });
-    case 'typeorm':
+      }),
+    query: (db: Db, sql, values) => db.$queryRawUnsafe(sql, ...values),
+    execute: (db: Db, sql) => db.$executeRawUnsafe(sql),
+  },
+  'prisma 8': {
+    pool: () => undefined,
+    begin: (db: Db, work, { isolationLevel, timeoutMs } = {}) =>
+      db.transaction(work, { isolationLevel: isolationLevel && PRISMA_LEVELS[isolationLevel], timeout: timeoutMs }),
+    query: (db: Prisma8, sql, values) => prisma8Queries(db).query(sql, values),
+    execute: (db: Prisma8, sql) => prisma8Queries(db).execute(sql),
+  },
+  typeorm: {
+    ...PG,
+    pool: (db) => dataSourceOf(db)?.driver?.master,
+    begin(db: Db, work, { isolationLevel } = {}) {
       if (db.transaction === undefined)
         throw invalidArgument('transaction() takes a DataSource or an EntityManager, not a QueryRunner');
       return isolationLevel === undefined ? db.transaction(work) : db.transaction(isolationLevel.toUpperCase(), work);
-    case 'drizzle':
-      return drizzleTransaction(db, work, isolationLevel);
-    default:
-      return pgTransaction(db, work, isolationLevel, pipeline);
-  }
-}
+    },
+  },
+  drizzle: {
+    pool: (db: Shapes) => db.$client,
+    begin: (db: Db, work, { isolationLevel } = {}) =>
+      keepingCause(work, (noted) => db.transaction(noted, isolationLevel && { isolationLevel })),
+    query: (db: Db, sql, values) =>
+      (db.execute ?? db.all).call(db, drizzleStatement(sql, values)) as PromiseLike<unknown>,
+    execute: (db: Db, sql) => (db.execute ?? db.run).call(db, drizzleStatement(sql, [])),
+  },
+  sqlite: {
+    pool: () => undefined,
+    begin() {
+      throw invalidArgument("a synchronous SQLite driver's own transaction cannot await");
+    },
+    query: (db: Db, sql, values) => start(() => db.prepare(sql).all(...values)),
+    execute: (db: Db, sql) => db.exec(sql),
+  },
+};

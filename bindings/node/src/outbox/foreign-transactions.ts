@@ -1,17 +1,21 @@
 // Keeps a transaction that an ORM began from reporting a commit after one of Trilha's statements has failed.
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import type { HostFault } from '../health/host-faults.js';
+import { rootOf } from './ambient.js';
 import {
   type Connection,
+  type Library,
   type PrismaEngine,
   type Shapes,
   connectionOf,
   dataSourceOf,
+  fullAdapterOf,
   isQueryFunction,
 } from './database.js';
 import { wrapOwnTransactions } from './own-transactions.js';
 import { guardConnection, guardDrivers, guardPool } from './pg-guard.js';
 import { hookEngine } from './prisma-engine.js';
+import { frameOn } from './scope.js';
 import { runOutermost } from './transaction.js';
 import { checkBeforeCommit, enlist, newWatch, type Watch, watches } from './watch.js';
 
@@ -22,6 +26,9 @@ export const COMMIT_UNGUARDED: HostFault = {
   message:
     "a transaction() failed inside this client's own transaction, whose commit Trilha cannot check. If you catch that error, half of the work can commit: let it roll back, or begin the outermost transaction with transaction()",
 };
+
+const CHECKED_LIBRARIES: (Library | undefined)[] = ['prisma', 'typeorm', 'knex', 'kysely', 'sequelize', 'mikro-orm'];
+const ignore = (): void => undefined;
 
 type PrismaWatches = Map<string | undefined, { watch: Watch; connection: Connection }>;
 const prismaWatches = new WeakMap<PrismaEngine, PrismaWatches>();
@@ -74,7 +81,7 @@ export function enlistInPrisma<T>(
   return result;
 }
 
-/** @internal The queues of transactions that nobody watches, while a statement of theirs waits for its values, and all of TypeORM's. */
+/** @internal The queues of transactions that nobody watches, while a statement of theirs waits for its values, and all of those whose commit has a hook. */
 export const queues = new WeakMap<object, Watch>();
 
 /**
@@ -82,19 +89,30 @@ export const queues = new WeakMap<object, Watch>();
  * also break all later transactions of TypeORM 0.3.20.
  */
 const TYPEORM_SUBSCRIBER = {
-  async beforeTransactionCommit({ queryRunner }: { queryRunner: object }): Promise<void> {
-    const queue = queues.get(queryRunner);
-    while (queue?.pending !== undefined) await queue.pending;
-    if (queue?.failure === undefined) return;
-    await checkBeforeCommit(connectionOf(queryRunner), queue);
-    queue.failure = undefined; // it was rolled back
-  },
+  beforeTransactionCommit: ({ queryRunner }: { queryRunner: object }): Promise<void> =>
+    checkQueue(queryRunner, () => connectionOf(queryRunner)),
 };
 
-/** @internal */
-export function guardTypeOrmCommits(tx: object): void {
+async function checkQueue(key: object, connection: () => Connection): Promise<void> {
+  const queue = queues.get(key);
+  while (queue?.pending !== undefined) await queue.pending;
+  if (queue?.failure === undefined) return;
+  await checkBeforeCommit(connection(), queue);
+  queue.failure = undefined; // it was rolled back
+}
+
+/** @internal Makes the commit wait for the transaction's queue, and check it. False if the library has no hook for that. */
+export function guardCommit(tx: object, connection: Connection): boolean {
+  const own = fullAdapterOf(tx)?.own;
+  if (own !== undefined) {
+    if (queues.has(connection.key)) return true;
+    own.beforeCommit(tx, () => checkQueue(connection.key, () => connection));
+    return true;
+  }
+  if (connection.library !== 'typeorm') return false;
   const subscribers = dataSourceOf(tx)?.subscribers;
   if (subscribers?.includes(TYPEORM_SUBSCRIBER) === false) subscribers.push(TYPEORM_SUBSCRIBER);
+  return true;
 }
 
 /** @internal For an own transaction of Prisma or TypeORM that lacks what its guard needs. */
@@ -109,19 +127,23 @@ export function refusalOfUnguarded(tx: object, { library, prisma }: Connection):
 /** @internal Protects the transactions that the application begins itself on this client. */
 export function guardClient(db: object): void {
   guardPool(db);
-  wrapOwnTransactions(db, (runner, work) => runOutermost(runner, work, {}));
+  const full = fullAdapterOf(db);
+  if (full !== undefined) full.guard?.(db);
+  else wrapOwnTransactions(db, (runner, work) => runOutermost(runner, work, {}));
 }
 
 /** @internal For a transaction that Trilha did not begin. */
-export function guardForeign(tx: object, { client }: Connection): void {
+export function guardForeign(tx: object, { client, key, dialect }: Connection): void {
   if (isQueryFunction(tx)) return guardDrivers();
   guardClient(tx);
   guardConnection(client);
+  const own = dialect === 'postgres' && !queues.has(key) && !frameOn(rootOf(tx)) ? fullAdapterOf(tx)?.own : undefined;
+  own?.connectionOf(tx).then(guardConnection, ignore);
 }
 
 /** @internal Whether the commit of this transaction fails after one of Trilha's statements has. */
 export function commitIsChecked({ key, library, client, dialect }: Connection): boolean {
-  if (watches.has(key) || library === 'prisma' || library === 'typeorm') return true;
+  if (watches.has(key) || CHECKED_LIBRARIES.includes(library)) return true;
   // Postgres.js rolls back by itself after any failed statement.
   if (typeof client === 'function' && 'savepoint' in client) return true;
   return dialect === 'sqlite' || (client as Shapes | undefined)?.connectionParameters !== undefined;

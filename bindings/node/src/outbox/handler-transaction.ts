@@ -80,7 +80,7 @@ export function atomicHandler<D extends object, E>(
           statement('moving the cursor', tx as object, { postgres: sql, standby: LOG_STANDBY }, { values }),
         );
       };
-      return runTransaction(db, work, options, undefined, level);
+      return runTransaction(db, work, options, { level });
     };
     const type = (evento as { tipo?: string } | undefined)?.tipo;
     await withoutData(transactions.run(db, options, { delivery, type }, tryOnce));

@@ -7,7 +7,8 @@ import { snapshotPayload } from '../foundation/payload.js';
 import { acceptProxies, markTarget } from '../foundation/proxies.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
-import { type QueryFunction, type TransactionOf, type Values, noRows } from './database.js';
+import { noRows } from './adapter.js';
+import type { QueryFunction, TransactionOf, Values } from './database.js';
 import type { HandlerLevel } from './handler-level.js';
 import { HandlerTransactions, withoutData } from './handler-transaction.js';
 import { UUID, textValue } from './outbox.js';
@@ -196,7 +197,7 @@ export class Inbox<D extends object> {
       };
       return this.#accept(tx as object, message, written, level);
     };
-    return runTransaction(this.#db, work, this.#transaction, pipeline, level);
+    return runTransaction(this.#db, work, this.#transaction, { pipeline, level });
   }
 
   /**

@@ -1,5 +1,6 @@
 export type { Delivery } from '../handlers/delivery.js';
 export type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
+export { type AdaptedClient, type ClientAdapter, adaptClient } from './adapter.js';
 export { allowSeparateCommit } from './ambient.js';
 export type { QueryFunction, TransactionOf, TransactionOptions, TransactionRunner } from './database.js';
 export { sqlStateOf } from './database-errors.js';

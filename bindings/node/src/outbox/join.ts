@@ -1,25 +1,27 @@
 // Chooses how each library's client joins a transaction.
+import { invalidArgument } from '../foundation/errors.js';
 import { refuseBypassedWrites } from './bypassed-writes.js';
 import {
   type Shapes,
   connectionOf,
   dataSourceOf,
   dialectOf,
+  fullAdapterOf,
   libraryOf,
+  pgPoolOf,
   refuseUnlessOneConnection,
 } from './database.js';
 import { type PgPool, adoptConnection, joinPool, joinSingle } from './pg-join.js';
 import type { PgConnection } from './pg-lease.js';
-import { poolOf } from './pool-share.js';
 import { joinEngine } from './prisma-engine.js';
 import { joinPrismaPool, keepContexts } from './prisma-join.js';
 import { poolDriverOf } from './prisma8.js';
 import type { Scope } from './scope.js';
+import { adoptSqlite } from './sqlite-lease.js';
 
-/** @internal The pool of `pg` that a client shows. */
+/** @internal The pool of `pg` that a client shows, or what stands for its library's own pool. */
 export function visiblePoolOf(db: object): PgPool | undefined {
-  const pool = poolOf(db)?.key as Shapes | undefined;
-  return pool?.totalCount === undefined ? undefined : (pool as PgPool);
+  return pgPoolOf(db) ?? fullAdapterOf(db)?.ownPool?.(db);
 }
 
 const isSingle = (client: Shapes | undefined): boolean => client?.connectionParameters !== undefined;
@@ -42,7 +44,10 @@ function joinReplicas(scope: Scope, client: Shapes): void {
 /** @internal Call it before the transaction begins. Returns the client to begin it on. */
 export async function joinBeforeBegin(scope: Scope, client: Shapes): Promise<object> {
   const library = libraryOf(client);
-  if (library === 'prisma') {
+  const full = fullAdapterOf(client);
+  if (full !== undefined) {
+    await full.join(client, scope);
+  } else if (library === 'prisma') {
     keepContexts(client);
     await joinPrismaPool(scope, client);
   } else if (library === 'prisma 8') {
@@ -66,9 +71,26 @@ export async function joinBeforeBegin(scope: Scope, client: Shapes): Promise<obj
   return Object.create(client, { session: { value: own } }) as object;
 }
 
+/** @internal Like joinAfterBegin(), for a transaction that the application has begun. */
+export async function joinOwn(scope: Scope, db: object, tx: object): Promise<void> {
+  const full = fullAdapterOf(tx);
+  if (full?.own === undefined) return joinAfterBegin(scope, db, tx);
+  const client = fullAdapterOf(db) === full && full.rootOf(db) === full.rootOf(tx) ? db : tx;
+  await full.join(client, scope);
+  const connection = await full.own.connectionOf(tx);
+  if (connection === undefined) return;
+  if (dialectOf(tx) === 'sqlite') return adoptSqlite(scope, full.own.sqlite(tx), connection);
+  const pool = visiblePoolOf(client);
+  if (pool !== undefined) adoptConnection(scope, pool, connection as PgConnection);
+}
+
 /** @internal Call it once `tx` has begun. It does nothing if the client `db` has joined at the begin. */
 export function joinAfterBegin(scope: Scope, db: Shapes, tx: Shapes): void {
   if (scope.savepoints !== undefined) return;
+  if (fullAdapterOf(tx) !== undefined)
+    throw invalidArgument(
+      "this transaction's connection is not from the client's pool, so the client's other statements would commit separately: an adapter's pool() must return the Pool that its begin() uses",
+    );
   const { client, prisma } = connectionOf(tx);
   if (prisma !== undefined) {
     keepContexts(tx);

@@ -23,12 +23,18 @@ function inTurn<R>(parent: object, work: () => Promise<R>): Promise<R> {
 }
 
 /** @internal If `work` fails, what it has written is undone. Where that is impossible, the whole transaction fails.
- * With `ofOrm`, the first BEGIN of `work` begins this savepoint, and no second one. */
-export function inSavepoint<R>(scope: Scope, work: () => Promise<R>, ofOrm = false): Promise<R> {
+ * With `ofOrm`, the first BEGIN of `work` begins this savepoint, and no second one. `flush` writes what
+ * belongs to the work around it, just before. */
+export function inSavepoint<R>(
+  scope: Scope,
+  work: () => Promise<R>,
+  { ofOrm = false, flush }: { ofOrm?: boolean; flush?: () => unknown } = {},
+): Promise<R> {
   const { savepoints } = scope;
   const [outer, part] = [partsAround(scope), new Part()];
   part.awaitsBegin = ofOrm;
   const run = async (): Promise<R> => {
+    if (flush !== undefined) await flush();
     try {
       if (savepoints?.channel.synchronous) await savepoints.inTurn(() => savepoints.mark([...outer, part]));
       const result = await enter({ scope, inWork: true, parts: [...outer, part] }, work);

@@ -15,7 +15,7 @@ import {
 import { inSavepoint } from './nested.js';
 import { frameOn } from './scope.js';
 import { nest } from './shared-runner.js';
-import { wrapMethod } from './wrap-method.js';
+import { isFirstVisit, wrapMethod } from './wrap-method.js';
 
 /** @internal Runs a transaction() that is nested in none. */
 export type RunOutermost = (runner: TransactionRunner, work: Work) => Promise<unknown>;
@@ -23,13 +23,8 @@ export type RunOutermost = (runner: TransactionRunner, work: Work) => Promise<un
 /** Calls the ORM's method with this callback. */
 type Begin = (work: Work) => unknown;
 
-const wrapped = new WeakSet<object>();
 /** By TypeORM's driver or Prisma's engine, for the clients whose own transactions run one at a time. */
 const serialisers = new WeakMap<object, RunOutermost>();
-
-function isFirstVisit(value: object | null | undefined): value is object {
-  return Object(value) === value && !wrapped.has(value as object) && Boolean(wrapped.add(value as object));
-}
 
 async function asTransaction(run: RunOutermost, client: object, work: Work, begin: Begin): Promise<unknown> {
   const runner = {
@@ -47,7 +42,12 @@ function around(root: object, client: object, work: Work | undefined, begin: Beg
   if (frame === undefined && run !== undefined && work !== undefined) return asTransaction(run, client, work, begin);
   const joins = frame?.inWork && frame.scope.state === 'open' && frame.scope.savepoints?.channel.synchronous !== true;
   if (!joins || frame.scope.savepoints === undefined) return begin(work as Work);
-  return inSavepoint(frame.scope, async () => await begin(work as Work), true);
+  return inSavepoint(frame.scope, async () => await begin(work as Work), { ofOrm: true });
+}
+
+/** @internal For a library that gives each transaction a connection of its own. `begin` calls its method. */
+export function aroundOwnTransaction(root: object, begin: () => unknown): unknown {
+  return around(root, root, undefined, begin);
 }
 
 /** TypeORM refuses a repository's pessimistic lock, since its new query runner knows of no transaction. */

@@ -15,6 +15,8 @@ type Connected = (error: unknown, connection?: PgConnection, release?: unknown) 
 export interface PgPool {
   options?: { max?: number };
   pool?: PgPool;
+  /** What the library assigns to a connection, and each lease must keep for itself. */
+  leaseMembers?: object;
 }
 
 const ignore = (): void => undefined;
@@ -22,14 +24,20 @@ const transactions = new WeakMap<Scope, PgTransaction>();
 const sessions = new WeakMap<PgTransaction, SharedSession>();
 const hooked = new WeakSet<object>();
 
-function ownerLease(scope: Scope, connection: PgConnection): PgConnection {
+function ownerLease(scope: Scope, pool: PgPool, connection: PgConnection): PgConnection {
   guardConnection(connection, true);
   const transaction = new PgTransaction(scope, connection, (...given) => connection.query(...given));
   const session = new SharedSession(connection);
   const run: RunCall = (call) => session.watchUnlock(call, transaction.runOwn);
   const lease = leaseOf(connection, run, {
+    ...pool.leaseMembers,
     release(error: unknown) {
       transaction.release();
+      // The library has used it for something else before its BEGIN, as MikroORM does when it connects.
+      if (scope.state === 'beginning' && transactions.get(scope) === transaction) {
+        transactions.delete(scope);
+        [scope.fenced, scope.savepoints] = [false, undefined];
+      }
       // The pool may call the next caller's callback.
       session.end(error, (reason) => outsideTransactions(() => connection.release?.(reason)));
     },
@@ -45,7 +53,7 @@ const unlessCursor =
   (call) =>
     call.done ? Promise.reject(endedError()) : run(call);
 
-function guestLease(transaction: PgTransaction, connect: () => Promise<PgConnection>): PgConnection {
+function guestLease(transaction: PgTransaction, pool: PgPool, connect: () => Promise<PgConnection>): PgConnection {
   const { connection } = transaction;
   const session = sessions.get(transaction);
   let separate: Promise<PgConnection> | undefined;
@@ -67,6 +75,7 @@ function guestLease(transaction: PgTransaction, connect: () => Promise<PgConnect
     return lease;
   };
   const members = {
+    ...pool.leaseMembers,
     on: listen('on'),
     once: listen('once'),
     getTransactionStatus: () => (guest.inTransaction ? 'T' : 'I'),
@@ -91,7 +100,8 @@ function reportStatements(connection: PgConnection, scope: Scope): void {
   connection.release = (error) => (restore(), release?.(error));
 }
 
-async function lend(pool: PgPool, connectReally: () => unknown): Promise<PgConnection> {
+/** @internal Returns a lease on the connection of the transaction around the caller, or else the result of `connectReally`. */
+export async function lend(pool: PgPool, connectReally: () => unknown): Promise<PgConnection> {
   // A new socket would keep the context, and pass it on to the callbacks of other callers.
   const connect = (): Promise<PgConnection> =>
     unlessDeadlocked(
@@ -102,11 +112,11 @@ async function lend(pool: PgPool, connectReally: () => unknown): Promise<PgConne
   const { scope, inWork } = frameOn(pool) ?? {};
   const transaction = scope && transactions.get(scope);
   // An ORM's hooks around the work would wait for the end of the transaction that waits for them.
-  if (inWork && transaction !== undefined) return guestLease(transaction, connect);
+  if (inWork && transaction !== undefined) return guestLease(transaction, pool, connect);
   const connection = await connect();
   const left = scopeLeftOn(pool);
   if (left?.level !== undefined) reportStatements(connection, left);
-  return scope?.state === 'beginning' && !transactions.has(scope) ? ownerLease(scope, connection) : connection;
+  return scope?.state === 'beginning' && !transactions.has(scope) ? ownerLease(scope, pool, connection) : connection;
 }
 
 /** @internal The first connection that `method` gives inside `scope` is the transaction's, and later callers share it. */
@@ -126,6 +136,9 @@ export function joinPool(scope: Scope, pool: PgPool, method = 'connect'): void {
     return undefined;
   });
 }
+
+/** @internal The real connection of a transaction on `pg`. */
+export const connectionIn = (scope: Scope): PgConnection | undefined => transactions.get(scope)?.connection;
 
 /** A connection that the application uses directly. */
 interface Single {

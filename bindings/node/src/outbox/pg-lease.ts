@@ -85,7 +85,7 @@ export function answer(run: RunCall, given: unknown[], inTransaction?: PgConnect
   return undefined;
 }
 
-/** @internal `members` take the place of the connection's, and so does what the application assigns to them. */
+/** @internal `members` take the place of the connection's, and so does what the application assigns to them, or to a method. */
 export function leaseOf(
   connection: PgConnection,
   run: RunCall,
@@ -102,7 +102,8 @@ export function leaseOf(
       const value: unknown = Reflect.get(target, name);
       return typeof value === 'function' && name !== 'constructor' ? value.bind(target) : value;
     },
-    set: (target, name, value) => Reflect.set(Object.hasOwn(own, name) ? own : target, name, value),
+    set: (target, name, value) =>
+      Reflect.set(Object.hasOwn(own, name) || typeof value === 'function' ? own : target, name, value),
   });
   connections.set(lease, connection);
   return lease;

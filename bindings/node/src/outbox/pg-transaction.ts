@@ -7,6 +7,14 @@ import type { Scope } from './scope.js';
 import { SharedTransaction } from './shared-transaction.js';
 import { isOwn } from './sql-text.js';
 
+/** With `prependSearchPath`, Sequelize puts this before each statement. */
+const SEARCH_PATH = /^SET search_path to [^;]*;(?=\s*\S)/;
+
+function withoutFirst(results: unknown): unknown {
+  if (!Array.isArray(results)) return results;
+  return results.length === 2 ? results[1] : results.slice(1);
+}
+
 function channelOf(query: (text: string, values?: Values) => Promise<unknown>): Channel {
   return {
     dialect: 'postgres',
@@ -34,7 +42,11 @@ export class PgTransaction extends SharedTransaction<PgCall> {
         // `pg` itself keeps later statements behind a Submittable.
         return isSubmittable(given[0]) ? done : result;
       };
-      return scope.level?.send({ text, values, sender, ofCursor: done !== undefined }, send, scope, direct) ?? send();
+      if (scope.level === undefined) return send();
+      const statement = { text: text.replace(SEARCH_PATH, ''), values, sender, ofCursor: done !== undefined };
+      const sendRest: typeof send = (otherText, otherValues) =>
+        otherText === undefined ? send().then(withoutFirst) : send(otherText, otherValues);
+      return scope.level.send(statement, statement.text === text ? send : sendRest, scope, direct);
     }
     super(scope, {
       ...channelOf((text, values) => sendStatement({ text, values, given: [text, values] }, 'trilha')),

@@ -1,21 +1,14 @@
 // Keeps one connection of the application's pool free of inbox handlers. A relay leases more messages than a pool has
 // connections, and requests would otherwise queue behind all of them.
-import { isRunner } from './database.js';
+import { fullAdapterOf, isRunner, pgPoolOf } from './database.js';
 
 interface PgPool {
-  totalCount?: number;
   options?: { max?: unknown };
 }
 
-interface PoolOwner extends PgPool {
-  /** Drizzle. */
-  $client?: PgPool;
-  /** TypeORM's DataSource, and its EntityManager. */
-  driver?: { master?: PgPool };
-  dataSource?: PoolOwner;
-  connection?: PoolOwner;
+interface PoolOwner {
   /** Prisma. */
-  _engineConfig?: { adapter?: { adapterName?: string; externalPool?: PgPool | null; config?: { max?: unknown } } };
+  _engineConfig?: { adapter?: { adapterName?: string; config?: { max?: unknown } } };
 }
 
 /** The calls of one tenant at one inbox. */
@@ -33,11 +26,10 @@ interface Share {
 const PG_DEFAULT_SIZE = 10;
 const shares = new WeakMap<object, Share>();
 
-/** @internal Undefined unless `db` runs on a pool of `pg`. */
+/** @internal Undefined unless `db` runs on a pool of connections of `pg`. */
 export function poolOf(db: PoolOwner): { key: object; size: number } | undefined {
   const adapter = db._engineConfig?.adapter;
-  const candidates = [db, db.$client, (db.dataSource ?? db.connection ?? db).driver?.master, adapter?.externalPool];
-  const pool = candidates.find((each) => typeof each?.totalCount === 'number');
+  const pool: PgPool | undefined = pgPoolOf(db) ?? fullAdapterOf(db)?.ownPool?.(db);
   if (pool) return { key: pool, size: Number(pool.options?.max) };
   if (adapter?.adapterName !== '@prisma/adapter-pg') return undefined;
   return { key: adapter, size: Number(adapter.config?.max || PG_DEFAULT_SIZE) };

@@ -1,7 +1,7 @@
 // Finds out at the start whether the application's database clients can write to its outbox.
 import type { Session } from '../session/session.js';
 import { sqliteFileOf } from '../foundation/sqlite-lock.js';
-import { type Shapes, dialectOf, queriesOf } from './database.js';
+import { type Shapes, dialectOf, fullAdapterOf, queriesOf } from './database.js';
 import { guardClient } from './foreign-transactions.js';
 import { fileOf, keepDurable } from './sqlite-transaction.js';
 
@@ -12,6 +12,8 @@ const HAS_OUTBOX = `SELECT 'yes' AS found FROM pg_catalog.pg_proc p JOIN pg_cata
 export function isClient(value: unknown): value is object {
   try {
     const db = value as Shapes & { isInitialized?: unknown; $client?: unknown };
+    const full = fullAdapterOf(db);
+    if (full !== undefined) return !full.isTransaction(db) && /postgres|sqlite/.test(full.driverOf(db));
     const kind = db._activeProvider ?? (db.isInitialized === true ? db.options?.type : undefined);
     if (typeof kind === 'string') return /postgres|sqlite/.test(kind);
     const isPool = typeof db.totalCount === 'number' && typeof db.connect === 'function';

@@ -6,8 +6,8 @@ import { type Call, inDialect } from './dialects.js';
 import {
   commitIsChecked,
   enlistInPrisma,
+  guardCommit,
   guardForeign,
-  guardTypeOrmCommits,
   queues,
   refusalOfUnguarded,
 } from './foreign-transactions.js';
@@ -83,8 +83,7 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
   if (connection.prisma !== undefined)
     return enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
   const runsNow = 'values' in call && queues.get(connection.key)?.pending === undefined;
-  if (connection.library === 'typeorm') guardTypeOrmCommits(tx);
-  else if (runsNow) return step();
+  if (!guardCommit(tx, connection) && runsNow) return step();
   const queue = queues.get(connection.key) ?? newWatch();
   queues.set(connection.key, queue);
   if (runsNow) return enlist(queue, step);

@@ -6,7 +6,7 @@
 import { createRequire } from 'node:module';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { now, sleep } from '../foundation/timers.js';
-import { type Shapes, dataSourceOf, isSynchronous, libraryOf } from './database.js';
+import { type Shapes, dataSourceOf, fullAdapterOf, isSynchronous, libraryOf } from './database.js';
 import { partsAround } from './guest.js';
 import { awaitEndOfLeft, onlyConnectionError } from './pool-deadlock.js';
 import { Savepoints } from './savepoints.js';
@@ -85,6 +85,9 @@ class Gate {
 
 /** By TypeORM's driver, Prisma's engine, or the connection. */
 const gates = new WeakMap<object, Gate>();
+/** @internal Undefined before the client's first transaction(). */
+export const gateOn = (root: object): Pick<Gate, 'holder' | 'pass'> | undefined => gates.get(root);
+
 const guardedRunners = new WeakSet<object>();
 
 function guardTypeOrm(driver: Required<Shapes>, gate: Gate): void {
@@ -234,7 +237,8 @@ function gateOf(db: Shapes, file: string): Gate {
     }
     return gate;
   };
-  const library = libraryOf(db);
+  const [library, full] = [libraryOf(db), fullAdapterOf(db)];
+  if (full !== undefined) return guarded(full.rootOf(db), () => undefined); // its pool passes the gate
   if (library === 'typeorm') return guarded(dataSourceOf(db)?.driver as Required<Shapes>, guardTypeOrm);
   if (library === 'prisma') return guarded(db._engine ?? db, guardPrisma);
   if (library === 'drizzle') guardDrizzle(db as never);

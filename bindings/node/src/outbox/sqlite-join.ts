@@ -14,7 +14,8 @@ type Shared = SharedTransaction<MethodCall>;
 
 const transactions = new WeakMap<Scope, Shared>();
 
-function share(scope: Scope, execute: (sql: string) => unknown): Shared {
+/** @internal `execute` runs a statement of Trilha on the transaction's connection. */
+export function share(scope: Scope, execute: (sql: string) => unknown): Shared {
   const transaction: Shared = new SharedTransaction(scope, {
     dialect: 'sqlite',
     send: (call) => call.send(),
@@ -27,7 +28,8 @@ function share(scope: Scope, execute: (sql: string) => unknown): Shared {
   return transaction;
 }
 
-function newGuest(owner: object): GuestConnection<MethodCall> | undefined {
+/** @internal Undefined unless the caller is in the work of a transaction on `owner`. */
+export function newGuest(owner: object): GuestConnection<MethodCall> | undefined {
   const frame = frameOn(owner);
   return frame?.inWork ? transactions.get(frame.scope)?.guest(async (call) => await call.separately?.()) : undefined;
 }

@@ -6,8 +6,8 @@ import { TrilhaError } from '../foundation/errors.js';
 import { holdingWriteLock, refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { now, sleep } from '../foundation/timers.js';
 import {
+  type Queries,
   type Shapes,
-  type TransactionOptions,
   type Work,
   begin,
   connectionOf,
@@ -18,6 +18,7 @@ import {
   queriesOf,
   synchronousTransactions,
 } from './database.js';
+import type { BeginOptions } from './adapter.js';
 import { databaseError } from './database-errors.js';
 import type { Scope } from './scope.js';
 import { alone, shareSynchronous } from './shared-connection.js';
@@ -55,8 +56,12 @@ export function fileOf(db: object): Promise<string> {
  */
 export async function keepDurable(db: Shapes): Promise<void> {
   const connection = dataSourceOf(db)?.driver?.databaseConnection ?? db._engine ?? db.session?.client ?? db;
+  await keepDurableOn(connection, queriesOf(dataSourceOf(db) ?? db));
+}
+
+/** @internal */
+export async function keepDurableOn(connection: object, { query, execute }: Queries): Promise<void> {
   if (durable.has(connection)) return;
-  const { query, execute } = queriesOf(dataSourceOf(db) ?? db);
   const [{ synchronous }] = await query('PRAGMA synchronous', []);
   if ([NORMAL, FULL].includes(Number(synchronous))) await execute('PRAGMA synchronous = FULL');
   durable.add(connection);
@@ -113,7 +118,7 @@ function beginWithLibsql(session: { client: LibsqlClient }, work: Work): Promise
   return (Object.create(session, { client: { value: client } }) as Required<Shapes>).transaction(work);
 }
 
-function beginLocked(db: Shapes, work: Work, options: TransactionOptions): Promise<unknown> {
+function beginLocked(db: Shapes, work: Work, options: BeginOptions): Promise<unknown> {
   const locked: Work = async (tx) => {
     await connectionOf(tx).execute(TAKE_WRITE_LOCK);
     return work(tx);
@@ -126,7 +131,7 @@ async function beginWhenFree(
   scope: Scope,
   db: Shapes,
   work: Work,
-  options: TransactionOptions,
+  options: BeginOptions,
   deadline: number,
 ): Promise<unknown> {
   let begun = false;
@@ -152,12 +157,7 @@ async function beginWhenFree(
 }
 
 /** @internal Every transaction of SQLite is serializable, whatever level is asked for. */
-export async function beginOnSqlite(
-  scope: Scope,
-  db: object,
-  work: Work,
-  options: TransactionOptions,
-): Promise<unknown> {
+export async function beginOnSqlite(scope: Scope, db: object, work: Work, options: BeginOptions): Promise<unknown> {
   const client = isRunner(db) ? db.tx : db;
   const file = await fileOf(client);
   refuseDeadlock(file, 'a second transaction', 'use one client for the file');

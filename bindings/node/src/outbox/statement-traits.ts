@@ -32,6 +32,8 @@ const ROW_LOCK = /\bfor\s+(?:(?:no\s+key\s+)?update|(?:key\s+)?share)\b/gi;
 const OTHER_LOCK = /(?:^|[;'$]|\b(?:begin|then|else|loop)\b)\s*lock\s|\bpg_(?:try_)?advisory_(?:xact_)?lock/i;
 /** A routine that catches a duplicate has waited for that row's writer, and may loop until it sees the row. */
 const CAUGHT_DUPLICATE = /\bwhen\s+unique_violation\b/i;
+/** Sequelize's findOrCreate() creates a temporary function, and calls it in the same text. */
+const RUNS_ITS_BODY = /^\s*do\b|\bcreate or replace function pg_temp\./i;
 const READING_VERB = /\b(?:select|perform|update)\b[^]*/i;
 const OTHER_READ = /\busing\b|^\s*(?:table|fetch|execute)\b/i;
 const OVERWRITE = /\b(?:update|delete|merge)\b|^\s*execute\b/i;
@@ -70,7 +72,7 @@ const traitsOfBody = (source: string): Traits => traitsOfCode(source.replace(/--
 /** @internal Without those of the routines that it calls. */
 export function traitsOf(text: string): Traits {
   const code = text.replace(COMMENT_OR_LITERAL, (found) => (found.startsWith('"') ? found : ' '));
-  return /^\s*do\b/i.test(code) ? traitsOfBody(text) : traitsOfCode(code);
+  return RUNS_ITS_BODY.test(code) ? traitsOfBody(text) : traitsOfCode(code);
 }
 
 function merged(all: Traits[]): Traits {

@@ -11,11 +11,13 @@ import {
   type TransactionOf,
   type TransactionOptions,
   type Work,
+  adapterOf,
   begin,
   checkBegin,
   connectionOf,
   dataSourceOf,
   dialectOf,
+  fullAdapterOf,
   isQueryFunction,
   isRunner,
   isTransaction,
@@ -25,10 +27,11 @@ import { inDialect } from './dialects.js';
 import { COMMIT_UNGUARDED, commitIsChecked, guardClient, guardForeign, queues } from './foreign-transactions.js';
 import type { HandlerLevel } from './handler-level.js';
 import { requireLevel } from './isolation.js';
-import { hasOneConnection, joinAfterBegin, joinBeforeBegin, visiblePoolOf } from './join.js';
+import { hasOneConnection, joinAfterBegin, joinBeforeBegin, joinOwn, visiblePoolOf } from './join.js';
 import { isMockClient, runMockTransaction } from './mock-transaction.js';
 import { inSavepoint } from './nested.js';
 import { guardConnection } from './pg-guard.js';
+import { connectionIn } from './pg-join.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { awaitEndOfLeft } from './pool-deadlock.js';
 import { withHandlerLimit } from './prisma-timeout.js';
@@ -59,6 +62,13 @@ const OPTIONS: OptionNames<WatchedTransactionOptions> = {
   onAfterCommitError: true,
 };
 
+/** @internal What the transaction of a handler or an inbox has. Its work may be repeated. */
+export interface Attempt {
+  /** With it, the work must begin with statement(). */
+  pipeline?: PgPipeline;
+  level?: HandlerLevel;
+}
+
 /** The scopes around work in transactions that others began, by the transaction's key. */
 const adopted = new WeakMap<object, Scope>();
 
@@ -71,9 +81,13 @@ function refuseObservable(): never {
   );
 }
 
+const flush = (tx: object): unknown => (isQueryFunction(tx) ? undefined : adapterOf(tx).flush?.(tx));
+
 async function completed<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
   observeDrizzleQueries(tx);
-  return await completeQueries(await work(), refuseObservable);
+  const result = await completeQueries(await work(), refuseObservable);
+  await flush(tx);
+  return result;
 }
 
 /** @internal Runs the application's part of the open transaction `tx`. What it runs on the client `db` joins `tx`. */
@@ -91,7 +105,7 @@ export async function runWork<R>(db: object, tx: object, work: () => R | Promise
   adopted.set(key, scope);
   scope.atEnd(() => adopted.delete(key));
   return scope.run(async () => {
-    joinAfterBegin(scope, client, tx);
+    await joinOwn(scope, client, tx);
     const { savepoints } = scope;
     const result = await scope.open(tx, complete);
     await savepoints?.inTurn(() => savepoints.restoreSettings());
@@ -105,8 +119,8 @@ function warn(error: unknown): void {
 }
 
 /**
- * Runs `work` in a transaction of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database,
- * or of a database of better-sqlite3, libsql or node:sqlite. On SQLite, the transactions of one file run one at a time.
+ * Runs `work` in a transaction of a client of pg, Prisma, TypeORM, Drizzle, MikroORM, Kysely, Knex, Sequelize or
+ * adaptClient(), or of a database of better-sqlite3, libsql or node:sqlite. On SQLite, the transactions of one file run one at a time.
  * What `work` runs on that client or its repositories joins the transaction, unless it is in allowSeparateCommit().
  *
  * Inside another transaction() it is a savepoint, under that one's time limit and `onAfterCommitError`. Inside an ambient transaction it joins that, which cannot commit if
@@ -167,13 +181,12 @@ export function outerScope(client: object): Scope | undefined {
   return frame?.inWork ? frame.scope : undefined;
 }
 
-/** @internal With a `pipeline`, `work` must begin with statement(). */
+/** @internal */
 export async function runTransaction<D extends object, R>(
   db: D,
   typedWork: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions,
-  pipeline?: PgPipeline,
-  level?: HandlerLevel,
+  attempt?: Attempt,
 ): Promise<R> {
   refuseUnknownOptions('transaction', options, OPTIONS);
   checkBegin(db, options);
@@ -185,20 +198,24 @@ export async function runTransaction<D extends object, R>(
     await scope.ended;
     // The slow branch of a failed transaction begins no other.
     if (scope.matters) throw endedError();
-    return await runTransaction(db, typedWork, options, pipeline, level);
+    return await runTransaction(db, typedWork, options, attempt);
   }
   const ambient = isTransaction(client) ? client : ambientTransaction(rootOf(client));
   const open = ambient ?? scope?.tx;
-  if (open === undefined) return await runOutermost(db, work, options, pipeline, level);
+  if (open === undefined) return await runOutermost(db, work, options, attempt);
   const atLevel = async (tx: object): Promise<R> => {
     if (options.isolationLevel) await requireLevel(scope, connectionOf(tx), options.isolationLevel);
     return await work(tx);
   };
   if (scope === undefined) return await joinAmbient(db, open, atLevel);
   const nested = (tx: object): Promise<R> => runNested(scope, tx, atLevel);
-  // A runner, or another library on the same pool, needs a transaction object of its own.
-  const needsOwnTx = ambient === undefined && (isRunner(db) || libraryOf(client) !== libraryOf(scope.tx));
-  return await inSavepoint(scope, () => (needsOwnTx ? (begin(db, nested, {}) as Promise<R>) : nested(open)));
+  // A runner, or another library on the same pool, needs a transaction object of its own. So does a unit of work.
+  const hasUnitOfWork = adapterOf(client).flush !== undefined;
+  const needsOwnTx =
+    hasUnitOfWork || (ambient === undefined && (isRunner(db) || libraryOf(client) !== libraryOf(scope.tx)));
+  return await inSavepoint(scope, () => (needsOwnTx ? (begin(db, nested, {}) as Promise<R>) : nested(open)), {
+    flush: adapterOf(open).flush && (() => flush(open)),
+  });
 }
 
 /** @internal */
@@ -206,9 +223,10 @@ export async function runOutermost<R>(
   db: object,
   work: (tx: object) => R | PromiseLike<R>,
   options: WatchedTransactionOptions,
-  pipeline?: PgPipeline,
-  level?: HandlerLevel,
+  attempt?: Attempt,
 ): Promise<R> {
+  const { pipeline, level } = attempt ?? {};
+  const beginOptions = { ...options, pipeline, fresh: attempt !== undefined };
   const client = isRunner(db) ? db.tx : db;
   guardClient(client);
   if (hasOneConnection(client)) await awaitEndOfLeft(rootOf(client));
@@ -223,6 +241,7 @@ export async function runOutermost<R>(
     let result: R;
     guardConnection(connection.client);
     joinAfterBegin(scope, client, tx);
+    if (fullAdapterOf(tx)) connection.client = connectionIn(scope);
     refuseLateStatements(scope, client, tx);
     watches.set(connection.key, watch);
     try {
@@ -242,8 +261,8 @@ export async function runOutermost<R>(
       const joined = await joinBeforeBegin(scope, client);
       const start = (given: Work): Promise<unknown> =>
         dialectOf(client) === 'sqlite'
-          ? beginOnSqlite(scope, db, given, options)
-          : begin(isRunner(db) ? db : joined, given, options, pipeline);
+          ? beginOnSqlite(scope, db, given, beginOptions)
+          : begin(isRunner(db) ? db : joined, given, beginOptions);
       return options.timeoutMs === undefined ? withHandlerLimit(client, watchedWork, start) : start(watchedWork);
     })
     .finally(() => standby.stop());

@@ -16,3 +16,32 @@ export function wrapMethod(owner: object, name: string, around: Around): boolean
   };
   return true;
 }
+
+/** @internal Returns the calls of a method that `run` makes before it returns. */
+export function observeCalls(
+  owner: object,
+  name: string,
+  run: () => unknown,
+): { self: object; values: unknown[]; result: unknown }[] {
+  const calls: ReturnType<typeof observeCalls> = [];
+  const own = Object.getOwnPropertyDescriptor(owner, name);
+  wrapMethod(owner, name, (call, values, self) => {
+    const result = call();
+    calls.push({ self, values, result });
+    return result;
+  });
+  try {
+    run();
+  } finally {
+    if (own) Object.defineProperty(owner, name, own);
+    else Reflect.deleteProperty(owner, name);
+  }
+  return calls;
+}
+
+const visited = new WeakSet<object>();
+
+/** @internal True once for each object, so that its methods are wrapped once. */
+export function isFirstVisit(value: object | null | undefined): value is object {
+  return Object(value) === value && !visited.has(value as object) && Boolean(visited.add(value as object));
+}
