@@ -218,6 +218,20 @@ const cases = {
     await refresh(page, 'No delayed message is waiting.');
   },
 
+  async a_schedule_shows_its_times_and_that_it_is_overdue(site, page) {
+    const rows = (p, last, next) =>
+      `INSERT INTO ${p}outbox_declared_schedule VALUES ('b', 'nightly', '30 2 * * *', 'UTC', ${last});
+      INSERT INTO ${p}outbox_schedule VALUES ('nightly', '30 2 * * *', 'UTC', '${'0'.repeat(32)}', ${last}, ${next}, ${last}, NULL, NULL)`;
+    site.sql(
+      rows('billing.', "'2020-06-15 00:00Z'", "'2021-06-15 00:00Z'"),
+      rows('billing_', 1592179200e6, 1623715200e6),
+    );
+    await show(page, 'delayed');
+    await see(page, 'find schedule.failed in its log');
+    await page.getByRole('row', { name: /nightly.*Overdue.*30 2 \* \* \*.*UTC.*2020.*2021/ }).waitFor();
+    site.sql('DELETE FROM billing.outbox_declared_schedule', 'DELETE FROM billing_outbox_declared_schedule');
+  },
+
   async a_dead_letter_is_retried_after_a_count(site, page) {
     site.publish('{"n": 7, "note": "refused"}');
     await show(page, 'dead-letters');

@@ -427,6 +427,19 @@ def test_delayed_messages_are_listed_and_cancelled_within_the_tokens_tenants():
         assert told(outbox, "outbox", "delayed") == [second, other]
 
 
+def test_a_schedule_is_listed_only_for_all_tenants() -> None:
+    with Server(access=", tenant_claim: tenant") as server:
+        outbox = Outbox(server)
+        past, future = ("'2020-06-15 00:00Z'", "'2100-01-01 00:00Z'") if KIND == "postgresql" else (1592179200 * 10**6, 4102444800 * 10**6)
+        outbox.ask(f"INSERT INTO {{p}}outbox_declared_schedule VALUES ('b', 'nightly', '30 2 * * *', 'UTC', {past})")
+        outbox.ask(f"INSERT INTO {{p}}outbox_schedule VALUES ('nightly', '30 2 * * *', 'UTC', '{'0' * 32}', {past}, {future}, {past}, NULL, NULL)")
+        listed = server.get(BASE + "/delayed", token=server.issue("--tenant", "*")).json()["schedules"]
+        assert listed == told(outbox, "outbox", "delayed", "--schedules") == [{
+            "name": "nightly", "cron": "30 2 * * *", "time_zone": "UTC", "last_at": "2020-06-15T00:00:00Z", "last_message_id": None,
+            "next_at": "2100-01-01T00:00:00Z", "state": "scheduled"}]
+        assert "schedules" not in server.get(BASE + "/delayed", token=server.issue("--tenant", "acme")).json()
+
+
 def test_the_role_that_lists_sources_is_configured_and_needed_without_a_tenant_claim_too():
     with Server(access=", sources_role: platform") as server:
         assert server.get(SOURCES).status == server.get(SOURCES, token=server.issue(*LISTER)).status == 403

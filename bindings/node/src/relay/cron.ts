@@ -18,7 +18,8 @@ async function wallClockOf(cron: string): Promise<NextWallTime> {
     const message = "schedules get their times from the package croner: run 'npm install croner'";
     throw new TrilhaError({ code: 'LIBRARY_MISSING', kind: 'unsupported', message }, { cause });
   });
-  const pattern = new Cron(cron, { utcOffset: 0 });
+  // croner takes a range's SUN for 7, also where the range begins on Sunday.
+  const pattern = new Cron(cron.replace(/\b(0+|SUN)-SUN/gi, '0-0'), { utcOffset: 0 });
   return (after) => pattern.nextRun(new Date(after))?.getTime();
 }
 
