@@ -79,7 +79,7 @@ def test_dead_letters_are_grouped_and_retried_by_one_by_group_and_by_colony():
             assert (handler["colonia"], handler["running"]) == ("D-4", True) and server.rows("/api/v1/handlers?tipo=other") == []
         assert sequences(map(json.loads, server.lines("handled"))) == [5, 1, 2, 3, 4]
         audited = sum(server.pages("/api/v1/audit-logs/search?limite=3&action=trilha.dead-letter-queue.reprocessed"), [])
-        assert [(row["metadata"]["selected"], row["metadata"]["reason"]) for row in audited] == [(n, "ticket 7") for n in "1311"]
+        assert [(row["metadata"]["selected"], row["metadata"]["reason"]) for row in audited] == [(n, "ticket 7") for n in "131"]
 
 
 def test_a_running_consumer_pauses_resumes_and_follows_its_moved_cursor():

@@ -104,6 +104,11 @@ def test_a_refused_retry_changes_nothing_and_the_trail_says_so():
         assert letters(server) == before
         assert [(row["action"], row["metadata"]["outcome"]) for row in server.rows(trail)[:-earlier]] == [
             ("trilha.dead-letter-queue.retry-refused", why) for why in ("colony paused", "colony paused", "no live listener")]
+        server.succeed("consumers", "resume", "--colony", "D-4", "--reason", "done")
+        with server.running(*CONSUME, "--shell", HANDLER):
+            server.until(lambda: server.rows("/api/v1/handlers")[0]["running"])
+            assert server.ask(f"/api/v1/dead-letters/{letter_of(server, 3)}/retry", WHY)["succeeded"] == 1
+        assert letters(server)[3] == ("resolved", False)
 
 
 if __name__ == "__main__":
