@@ -155,7 +155,7 @@ static trilha_status retry_selection(trilha *handle, trilha_dead_letters_retry_o
   retried->selected = (int64_t)(s->ids.size / sizeof(int64_t));
   retried->more = retried->selected > options->limit;
   if (retried->more) retried->selected = options->limit;
-  if (retried->selected == 0) {
+  if (s->ids.data == NULL || retried->selected == 0) {
     retried->reason = "nothing pending";
     return TRILHA_OK;
   }
