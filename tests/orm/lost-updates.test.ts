@@ -345,7 +345,12 @@ for (const [name, open] of Object.entries(LIBRARIES))
       assert.deepEqual([await read(key), calls], [8, [2, 2]]);
     });
 
-    const create = (key: string) => value(`INSERT INTO customer VALUES ('${key}', 1) RETURNING 1 AS value`);
+    // MikroORM's global EntityManager is the transaction's own, so only a fork's failure leaves that open.
+    const create = (key: string) =>
+      value(
+        `INSERT INTO customer VALUES ('${key}', 1) RETURNING 1 AS value`,
+        (db as { fork?(): object }).fork?.() ?? db,
+      );
 
     test('a handler may refer to a row that it has committed separately', async () => {
       async function bill(): Promise<void> {

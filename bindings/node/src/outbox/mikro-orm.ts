@@ -164,6 +164,7 @@ function begin(db: Db, work: Work, { isolationLevel, fresh }: BeginOptions = {})
   const scope = frameOn(rootOf(db))?.scope;
   const context = given.getContext(false);
   if (scope?.state !== 'beginning') return context.transactional(work, {});
+  scope.clientIsTx = true;
   if (!given.global) {
     if (!followers.has(given)) followers.set(given, newFollower(given));
     begunOn.set(scope, given);

@@ -27,6 +27,8 @@ export class Scope {
   doom: Error | undefined;
   /** The library's object for the transaction, once it has begun. */
   tx!: object;
+  /** The client stands for `tx`, as MikroORM's does. The commit then waits for the statements of `tx` too. */
+  clientIsTx = false;
   /** Absent if the client's other statements cannot join. */
   savepoints: Savepoints | undefined;
   /** Only in a handler's transaction whose level the application has not chosen. */

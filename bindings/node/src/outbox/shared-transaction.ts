@@ -58,7 +58,7 @@ export class SharedTransaction<C extends Call> {
     const parts = partsAround(scope);
     const verbs = controlsIn(call.text).map(({ control }) => control?.verb);
     const send = (): Promise<unknown> => this.driver.send(call, inWork);
-    return this.#savepoints.inTurn(async () => {
+    const sent = this.#savepoints.inTurn(async () => {
       if (this.#released || (scope.fenced && inWork)) throw endedError();
       if (scope.fenced) return send();
       if (!verbs.includes('commit') && !verbs.includes('rollback'))
@@ -72,6 +72,7 @@ export class SharedTransaction<C extends Call> {
       if (verbs[0] === 'commit' && result?.command === 'ROLLBACK') throw abortedError('the commit');
       return result;
     });
+    return scope.clientIsTx && inWork ? scope.track(sent) : sent;
   };
 
   /** `separate` runs what comes after the transaction's work. */
