@@ -103,6 +103,22 @@ async function enqueuesAndDelays(outbox: Outbox, file: string, run: Run, insert:
   );
 }
 
+test('SQLite: a transaction of a synchronous driver compiles its enqueue once, also after a refusal', async (t) => {
+  const { file, bus, outbox } = await openShop();
+  const db = connect(file);
+  const prepare = t.mock.method(db, 'prepare');
+  await transaction(db, async (tx) => {
+    const refused = transaction(db, (inner) => outbox.enqueue(inner, message('a', { message_type: 'unrouted' })));
+    await assert.rejects(refused, safeError('NO_ROUTE'));
+    for (const sequence of [1n, 2n, 3n])
+      assert.equal((await outbox.enqueue(tx, message('a'))).aggregate_sequence, sequence);
+  });
+  await bus.close();
+  db.close();
+  assert.equal(prepare.mock.calls.filter((call) => call.arguments[0].includes('shop_outbox_enqueue')).length, 1);
+  assert.deepEqual(stored(file, 'a'), [0, 3]);
+});
+
 for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
   describe(`SQLite: ${name}`, { skip: lacksDriver(name) }, () => {
     let lib: SqliteLibrary, file: string, bus: EventBus, outbox: Outbox;

@@ -11,6 +11,7 @@ import { partsAround } from './guest.js';
 import { awaitEndOfLeft, onlyConnectionError } from './pool-deadlock.js';
 import { Savepoints } from './savepoints.js';
 import { type Scope, currentContext, endedError, findFrame, frameOn, scopeLeftOn } from './scope.js';
+import { isOwn } from './sql-text.js';
 import { joinLibsql, runnerFor } from './sqlite-join.js';
 import { LOCK_WAIT_MS, busyError, queued } from './sqlite-queue.js';
 import { type Around, wrapMethod } from './wrap-method.js';
@@ -181,15 +182,23 @@ export function shareSynchronous(scope: Scope, connection: Required<Shapes>): Re
     execute: async (statements) => await exec(statements.join('; ')),
     query: () => Promise.resolve([]),
   });
+  // Compiling an enqueue's triggers costs many times more than running them.
+  const own = new Map<string, object>();
+  const prepare = (sql: unknown, compile: () => object): object => {
+    if (typeof sql !== 'string' || !isOwn(sql)) return compile();
+    if (!own.has(sql)) own.set(sql, compile());
+    return own.get(sql) as object;
+  };
   return new Proxy(connection, {
     get(target, name) {
       const member: unknown = Reflect.get(target, name);
       if (typeof member !== 'function') return member;
       return (...values: unknown[]): unknown => {
         if (scope.fenced) throw endedError();
-        const result: unknown = member.apply(target, values);
-        if (name === 'prepare') preparedIn.set(result as object, scope);
-        return result;
+        if (name !== 'prepare') return member.apply(target, values);
+        const statement = prepare(values[0], () => member.apply(target, values) as object);
+        preparedIn.set(statement, scope);
+        return statement;
       };
     },
   });
