@@ -63,6 +63,10 @@ if host_machine.system() == 'linux'
   bench_hosted = [executable('hosted_proxy', 'hosted/proxy.c', dependencies : dep_threads), shared_module('slow_flush', 'hosted/slow_flush.c', name_prefix : '')]
   benchmark('dotnet', record, timeout : 1800, depends : [bench_hosted, exe_trilha, libs_trilha.get_shared_lib()], suite : 'peers',
     args : [results / 'dotnet.json', files('dotnet/run'), meson.project_build_root()])
+  if fs.is_dir(node_headers)
+    benchmark('sqlite_bindings', record, timeout : 900, depends : [exe_trilha, libs_trilha.get_shared_lib(), node_addon], suite : 'peers',
+      args : [results / 'sqlite_bindings.json', files('sqlite/run'), meson.project_build_root()])
+  endif
   if fs.is_dir(node_headers) and fs.is_dir('peers' / 'node_modules')
     benchmark('hosted', record, timeout : 900, depends : [bench_hosted, node_addon],
       args : [results / 'hosted.json', files('hosted/run'), meson.project_build_root()])
