@@ -102,6 +102,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         CancellationToken cancellationToken
     )
     {
+        using var writer = Record is null ? JoinWriters() : null;
         if (Connection is null || (batch.IsEmpty && !IsFinalSave))
         {
             var rows = await SaveRowsAloneAsync(saveRows).ConfigureAwait(false);
@@ -226,6 +227,10 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         if (!AllowsSeparateTransaction)
             Delivery.RequireOwnTransaction(Record?.Transaction);
     }
+
+    /// <summary>On SQLite, later handlers wait until the result is disposed of.</summary>
+    public SqliteWriter? JoinWriters() =>
+        dialect == Dialect.Sqlite ? SqliteWriter.Join(Connection!.DbConnection) : null;
 
     /// <summary>Keeps the open transaction from committing, even if the application catches the error.</summary>
     public void Doom(Exception error)

@@ -87,6 +87,7 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             if (running.Context.GetService<ContextLink>().Outbox is not { } outbox)
                 return write(running);
             var end = outbox.BeginBulkWrite(element);
+            using var writer = outbox.JoinWriters();
             var result = write(running);
             if (result is int rows)
                 end(rows);

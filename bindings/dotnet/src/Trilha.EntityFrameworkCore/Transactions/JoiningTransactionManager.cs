@@ -20,9 +20,13 @@ internal sealed class JoiningTransactionManager(IRelationalTransactionManager in
 
     public IDbContextTransaction BeginTransaction() => BeginTransaction(IsolationLevel.Unspecified);
 
-    public IDbContextTransaction BeginTransaction(IsolationLevel isolationLevel) =>
-        Session.Completed(JoinAsync(isolationLevel, async: false, CancellationToken.None))
-        ?? inner.BeginTransaction(isolationLevel);
+    public IDbContextTransaction BeginTransaction(IsolationLevel isolationLevel)
+    {
+        if (Session.Completed(JoinAsync(isolationLevel, async: false, CancellationToken.None)) is { } joined)
+            return joined;
+        using var writer = link.Outbox?.JoinWriters();
+        return inner.BeginTransaction(isolationLevel);
+    }
 
     public Task<IDbContextTransaction> BeginTransactionAsync(CancellationToken cancellationToken = default) =>
         BeginTransactionAsync(IsolationLevel.Unspecified, cancellationToken);
@@ -30,9 +34,13 @@ internal sealed class JoiningTransactionManager(IRelationalTransactionManager in
     public async Task<IDbContextTransaction> BeginTransactionAsync(
         IsolationLevel isolationLevel,
         CancellationToken cancellationToken = default
-    ) =>
-        await JoinAsync(isolationLevel, async: true, cancellationToken).ConfigureAwait(false)
-        ?? await inner.BeginTransactionAsync(isolationLevel, cancellationToken).ConfigureAwait(false);
+    )
+    {
+        if (await JoinAsync(isolationLevel, async: true, cancellationToken).ConfigureAwait(false) is { } joined)
+            return joined;
+        using var writer = link.Outbox?.JoinWriters();
+        return await inner.BeginTransactionAsync(isolationLevel, cancellationToken).ConfigureAwait(false);
+    }
 
     public IDbContextTransaction? UseTransaction(DbTransaction? transaction) =>
         UseTransaction(transaction, Guid.NewGuid());

@@ -41,7 +41,7 @@ internal static class ManagedTransaction
         if (!retry)
             strategy = new SingleAttempt(outbox.Context, strategy.RetriesOnFailure);
         var due = await strategy
-            .ExecuteAsync(token => AttemptAsync(outbox, level, checkpoint, work, token), cancellationToken)
+            .ExecuteAsync(token => AttemptAsync(outbox, level, !retry, checkpoint, work, token), cancellationToken)
             .ConfigureAwait(false);
         await PostCommitEvent.RunAsync(due, async: true).ConfigureAwait(false);
     }
@@ -49,14 +49,21 @@ internal static class ManagedTransaction
     private static async Task<IReadOnlyList<PostCommitEvent>> AttemptAsync(
         ContextOutbox outbox,
         IsolationLevel level,
+        bool isDelivery,
         TrackerCheckpoint? checkpoint,
         Func<TransactionRecord?, Task> work,
         CancellationToken cancellationToken
     )
     {
         checkpoint?.BeginAttempt();
-        var transaction = (OutboxTransaction)
-            await outbox.Connection!.BeginTransactionAsync(level, cancellationToken).ConfigureAwait(false);
+        OutboxTransaction transaction;
+        using (var writer = outbox.JoinWriters())
+        {
+            if (isDelivery && writer is not null)
+                await writer.WaitForEarlierAsync(cancellationToken).ConfigureAwait(false);
+            transaction = (OutboxTransaction)
+                await outbox.Connection!.BeginTransactionAsync(level, cancellationToken).ConfigureAwait(false);
+        }
         await using var ending = transaction.ConfigureAwait(false);
         transaction.Record.IsManaged = true;
         outbox.Involve(transaction.Record);

@@ -9,9 +9,9 @@ namespace Trilha;
 /// <param name="share">The part of a pool that it shares with other destinations. Add it to that share's members.</param>
 internal sealed class HandlerSlots(int count, bool holdsWriteLock = false, PoolShare? share = null)
 {
-    // Microsoft.Data.Sqlite tries a locked file every 150 ms, so handlers that follow each other without such a gap would keep requests out.
+    // Another process, or ADO.NET's own connection, takes no place as a SqliteWriter. Handlers that follow each other without such a gap would keep it out.
     private static readonly TimeSpan Slice = TimeSpan.FromMilliseconds(300),
-        Gap = TimeSpan.FromMilliseconds(170);
+        Gap = SqliteWriter.RetryGap;
 
     private readonly Stopwatch busy = Stopwatch.StartNew(),
         idle = Stopwatch.StartNew();

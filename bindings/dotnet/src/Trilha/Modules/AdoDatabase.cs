@@ -46,9 +46,7 @@ internal sealed class AdoDatabase(Func<IServiceProvider, DbConnection> createCon
                 scope,
                 async session =>
                 {
-                    var transaction = await session
-                        .Connection.BeginTransactionAsync(Delivery.Current!.Guard.Level, cancellationToken)
-                        .ConfigureAwait(false);
+                    var transaction = await BeginAsync(session).ConfigureAwait(false);
                     await using var ending = transaction.ConfigureAwait(false);
                     var record = TransactionRecord.Begin(session.Dialect, session.Connection, transaction);
                     record.IsManaged = true;
@@ -65,6 +63,19 @@ internal sealed class AdoDatabase(Func<IServiceProvider, DbConnection> createCon
                 cancellationToken
             )
         );
+
+    private static async Task<DbTransaction> BeginAsync(Session session)
+    {
+        var (connection, cancellationToken) = (session.Connection, session.CancellationToken);
+        if (session.Dialect == Dialect.Sqlite)
+            SqliteWriter.SetBusyTimeout(connection);
+        using var writer = session.Dialect == Dialect.Sqlite ? SqliteWriter.Join(connection) : null;
+        if (writer is not null)
+            await writer.WaitForEarlierAsync(cancellationToken).ConfigureAwait(false);
+        return await connection
+            .BeginTransactionAsync(Delivery.Current!.Guard.Level, cancellationToken)
+            .ConfigureAwait(false);
+    }
 
     // A connection does not reveal its data source, so this finds the registered one that has its string.
     private static DbDataSource? FindDataSource(DbConnection connection, IServiceProvider scope)
