@@ -185,31 +185,6 @@ test('health names a type without a handler, until a replica has one', async (t)
   assert.doesNotMatch(await healthOf(bus), /no_handler/);
 });
 
-test(
-  'retention with a period for messages still purges the inbox, unless that is kept on purpose',
-  { skip: !onPostgres },
-  async (t) => {
-    const { bus, store } = await openShop(t);
-    const rows = async (): Promise<number> => (await sql(store, 'SELECT FROM shop.inbox_message')).length;
-    await sql(
-      store,
-      `INSERT INTO shop.inbox_message (tenant_id, consumer, message_id, payload_sha256, accepted_at)
-    SELECT 't', 'c', gen_random_uuid(), repeat('0', 64), now() - days * interval '1 day' FROM unnest(ARRAY[59, 61]) days`,
-    );
-    const atOnce = { messagesDays: 0, restoreDays: 0, intervalMs: 50 };
-    const settled = async (): Promise<number> =>
-      (await bus.outboxOperator().purge({ messagesDays: 0, restoreDays: 0 }, { ...by, dryRun: true })).messages;
-    await enqueue(store, 'k', 'a', 0);
-    await bus.startRelay({ schema, handlers: { mail: ignore }, once: true }).done;
-    const keeping = bus.startRelay({ schema, retention: { ...atOnce, inboxDays: Infinity } });
-    await until(async () => (await settled()) === 0);
-    await keeping.stop();
-    assert.equal(await rows(), 2);
-    bus.startRelay({ schema, retention: atOnce });
-    await until(async () => (await rows()) === 1);
-  },
-);
-
 test('retention deletes settled messages, and a wrong period is refused by name', async (t) => {
   const { bus, store } = await openShop(t);
   const operator = bus.outboxOperator();

@@ -7,7 +7,7 @@ import { type OptionNames, refuseUnknownOptions, toJobJson } from '../session/na
 import { refuseIgnoredValues } from '../session/option-values.js';
 import { declareHandlers } from './declaration.js';
 import { inFlightArguments, relayLimits, typeHandlerOf } from './relay-limits.js';
-import { type RetentionOptions, retentionArgument, withDefaultPeriods } from './retention.js';
+import { type RetentionOptions, retentionArgument } from './retention.js';
 import { refuseSharedConsumers } from '../outbox/shared-consumers.js';
 import { installedRoutes, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
 import type { Session } from '../session/session.js';
@@ -217,7 +217,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       timeoutsMs: undefined,
       maxInFlight: inFlightArguments(options),
       restart: options.restart ?? false,
-      retention: retentionArgument(withDefaultPeriods(options.retention)),
+      retention: retentionArgument(options.retention),
       erasures: session.erasures(),
       build: (options as { [BUILD]?: string })[BUILD],
     };

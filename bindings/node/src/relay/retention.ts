@@ -2,7 +2,7 @@
 import { invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 
-/** What has no period is kept for ever, except that a relay has the defaults of RetentionOptions. */
+/** What has no period is kept for ever. */
 export interface RetentionPeriods {
   /** Messages that are settled for every destination. At least `restoreDays`. */
   messagesDays?: number;
@@ -21,10 +21,6 @@ export interface RetentionPeriods {
 }
 
 export interface RetentionOptions extends RetentionPeriods {
-  /** Messages that are settled for every destination. Default: 30, but they stay if `inboxDays` is given. */
-  messagesDays?: number;
-  /** Infinity keeps the inbox's rows. Default: 60, or `messagesDays`, or `retryDays` plus `restoreDays`, whichever is longest. */
-  inboxDays?: number;
   /** Between two purges. Default: one hour. */
   intervalMs?: number;
   /** The same database with another login. On PostgreSQL a purge needs the operator duty. Default: the relay's url. */
@@ -32,7 +28,6 @@ export interface RetentionOptions extends RetentionPeriods {
 }
 
 const DAY_MS = 86_400_000;
-const DEFAULTS = { messagesDays: 30, inboxDays: 60, retryDays: 30, restoreDays: 14 };
 const DAYS_MAX = 36_500;
 const OPTIONS: OptionNames<RetentionOptions> = {
   messagesDays: true,
@@ -51,18 +46,6 @@ export function daysToMs(name: string, days: unknown): number | undefined {
   if (days === undefined || days === null) return undefined;
   if (typeof days === 'number' && days >= 0 && days <= DAYS_MAX) return Math.round(days * DAY_MS);
   throw invalidArgument(`${name} must be a number from 0 to ${DAYS_MAX}`);
-}
-
-/** @internal A relay's `retention`. Naming one period must not end the purge of the inbox, which `true` has. */
-export function withDefaultPeriods(retention: boolean | RetentionOptions | undefined): typeof retention {
-  if (typeof retention !== 'object' || retention === null || Array.isArray(retention)) return retention;
-  if (retention.inboxDays === Infinity) return { ...retention, inboxDays: undefined };
-  if (retention.inboxDays !== undefined) return retention;
-  const days = (name: keyof typeof DEFAULTS): number => retention[name] ?? DEFAULTS[name];
-  const messagesDays = retention.messagesDays ?? Math.max(DEFAULTS.messagesDays, days('restoreDays'));
-  const longest = Math.max(DEFAULTS.inboxDays, messagesDays, days('retryDays') + days('restoreDays'));
-  // The errors of the given periods come first.
-  return { ...retention, messagesDays, inboxDays: Math.min(longest, DAYS_MAX) };
 }
 
 /** @internal As the library reads it. */
