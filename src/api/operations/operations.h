@@ -67,10 +67,10 @@ typedef enum trilha_argument_type {
 
 typedef struct trilha_argument {
   const char *name, *in_query, *in_job, *in_command; /* the others are NULL where they equal the first */
-  trilha_argument_type type;
   size_t offset;
   size_t chars_max; /* in a request's body */
-  bool is_local;    /* no request may set it */
+  trilha_argument_type type;
+  bool is_local; /* no request may set it */
 } trilha_argument;
 
 /* An argument that was not given is absent, 0 or false. */
@@ -98,11 +98,11 @@ typedef struct trilha_operation {
   trilha_status (*run)(trilha_operation_call *call, trilha_error *error);
   /* Its arguments, between blanks. "a|b" in a list of needs is met by either. */
   const char *needs, *takes, *needs_unless_dry;
-  trilha_right right;
   const char *audit;   /* the action of a change, or of a route's view of all tenants */
   const char *partial; /* the name under which a route reports what was done before a failure */
-  bool previews;       /* a route, and a command that has --yes, make a dry run by default */
-  bool on_log;         /* it works on the event log, and not on an outbox */
+  trilha_right right;
+  bool previews; /* a route, and a command that has --yes, make a dry run by default */
+  bool on_log;   /* it works on the event log, and not on an outbox */
   bool has_rows;
   bool is_list; /* it changes nothing, and its rows are the whole result of a command or a job */
 } trilha_operation;

@@ -13,7 +13,8 @@ STORE, PROGRAM = sys.argv[1:3]
 POSTGRES = STORE == "postgresql"
 # A reset empties every table that is in neither list.
 KEPT = {"destination", "duty", "fencing", "former_destination", "handler", "identity_change", "jump_rule", "migration", "path", "public_cause",
-        "purge_schedule", "restore_step", "retention", "route", "route_history", "routing", "service_change", "subject_erasure", "subject_search", "total", "worker"}
+        "purge_schedule", "restore_step", "retention", "route", "route_history", "routing", "service_change", "subject_erasure", "subject_search",
+        "total", "worker"}
 UPDATED = {"breaker", "operation", "revision", "state", "upkeep"}
 
 

@@ -123,7 +123,8 @@ export async function retryDeadMessage(
   if (typeof message_id !== 'string' || typeof destination !== 'string')
     throw invalidArgument('retryDeadMessage takes a message of listDeadMessages(), or { message_id, destination }');
   const days = by?.retryDays ?? undefined;
-  if (days !== undefined && (!Number.isFinite(days) || days <= 0)) throw invalidArgument('retryDays must be a positive number');
+  if (days !== undefined && (!Number.isFinite(days) || days <= 0))
+    throw invalidArgument('retryDays must be a positive number');
   const age = { retryMs: days && Math.ceil(days * DAY_MS), allowOld: by?.allowOld };
   const audit = { user: by?.user ?? session.user, reason: by?.reason };
   const outbox = locate(session, message);
