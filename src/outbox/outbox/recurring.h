@@ -12,8 +12,6 @@
 
 #include "trilha/outbox.h"
 
-#define TRILHA_SCHEDULE_AGGREGATE_TYPE "trilha.schedule"
-
 /* The outbox only compares `cron` and `time_zone`. */
 typedef struct trilha_recurring_definition {
   trilha_text name, cron, time_zone;

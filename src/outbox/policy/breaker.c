@@ -219,7 +219,7 @@ static bool outlived_outage(const context *c, const trilha_result *r) {
 
 static bool is_fatal(const context *c, const trilha_result *r) {
   if (r->kind == TRILHA_RESULT_REFUSED || is_last_attempt(c, r)) return true;
-  return c->policy->attempts_max == 0 && r->own && r->attempts + 1 >= TRILHA_POLICY_RETRY_ATTEMPTS &&
+  return c->policy->attempts_max == 0 && (r->own || r->recurs) && r->attempts + 1 >= TRILHA_POLICY_RETRY_ATTEMPTS &&
          r->failing_since_us != 0 && c->now_us - r->failing_since_us >= RETRY_US;
 }
 

@@ -62,6 +62,7 @@ typedef struct trilha_result {
   bool slow;
   bool of_handler; /* the application's own code failed, and no receiver */
   bool same_code;  /* as its last failure */
+  bool recurs;     /* an occurrence of a schedule: it holds the later ones, whose success could make it `own` */
   trilha_text code, cause;
   int64_t retry_after_ms;
   unsigned failures_max, pause_ms; /* the transport's breaker_failures and breaker_ms; 0: the default */

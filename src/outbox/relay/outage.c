@@ -7,6 +7,7 @@
 #include "base/uuid.h"
 #include "relay/relay_internal.h"
 #include "store/migrations.h"
+#include "trilha/delayed.h"
 
 enum { STORE_TRIES_MAX = 100 }; /* each conflict means that another worker stored its change */
 
@@ -165,6 +166,7 @@ static trilha_result result_of(const lane_send *s, int64_t begun_us) {
   r.failing_since_us = lane->lease->failing_since_us;
   r.failed_before_us = lane->lease->failed_us;
   r.same_code = trilha_text_equal(lane->lease->error_code, r.code);
+  r.recurs = trilha_text_is(lane->lease->aggregate_type, TRILHA_SCHEDULE_AGGREGATE_TYPE);
   r.outage_since_us = lane->outage_since_us;
   return r;
 }

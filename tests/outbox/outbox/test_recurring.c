@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/error.h"
 #include "outbox/declare.h"
 #include "outbox/producer.h"
 #include "support/cases.h"
@@ -170,6 +171,26 @@ static void only_the_latest_waits_until_every_handler_has_finished_the_earlier_o
   end(&w);
 }
 
+static trilha_status fail_at_one(void *user, const trilha_envelope *e, trilha_error *err) {
+  if (!trilha_text_is(e->aggregate_key, "report/2020-01-01T01:00:00Z")) return note_hour(user, e, err);
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "HANDLER_FAILED", "this hour's data are wrong");
+}
+
+/* It holds the only messages whose success could show that the fault is its own. */
+static void an_occurrence_that_fails_alone_for_a_day_gives_way(void **state) {
+  world w = begin(state);
+  char sent[LIST_SIZE] = "";
+  for (int hour = 1; hour <= 2; hour++) offer(&w, &HOURLY, HOUR(hour), FUTURE_MS);
+  trilha_producer_deliver(*state, "everything", fail_at_one, sent);
+  assert_string_equal(sent, "");
+  trilha_producer_run(
+      &w.p, w.p.pg != NULL ? "UPDATE {p}outbox_lane SET attempts = 30, due_at = now(), failing_since = '2020-01-02'"
+                           : "UPDATE {p}outbox_lane SET attempts = 30, due_us = 1, failing_since_us = 1");
+  for (int pass = 0; pass < 2; pass++) trilha_producer_deliver(*state, "everything", fail_at_one, sent);
+  assert_string_equal(sent, "02 ");
+  end(&w);
+}
+
 static void a_definition_stays_in_force_while_a_live_build_has_it(void **state) {
   world w = begin(state);
   offer(&w, &HOURLY, HOUR(1), FUTURE_MS);
@@ -239,6 +260,7 @@ int main(void) {
       TEST(an_occurrence_is_taken_once_and_not_before_its_time),
       TEST(a_refused_message_leaves_its_occurrence_due),
       TEST(only_the_latest_waits_until_every_handler_has_finished_the_earlier_one),
+      TEST(an_occurrence_that_fails_alone_for_a_day_gives_way),
       TEST(a_definition_stays_in_force_while_a_live_build_has_it),
       TEST(a_change_after_downtime_counts_from_the_first_missed_occurrence),
       TEST(replicas_that_race_leave_the_first_occurrence_and_the_latest),
