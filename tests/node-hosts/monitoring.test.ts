@@ -119,8 +119,9 @@ if (!oldest)
     assert.match(JSON.parse(line).message, TEXT);
   });
 
-test('a logger that expects a text can convert the record to one', async (t) => {
+test("an application's own logger gets a text, with the fields at its end", async (t) => {
   const lines: string[] = [];
-  const { line } = await logFailure(t, { log: ignore, warn: ignore, error: (text) => lines.push(`${text}`) }, lines);
+  const logger = { contextName: 'shop', log: ignore, warn: ignore, error: (text: string) => lines.push(text.trim()) };
+  const { line } = await logFailure(t, logger, lines);
   assert.match(line, /^Mail.send threw .* \[handler.error .*destination=mail /);
 });

@@ -12,18 +12,19 @@ interface Shapes {
   stringifyParams?: unknown;
   /** The Logger of nestjs-pino. */
   contextName?: unknown;
+  call?: unknown;
+  /** The logger of nest-winston. */
+  getWinstonLogger?: unknown;
 }
 
 function argumentsOf(diagnostic: Diagnostic, logger: Shapes): [message: unknown, ...rest: unknown[]] {
   const { message, level } = diagnostic;
   // pino uses `name` for the application's.
   const fields: Diagnostic['fields'] = { diagnostic: diagnostic.name, ...diagnostic.fields };
-  if (logger.contextName !== undefined) return [fields, message];
-  if (logger.printMessages === undefined) {
-    // The form of winston. A logger that expects a text converts it to the whole line.
-    return [Object.defineProperty({ ...fields, message }, 'toString', { value: () => formatDiagnostic(diagnostic) })];
-  }
-  if (!logger.options?.json) return [formatDiagnostic(diagnostic)];
+  if (logger.contextName !== undefined && logger.call !== undefined) return [fields, message];
+  if (logger.getWinstonLogger !== undefined) return [{ ...fields, message }];
+  // An application's own logger may take its message for a string, as Nest's are.
+  if (logger.printMessages === undefined || !logger.options?.json) return [formatDiagnostic(diagnostic)];
   const { stack, ...withoutStack } = fields;
   const [own, trailing] = level === 'error' && stack ? [withoutStack, [stack]] : [fields, []];
   const hasParams = logger.stringifyParams !== undefined && logger.options.structuredParams !== false;
