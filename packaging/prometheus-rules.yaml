@@ -143,8 +143,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Delayed messages of {{ $labels.source }} are overdue
-          description: trilha outbox delayed --overdue lists them; check that a worker runs and that no restore is in progress.
+          summary: Delayed messages or schedules of {{ $labels.source }} are overdue
+          description: trilha outbox delayed --overdue lists the messages, and --schedules the schedules; check that a worker runs and that no restore is in progress.
       - alert: TrilhaOutboxDestinationDown
         # A probe takes its lane out of the held ones for as long as it lasts.
         expr: max without (instance, pod, node, pod_template_hash, otel_scope_version) (max_over_time(trilha_outbox_lanes_held[2m]) > 0 and trilha_outbox_breaker_open == 1)

@@ -101,6 +101,8 @@ test('a mistake in a schedule stops the start, also without a relay', async (t) 
   await assert.rejects(start([good, good]), /two schedules have the name 'report'/);
   await assert.rejects(start([{ ...good, name: 'Report' }]), /needs a name/);
   await assert.rejects(start([{ ...good, message: reportAt(new Date()) as never }]), /needs message, a function/);
+  const later = (at: Date): Promise<ReportDue> => Promise.resolve(reportAt(at));
+  await assert.rejects(start(schedule(YEARLY, (async (at: Date) => await later(at)) as never)), /'report' is async/);
   await assert.rejects(startScheduling({ store, schedules: [good] }), /this process has no handler/);
 });
 
@@ -150,6 +152,21 @@ test('a message function that throws is logged once, and its occurrence is not l
     logged.map(({ level, name, message }) => [level, name, message]),
     [['error', 'schedule.failed', "the schedule 'report' cannot go on, and keeps trying: not yet"]],
   );
+});
+
+test('a schedule that cannot go on is a finding of health until it does', async (t) => {
+  const { start, times, delayed, longDowntime } = await open(t);
+  await longDowntime();
+  let fails = true;
+  const bus = (await start(schedule(YEARLY, (at) => (fails ? assert.fail() : reportAt(at))))).get(EventBusService);
+  const findings = async () => (await bus.health(PATIENCE_MS)).findings ?? [];
+  assert.equal((JSON.parse(await delayed('--count', '--json')) as { overdue: number }).overdue, 1);
+  await until(async () => (await findings()).length > 0);
+  const [{ kind, text }, ...others] = await findings();
+  assert.deepEqual([kind, others], ['schedule_overdue', []]);
+  assert.match(text, /schedule report /);
+  fails = false;
+  await until(async () => times().length > 0 && (await findings()).length === 0);
 });
 
 test('while one handler retries only the latest occurrence waits, and a dead letter holds none', async (t) => {

@@ -32,7 +32,11 @@ SELECT (SELECT count(*) FROM {{p}}outbox_delayed), (
         FROM {{p}}outbox_delayed
         WHERE due_us < ?20 - ?1 * 1000 AND written_us < ?20 - ?1 * 1000
             AND (schedule IS NULL OR schedule NOT IN {{p}}outbox_schedule_holding)
-        LIMIT 100000)),
+        LIMIT 100000)) + (
+    SELECT count(*)
+    FROM {{p}}outbox_schedule s
+    WHERE coalesce(s.next_us, s.done_us) < ?20 - ?1 * 1000
+        AND s.name IN (SELECT d.name FROM {{p}}outbox_declared_schedule d)),
     0, min(f.due_us), coalesce(max(?20 - max(f.due_us, f.written_us), 0), 0)
 FROM (
     SELECT due_us, written_us

@@ -56,7 +56,7 @@ const trilha_metric trilha_outbox_metrics[] = {
     {"delayed", "trilha_outbox_delayed_messages", "gauge", NULL,
      "Delayed messages that wait; an estimate above 100000.", false},
     {"delayed_overdue", "trilha_outbox_delayed_overdue", "gauge", NULL,
-     "Delayed messages that have been due for over a minute and are in no lane yet, counted up to 100000.", false},
+     "Delayed messages and schedules that have been due for over a minute, counted up to 100000.", false},
     {"delayed_late_us", "trilha_outbox_delayed_late_seconds", "gauge", NULL,
      "For how long the first waiting delayed message has been due.", true},
     {"inbox_duplicates", "trilha_inbox_duplicates", "gauge", NULL,

@@ -217,7 +217,7 @@ class RelayStarter implements OnApplicationBootstrap {
     const schedules = this.schedules && !this.bus.declared.inTest ? this.schedules : undefined;
     if (schedules && !hasDestination)
       throw invalidArgument(
-        'schedules run beside a relay, and this process has no handler: add a @Handle() method, or set relay: false if other replicas have one',
+        'schedules run beside a relay, and this process has no handler: give them to forRoot() in the process that has the @Handle() methods, and remove them here or set relay: false',
       );
     if (!hasDestination && !relay?.retention) {
       if (this.methods !== undefined) return this.noteStart(); // this process imports no handlers

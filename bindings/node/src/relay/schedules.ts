@@ -1,4 +1,5 @@
 // Recurring messages. This file computes times and makes messages; the rules are in the library's outbox/recurring.h.
+import { types } from 'node:util';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { pause } from '../foundation/timers.js';
 import type { Outbox, OutboxMessage } from '../outbox/outbox.js';
@@ -47,6 +48,10 @@ async function parse(schedule: Schedule): Promise<Parsed> {
     );
   if (typeof message !== 'function')
     throw invalidArgument(`the schedule '${name}' needs message, a function that returns an occurrence's message`);
+  if (types.isAsyncFunction(message))
+    throw invalidArgument(
+      `the function message of the schedule '${name}' is async: return the message, and let its handler do the work`,
+    );
   return { name, cron, timeZone, message, times: await CronTimes.parse(name, cron, timeZone) };
 }
 

@@ -124,8 +124,8 @@ END
 $$;
 
 -- How many wait (above 100,000: the planner's estimate), how many of them are late by more than p_late_ms or can never
--- be promoted (up to 100,000), the earliest due time, and how late that message is. No locks.
--- Index: outbox_delayed_due.
+-- be promoted (up to 100,000), the earliest due time, and how late that message is. An overdue schedule counts as
+-- one late message. No locks. Index: outbox_delayed_due.
 CREATE OR REPLACE FUNCTION {{p}}outbox_delayed_count(p_late_ms bigint)
     RETURNS TABLE (waiting bigint, overdue bigint, id_taken bigint, next_due_at timestamptz, late_us bigint)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_sort = off SET jit = off AS $$
@@ -143,7 +143,12 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_delayed_count(p_late_ms bigint)
                         AND d.written_at < statement_timestamp() - p_late_ms * interval '1 ms'
                         AND (d.schedule IS NULL OR NOT {{p}}outbox_schedule_holds(d.schedule))
                     ORDER BY d.due_at
-                    LIMIT 100000) o),
+                    LIMIT 100000) o)
+            + (
+                SELECT count(*)
+                FROM {{p}}outbox_schedule s
+                WHERE coalesce(s.next_at, s.done_until) < statement_timestamp() - p_late_ms * interval '1 ms'
+                    AND s.name IN (SELECT d.name FROM {{p}}outbox_declared_schedule d)),
         t.n, f.due_at,
         greatest(extract(epoch FROM statement_timestamp() - greatest(f.due_at, f.written_at)) * 1000000, 0)::bigint
     FROM (SELECT count(*) FROM (SELECT FROM {{p}}outbox_delayed LIMIT 100000) a) w (n)
