@@ -106,8 +106,8 @@ test('status shows two bugs apart, and the command of one retries only its messa
   const [first, second] = ['no tax id', 'period is closed'].map(
     (text) => findings.find((each) => each.includes(text)) ?? '',
   );
-  assert.match(first, /2 messages .*\/[01] .*RangeError\s+in\s+Mail.send/s);
-  assert.match(second, /2 messages .*\/[23] .*TypeError\s+in\s+Mail.send/s);
+  assert.match(first, /2 messages .*RangeError\s+in\s+Mail.send.*\/[01] /s);
+  assert.match(second, /2 messages .*TypeError\s+in\s+Mail.send.*\/[23] /s);
   broken = false;
   run(/\$ trilha (.*)/.exec(first)?.[1] ?? '');
   assert.deepEqual((await bus.listDeadMessages()).map(({ aggregate_key }) => aggregate_key).sort(), ['2', '3']);

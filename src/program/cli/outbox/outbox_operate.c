@@ -95,7 +95,7 @@ static void print_tally(trilha_cli_operation *o) {
 
 static int operate(trilha_cli *cli, const trilha_cli_args *args, const char *on_one, const char *on_many) {
   const bool selects = trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") || trilha_cli_has(args, "before");
-  if ((args->operand_count > 0) == selects)
+  if ((args->operand_count > 0) == selects || (!selects && trilha_cli_has(args, "tenant")))
     return trilha_cli_usage(cli, "name one message, or select dead ones by --cause, --code or --before",
                             "indique uma mensagem, ou selecione dead letters com --cause, --code ou --before");
   trilha_cli_operation o = {cli, selects ? print_tally : print_one, print_selected, warn_of_old,
@@ -126,9 +126,9 @@ static int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args 
   const int status = check_needed(cli, args, needed, 2);
   if (status != TRILHA_EXIT_OK) return status;
   if (args->operand_count > 0 || trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") ||
-      trilha_cli_has(args, "before"))
-    return trilha_cli_usage(cli, "--all-of-type takes no message id, --cause, --code or --before",
-                            "--all-of-type não aceita id de mensagem, --cause, --code nem --before");
+      trilha_cli_has(args, "before") || trilha_cli_has(args, "tenant"))
+    return trilha_cli_usage(cli, "--all-of-type takes no message id, --tenant, --cause, --code or --before",
+                            "--all-of-type não aceita id de mensagem, --tenant, --cause, --code nem --before");
   return trilha_cli_with_outbox(cli, args, discard_type);
 }
 
@@ -211,8 +211,11 @@ static int trilha_cli_run_outbox_applied(trilha_cli *cli, const trilha_cli_args 
 }
 
 /* clang-format off */
+#define OF_TENANT \
+  {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"with --cause, --code or --before: only this tenant's", "com --cause, --code ou --before: só as deste tenant"}}
+
 static const trilha_cli_option outbox_retry_options[] = {
-    SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatório)"), REASON, SELECTION, ALLOW_OLD, TRILHA_CLI_OPTIONS_END};
+    SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatório)"), REASON, SELECTION, OF_TENANT, ALLOW_OLD, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_retry =
   {.noun = "outbox",
@@ -243,7 +246,7 @@ static const trilha_cli_option outbox_discard_options[] = {
      {"what the destination knows of the message; default: a receipt recorded since the failure", "o que o destino sabe da mensagem; padrão: um recibo registrado após a falha"}},
     {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"discard it without checking what the destination has", "descartar sem conferir o que o destino tem"}},
-    SELECTION, TRILHA_CLI_OPTIONS_END};
+    SELECTION, OF_TENANT, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_discard =
   {.noun = "outbox",
