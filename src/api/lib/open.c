@@ -86,6 +86,10 @@ static trilha_status open_failure(void *sealer, trilha_text event_id, trilha_tex
   return trilha_failure_open(sealer, event_id, stored, message, stack, err);
 }
 
+static bool may_be_sealed(void *sealer, trilha_text event_id) {
+  return trilha_failure_may_be_sealed(sealer, event_id);
+}
+
 static trilha_status attach_sealer(const trilha_options *options, trilha *handle, trilha_error *err) {
   const trilha_sealer_parts parts = {.log = handle->store,
                                      .eventlog = handle->log,
@@ -99,7 +103,7 @@ static trilha_status attach_sealer(const trilha_options *options, trilha *handle
   if (status != TRILHA_OK) return status;
   trilha_bus_set_sealer(handle->bus, handle->sealer);
   trilha_deadletter_set_cipher(handle->deadletter,
-                               &(trilha_failure_cipher){seal_failure, open_failure, handle->sealer});
+                               &(trilha_failure_cipher){seal_failure, open_failure, may_be_sealed, handle->sealer});
   return TRILHA_OK;
 }
 

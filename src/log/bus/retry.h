@@ -29,7 +29,8 @@ typedef struct trilha_retry_reason {
 } trilha_retry_reason;
 /* Remembers why an event is retried after `delay_ms`. Thread-safe, and does not use the store. */
 void trilha_retry_keep_reason(trilha_bus *bus, const trilha_failed_delivery *failed, int64_t delay_ms);
-/* The last such reason, as it may be stored: without a text that a dead letter would seal. It may use the store. */
+/* The last such reason. It has no text if the event has sealed fields, because an erasure does not reach a lease.
+ * It may use the store. */
 trilha_retry_reason trilha_retry_reason_of(trilha_bus *bus, trilha_text colonia, int64_t sequence_number);
 void trilha_retry_reasons_free(trilha_bus *bus);
 

@@ -79,7 +79,8 @@ trilha_retry_reason trilha_retry_reason_of(trilha_bus *bus, trilha_text colonia,
     if (!k->own_text) memcpy(event_id, k->event_id, sizeof event_id);
   }
   pthread_mutex_unlock(&bus->mutex);
-  if (event_id[0] != '\0' && trilha_deadletter_seals(bus->deadletter, trilha_text_of(event_id))) reason.text[0] = '\0';
+  if (event_id[0] != '\0' && trilha_deadletter_may_be_sealed(bus->deadletter, trilha_text_of(event_id)))
+    reason.text[0] = '\0';
   return reason;
 }
 

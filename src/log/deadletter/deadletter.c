@@ -109,12 +109,8 @@ void trilha_deadletter_summarize(const trilha_failed_delivery *failed, char *out
   (void)snprintf(out, size, "%.*s", (int)text.size, text.size == 0 ? "" : text.data);
 }
 
-bool trilha_deadletter_seals(const trilha_deadletter *d, trilha_text event_id) {
-  TRILHA_BUFFER_SCOPED sealed = {0};
-  if (d->cipher.seal == NULL) return false;
-  const trilha_status status =
-      d->cipher.seal(d->cipher.user, event_id, TRILHA_TEXT("?"), (trilha_text){0}, &sealed, &(trilha_error){0});
-  return status != TRILHA_OK || sealed.size > 0;
+bool trilha_deadletter_may_be_sealed(const trilha_deadletter *d, trilha_text event_id) {
+  return d->cipher.may_be_sealed != NULL && d->cipher.may_be_sealed(d->cipher.user, event_id);
 }
 
 static trilha_status scrub(const trilha_deadletter *d, const trilha_failed_delivery *failed, scrubbed *s,

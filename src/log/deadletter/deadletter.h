@@ -41,12 +41,13 @@ trilha_status trilha_deadletter_new(trilha_store *store, const trilha_diagnostic
                                     trilha_error *err) TRILHA_MUST_USE;
 void trilha_deadletter_free(trilha_deadletter *deadletter);
 
-/* Seals and opens the texts of failures, as trilha_failure_seal() and trilha_failure_open() do. */
+/* Seals and opens the texts of failures, as the trilha_failure_ functions of seal/seal.h do. */
 typedef struct trilha_failure_cipher {
   trilha_status (*seal)(void *user, trilha_text event_id, trilha_text message, trilha_text stack, trilha_buffer *out,
                         trilha_error *err);
   trilha_status (*open)(void *user, trilha_text event_id, trilha_text stored, trilha_buffer *message,
                         trilha_buffer *stack, trilha_error *err);
+  bool (*may_be_sealed)(void *user, trilha_text event_id);
   void *user;
 } trilha_failure_cipher;
 /* Call it before the first failure. */
@@ -68,8 +69,8 @@ typedef struct trilha_failed_delivery {
 
 /* Writes the start of the failure's message, masked as in a dead letter, and terminated. It does not use the store. */
 void trilha_deadletter_summarize(const trilha_failed_delivery *failed, char *out, size_t size);
-/* Whether a handler's text about this event may not be stored in clear. It may use the store. */
-bool trilha_deadletter_seals(const trilha_deadletter *deadletter, trilha_text event_id);
+/* Whether the event has sealed fields, or cannot be read. It uses the store, and needs no keyring. */
+bool trilha_deadletter_may_be_sealed(const trilha_deadletter *deadletter, trilha_text event_id);
 
 /* Scrubs and stores (ruling R16), then says the new gauge. A failure to store is said ("Falha ao registrar na DLQ") and
  * returned: the caller must not pass the event. */

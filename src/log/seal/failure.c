@@ -110,6 +110,16 @@ static trilha_status collect_keys(void *user, const trilha_event_row *row, trilh
   return status == TRILHA_OK ? trilha_buffer_check(&t->bytes, err) : status;
 }
 
+bool trilha_failure_may_be_sealed(trilha_sealer *sealer, trilha_text event_id) {
+  SEALED_TEXT_SCOPED t = {0};
+  trilha_store *log = sealer->parts.log;
+  unsigned char id[16];
+  if (!trilha_uuid_parse(event_id, id)) return false;
+  const trilha_status status =
+      log->op->event_by_id(log, id, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), collect_keys, &t, &(trilha_error){0});
+  return status == TRILHA_OK ? t.count > 0 : status != TRILHA_NOT_FOUND;
+}
+
 static trilha_status add_body(sealed_text *t, trilha_text message, trilha_text stack, trilha_error *err) {
   const uint64_t expiry = htobe64((uint64_t)t->expires_at_s);
   const uint16_t count = htobe16((uint16_t)t->count);

@@ -104,6 +104,8 @@ trilha_status trilha_sealer_open(trilha_sealer *sealer, trilha_opening *opening,
  * values or the process has no keyring. NOT_FOUND (SUBJECT_ERASED) when one of the keys is erased. */
 trilha_status trilha_failure_seal(trilha_sealer *sealer, trilha_text event_id, trilha_text message, trilha_text stack,
                                   trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
+/* Whether a stored event has sealed values, or cannot be read. It needs no keyring. */
+bool trilha_failure_may_be_sealed(trilha_sealer *sealer, trilha_text event_id);
 /* Appends the two texts. NOT_FOUND (SUBJECT_ERASED, SEALED_EXPIRED, SUBJECT_KEY_ABANDONED) when they are gone. */
 trilha_status trilha_failure_open(trilha_sealer *sealer, trilha_text event_id, trilha_text stored,
                                   trilha_buffer *message, trilha_buffer *stack, trilha_error *err) TRILHA_MUST_USE;

@@ -42,15 +42,16 @@ def test_a_dead_letter_holds_no_sealed_word_and_its_retry_is_opened():
         assert json.loads((log.folder.path / "retried").read_text())["payload"] == ANA
 
 
-def test_the_reason_of_a_retry_is_not_stored_if_a_dead_letter_would_seal_it():
+def test_the_reason_of_a_retry_is_not_stored_for_an_event_with_sealed_fields():
     with Scene() as scene:
         log = Log(scene)
         log.publish(ANA, {"kind": "nobody"})
         fails_once = "test -e failed || { touch failed; echo no such street >&2; exit 75; }; rm failed"
-        log.run("consume", "-c", "open", "-t", "demand", "--from", "start", "--once", "--each", "--retry-attempts", "2", "--retry-delay-ms", "1",
-                "--shell", f"{fails_once}; '{program.PROGRAM}' consumers list --json >> listed")
-        listed = parsed((log.folder.path / "listed").read_text())
-        assert [(row["retry_sequence"], row.get("retry_error")) for row in listed] == [("1", None), ("2", "no such street")], listed
+        for colony, keyring in (("open", "file:keys"), ("shut", "")):
+            log.run("consume", "-c", colony, "-t", "demand", "--from", "start", "--once", "--each", "--retry-attempts", "2", "--retry-delay-ms", "1",
+                    "--shell", f"{fails_once}; '{program.PROGRAM}' consumers list -c {colony} --json >> {colony}", TRILHA_KEYRING=keyring)
+            listed = parsed((log.folder.path / colony).read_text())
+            assert [(row["retry_sequence"], row.get("retry_error")) for row in listed] == [("1", None), ("2", "no such street")], listed
 
 
 def test_a_handler_that_requires_the_full_payload_gets_dead_letters_with_codes():
