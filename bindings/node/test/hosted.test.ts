@@ -238,9 +238,9 @@ test('an operator measures, pauses, corrects and discards', async (t) => {
   for (const [options, message] of [
     [{ destination: 'mail', tenant: 'acme', ...by }, /no argument 'tenant'/],
     [{ destination: 'mail', tenant_id: [], ...by }, /tenant_id takes one value/],
-    [{ destination: 'mail' }, /reason is required/],
   ] as const)
     await assert.rejects(operator.pause(options as never), { code: 'ARGUMENT_INVALID', message });
+  await assert.rejects(operator.pause({ destination: 'mail' } as never), { code: 'REASON_MISSING' });
 });
 
 test('close() names the message and the event whose running calls it gives up, and no other', async (t) => {

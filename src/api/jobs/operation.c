@@ -23,9 +23,12 @@ trilha_status trilha_job_operate(trilha_job *job, trilha_error *error) {
   }
   if (o->is_list && call.in.after.data == NULL) call.in.after = TRILHA_TEXT("0"); /* a program pages by cursor */
   TRILHA_BUFFER_SCOPED missing = {0};
-  if (trilha_operation_lacks(&call, NULL, spell, &missing))
-    trilha_error_set(&job->invalid, TRILHA_USAGE, "ARGUMENT_INVALID", "%s is required",
-                     trilha_buffer_text(&missing).data);
+  if (trilha_operation_lacks(&call, NULL, spell, &missing)) {
+    const trilha_text names = trilha_buffer_text(&missing);
+    trilha_error_set(&job->invalid, TRILHA_USAGE,
+                     trilha_text_is(names, "reason") ? "REASON_MISSING" : "ARGUMENT_INVALID", "%s is required",
+                     names.data);
+  }
   trilha_status status = o->on_log ? trilha_error_copy(error, &job->invalid) : trilha_job_open_outbox(job, error);
   call.outbox = job->outbox;
   if (status == TRILHA_OK) status = trilha_operation_run(&call, error);
