@@ -2720,7 +2720,17 @@ CREATE VIEW billing.outbox_retiring AS
     d.type_pattern,
     d.name,
     d.place,
-    k.ended_at
+        CASE
+            WHEN (k.place IS NOT NULL) THEN k.ended_at
+            ELSE ( SELECT
+                    CASE
+                        WHEN (count(f.ended_at) = count(*)) THEN max(f.ended_at)
+                        ELSE NULL::timestamp with time zone
+                    END AS "case"
+               FROM (billing.outbox_move m
+                 JOIN billing.outbox_known_handler f ON (((f.type_pattern = m.type_pattern) AND (f.name = m.destination_name))))
+              WHERE ((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (f.lineage = d.lineage)))
+        END AS ended_at
    FROM (billing.outbox_declared d
      LEFT JOIN billing.outbox_known_handler k ON (((k.type_pattern = d.type_pattern) AND (k.name = d.name) AND (k.place = d.place))))
   WHERE ((d.role = 'retired'::text) AND (d.label IS NOT NULL));

@@ -1580,7 +1580,12 @@ CREATE TABLE billing_outbox_retention (
 ) STRICT;
 
 CREATE VIEW billing_outbox_retiring AS
-SELECT d.build, d.type_pattern, d.name, d.place, k.ended_us
+SELECT d.build, d.type_pattern, d.name, d.place,
+    CASE WHEN k.place IS NOT NULL THEN k.ended_us ELSE (
+        SELECT CASE WHEN count(f.ended_us) = count(*) THEN max(f.ended_us) END
+        FROM billing_outbox_move m
+        JOIN billing_outbox_known_handler f ON f.type_pattern = m.type_pattern AND f.name = m.destination_name
+        WHERE m.type_pattern = d.type_pattern AND m.move = d.move AND f.lineage = d.lineage) END AS ended_us
 FROM billing_outbox_declared d
 LEFT JOIN billing_outbox_known_handler k ON k.type_pattern = d.type_pattern AND k.name = d.name AND k.place = d.place
 WHERE d.role = 'retired' AND d.label IS NOT NULL;

@@ -75,3 +75,4 @@ def use(site):
     use_causes(site)
     use_mention(site)
     assert site.query(f"SELECT {', '.join(PLACE)} FROM {{shipping}}outbox_handler_place") == [PLACE]
+    assert site.query("SELECT name, inbox FROM {shipping}outbox_known_handler WHERE is_latest") == [{"name": "sorter", "inbox": "depot"}]

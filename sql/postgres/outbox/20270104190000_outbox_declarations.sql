@@ -61,9 +61,11 @@ CREATE TABLE {{p}}outbox_known_handler (
     CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place)
 );
 
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, lineage, is_latest)
-SELECT DISTINCT p.message_type, coalesce(nullif(p.moving_from, ''), p.destination), p.handler, p.handler, true
-FROM {{p}}outbox_handler_place p;
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, lineage, is_latest, inbox)
+SELECT p.message_type, coalesce(nullif(p.moving_from, ''), p.destination), p.handler, p.handler, true,
+    CASE WHEN count(*) = 1 THEN min(p.module) ELSE '' END
+FROM {{p}}outbox_handler_place p
+GROUP BY 1, 2, 3;
 
 -- A handler that was moving, and had its new route, may drop its former name next.
 INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, lineage, is_latest)
@@ -141,8 +143,14 @@ WHERE k.ended_at IS NULL
     AND k.name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u);
 
 -- The retired handlers that share their destination. Each gets only the messages that were enqueued until its end.
+-- One that is not yet known under its new name has ended if it has under all its former ones.
 CREATE VIEW {{p}}outbox_retiring AS
-SELECT d.build, d.type_pattern, d.name, d.place, k.ended_at
+SELECT d.build, d.type_pattern, d.name, d.place,
+    CASE WHEN k.place IS NOT NULL THEN k.ended_at ELSE (
+        SELECT CASE WHEN count(f.ended_at) = count(*) THEN max(f.ended_at) END
+        FROM {{p}}outbox_move m
+        JOIN {{p}}outbox_known_handler f ON f.type_pattern = m.type_pattern AND f.name = m.destination_name
+        WHERE m.type_pattern = d.type_pattern AND m.move = d.move AND f.lineage = d.lineage) END AS ended_at
 FROM {{p}}outbox_declared d
 LEFT JOIN {{p}}outbox_known_handler k ON k.type_pattern = d.type_pattern AND k.name = d.name AND k.place = d.place
 WHERE d.role = 'retired' AND d.label IS NOT NULL;

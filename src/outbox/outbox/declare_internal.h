@@ -70,6 +70,7 @@ trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count,
 /* handler_moves.c: finds each item's move, or NULL. It adds new moves and steps to `history`, and stores nothing. */
 trilha_status trilha_handler_moves_find(const trilha_declaration *declaration, trilha_handler_history *history,
                                         trilha_move **ret_moves, trilha_error *err) TRILHA_MUST_USE;
+bool trilha_move_has(const trilha_move *move, trilha_text lineage);
 
 /* declared_routes.c: lists the result's missing and surplus routes, and adds the missing ones if the policy allows. */
 trilha_status trilha_declared_routes_check(trilha_outbox *outbox, const trilha_declaration *declaration,

@@ -40,27 +40,33 @@ static trilha_status keep_state(void *user, const trilha_sql_resend_former_state
   return TRILHA_OK;
 }
 
+static trilha_status read_state(trilha_outbox *outbox, const trilha_move *move, trilha_text name, trilha_text other,
+                                trilha_sql_resend_former_state_row *ret_state, trilha_error *err) {
+  const trilha_sql_resend_former_state_params params = {name, other, move->type_pattern, move->id};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_resend_former_state(&params, keep_state, ret_state), err);
+}
+
 static trilha_status add_names(trilha_outbox *outbox, const trilha_handler_history *history, const trilha_move *move,
                                trilha_text destination, trilha_former_name ***end, trilha_error *err) {
   for (const trilha_move_step *step = move->steps; step != NULL; step = step->next) {
     if (trilha_text_equal(step->name, destination) || !is_former(history, move, step)) continue;
-    const trilha_sql_resend_former_state_params params = {destination, step->name, move->type_pattern, move->id};
-    trilha_sql_resend_former_state_row state = {0};
-    const trilha_status status =
-        trilha_statement_on_outbox(outbox->store, trilha_sql_resend_former_state(&params, keep_state, &state), err);
+    trilha_sql_resend_former_state_row state = {0}, reverse = {0};
+    trilha_status status = read_state(outbox, move, destination, step->name, &state, err);
+    if (status == TRILHA_OK && state.are_paused)
+      status = read_state(outbox, move, step->name, destination, &reverse, err);
     if (status != TRILHA_OK) return status;
     if (!ends_at(move, destination) && !state.is_declared) continue;
     trilha_former_name *name = trilha_arena_alloc(history->arena, sizeof *name);
     if (name == NULL) return trilha_error_no_memory(err);
-    *name = (trilha_former_name){
-        .name = step->name,
-        .type_pattern = move->type_pattern,
-        .move = move->id,
-        .has_work = step->has_work,
-        .has_later = comes_after(move, step->name, destination) || has_moved(history, destination, step->name),
-        .is_forgotten = state.is_forgotten,
-        .are_paused = state.are_paused,
-        .resent_us = state.resent_us};
+    const bool has_later = comes_after(move, step->name, destination) || has_moved(history, destination, step->name);
+    *name = (trilha_former_name){.name = step->name,
+                                 .type_pattern = move->type_pattern,
+                                 .move = move->id,
+                                 .has_work = step->has_work,
+                                 .has_later = has_later,
+                                 .is_forgotten = state.is_forgotten,
+                                 .may_follow = state.are_paused && (has_later || reverse.is_declared),
+                                 .resent_us = state.resent_us};
     **end = name;
     *end = &name->next;
   }

@@ -11,7 +11,7 @@ typedef struct trilha_former_name {
   bool has_work;     /* a process that starts now would serve it */
   bool has_later;    /* some of its messages can be later than the destination's, so neither name can go first */
   bool is_forgotten; /* a live build runs the handler only at the destination */
-  bool are_paused;   /* both names */
+  bool may_follow;   /* it can be resent second: both are paused, and it has later messages or is in a build's code */
   int64_t resent_us; /* its first resend in the last hour and after the destination's last one; 0: none */
 } trilha_former_name;
 

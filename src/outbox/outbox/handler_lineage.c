@@ -2,7 +2,8 @@
  *
  * A listener's *lineage* is its first place in the code. A build's new places succeed the places that it lacks, by the
  * first rule that applies: the listener names its former place; only the namespace differs; or as many have come as
- * have gone, and they keep their order. With other numbers the declaration is refused. A rollback has no new place. */
+ * have gone, and they keep their order. The order is a guess, so it only pairs listeners that get the same messages at
+ * the same destinations. Otherwise the declaration is refused. A rollback has no new place. */
 #include "base/error.h"
 #include "outbox/declare_internal.h"
 
@@ -101,7 +102,32 @@ static trilha_text without_namespace(trilha_text place) {
 typedef struct rivalry {
   const trilha_known_handler *first; /* of those that are gone, in their build's order */
   size_t gone, come;
+  bool differ; /* it matters which succeeds which */
 } rivalry;
+
+/* The steps of its move, if a message can still depend on them. A debt is a step too. */
+static const trilha_move_step *unfinished_steps(const tracing *t, const trilha_known_handler *known) {
+  for (const trilha_move *move = t->history->moves; move != NULL; move = move->next) {
+    if (!trilha_text_equal(move->type_pattern, known->type_pattern) || !trilha_move_has(move, known->lineage)) continue;
+    for (const trilha_move_step *step = move->steps; step != NULL; step = step->next)
+      if (step->has_work) return move->steps;
+  }
+  return NULL;
+}
+
+static bool run_alike(const tracing *t, const trilha_known_handler *known, const trilha_known_handler *other) {
+  const trilha_move_step *step = unfinished_steps(t, known), *others = unfinished_steps(t, other);
+  for (; step != NULL && others != NULL && trilha_text_equal(step->name, others->name); step = step->next)
+    others = others->next;
+  return step == NULL && others == NULL && trilha_text_equal(known->name, other->name);
+}
+
+static bool may_succeed_the_same(const tracing *t, const trilha_declared *item, const trilha_declared *other,
+                                 standing of) {
+  for (const trilha_known_handler *k = t->history->known; is_new(other) && k != NULL; k = k->next)
+    if (is_gone(t, item, k, of) && is_gone(t, other, k, of)) return true;
+  return false;
+}
 
 static bool competes(const trilha_declared *item, trilha_text place, bool by_class) {
   return !by_class || trilha_text_equal(without_namespace(place), without_namespace(item->place));
@@ -112,13 +138,13 @@ static rivalry find_rivals(const tracing *t, const trilha_declared *item, standi
   for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next) {
     if (!is_gone(t, item, k, of) || !competes(item, k->place, by_class)) continue;
     r.gone++;
+    r.differ |= r.first != NULL && !run_alike(t, k, r.first);
     if (r.first == NULL || k->ordinal <= r.first->ordinal) r.first = k;
   }
   for (const trilha_declared *other = t->items; other < t->end; other++) {
-    bool has_one = false;
-    for (const trilha_known_handler *k = t->history->known; is_new(other) && k != NULL; k = k->next)
-      has_one |= is_gone(t, item, k, of) && is_gone(t, other, k, of);
-    r.come += has_one && competes(item, other->place, by_class);
+    if (!may_succeed_the_same(t, item, other, of) || !competes(item, other->place, by_class)) continue;
+    r.come++;
+    r.differ |= !are_neighbours(item, other) || !trilha_text_equal(item->formerly, other->formerly);
   }
   return r;
 }
@@ -129,7 +155,7 @@ static trilha_status refuse_ambiguous(const tracing *t, const trilha_declared *i
     if (is_gone(t, item, k, of))
       trilha_buffer_add_format(&gone, "%s\"%.*s\"", gone.size > 0 ? " or " : "", SHOWN(k->place));
   for (const trilha_declared *other = t->items; other < t->end; other++)
-    if (is_new(other) && are_neighbours(item, other))
+    if (may_succeed_the_same(t, item, other, of))
       trilha_buffer_add_format(&come, "%s%.*s", come.size > 0 ? ", " : "", SHOWN(other->place));
   return trilha_error_set(err, TRILHA_CONFLICT, "HANDLER_AMBIGUOUS",
                           "the handlers of %.*s at '%.*s' have lost and gained classes, and it is unclear which were "
@@ -143,7 +169,7 @@ static trilha_status succeed(const tracing *t, standing of, bool by_class, trilh
   for (trilha_declared *item = t->items; item < t->end; item++) {
     const rivalry r = is_new(item) ? find_rivals(t, item, of, by_class) : (rivalry){0};
     if (r.first == NULL) continue;
-    if (r.gone == r.come)
+    if (r.gone == r.come && !r.differ)
       item->lineage = r.first->lineage;
     else if (!by_class && of != ENDED)
       return refuse_ambiguous(t, item, of, err);
@@ -168,10 +194,11 @@ static trilha_status begin_lineage(const tracing *t, trilha_declared *item, tril
 /* --- inboxes ------------------------------------------------------------------------------------------------------ */
 
 /* Another inbox knows nothing of what the destination has committed. A rollback returns to a stored one. */
-static trilha_status refuse_other_inbox(const tracing *t, const trilha_declared *item, trilha_error *err) {
+static trilha_status refuse_other_inbox(const tracing *t, const trilha_declared *item, trilha_text name,
+                                        trilha_error *err) {
   const trilha_known_handler *other = NULL;
   for (const trilha_known_handler *k = t->history->known; item->inbox.size > 0 && k != NULL; k = k->next) {
-    if (!trilha_text_equal(k->name, item->name) || k->inbox.size == 0) continue;
+    if (!trilha_text_equal(k->name, name) || k->inbox.size == 0) continue;
     if (trilha_text_equal(k->inbox, item->inbox)) return TRILHA_OK;
     if (k->is_running) other = k;
   }
@@ -181,7 +208,14 @@ static trilha_status refuse_other_inbox(const tracing *t, const trilha_declared 
       "'%.*s' has its inbox in the module '%.*s', and is now in '%.*s', so messages could run twice. "
       "If you renamed the module, call RenamedFrom(\"%.*s\"). Otherwise keep %.*s in its module "
       "with retired: true, and add a new class at a new destination",
-      SHOWN(item->name), SHOWN(other->inbox), SHOWN(item->inbox), SHOWN(other->inbox), SHOWN(other->place));
+      SHOWN(name), SHOWN(other->inbox), SHOWN(item->inbox), SHOWN(other->inbox), SHOWN(other->place));
+}
+
+static bool is_arriving(const tracing *t, const trilha_declared *item) {
+  for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next)
+    if (has_type(k, item) && trilha_text_equal(k->name, item->name) && trilha_text_equal(k->place, item->place))
+      return false;
+  return item->formerly.size > 0;
 }
 
 trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count, const trilha_handler_history *history,
@@ -190,7 +224,8 @@ trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count,
   trilha_status status = TRILHA_OK;
   for (trilha_declared *item = items; item < t.end; item++) {
     item->lineage = is_listener(item) || item->role == TRILHA_ROLE_OTHER ? (trilha_text){0} : item->place;
-    if (status == TRILHA_OK) status = refuse_other_inbox(&t, item, err);
+    if (status == TRILHA_OK) status = refuse_other_inbox(&t, item, item->name, err);
+    if (status == TRILHA_OK && is_arriving(&t, item)) status = refuse_other_inbox(&t, item, item->formerly, err);
   }
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, true);
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, false);

@@ -75,9 +75,9 @@ static bool lists(trilha_text places, trilha_text place) {
   return false;
 }
 
-static bool has_place(const trilha_move *move, trilha_text place) {
+bool trilha_move_has(const trilha_move *move, trilha_text lineage) {
   for (const trilha_move_step *step = move->steps; step != NULL; step = step->next)
-    if (lists(step->places, place)) return true;
+    if (lists(step->places, lineage)) return true;
   return false;
 }
 
@@ -99,10 +99,10 @@ static trilha_status add_place(const matching *m, trilha_move_step *step, trilha
 static bool fits(const matching *m, const trilha_move *move, const trilha_declared *item, trilha_text name) {
   const trilha_move_step *step = trilha_move_step_named(move, name);
   if (step == NULL || !trilha_text_equal(move->type_pattern, item->type_pattern)) return false;
-  if (has_place(move, item->lineage)) return true;
+  if (trilha_move_has(move, item->lineage)) return true;
   for (const trilha_declared *other = m->items; other < m->end; other++)
     if (trilha_role_handles(other->role) && trilha_text_equal(other->type_pattern, item->type_pattern) &&
-        trilha_move_step_named(move, other->name) != NULL && has_place(move, other->lineage) &&
+        trilha_move_step_named(move, other->name) != NULL && trilha_move_has(move, other->lineage) &&
         (!is_alone(item) || trilha_text_equal(other->name, name)))
       return false;
   return !step->is_shared;
@@ -112,7 +112,7 @@ static bool fits(const matching *m, const trilha_move *move, const trilha_declar
 static trilha_move *stored_move(const matching *m, const trilha_declared *item, trilha_text name) {
   trilha_move *found = NULL;
   for (trilha_move *move = m->history->moves; move != NULL; move = move->next)
-    if (fits(m, move, item, name) && (found == NULL || has_place(move, item->lineage))) found = move;
+    if (fits(m, move, item, name) && (found == NULL || trilha_move_has(move, item->lineage))) found = move;
   return found;
 }
 
@@ -132,7 +132,7 @@ static trilha_text predecessor(const matching *m, const trilha_declared *item) {
   if (item->place.size == 0 || was_declared(m, item, item->name)) return (trilha_text){0};
   for (const trilha_move *move = m->history->moves; move != NULL; move = move->next) {
     const trilha_text name = trilha_move_current(move)->name;
-    if (trilha_text_equal(move->type_pattern, item->type_pattern) && has_place(move, item->lineage) &&
+    if (trilha_text_equal(move->type_pattern, item->type_pattern) && trilha_move_has(move, item->lineage) &&
         !trilha_text_equal(name, item->name) && gets_or_has_messages(m, item->type_pattern, name))
       return name;
   }
@@ -283,7 +283,7 @@ static trilha_status follow_former_name(const matching *m, const trilha_declared
   trilha_move *move = m->moves[item - m->items];
   const trilha_text type = item->type_pattern;
   if (move == NULL && (move = stored_move(m, item, former)) != NULL && !is_alone(item) &&
-      !has_place(move, item->lineage))
+      !trilha_move_has(move, item->lineage))
     move = NULL; /* another handler has left that destination */
   if (move != NULL && trilha_move_step_named(move, former) != NULL) {
     const trilha_move_step *own = trilha_move_step_named(move, item->name), *from = move->steps;
@@ -309,7 +309,7 @@ static bool has_moved_from(const matching *m, const trilha_declared *item, trilh
   for (size_t i = 0; i < m->declaration->count; i++) {
     const trilha_move *move = m->moves[i];
     if (move != NULL && trilha_text_equal(move->type_pattern, item->type_pattern) &&
-        trilha_move_step_named(move, former) != NULL && (is_alone(item) || has_place(move, place)))
+        trilha_move_step_named(move, former) != NULL && (is_alone(item) || trilha_move_has(move, place)))
       return true;
   }
   return false;

@@ -249,11 +249,10 @@ static trilha_status find_left_out(const resend *r, const trilha_former_name *fo
   return status;
 }
 
-/* While both names are paused, either can be resent first. */
 static trilha_status check_former_name(const resend *r, const trilha_former_name *former, trilha_error *err) {
   const int size = (int)former->name.size;
   int64_t found = 0;
-  const trilha_status status = former->are_paused ? TRILHA_OK : find_left_out(r, former, &found, err);
+  const trilha_status status = former->may_follow ? TRILHA_OK : find_left_out(r, former, &found, err);
   if (status != TRILHA_OK) return status;
   if (found != 0 && former->has_later)
     return trilha_error_set(err, TRILHA_CONFLICT, "RESEND_FORMER_NAME",

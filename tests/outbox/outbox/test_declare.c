@@ -423,6 +423,45 @@ static void a_destination_keeps_its_inbox_until_its_handlers_have_retired(void *
   end(&w);
 }
 
+static void a_handler_cannot_move_to_another_inbox(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", INBOX("budget")), ITEM(ROUTE, "a", "", )));
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "b", "A", INBOX("stock"), FORMERLY("a"))), "HANDLER_INBOX_CHANGED",
+                      "'a' has its inbox in the module 'budget'"));
+  start(&w, "2", BUILD(ITEM(LISTENER, "b", "A", INBOX("budget"), FORMERLY("a"))));
+  end(&w);
+}
+
+static void classes_that_are_renamed_together_while_one_moves_need_a_line(void **state) {
+  world w = begin(state);
+  const trilha_declaration *older =
+      BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", ), ITEM(ROUTE, "a", "", ));
+  start(&w, "1", older);
+  stop(&w, "1");
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "B2", ), ITEM(LISTENER, "b", "A2", FORMERLY("a"))),
+                      "HANDLER_AMBIGUOUS", "classes are B2, A2"));
+  start(&w, "2",
+        BUILD(ITEM(LISTENER, "a", "B2", ), ITEM(LISTENER, "b", "A2", FORMERLY("a"), WAS("A")), ITEM(ROUTE, "b", "", )));
+  const trilha_declared_result back = start(&w, "back", older);
+  assert_true(runs_at(&back.placements[0], "a b") && runs_at(&back.placements[1], "a"));
+  assert_true(
+      refuses(&w, BUILD(ITEM(LISTENER, "a", "B3", ), ITEM(LISTENER, "a", "A3", )), "HANDLER_AMBIGUOUS", "renamedFrom"));
+  end(&w);
+}
+
+static void classes_that_move_together_are_renamed_without_a_line(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", ), ITEM(ROUTE, "a", "", )));
+  stop(&w, "1");
+  const trilha_declaration *moved =
+      BUILD(ITEM(LISTENER, "b", "A2", FORMERLY("a")), ITEM(LISTENER, "b", "B2", FORMERLY("a")), ITEM(ROUTE, "b", "", ));
+  start(&w, "2", moved);
+  start(&w, "3", BUILD(ITEM(LISTENER, "b", "A3", FORMERLY("a")), ITEM(LISTENER, "b", "B3", FORMERLY("a"))));
+  start(&w, "back", moved);
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(DISTINCT move) FROM {p}outbox_move"), 2);
+  end(&w);
+}
+
 static void without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do(void **state) {
   world w = begin(state);
   start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
@@ -568,6 +607,9 @@ int main(void) {
       TEST(an_outbox_that_is_newer_than_a_class_rename_allows_its_rollback),
       TEST(a_replaced_class_can_return_beside_its_replacement),
       TEST(a_destination_keeps_its_inbox_until_its_handlers_have_retired),
+      TEST(a_handler_cannot_move_to_another_inbox),
+      TEST(classes_that_are_renamed_together_while_one_moves_need_a_line),
+      TEST(classes_that_move_together_are_renamed_without_a_line),
       TEST(without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do),
       TEST(a_rename_with_another_pattern_is_refused),
       TEST(two_handlers_cannot_both_succeed_one),

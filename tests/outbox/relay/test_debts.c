@@ -171,6 +171,19 @@ static void a_retired_handler_gets_what_was_enqueued_while_an_older_build_lived(
   assert_int_equal(count(w, "outbox_debt") + count(w, "outbox_transition"), 0);
 }
 
+static void a_retired_handler_stays_retired_when_its_module_is_renamed(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  end_build(w, DECLARE(w, BILLING, MAIL), NULL);
+  end_build(w, DECLARE(w, BILLING, RETIRED_MAIL), NULL);
+  add_route(w, "b");
+  const build *renamed = DECLARE(w, MOVED_LISTENER("b", "Billing", "a"),
+                                 ITEM(RETIRED, PLACED, "b", "Shop.SendMail", .formerly = TRILHA_TEXT("a")));
+  remove_route(w, "a");
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, renamed, "ab"), "b:k1[Shop.SendMail>] ");
+}
+
 static void a_deleted_handler_that_returns_retired_finishes_what_it_is_owed(void **state) {
   world *w = *state;
   const build *old = roll_back_with_backlog(w);
@@ -421,6 +434,7 @@ int main(void) {
       TEST(classes_that_are_renamed_together_keep_their_order),
       TEST(a_class_in_another_namespace_is_no_new_handler),
       TEST(a_retired_handler_gets_what_was_enqueued_while_an_older_build_lived),
+      TEST(a_retired_handler_stays_retired_when_its_module_is_renamed),
       TEST(a_deleted_handler_that_returns_retired_finishes_what_it_is_owed),
       TEST(a_handler_that_replaces_a_retired_one_gets_all_messages_of_its_build),
       TEST(a_retired_handler_that_is_deleted_early_is_owed_only_its_backlog),

@@ -246,6 +246,22 @@ static void pause_tenant(const world *w, const char *tenant, const char *name) {
                                           TRILHA_TEXT("ana"), TRILHA_TEXT("test"), &changed, NULL, error));
 }
 
+static void a_lane_ends_whose_worker_died_after_its_messages_lost_the_destination(void **state) {
+  world *w = *state;
+  const build *b = route_to_both_names(w);
+  trilha_producer_run(&w->producer,
+                      "UPDATE {p}outbox_message SET destinations = destinations & ~(SELECT 1 << destination "
+                      "FROM {p}outbox_destination WHERE name = 'b') WHERE aggregate_sequence <= 2");
+  assert_string_equal(deliver(w, b, "a"), "a:k1 a:k2 ");
+  assert_string_equal(deliver(w, b, "b"), "b:k3 b:k4 ");
+  enqueue(w, PLACED, "k");
+  trilha_producer_run(&w->producer,
+                      "UPDATE {p}outbox_message SET destinations = destinations & ~(SELECT 1 << destination "
+                      "FROM {p}outbox_destination WHERE name = 'a') WHERE aggregate_sequence = 5");
+  assert_string_equal(deliver(w, b, "ab"), "b:k5 ");
+  assert_int_equal(count(w, "outbox_lane"), 0);
+}
+
 static void a_pause_of_the_new_name_holds_the_messages_at_the_former_one(void **state) {
   world *w = *state;
   const build *b = rename_with_backlog(w, NULL);
@@ -291,6 +307,20 @@ static void resend_both_names(const world *w) {
   assert_string_equal(resend(w, "a", &error), "");
   set_paused(w, "a", false);
   set_paused(w, "b", false);
+}
+
+static void a_resend_to_a_paused_handler_leaves_out_nothing_that_went_to_its_former_name(void **state) {
+  world *w = *state;
+  const build *b = rename_with_backlog(w, NULL);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, b, "ab"), "a:k1 b:k2 ");
+  set_paused(w, "a", true);
+  set_paused(w, "b", true);
+  trilha_error error;
+  assert_non_null(strstr(resend(w, "b", &error), "First resend the same selection to 'a'"));
+  assert_string_equal(resend(w, "a", &error), "");
+  assert_string_equal(resend(w, "b", &error), "");
+  assert_int_equal(count(w, "outbox_lane"), 2);
 }
 
 static void a_resend_after_a_move_back_keeps_the_order(void **state) {
@@ -538,8 +568,10 @@ int main(void) {
       TEST(a_delayed_message_runs_where_the_handler_is_when_it_falls_due),
       TEST(a_message_that_reaches_both_names_runs_at_one),
       TEST(a_message_that_ran_at_the_other_name_is_nobodys_predecessor),
+      TEST(a_lane_ends_whose_worker_died_after_its_messages_lost_the_destination),
       TEST(a_pause_of_the_new_name_holds_the_messages_at_the_former_one),
       TEST(after_a_rollback_a_tenants_pause_of_the_name_in_the_code_holds_its_messages),
+      TEST(a_resend_to_a_paused_handler_leaves_out_nothing_that_went_to_its_former_name),
       TEST(a_resend_after_a_move_back_keeps_the_order),
       TEST(a_resend_after_a_rollback_leaves_out_nothing_that_went_to_the_newer_name),
       TEST(a_resend_to_either_of_two_swapped_names_is_refused_until_both_are_paused),

@@ -311,6 +311,8 @@ public class DeploymentTests
         await using Site site = new(store);
         site.Migrate("add", "forecast");
         await (await site.StartAsync(t => t.HandleAt<Approved, Forecast>("forecast"), "forecast")).Host.StopAsync();
+        // As after release 0.7.0, which stored nothing about the handlers of another application.
+        site.Database.Query("UPDATE outbox_purchasing.outbox_known_handler SET inbox = ''");
         site.Migrate("add", "purchasing");
         site.Migrate("remove", "forecast");
         await using App merged = new(site.Database)
