@@ -39,7 +39,10 @@ const OUTBOX_POLL_MS = 10;
  *
  * Your own options take precedence. Closing the bus removes the store's files; opening it again brings them back.
  */
-export function testBusOptions(given: TestBusOptions = {}): BusOptions & { store: string } {
+export function testBusOptions(given: TestBusOptions = {}): BusOptions & {
+  /** The connection string of the test's store. */
+  store: string;
+} {
   const { outboxUrl, retryDelayMs, now: clock, ...rest } = given;
   const options = withConnectionString(rest);
   if (Object.hasOwn(given, 'outboxUrl') && !outboxUrl)

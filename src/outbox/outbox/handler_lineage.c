@@ -191,6 +191,18 @@ static trilha_status begin_lineage(const tracing *t, trilha_declared *item, tril
   return TRILHA_OK;
 }
 
+/* A rollback could not tell the former class from the new one with its name. */
+static trilha_status refuse_reused_place(const tracing *t, const trilha_declared *item, trilha_error *err) {
+  if (item->former_place.size == 0 || stored(t, item, item->place) != NULL) return TRILHA_OK;
+  for (const trilha_declared *other = t->items; other < t->end; other++)
+    if (other != item && are_neighbours(item, other) && trilha_text_equal(other->place, item->former_place) &&
+        stored(t, item, other->place) != NULL)
+      return trilha_error_set(err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
+                              "%.*s is the former class of %.*s, so a new handler of %.*s needs another class name",
+                              SHOWN(other->place), SHOWN(item->place), SHOWN(item->type_pattern));
+  return TRILHA_OK;
+}
+
 /* --- inboxes ------------------------------------------------------------------------------------------------------ */
 
 /* Another inbox knows nothing of what the destination has committed. A rollback returns to a stored one. */
@@ -224,6 +236,7 @@ trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count,
   trilha_status status = TRILHA_OK;
   for (trilha_declared *item = items; item < t.end; item++) {
     item->lineage = is_listener(item) || item->role == TRILHA_ROLE_OTHER ? (trilha_text){0} : item->place;
+    if (status == TRILHA_OK) status = refuse_reused_place(&t, item, err);
     if (status == TRILHA_OK) status = refuse_other_inbox(&t, item, item->name, err);
     if (status == TRILHA_OK && is_arriving(&t, item)) status = refuse_other_inbox(&t, item, item->formerly, err);
   }

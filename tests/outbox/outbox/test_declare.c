@@ -423,6 +423,15 @@ static void a_destination_keeps_its_inbox_until_its_handlers_have_retired(void *
   end(&w);
 }
 
+static void a_new_handler_cannot_take_the_class_name_that_its_neighbour_gives_up(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(ROUTE, "a", "", )));
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "B", WAS("A")), ITEM(LISTENER, "a", "A", )), "HANDLER_NAME_TAKEN",
+                      "another class name"));
+  start(&w, "2", BUILD(ITEM(LISTENER, "a", "B", WAS("A")), ITEM(LISTENER, "a", "C", )));
+  end(&w);
+}
+
 static void a_handler_cannot_move_to_another_inbox(void **state) {
   world w = begin(state);
   start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", INBOX("budget")), ITEM(ROUTE, "a", "", )));
@@ -607,6 +616,7 @@ int main(void) {
       TEST(an_outbox_that_is_newer_than_a_class_rename_allows_its_rollback),
       TEST(a_replaced_class_can_return_beside_its_replacement),
       TEST(a_destination_keeps_its_inbox_until_its_handlers_have_retired),
+      TEST(a_new_handler_cannot_take_the_class_name_that_its_neighbour_gives_up),
       TEST(a_handler_cannot_move_to_another_inbox),
       TEST(classes_that_are_renamed_together_while_one_moves_need_a_line),
       TEST(classes_that_move_together_are_renamed_without_a_line),

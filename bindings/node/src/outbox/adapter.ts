@@ -20,8 +20,11 @@ export interface ClientAdapter<Client extends object, Tx extends object> {
   flush?(tx: Tx): PromiseLike<unknown>;
 }
 
-/** A client that adaptClient() has returned. The member exists only in the type. */
-export type AdaptedClient<Client, Tx> = Client & { readonly '~transaction': Tx };
+/** A client that adaptClient() has returned. */
+export type AdaptedClient<Client, Tx> = Client & {
+  /** It exists only in the type. */
+  readonly '~transaction': Tx;
+};
 
 /** @internal */
 export interface BeginOptions extends TransactionOptions {

@@ -1,6 +1,7 @@
 // The times of a cron expression in a time zone. croner matches the wall clock, as if it were UTC. This file maps those
 // times to instants, because croner's own rules for daylight-saving time differ from those of Cronos in .NET.
 // tests/schedules/cases.json holds both bindings to the same results.
+import { createRequire } from 'node:module';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 
 const DAY_MS = 86_400_000;
@@ -12,10 +13,17 @@ const FORM = new RegExp(`^((${FIELD}) ){2,3}(${FIELD}|L) (${FIELD}) (${FIELD}|${
 
 type NextWallTime = (after: number) => number | undefined;
 
-async function wallClockOf(cron: string): Promise<NextWallTime> {
+/** The package allows any version, because an application without schedules may use an older one. */
+async function loadCroner(): Promise<typeof import('croner')> {
+  const { version } = createRequire(__filename)('croner/package.json') as { version: string };
+  if (version.localeCompare('11.2', 'en', { numeric: true }) < 0) throw new RangeError(`croner ${version} is too old`);
   // croner is optional, so a bundler must not fail to resolve it before the error about bundling can appear.
-  const { Cron } = await import(/* webpackIgnore: true */ 'croner').catch((cause: unknown) => {
-    const message = "schedules get their times from the package croner: run 'npm install croner'";
+  return await import(/* webpackIgnore: true */ 'croner');
+}
+
+async function wallClockOf(cron: string): Promise<NextWallTime> {
+  const { Cron } = await loadCroner().catch((cause: unknown) => {
+    const message = "schedules get their times from the package croner, 11.2 or later: run 'npm install croner@latest'";
     throw new TrilhaError({ code: 'LIBRARY_MISSING', kind: 'unsupported', message }, { cause });
   });
   // croner takes a range's SUN for 7, also where the range begins on Sunday.
