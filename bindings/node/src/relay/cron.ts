@@ -11,10 +11,14 @@ const FIELD = String.raw`\*(/\d+)?|${ITEM}(,${ITEM})*`;
 /** What both libraries read alike. */
 const FORM = new RegExp(`^((${FIELD}) ){2,3}(${FIELD}|L) (${FIELD}) (${FIELD}|${VALUE}(L|#[1-5]))$`, 'i');
 
+interface Pattern {
+  nextRun(after: Date): Date | null;
+}
+
 type NextWallTime = (after: number) => number | undefined;
 
 /** The package allows any version, because an application without schedules may use an older one. */
-async function loadCroner(): Promise<typeof import('croner')> {
+async function loadCroner(): Promise<{ Cron: new (cron: string, options: object) => Pattern }> {
   const { version } = createRequire(__filename)('croner/package.json') as { version: string };
   if (version.localeCompare('11.2', 'en', { numeric: true }) < 0) throw new RangeError(`croner ${version} is too old`);
   // croner is optional, so a bundler must not fail to resolve it before the error about bundling can appear.
