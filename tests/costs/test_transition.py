@@ -22,7 +22,8 @@ def add_followers(app: Database, count: int) -> None:
     uuid = "printf('02000000-0000-7000-8000-%012d', aggregate_id)" if app.is_sqlite else "gen_random_uuid()"
     names = "" if app.is_sqlite else ", aggregate_type, aggregate_key"
     app.sql(f"INSERT INTO {{p}}outbox_build (build, changes_routes, starts{'_us' if app.is_sqlite else '_until'}) VALUES ('new', false, {far})",
-            "INSERT INTO {p}outbox_declared (build, type_pattern, name, place, role, move) VALUES ('new', '*', 'books', 'Bill', 'handler', 'm')",
+            "INSERT INTO {p}outbox_declared (build, type_pattern, name, place, lineage, role, move)"
+            " VALUES ('new', '*', 'books', 'Bill', 'Bill', 'handler', 'm')",
             f"INSERT INTO {{p}}outbox_move (type_pattern, move, step, destination_name, places, shared, since{'_us' if app.is_sqlite else ''})"
             f" VALUES ('*', 'm', 0, 'erp', '', false, {epoch}), ('*', 'm', 1, 'books', '', false, {epoch})",
             "INSERT INTO {p}outbox_transition VALUES ('erp'), ('books')",

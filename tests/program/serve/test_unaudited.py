@@ -29,6 +29,7 @@ ELSEWHERE |= {"trilha.jump-rule.changed"}  # PostgreSQL only; see restore_action
 ELSEWHERE |= {"trilha.instance.requested"}  # test_health.py
 ELSEWHERE |= {"trilha.consumer.reactivated"}  # by a trigger; see delivery_actions
 ELSEWHERE |= {"trilha.hashed-field.searched"}  # tests/log/search/test_api.py
+ELSEWHERE |= {"trilha.dead-letter-queue.retry-refused"}  # nothing is done; tests/log/browse/test_rewind.py
 ELSEWHERE |= {"trilha.set-aside.retried", "trilha.set-aside.discarded"}  # tests/kafka/pending.py
 ELSEWHERE |= {"trilha.partition.started", "trilha.partition.converted", "trilha.partition.opened"}  # tests/log/partition/test_partition.py
 
