@@ -2209,6 +2209,8 @@ CREATE TABLE billing.outbox_declared_schedule (
     name text NOT NULL,
     cron text NOT NULL,
     time_zone text NOT NULL,
+    message_type text NOT NULL,
+    destinations text NOT NULL,
     since timestamp with time zone NOT NULL
 );
 CREATE UNLOGGED TABLE billing.outbox_deferred_counter (

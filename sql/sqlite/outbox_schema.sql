@@ -476,11 +476,13 @@ FROM billing_outbox_declared d
 LEFT JOIN billing_outbox_move_current c ON c.type_pattern = d.type_pattern AND c.move = d.move;
 
 CREATE TABLE billing_outbox_declared_schedule (
-    build     TEXT NOT NULL,
-    name      TEXT NOT NULL,
-    cron      TEXT NOT NULL,
-    time_zone TEXT NOT NULL,
-    since_us  INTEGER NOT NULL,
+    build        TEXT NOT NULL,
+    name         TEXT NOT NULL,
+    cron         TEXT NOT NULL,
+    time_zone    TEXT NOT NULL,
+    message_type TEXT NOT NULL,
+    destinations TEXT NOT NULL,
+    since_us     INTEGER NOT NULL,
     CONSTRAINT outbox_declared_schedule_pkey PRIMARY KEY (build, name)
 ) STRICT, WITHOUT ROWID;
 

@@ -6,8 +6,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
+import { NestFactory } from '@nestjs/core';
 import { type Diagnostic, EventBusService } from 'trilha/nestjs';
-import type { OutboxRootOptions, Schedule } from 'trilha/outbox/nestjs';
+import { Handle, Message, OutboxModule, type OutboxRootOptions, type Schedule } from 'trilha/outbox/nestjs';
 import { testBusOptions, triggerSchedule, waitForOutbox } from 'trilha/testing';
 import { PACKAGE, PATIENCE_MS, copyOfDatabase, onPostgres, until } from './fixture.js';
 import { PROGRAM } from './program.js';
@@ -106,6 +107,48 @@ test('a mistake in a schedule stops the start, also without a relay', async (t) 
   await assert.rejects(startScheduling({ store, schedules: [good] }), /this process has no handler/);
 });
 
+test('a message function that cannot work stops the start', async (t) => {
+  const { start } = await open(t);
+  await assert.rejects(start(schedule(YEARLY, () => assert.fail('no price'))), /'report' cannot make.*no price/);
+  await assert.rejects(start(schedule(YEARLY, () => undefined as never)), /'report' must return a message/);
+});
+
+test("another application cannot take a running schedule's name", async (t) => {
+  const { store, start, listed } = await open(t);
+  class SweepDue extends Message<{ at: string }>('sweep.due', { aggregate: 'sweep', key: 'at' }) {}
+  class Sweeper {
+    @Handle(SweepDue, 'sweeper', { transaction: false })
+    sweep(): void {}
+  }
+  const schedules = schedule('0 0 2 2 *', (at) => new SweepDue({ at: at.toJSON() }));
+  const startOther = (install: boolean) =>
+    NestFactory.createApplicationContext(
+      { module: class Other {}, imports: [OutboxModule.forRoot({ store, schedules, install })], providers: [Sweeper] },
+      { logger: false, abortOnError: false },
+    ).then((app) => app.close());
+  const first = await start(schedule(YEARLY));
+  await until(async () => (await listed())?.cron === YEARLY);
+  for (const install of [true, false])
+    await assert.rejects(startOther(install), { code: 'SCHEDULE_NAME_TAKEN', message: /'report'.*report\.due/ });
+  await first.close();
+  await startOther(true);
+});
+
+test('the health of a process without a relay names its schedules until a worker has them', async (t) => {
+  const { start } = await open(t);
+  const bus = (await start(schedule(YEARLY), { relay: false })).get(EventBusService);
+  async function unrun(): Promise<string[]> {
+    const { findings = [], warnings = [] } = await bus.health(PATIENCE_MS);
+    return [...findings, ...warnings].filter(({ kind }) => kind === 'schedule_not_running').map(({ text }) => text);
+  }
+  await start(undefined);
+  assert.match((await unrun()).join(), /no process runs the schedule 'report'.*forRoot\(\)/);
+  const worker = await start(schedule(YEARLY));
+  await until(async () => (await unrun()).length === 0);
+  await worker.close();
+  assert.deepEqual(await unrun(), []);
+});
+
 test('three replicas with a wrong clock enqueue each occurrence once, and a web process none', async (t) => {
   const { start, calls, times, logged } = await open(t);
   const begun = Date.now();
@@ -145,7 +188,7 @@ test('a message function that throws is logged once, and its occurrence is not l
   const { start, times, logged, longDowntime } = await open(t);
   await longDowntime();
   let tries = 0;
-  await start(schedule(YEARLY, (at) => (++tries < 3 ? assert.fail('not yet') : reportAt(at))));
+  await start(schedule(YEARLY, (at) => (at < new Date() && ++tries < 3 ? assert.fail('not yet') : reportAt(at))));
   await until(() => times().length > 0);
   assert.deepEqual(times(), [NEW_YEAR]);
   assert.deepEqual(
@@ -158,7 +201,8 @@ test('a schedule that cannot go on is a finding of health until it does', async 
   const { start, times, delayed, longDowntime } = await open(t);
   await longDowntime();
   let fails = true;
-  const bus = (await start(schedule(YEARLY, (at) => (fails ? assert.fail() : reportAt(at))))).get(EventBusService);
+  const message = (at: Date): ReportDue => (fails && at < new Date() ? assert.fail() : reportAt(at));
+  const bus = (await start(schedule(YEARLY, message))).get(EventBusService);
   const findings = async () => (await bus.health(PATIENCE_MS)).findings ?? [];
   assert.equal((JSON.parse(await delayed('--count', '--json')) as { overdue: number }).overdue, 1);
   await until(async () => (await findings()).length > 0);

@@ -34,6 +34,6 @@ export function startScheduling(options: OutboxRootOptions, handle?: (name: stri
 if (require.main === module) {
   const [store, cron, step] = process.argv.slice(2);
   const dieIn = (reached: string): unknown => reached === step && process.kill(process.pid, 'SIGKILL');
-  const schedules = schedule(cron, (at) => (dieIn('message'), reportAt(at)));
+  const schedules = schedule(cron, (at) => (at < new Date() && dieIn('message'), reportAt(at)));
   void startScheduling({ store, schedules }, () => dieIn('handler'));
 }

@@ -1,11 +1,13 @@
 -- Recurring messages. src/outbox/outbox/recurring.h has the rules.
 
 CREATE TABLE {{p}}outbox_declared_schedule (
-    build     text NOT NULL,
-    name      text NOT NULL,
-    cron      text NOT NULL,
-    time_zone text NOT NULL,
-    since     timestamptz NOT NULL,
+    build        text NOT NULL,
+    name         text NOT NULL,
+    cron         text NOT NULL,
+    time_zone    text NOT NULL,
+    message_type text NOT NULL,
+    destinations text NOT NULL, -- the names and former names of the build's handlers, each followed by a line feed
+    since        timestamptz NOT NULL,
     CONSTRAINT outbox_declared_schedule_pkey PRIMARY KEY (build, name)
 );
 

@@ -10,6 +10,7 @@
 -- A known handler: is_active if it is the latest of its type and name, is_shared if it is retired, and has_work
 -- until it has ended. Its step is its ordinal.
 -- A debt: the shared destination, the handler's place, its move and its lineage.
+-- A build's schedule: its place lists the build's destinations, and is_active if that build starts or has a heartbeat.
 -- A step of a move: is_active if it has begun, and has_work until its destination has passed the time settled_ms after
 -- the move. A destination that the handler has left also has_work while a message of its type waits there.
 -- Its place lists the handler's lineages.

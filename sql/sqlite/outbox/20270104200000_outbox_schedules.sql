@@ -1,11 +1,13 @@
 -- Recurring messages. PostgreSQL's migration of this name explains the columns.
 
 CREATE TABLE {{p}}outbox_declared_schedule (
-    build     TEXT NOT NULL,
-    name      TEXT NOT NULL,
-    cron      TEXT NOT NULL,
-    time_zone TEXT NOT NULL,
-    since_us  INTEGER NOT NULL,
+    build        TEXT NOT NULL,
+    name         TEXT NOT NULL,
+    cron         TEXT NOT NULL,
+    time_zone    TEXT NOT NULL,
+    message_type TEXT NOT NULL,
+    destinations TEXT NOT NULL,
+    since_us     INTEGER NOT NULL,
     CONSTRAINT outbox_declared_schedule_pkey PRIMARY KEY (build, name)
 ) STRICT, WITHOUT ROWID;
 

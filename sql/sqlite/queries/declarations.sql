@@ -20,6 +20,13 @@ UNION ALL
 SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, 0, 0, 0, b.lineage, ''
 FROM {{p}}outbox_debt b
 UNION ALL
+SELECT 'schedule', s.message_type, s.name, s.destinations, '', 0,
+    coalesce(b.starts_us, 0) > ?20
+        OR EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND w.expected_us > ?20),
+    0, 0, '', ''
+FROM {{p}}outbox_declared_schedule s
+JOIN {{p}}outbox_build b ON b.build = s.build
+UNION ALL
 SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since_us IS NOT NULL, m.shared,
     last.settled_us > ?20 OR EXISTS (
         SELECT 1
@@ -52,7 +59,12 @@ ORDER BY 2, 5, 6, 3, 4;
 
 -- name: declare
 -- Under the write lock. The tables have a few rows for each handler, and need no index beyond their keys.
-SELECT ?3 IS NULL OR ?3 = (SELECT count(m.since_us) FROM {{p}}outbox_move m WHERE m.step > 0);
+SELECT ?3 IS NULL OR (?3 = (SELECT count(m.since_us) FROM {{p}}outbox_move m WHERE m.step > 0)
+    AND json_extract(?2, '$.namesakes') = (
+        SELECT count(*)
+        FROM json_each(?2, '$.schedules') s
+        JOIN {{p}}outbox_declared_schedule o
+            ON o.name = json_extract(s.value, '$.name') AND o.message_type <> json_extract(s.value, '$.type')));
 INSERT INTO {{p}}outbox_build (build, changes_routes, starts_us)
 VALUES (?1, json_extract(?2, '$.routes') = 'change', ?20 + ?4 * 1000)
 ON CONFLICT (build) DO UPDATE
@@ -64,8 +76,9 @@ SELECT ?1, json_extract(d.value, '$.type'), json_extract(d.value, '$.name'), jso
 FROM json_each(?2, '$.declared') d
 WHERE true
 ON CONFLICT DO NOTHING;
-INSERT INTO {{p}}outbox_declared_schedule (build, name, cron, time_zone, since_us)
-SELECT ?1, json_extract(s.value, '$.name'), json_extract(s.value, '$.cron'), json_extract(s.value, '$.time_zone'), ?20
+INSERT INTO {{p}}outbox_declared_schedule (build, name, cron, time_zone, message_type, destinations, since_us)
+SELECT ?1, json_extract(s.value, '$.name'), json_extract(s.value, '$.cron'), json_extract(s.value, '$.time_zone'),
+    json_extract(s.value, '$.type'), json_extract(s.value, '$.destinations'), ?20
 FROM json_each(?2, '$.schedules') s
 WHERE true
 ON CONFLICT DO NOTHING;

@@ -44,7 +44,8 @@ static trilha_status read_schedules(trilha_job *job, trilha_declaration *declara
   for (size_t i = 0; i < declaration->schedule_count; i++) {
     all[i] = (trilha_recurring_definition){.name = trilha_job_required(&given[i], "schedules.name"),
                                            .cron = trilha_job_required(&given[i], "schedules.cron"),
-                                           .time_zone = trilha_job_required(&given[i], "schedules.timeZone")};
+                                           .time_zone = trilha_job_required(&given[i], "schedules.timeZone"),
+                                           .message_type = trilha_job_required(&given[i], "schedules.type")};
     (void)trilha_error_copy(&job->invalid, &given[i].invalid);
   }
   declaration->schedules = all;
@@ -78,6 +79,9 @@ static void result_members(trilha_buffer *out, const trilha_declared_result *res
   trilha_json_close_array(out);
   put_routes(out, "missing", result->missing, result->missing_count);
   put_routes(out, "surplus", result->surplus, result->surplus_count);
+  trilha_json_open_array(out, "liveSchedules");
+  for (size_t i = 0; i < result->live_schedule_count; i++) trilha_json_put_item(out, result->live_schedules[i]);
+  trilha_json_close_array(out);
   trilha_json_put_text(out, "build", result->build);
 }
 
@@ -97,7 +101,7 @@ const trilha_job_kind trilha_declare_jobs[] = {
      .arguments = TRILHA_JOB_OUTBOX "handlers handlers.role handlers.type handlers.name handlers.place "
                                     "handlers.formerly handlers.from handlers.formerPlace handlers.inbox "
                                     "routes onlyEnqueues dryRun formerLine "
-                                    "schedules schedules.name schedules.cron schedules.timeZone",
+                                    "schedules schedules.name schedules.cron schedules.timeZone schedules.type",
      .without_log = true},
     {0},
 };

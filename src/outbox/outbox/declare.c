@@ -17,6 +17,7 @@ typedef struct plan {
   trilha_declared *items; /* the declaration's, which is a copy */
   trilha_handler_history history;
   trilha_move **moves; /* of each item; NULL once it runs only under its name */
+  int64_t namesakes;   /* of its schedules */
   trilha_declared_result *result;
 } plan;
 
@@ -109,6 +110,7 @@ static trilha_status place(plan *p, size_t index, trilha_error *err) {
 /* It also requests backfills, which must come before the routes. */
 static trilha_status make_plan(trilha_outbox *outbox, trilha_arena *arena, plan *p, trilha_error *err) {
   trilha_status status = trilha_handler_history_read(outbox, arena, &p->history, err);
+  if (status == TRILHA_OK) status = trilha_declared_schedules_check(p->declaration, &p->history, &p->namesakes, err);
   if (status == TRILHA_OK) status = trilha_handler_lineages_find(p->items, p->declaration->count, &p->history, err);
   if (status == TRILHA_OK) status = trilha_handler_moves_find(p->declaration, &p->history, p->moves, err);
   for (size_t i = 0; status == TRILHA_OK && i < p->declaration->count; i++)
@@ -188,19 +190,6 @@ static void write_declared(const plan *p, trilha_buffer *out) {
   trilha_json_close_array(out);
 }
 
-static void schedule_members(trilha_buffer *out, const trilha_recurring_definition *schedule) {
-  trilha_json_put_text(out, "name", schedule->name);
-  trilha_json_put_text(out, "cron", schedule->cron);
-  trilha_json_put_text(out, "time_zone", schedule->time_zone);
-}
-
-static void write_schedules(const plan *p, trilha_buffer *out) {
-  trilha_json_open_array(out, "schedules");
-  for (size_t i = 0; i < p->declaration->schedule_count; i++)
-    TRILHA_JSON_PUT_OBJECT(out, schedule_members, &p->declaration->schedules[i]);
-  trilha_json_close_array(out);
-}
-
 static void write_steps(const plan *p, trilha_buffer *out) {
   trilha_json_open_array(out, "steps");
   for (const trilha_move *move = p->history.moves; move != NULL; move = move->next) {
@@ -258,10 +247,11 @@ static trilha_status store_build(trilha_outbox *outbox, const plan *p, bool *ret
   char id[2 * TRILHA_SHA256_SIZE + 1];
   trilha_json_open(&out);
   write_declared(p, &out);
-  write_schedules(p, &out);
+  trilha_declared_schedules_write(p->declaration, &out);
   trilha_sha256(trilha_buffer_text(&out), digest);
   trilha_hex(digest, sizeof digest, id);
   trilha_json_put_string(&out, "build", id);
+  trilha_json_put_number(&out, "namesakes", p->namesakes);
   write_steps(p, &out);
   write_known(p, &out);
   write_former(p, &out);
@@ -277,7 +267,8 @@ static trilha_status store_build(trilha_outbox *outbox, const plan *p, bool *ret
   return trilha_statement_on_outbox(outbox->store, trilha_sql_declare(&params, require_stored, ret_is_stale), err);
 }
 
-/* A step that begins between the plan and its storing would find this build without the handler's new destination. */
+/* A step that begins between the plan and its storing would find this build without the handler's new destination.
+ * Likewise, two applications that start together would both get a schedule's name. */
 static trilha_status plan_and_store(trilha_outbox *outbox, trilha_arena *arena, plan *p, trilha_error *err) {
   for (int tries = 1;; tries++) {
     trilha_error own = {0};
@@ -328,6 +319,7 @@ trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declarat
   status = declaration->dry_run || declaration->only_enqueues ? make_plan(outbox, arena, &p, &own)
                                                               : plan_and_store(outbox, arena, &p, &own);
   if (status == TRILHA_OK) status = trilha_declared_routes_check(outbox, &copy, &p.history, ret_result, &own);
+  if (status == TRILHA_OK) status = trilha_declared_schedules_list(&p.history, ret_result, &own);
   if (status == TRILHA_OK) return TRILHA_OK;
   return strcmp(own.code, "DESTINATIONS_MAX") == 0 ? refuse_destination(&p, error) : trilha_error_copy(error, &own);
 }

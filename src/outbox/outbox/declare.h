@@ -83,14 +83,16 @@ typedef struct trilha_declared_result {
   size_t missing_count;
   trilha_route_name *surplus; /* with TRILHA_ROUTES_KEEP, installed routes that it would ask to remove */
   size_t surplus_count;
+  trilha_text *live_schedules; /* the names that live builds declare; one may repeat */
+  size_t live_schedule_count;
   trilha_text build; /* for trilha_relay_set_build() */
 } trilha_declared_result;
 
 /* Call it before the relay starts, which must follow within 30 s. The result borrows from the arena and the items.
  *
- * Errors: CONFLICT (HANDLER_RENAMED, HANDLER_AMBIGUOUS, HANDLER_INBOX_CHANGED, HANDLER_NAME_TAKEN, BACKFILL_REFUSED),
- * which changes nothing; INVALID (PATTERN_INVALID, DESTINATION_INVALID), USAGE (BACKFILL_FROM_INVALID), LIMIT
- * (DESTINATIONS_MAX), DENIED, and those of the store. */
+ * Errors: CONFLICT (HANDLER_RENAMED, HANDLER_AMBIGUOUS, HANDLER_INBOX_CHANGED, HANDLER_NAME_TAKEN, BACKFILL_REFUSED,
+ * SCHEDULE_NAME_TAKEN), which changes nothing; INVALID (PATTERN_INVALID, DESTINATION_INVALID), USAGE
+ * (BACKFILL_FROM_INVALID), LIMIT (DESTINATIONS_MAX), DENIED, and those of the store. */
 trilha_status trilha_outbox_declare(trilha_outbox *outbox, const trilha_declaration *declaration, trilha_arena *arena,
                                     trilha_declared_result *ret_result, trilha_error *error) TRILHA_MUST_USE;
 

@@ -2,6 +2,7 @@
 #ifndef TRILHA_OUTBOX_DECLARE_INTERNAL_H
 #define TRILHA_OUTBOX_DECLARE_INTERNAL_H
 
+#include "base/text.h"
 #include "outbox/declare.h"
 #include "outbox/outbox.h"
 
@@ -40,12 +41,21 @@ typedef struct trilha_debt {
   trilha_text type_pattern, lineage;
 } trilha_debt;
 
+/* One build's declaration of a schedule. */
+typedef struct trilha_stored_schedule {
+  struct trilha_stored_schedule *next;
+  trilha_text name, message_type;
+  trilha_text destinations; /* the names and former names of the build's handlers, each followed by a line feed */
+  bool is_live;
+} trilha_stored_schedule;
+
 typedef struct trilha_handler_history {
   trilha_arena *arena;
   trilha_past_route *routes;
   trilha_known_handler *known;
   trilha_move *moves;
   trilha_debt *debts;
+  trilha_stored_schedule *schedules;
   int64_t begun_steps; /* without each move's first */
 } trilha_handler_history;
 
@@ -76,6 +86,16 @@ bool trilha_move_has(const trilha_move *move, trilha_text lineage);
 trilha_status trilha_declared_routes_check(trilha_outbox *outbox, const trilha_declaration *declaration,
                                            const trilha_handler_history *history, trilha_declared_result *result,
                                            trilha_error *err) TRILHA_MUST_USE;
+
+/* declared_schedules.c: refuses a name that another application has. It counts the *namesakes*, which are the stored
+ * schedules that have a declared one's name and another type. */
+trilha_status trilha_declared_schedules_check(const trilha_declaration *declaration,
+                                              const trilha_handler_history *history, int64_t *ret_namesakes,
+                                              trilha_error *err) TRILHA_MUST_USE;
+/* Adds the member "schedules" of a build's document. */
+void trilha_declared_schedules_write(const trilha_declaration *declaration, trilha_buffer *out);
+trilha_status trilha_declared_schedules_list(const trilha_handler_history *history, trilha_declared_result *result,
+                                             trilha_error *err) TRILHA_MUST_USE;
 
 static inline bool trilha_role_handles(trilha_role role) {
   return role != TRILHA_ROLE_ROUTE && role != TRILHA_ROLE_OWNER;

@@ -34,6 +34,13 @@ static trilha_status add_row(void *user, const trilha_sql_declarations_row *borr
     h->debts = debt;
     return TRILHA_OK;
   }
+  if (trilha_text_is(row.kind, "schedule")) {
+    trilha_stored_schedule *schedule = trilha_arena_alloc(h->arena, sizeof *schedule);
+    if (schedule == NULL) return trilha_error_no_memory(err);
+    *schedule = (trilha_stored_schedule){h->schedules, row.name, row.type_pattern, row.place, row.is_active};
+    h->schedules = schedule;
+    return TRILHA_OK;
+  }
   if (trilha_text_is(row.kind, "known")) {
     trilha_known_handler *known = trilha_arena_alloc(h->arena, sizeof *known);
     if (known == NULL) return trilha_error_no_memory(err);

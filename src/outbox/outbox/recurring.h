@@ -4,6 +4,8 @@
  * any number of replicas may offer the same one.
  *
  * - One definition of a name is *in force*. It stays so while a live build declares it (declare.h).
+ * - A name belongs to one application. Its declaration is refused while a live build has it with another message type,
+ *   unless the two builds' handlers share a name or a former name.
  * - Each occurrence is an aggregate of its own, so a dead one holds no later one.
  * - While an earlier occurrence runs or retries, a new one waits as a delayed message, and the next replaces it.
  * - Nothing is stored of an occurrence before it is due, apart from its time. */
@@ -15,6 +17,7 @@
 /* The outbox only compares `cron` and `time_zone`. */
 typedef struct trilha_recurring_definition {
   trilha_text name, cron, time_zone;
+  trilha_text message_type; /* only a declaration needs it */
 } trilha_recurring_definition;
 
 /* Times are milliseconds since 1970. */

@@ -21,9 +21,11 @@
 
 enum { RACERS = 4, RACED = 20, LIST_SIZE = 512 };
 
-#define REPORT(cron) ((trilha_recurring_definition){TRILHA_TEXT("report"), TRILHA_TEXT(cron), TRILHA_TEXT("UTC")})
-#define HOURLY       REPORT("0 * * * *")
-#define DAILY        REPORT("0 0 * * *")
+#define REPORT(cron)                                                                           \
+  ((trilha_recurring_definition){TRILHA_TEXT("report"), TRILHA_TEXT(cron), TRILHA_TEXT("UTC"), \
+                                 TRILHA_TEXT("report.due")})
+#define HOURLY REPORT("0 * * * *")
+#define DAILY  REPORT("0 0 * * *")
 
 typedef struct world {
   trilha_producer p;
@@ -226,6 +228,80 @@ static void a_change_after_downtime_counts_from_the_first_missed_occurrence(void
   end(&w);
 }
 
+/* Declares the schedule with that type, in a build that handles it under `name` and also routes it to "audit". */
+static trilha_status start(trilha_outbox *outbox, const char *type, const char *name, const char *formerly) {
+  trilha_recurring_definition schedule = HOURLY;
+  schedule.message_type = trilha_text_of(type);
+  const trilha_declared items[] = {
+      {.role = TRILHA_ROLE_HANDLER,
+       .type_pattern = schedule.message_type,
+       .name = trilha_text_of(name),
+       .formerly = formerly != NULL ? trilha_text_of(formerly) : (trilha_text){0}},
+      {.role = TRILHA_ROLE_ROUTE, .type_pattern = schedule.message_type, .name = TRILHA_TEXT("audit")}};
+  const trilha_declaration declaration = {.items = items, .count = 2, .schedules = &schedule, .schedule_count = 1};
+  trilha_arena arena = {0};
+  trilha_declared_result result;
+  trilha_error err = {0};
+  const trilha_status status = trilha_outbox_declare(outbox, &declaration, &arena, &result, &err);
+  trilha_arena_done(&arena);
+  return status == TRILHA_CONFLICT && strcmp(err.code, "SCHEDULE_NAME_TAKEN") != 0 ? TRILHA_INVALID : status;
+}
+
+static void a_name_belongs_to_one_application_while_it_runs(void **state) {
+  world w = {.p = trilha_producer_open(*state, true), .outbox = trilha_producer_outbox(*state)};
+  char stored[16];
+  assert_int_equal(start(w.outbox, "report.due", "reports", NULL), TRILHA_OK);
+  assert_int_equal(start(w.outbox, "sweep.due", "report", NULL), TRILHA_CONFLICT);
+  trilha_producer_text(&w.p, "SELECT count(*) FROM {p}outbox_route WHERE type_pattern = 'sweep.due'", stored,
+                       sizeof stored);
+  assert_string_equal(stored, "0");
+
+  /* A second pool of workers. */
+  assert_int_equal(start(w.outbox, "report.due", "mail", NULL), TRILHA_OK);
+  end_builds(&w);
+
+  /* A new type, then another with a rename, and a rollback. */
+  assert_int_equal(start(w.outbox, "report.due", "reports", NULL), TRILHA_OK);
+  assert_int_equal(start(w.outbox, "report.asked", "reports", NULL), TRILHA_OK);
+  assert_int_equal(start(w.outbox, "summary.due", "summaries", "reports"), TRILHA_OK);
+  assert_int_equal(start(w.outbox, "report.due", "reports", NULL), TRILHA_OK);
+  end_builds(&w);
+  assert_int_equal(start(w.outbox, "sweep.due", "report", NULL), TRILHA_OK);
+  end(&w);
+}
+
+typedef struct applicant {
+  trilha_outbox *outbox;
+  char name[16];
+  trilha_status status;
+} applicant;
+
+static void *apply(void *user) {
+  applicant *a = user;
+  a->status = start(a->outbox, a->name, a->name, NULL);
+  return NULL;
+}
+
+static void of_applications_that_start_together_one_gets_the_name(void **state) {
+  world w = {.p = trilha_producer_open(*state, true), .outbox = trilha_producer_outbox(*state)};
+  pthread_t threads[RACERS];
+  applicant all[RACERS];
+  int refused = 0;
+  for (int i = 0; i < RACERS; i++) {
+    all[i] = (applicant){.outbox = trilha_producer_outbox(*state)};
+    (void)snprintf(all[i].name, sizeof all[i].name, "app%d", i);
+  }
+  for (int i = 0; i < RACERS; i++) assert_int_equal(pthread_create(&threads[i], NULL, apply, &all[i]), 0);
+  for (int i = 0; i < RACERS; i++) {
+    assert_int_equal(pthread_join(threads[i], NULL), 0);
+    assert_true(all[i].status == TRILHA_OK || all[i].status == TRILHA_CONFLICT);
+    refused += all[i].status == TRILHA_CONFLICT;
+    trilha_outbox_close(all[i].outbox);
+  }
+  assert_int_equal(refused, RACERS - 1);
+  end(&w);
+}
+
 static void *race(void *outbox) {
   trilha_status status = TRILHA_OK;
   for (int hour = 1; status == TRILHA_OK && hour <= RACED; hour++) {
@@ -263,6 +339,8 @@ int main(void) {
       TEST(an_occurrence_that_fails_alone_for_a_day_gives_way),
       TEST(a_definition_stays_in_force_while_a_live_build_has_it),
       TEST(a_change_after_downtime_counts_from_the_first_missed_occurrence),
+      TEST(a_name_belongs_to_one_application_while_it_runs),
+      TEST(of_applications_that_start_together_one_gets_the_name),
       TEST(replicas_that_race_leave_the_first_occurrence_and_the_latest),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

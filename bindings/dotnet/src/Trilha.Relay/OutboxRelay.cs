@@ -133,6 +133,7 @@ internal sealed class OutboxRelay(
                 or "HANDLER_AMBIGUOUS"
                 or "HANDLER_INBOX_CHANGED"
                 or "HANDLER_NAME_TAKEN"
+                or "SCHEDULE_NAME_TAKEN"
                 or "BACKFILL_REFUSED"
                 or "BACKFILL_FROM_INVALID"
                 or "DESTINATIONS_MAX";

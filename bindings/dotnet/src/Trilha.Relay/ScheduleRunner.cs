@@ -13,7 +13,13 @@ internal sealed class ScheduleRunner(TrilhaHost host, ScheduleDefinition schedul
 
     /// <summary>The relay of its outbox, whose heartbeat keeps the declaration live.</summary>
     public RelayArguments Relay => relay;
-    public DeclaredSchedule Declared => new(schedule.StoredName, schedule.Times.Cron, schedule.Times.TimeZone);
+    public DeclaredSchedule Declared =>
+        new(
+            schedule.StoredName,
+            schedule.Times.Cron,
+            schedule.Times.TimeZone,
+            schedule.Module.FindMessage(schedule.Message)!.Name
+        );
 
     public static List<ScheduleRunner> AllOf(
         TrilhaHost host,

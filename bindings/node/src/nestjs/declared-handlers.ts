@@ -24,6 +24,7 @@ import {
 } from './discovery.js';
 import { refuseLazyHandlers } from './lazy-modules.js';
 import type { UnroutedTypes } from './unrouted-types.js';
+import type { UnrunSchedules } from './unrun-schedules.js';
 
 /** How long after the bus has opened the application may still be starting, before that is logged. */
 const START_WAIT_MS = 10_000;
@@ -105,6 +106,8 @@ export class DeclaredHandlers {
   whyNotReady: (() => Promise<string | undefined>) | undefined;
   /** OutboxModule.forRoot()'s. */
   unroutedTypes: UnroutedTypes | undefined;
+  /** OutboxModule.forRoot()'s, with `relay: false`. */
+  unrunSchedules: UnrunSchedules | undefined;
   readonly #startTimer: NodeJS.Timeout;
   readonly all: DeclaredHandler[] = [];
   readonly #bus: EventBus;

@@ -97,11 +97,12 @@ export class EventBusService
     };
   }
 
-  /** It also names declared handlers and relays that have not started, and types without a route. They leave the status 'up'; a route that is missing under `install: false` does not. */
+  /** It also names declared handlers and relays that have not started, types without a route, and schedules that no process runs. They leave the status 'up'; a route that is missing under `install: false` does not. */
   override async health(timeoutMs = 2000): Promise<Health> {
     const routes = this.declared.whyNotReady?.();
     const unrouted = this.declared.unroutedTypes?.faults();
-    const [health, notReady, unroutedFaults] = await Promise.all([
+    const unrun = this.declared.unrunSchedules?.faults();
+    const [health, notReady, unroutedFaults, unrunFaults] = await Promise.all([
       super.health(timeoutMs),
       routes &&
         within(
@@ -109,6 +110,7 @@ export class EventBusService
           routes.then((why) => ({ why })),
         ),
       unrouted && within(timeoutMs, unrouted),
+      unrun && within(timeoutMs, unrun),
     ]);
     if (routes !== undefined && health.status === 'up' && (notReady === undefined || notReady.why !== undefined))
       return {
@@ -117,7 +119,7 @@ export class EventBusService
         message: notReady?.why ?? `the outbox did not answer within ${timeoutMs} ms`,
       };
     if (health.status === 'down') return health;
-    const faults = [this.declared.notStarted() ?? [], unroutedFaults ?? []].flat();
+    const faults = [this.declared.notStarted() ?? [], unroutedFaults ?? [], unrunFaults ?? []].flat();
     const message = faults.find(({ level }) => level === 'error')?.message;
     return { ...withHostFaults(health, faults), ...(message && { message }) };
   }

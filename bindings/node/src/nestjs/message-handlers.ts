@@ -9,7 +9,7 @@ import { majorOf, refuseSharedType } from '../outbox/message.js';
 import { sharedConsumerError } from '../outbox/shared-consumers.js';
 import { type OutboxHandler, type RelayOptions, outboxUrl } from '../relay/relay.js';
 import { type Route, routeCommand, routesOf, storedRoutes } from '../relay/routes.js';
-import type { Schedule } from '../relay/schedules.js';
+import type { Schedules } from '../relay/schedules.js';
 import type { KnownOutbox, Session } from '../session/session.js';
 import { whenDatabaseAnswers } from './database-wait.js';
 import { itemsOfRoutes, withoutDataInErrors } from './destination-handlers.js';
@@ -19,6 +19,7 @@ import { OUTBOX_WAIT_MS, OutboxDeclaration } from './outbox-declaration.js';
 import type { RelayItem } from './placement.js';
 import { UNHANDLED_IN_TEST, dropOnly, droppingHandler, stopDropping, typesBeyond } from './test-routes.js';
 import { UnroutedTypes, routeRemedy } from './unrouted-types.js';
+import { UnrunSchedules } from './unrun-schedules.js';
 
 const TEST_CLEANUP_WAIT_MS = 10_000;
 
@@ -36,7 +37,7 @@ export interface HandlerSettings {
   relay: false | RelayOptions | undefined;
   /** Those of `install.routes`. */
   routes: Record<string, string | readonly string[]> | undefined;
-  schedules: readonly Schedule[] | undefined;
+  schedules: Schedules | null;
 }
 
 /** @internal */
@@ -80,13 +81,14 @@ export class MessageHandlers {
       ...this.byType().map((methods) => this.itemOf(methods)),
       ...itemsOfRoutes(routesOf(routes), others, relay),
     ];
-    const schedules = inTest ? [] : this.settings.schedules;
+    const schedules = inTest ? null : this.settings.schedules;
     const declaration = new OutboxDeclaration(session, outbox, {
       installs,
       relays: relay !== false,
       inTest,
-      schedules,
+      schedules: relay === false ? undefined : schedules?.declared(),
     });
+    if (relay === false && schedules) declared.unrunSchedules = new UnrunSchedules(session, outbox, schedules.names);
     this.declaration = declaration;
     declared.unroutedTypes = this.unrouted = new UnroutedTypes(session, outbox, routeRemedy(installs, schema));
     if (!inTest && (relay === false || this.methods.size === 0)) this.unrouted.watchLoadedTypes();

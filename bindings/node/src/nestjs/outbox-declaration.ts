@@ -3,11 +3,10 @@ import { TrilhaError } from '../foundation/errors.js';
 import { clearInterval, now, setInterval, sleep, within } from '../foundation/timers.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
-import { type DeclarationResult, declareHandlers } from '../relay/declaration.js';
+import { type DeclarationResult, type DeclaredSchedule, declareHandlers } from '../relay/declaration.js';
 import { BUILD, type OutboxHandler, type OutboxLocation, type RelayOptions, RunningRelay } from '../relay/relay.js';
 import { inFlightArguments, relayLimits } from '../relay/relay-limits.js';
 import { type Route, expectNoRoute, routeCommand } from '../relay/routes.js';
-import type { Schedule } from '../relay/schedules.js';
 import { completeAdvice } from '../session/native.js';
 import type { Session } from '../session/session.js';
 import { whenDatabaseAnswers } from './database-wait.js';
@@ -26,13 +25,13 @@ export interface DeclarationSettings {
   installs: boolean;
   relays: boolean;
   inTest: boolean;
-  schedules?: readonly Schedule[];
+  schedules?: readonly DeclaredSchedule[];
 }
 
 type Outcome = DeclarationResult | TrilhaError;
 
 /** The code is wrong, and not the database. */
-const isRefusal = ({ code }: TrilhaError): boolean => /^(HANDLER_|PATTERN_|DESTINATION|BACKFILL_)/.test(code);
+const isRefusal = ({ code }: TrilhaError): boolean => /^(HANDLER_|PATTERN_|DESTINATION|BACKFILL_|SCHEDULE_)/.test(code);
 
 const giveBack: OutboxHandler = (_envelope, delivery) => {
   (delivery as RunningDelivery).skipReport();

@@ -137,10 +137,11 @@ function providers(moduleOptions: InjectionToken): Provider[] {
     EventBusHealthIndicator,
     {
       provide: MessageHandlers,
-      inject: [ROOT_OPTIONS, moduleOptions, EventBusService, ModuleRef],
+      inject: [ROOT_OPTIONS, moduleOptions, Schedules, EventBusService, ModuleRef],
       useFactory: (
-        { client, install = true, relay, schedules }: OutboxRootOptions,
+        { client, install = true, relay }: OutboxRootOptions,
         { schema, url }: { schema: string; url?: string },
+        schedules: Schedules | null,
         ...rest: [EventBusService, ModuleRef]
       ) => {
         const routes = typeof install === 'object' ? install.routes : undefined;

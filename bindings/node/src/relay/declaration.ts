@@ -1,7 +1,6 @@
 // The job declareHandlers, whose rules are in the library's outbox/declare.h.
 import type { Session } from '../session/session.js';
 import type { OutboxLocation } from './relay.js';
-import type { Schedule } from './schedules.js';
 
 /** @internal One type of one handler, or a route whose handler runs elsewhere. */
 export interface Declared {
@@ -12,6 +11,15 @@ export interface Declared {
   place?: string;
   formerly?: string;
   from?: string;
+}
+
+/** @internal */
+export interface DeclaredSchedule {
+  name: string;
+  cron: string;
+  timeZone: string;
+  /** Of its messages. */
+  type: string;
 }
 
 /** @internal */
@@ -32,6 +40,8 @@ export interface DeclarationResult {
   handlers: Placement[];
   missing: { type: string; destination: string }[];
   surplus: { type: string; destination: string }[];
+  /** The names that live builds declare. */
+  liveSchedules: string[];
   build: string | null;
 }
 
@@ -40,7 +50,7 @@ export interface DeclarationMode {
   routes: 'change' | 'keep';
   /** Adds routes, and stores nothing else. */
   onlyEnqueues: boolean;
-  schedules?: readonly Schedule[];
+  schedules?: readonly DeclaredSchedule[];
 }
 
 /** @internal */
@@ -58,7 +68,6 @@ export async function declareHandlers(
     formerly,
     from,
   }));
-  const schedules = mode.schedules?.map(({ name, cron, timeZone }) => ({ name, cron, timeZone }));
-  const options = { ...location, ...mode, handlers, schedules, formerLine: "formerly: '{}'" };
+  const options = { ...location, ...mode, handlers, formerLine: "formerly: '{}'" };
   return (await session.job('declareHandlers', options)) as DeclarationResult;
 }

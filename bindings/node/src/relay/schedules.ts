@@ -7,6 +7,7 @@ import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import type { KnownOutbox, Session } from '../session/session.js';
 import type { RunningWorker } from '../session/worker.js';
 import { CronTimes } from './cron.js';
+import type { DeclaredSchedule } from './declaration.js';
 
 /** Enqueues one message at each time of a cron expression, however many replicas run. */
 export interface Schedule {
@@ -20,6 +21,7 @@ export interface Schedule {
    * Returns the message of the occurrence at that time. Several replicas may call it, so let it depend only on `at`.
    *
    * The message gets an aggregate and ids of its own, and `at` as its `occurred_at`.
+   * The start also calls it for the next time, to learn the message's type.
    */
   message: (at: Date) => OutboxMessage;
 }
@@ -86,6 +88,28 @@ export class Schedules {
     return new Schedules(all, session, location, outbox);
   }
 
+  get names(): string[] {
+    return this.#all.map(({ name }) => name);
+  }
+
+  /** Makes each one's next message, to learn its type. */
+  declared(): DeclaredSchedule[] {
+    return this.#all.map((schedule) => {
+      const { name, cron, timeZone, times } = schedule;
+      try {
+        return {
+          name,
+          cron,
+          timeZone,
+          type: this.#occurrence(schedule, times.next(Date.now())).message_type as string,
+        };
+      } catch (error) {
+        const cause = error instanceof Error ? error.message : String(error);
+        throw invalidArgument(`the schedule '${name}' cannot make its next message: ${cause}`);
+      }
+    });
+  }
+
   /** Runs them until that relay stops. Its build must declare them. */
   runBeside(relay: RunningWorker): void {
     const goesOn = (): boolean => !relay.ended && !relay.stopping && !this.#session.closing;
@@ -101,9 +125,7 @@ export class Schedules {
   async trigger(name: string, at: Date | undefined): Promise<void> {
     const schedule = this.#all.find((each) => each.name === name);
     if (schedule === undefined)
-      throw invalidArgument(
-        `there is no schedule '${name}': use one of ${this.#all.map((each) => each.name).join(', ')}`,
-      );
+      throw invalidArgument(`there is no schedule '${name}': use one of ${this.names.join(', ')}`);
     const time = at?.getTime() ?? schedule.times.next((this.#session.test.now?.() ?? new Date()).getTime());
     await this.#session.job('triggerSchedule', { ...this.#location, name, ...this.#occurrence(schedule, time) });
   }
@@ -137,7 +159,7 @@ export class Schedules {
     return (await step({ next: times.next(Math.max(now, done)), ...occurrence })).wait_ms;
   }
 
-  #occurrence({ name, message }: Parsed, at: number): object {
+  #occurrence({ name, message }: Parsed, at: number): Record<string, unknown> {
     const made = message(new Date(at));
     if (typeof made?.message_type !== 'string') {
       if (made instanceof Promise) made.catch(() => undefined);

@@ -96,6 +96,10 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
     SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false, b.lineage, ''
     FROM {{p}}outbox_debt b
     UNION ALL
+    SELECT 'schedule', s.message_type, s.name, s.destinations, '', 0,
+        s.build NOT IN (SELECT {{p}}outbox_builds_gone(true)), false, false, '', ''
+    FROM {{p}}outbox_declared_schedule s
+    UNION ALL
     SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
         last.settled_at > now() OR EXISTS (
             SELECT
@@ -125,7 +129,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
 $$;
 
 -- Stores a build's declarations, and adds its routes if the caller may. False: a move has begun since the caller read
--- p_steps begun steps, and nothing was stored. It runs as the caller, to see the caller's privileges.
+-- p_steps begun steps, or its schedules' namesakes have changed, and nothing was stored. It runs as the caller, to see
+-- the caller's privileges.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declare(p_build text, p_declaration jsonb, p_steps bigint, p_start_ms bigint)
     RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
@@ -145,6 +150,12 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declare_build(p_build text, p_declaration
 BEGIN
     LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE;
     IF p_steps <> (SELECT count(m.since) FROM {{p}}outbox_move m WHERE m.step > 0) THEN RETURN false; END IF;
+    IF p_steps IS NOT NULL AND (p_declaration ->> 'namesakes')::bigint <> (
+            SELECT count(*)
+            FROM jsonb_to_recordset(p_declaration -> 'schedules') s (name text, type text)
+            JOIN {{p}}outbox_declared_schedule o ON o.name = s.name AND o.message_type <> s.type) THEN
+        RETURN false;
+    END IF;
     INSERT INTO {{p}}outbox_build AS b (build, changes_routes, starts_until)
     VALUES (p_build, false, clock_timestamp() + p_start_ms * interval '1 ms')
     ON CONFLICT (build) DO UPDATE
@@ -154,9 +165,10 @@ BEGIN
     FROM jsonb_to_recordset(p_declaration -> 'declared')
         d (type text, name text, place text, lineage text, role text, move text, label text)
     ON CONFLICT DO NOTHING;
-    INSERT INTO {{p}}outbox_declared_schedule (build, name, cron, time_zone, since)
-    SELECT p_build, s.name, s.cron, s.time_zone, clock_timestamp()
-    FROM jsonb_to_recordset(p_declaration -> 'schedules') s (name text, cron text, time_zone text)
+    INSERT INTO {{p}}outbox_declared_schedule (build, name, cron, time_zone, message_type, destinations, since)
+    SELECT p_build, s.name, s.cron, s.time_zone, s.type, s.destinations, clock_timestamp()
+    FROM jsonb_to_recordset(p_declaration -> 'schedules')
+        s (name text, cron text, time_zone text, type text, destinations text)
     ON CONFLICT DO NOTHING;
     -- A build that was taken for ended may have missed its handler's move, and must not bring the former route back.
     UPDATE {{p}}outbox_declared d

@@ -70,7 +70,7 @@ internal sealed record DeclareArguments(
     IReadOnlyList<DeclaredSchedule> Schedules
 );
 
-internal sealed record DeclaredSchedule(string Name, string Cron, string TimeZone);
+internal sealed record DeclaredSchedule(string Name, string Cron, string TimeZone, string Type);
 
 internal sealed record ScheduleState(
     long Now,
