@@ -141,14 +141,16 @@ def change_cursors(world, colony, *words):
 
 @operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), colony=COLONIES, type=(PLACED, SEALED))
 def rewind_consumer(world, colony, type):
-    """Moves a cursor to the start of the log. The type's events are then owed again, except those that had a dead letter."""
+    """Moves a cursor to the start of the log. The type's events are then owed again, also those whose dead letter is closed."""
     world.state.setdefault("rewound", set()).add(colony)
     world.model.allow_repeats(colony)
     create_cursors(world, colony)
     properties.note_dead_letters(world)
     with world.outside.lock:
         if moved := change_cursors(world, colony, "move", "--type", type, "--after", "start"):
-            world.model.done[colony] -= {item for item in world.model.items if item.type == type and (colony, item.id) not in world.model.failed}
+            for item in (each for each in world.model.items if each.type == type):
+                world.model.done[colony].discard(item)
+                item.excused.discard(colony)
     return None if moved else IDLE
 
 
