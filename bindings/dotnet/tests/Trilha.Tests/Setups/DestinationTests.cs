@@ -145,6 +145,8 @@ public class DestinationTests
     public async Task A_mistake_stops_the_start(string advice)
     {
         await using App app = new(Store.Sqlite);
+        app.Purchasing = t =>
+            _ = advice == "is retired, but" ? t.Message<Approved>("order.approved", to: "forecast") : t;
         app.Register = services =>
             _ = advice == "differ in movingFrom" ? services.AddTrilhaInboxGuard("budget") : services;
         app.Budget = t =>
@@ -154,7 +156,7 @@ public class DestinationTests
                 "would run twice" => t.HandleAt<Approved, Scripted>("forecast", movingFrom: "budget"),
                 "is declared twice" => t.HandleAt<Exported, Scripted>("erp"),
                 "cannot move from" => t.Handle<Approved, Forecast>(movingFrom: "purchasing"),
-                "is retired, but" => t.Handle<Approved, Forecast>(retired: true),
+                "is retired, but" => t.HandleAt<Approved, Forecast>("forecast", retired: true),
                 "differ in movingFrom" => t.Handle<Approved, Forecast>(movingFrom: "forecast"),
                 _ => t.Handle<Approved, Forecast>(from: DateTimeOffset.MinValue),
             };
