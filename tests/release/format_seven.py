@@ -70,9 +70,12 @@ def use_mention(site):
     assert stored and sorted(site.query("SELECT * FROM {core}erased_mention"), key=str) == stored
 
 
+def assert_places_are_migrated(site):
+    assert site.query("SELECT name, inbox FROM {shipping}outbox_known_handler WHERE is_latest") == [{"name": "sorter", "inbox": "depot"}]
+
+
 def use(site):
     """What a database of 0.7.0 must still do after the upgrade."""
     use_causes(site)
     use_mention(site)
     assert site.query(f"SELECT {', '.join(PLACE)} FROM {{shipping}}outbox_handler_place") == [PLACE]
-    assert site.query("SELECT name, inbox FROM {shipping}outbox_known_handler WHERE is_latest") == [{"name": "sorter", "inbox": "depot"}]
