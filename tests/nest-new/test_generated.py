@@ -130,9 +130,9 @@ def use_the_other_providers(name: str, **variables: str) -> None:
         assert answer == {"calls": ["accepted", "committed", *["consumed"] * 2, *["subscribed"] * 2], "health": "up"}, (answer, (app / "log").read_text())
 
 
-def run_the_shop(app: Path, url: str) -> None:
+def run_the_shop(app: Path, specs: list[str], url: str) -> None:
     """The guide's test leaves out a module, and must work before the whole shop has stored its routes."""
-    for spec in ("orders.spec", "place.spec", "shop.spec"):
+    for spec in specs:
         said = shell(f"DATABASE_URL='{url}' npm test -- {spec}", app)
         assert "1 passed" in said, said
 
@@ -159,15 +159,17 @@ def test_the_files_of_the_guide_compile_and_pass_its_test() -> None:
     shop = [line for name, text in files if ".spec." not in name for line in text.splitlines() if line]
     assert len(shop) < 100, len(shop)
     files.append(("src/shop.spec.ts", (HERE / "shop.spec.ts.txt").read_text(encoding="utf-8")))
+    specs = [name for name, _ in files if ".spec." in name]
+    assert specs[0] == "src/orders.spec.ts", specs
     for kind in ("esm", "cjs"):
         app = generate(f"guide-{kind}", f"--type {kind}")
         for name, text in files:
             (app / name).write_text(text if kind == "esm" else text.replace(".js'", "'"), encoding="utf-8")
         shell("npm run build", app)
         with Deployment("postgresql", sys.argv[1]) as site:
-            run_the_shop(app, site.url())
+            run_the_shop(app, specs, site.url())
         edit(app / "src/shop.module.ts", "type: 'postgres', url", "type: 'better-sqlite3', database: 'shop.db'")
-        run_the_shop(app, "sqlite:shop.db")
+        run_the_shop(app, specs, "sqlite:shop.db")
 
 
 threading.Thread(target=COLLECTOR.serve_forever, daemon=True).start()
