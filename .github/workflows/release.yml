@@ -1,4 +1,4 @@
-# A pushed tag is built, tested and published. A run that is started by hand publishes nothing. See CONTRIBUTING.md.
+# A pushed tag is built, tested and published. A run that is started by hand publishes nothing. See tools/release_steps/README.md.
 name: release
 on:
   push:
@@ -29,7 +29,7 @@ jobs:
         run: |
           tools/release check-tag "$GITHUB_REF_NAME"
           tools/release check-settings
-          compgen -G 'LICENSE*' || { echo "commit the licence's text as LICENSE: see CONTRIBUTING.md"; exit 1; }
+          compgen -G 'LICENSE*' || { echo "commit the licence's text as LICENSE: see tools/release_steps/README.md"; exit 1; }
         env:
           RELEASE_NPM_TOKEN: ${{ secrets.RELEASE_NPM_TOKEN }}
           RELEASE_NUGET_KEY: ${{ secrets.RELEASE_NUGET_KEY }}

@@ -203,7 +203,7 @@ def test_every_command_and_option_in_prose_exists():
 def test_every_make_target_and_tool_in_prose_exists():
     targets = set(re.findall(r"^([a-z-]+):", pages.read("Makefile"), re.M))
     wrong = []
-    for page in [*pages.names(), "CONTRIBUTING.md"]:
+    for page in [*pages.names(), "CONTRIBUTING.md", "tools/release_steps/README.md"]:
         text = pages.read(page)
         wrong += [(page, name) for name in re.findall(r"`make ([a-z-]+)", text) if name not in targets]
         wrong += [(page, name) for name in re.findall(r"`((?:tools|bench)/[a-z][a-z-]*)[ `]", text) if not (pages.ROOT / name).exists()]

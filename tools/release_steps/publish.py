@@ -69,7 +69,7 @@ def to_npm(tarball: Path) -> None:
     if re.search(r"code (ENEEDAUTH|EOTP|E40[134])\b", done.stderr):
         lines.append("The release is still a draft. Trusted publishing needs npm 11.5.1, and a trusted publisher that allows `npm publish` from release.yml.\n"
                      "A new one expires unless it publishes within two days: then delete it, and add it again.\n"
-                     "Trusted publishing cannot create a package: CONTRIBUTING.md says how to publish the first version by hand.")
+                     "Trusted publishing cannot create a package: tools/release_steps/README.md says how to publish the first version by hand.")
     raise ReleaseError("\n".join(["npm failed:", *lines]))
 
 

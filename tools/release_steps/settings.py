@@ -21,7 +21,7 @@ def require(settings: dict[str, tuple[str, str]]) -> None:
     faults = [f"  {name} is {'invalid' if os.environ.get(name) else 'missing'}: set it to {text}"
               for name, (pattern, text) in settings.items() if not re.fullmatch(pattern, os.environ.get(name, ""))]
     if faults:
-        raise ReleaseError("\n".join(["nothing is published without these settings (see CONTRIBUTING.md):", *faults]))
+        raise ReleaseError("\n".join(["nothing is published without these settings (see tools/release_steps/README.md):", *faults]))
 
 
 def check() -> None:
