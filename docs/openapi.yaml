@@ -1854,7 +1854,7 @@ components:
       properties:
         reprocessados: {type: integer, minimum: 0}
         falhas: {type: integer, minimum: 0}
-        motivo: {enum: [no live listener, nothing pending, not finished in time]}
+        motivo: {enum: [colony paused, no live listener, nothing pending, not finished in time]}
         failed: {type: integer, minimum: 0, description: the same as falhas}
         reason: {type: [string, 'null'], description: the same as motivo; null where motivo is absent}
     DeadLetter:
@@ -2323,7 +2323,7 @@ components:
         untried: {type: integer, minimum: 0}
         first_failed: {type: [string, 'null']}
         unreconciled: {type: integer, minimum: 0, description: 'of the dry run of a discard: heads that need a reconciliation or an override'}
-        old: {type: integer, minimum: 1, description: 'of a retry: heads older than retry_days, which are selected only with allow_old'}
+        old: {type: integer, minimum: 1, description: 'of a retry: heads older than the retry window, which are selected only with allow_old'}
         next: {type: string, description: 'pass it as after; absent on the last page'}
     OutboxRetryMany:
       description: With cause, code or before
@@ -3031,7 +3031,7 @@ components:
         leased: {type: integer, minimum: 0, description: The lanes that a worker holds. They start when its lease has run out.}
         purged: {type: integer, minimum: 0, description: 'The aggregates with selected messages that were purged, and so cannot be sent.'}
         incomplete: {type: boolean, description: 'Present if `since` reaches back to deleted aggregates, which `purged` cannot count.'}
-        old: {type: integer, minimum: 1, description: 'older than retry_days and not known to be lost; they need allow_old'}
+        old: {type: integer, minimum: 1, description: 'older than the retry window and not known to be lost; they need allow_old'}
         next: {type: string, description: 'pass it as after; absent on the last page'}
         since: {type: string, description: 'with next: the exact time, to pass instead of a relative one'}
         erased: {type: integer, minimum: 1, description: 'of the corrected ones: erased, so a conflict counts as a delivery'}

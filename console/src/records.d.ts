@@ -61,7 +61,7 @@ export interface CloudEvent {
 export interface Reprocessed {
   reprocessados: number;
   falhas: number;
-  motivo?: 'no live listener' | 'nothing pending' | 'not finished in time';
+  motivo?: 'colony paused' | 'no live listener' | 'nothing pending' | 'not finished in time';
   /** the same as falhas */
   failed: number;
   /** the same as motivo; null where motivo is absent */
@@ -502,7 +502,7 @@ export interface OutboxMany {
   first_failed: string | null;
   /** of the dry run of a discard: heads that need a reconciliation or an override */
   unreconciled?: number;
-  /** of a retry: heads older than retry_days, which are selected only with allow_old */
+  /** of a retry: heads older than the retry window, which are selected only with allow_old */
   old?: number;
   /** pass it as after; absent on the last page */
   next?: string;
@@ -983,7 +983,7 @@ export interface OutboxResent {
   purged: number;
   /** Present if `since` reaches back to deleted aggregates, which `purged` cannot count. */
   incomplete?: boolean;
-  /** older than retry_days and not known to be lost; they need allow_old */
+  /** older than the retry window and not known to be lost; they need allow_old */
   old?: number;
   /** pass it as after; absent on the last page */
   next?: string;

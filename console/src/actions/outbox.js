@@ -65,8 +65,8 @@ export const oldFields = (v) =>
           name: 'allow_old',
           kind: 'checkbox',
           label: t(
-            `Include messages older than retry_days (${number(Number(v.old))}), although the receiver may repeat their effects`,
-            `Incluir mensagens mais antigas que retry_days (${number(Number(v.old))}), embora o destino possa repetir seus efeitos`,
+            `Include messages older than the retry window (${number(Number(v.old))}), although the receiver may repeat their effects`,
+            `Incluir mensagens mais antigas que a janela de repetição (${number(Number(v.old))}), embora o destino possa repetir seus efeitos`,
           ),
         },
       ]
@@ -134,8 +134,8 @@ function bulk(v, verb) {
       if (total === 0)
         throw new Error(
           t(
-            'All of these are older than retry_days. Choose to include them.',
-            'Todas são mais antigas que retry_days. Escolha incluí-las.',
+            'All of these are older than the retry window. Choose to include them.',
+            'Todas são mais antigas que a janela de repetição. Escolha incluí-las.',
           ),
         );
       const tally = () =>

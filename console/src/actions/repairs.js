@@ -179,8 +179,8 @@ function resend(v, selection) {
       if (Number(v.old) > 0 && !v.allow_old)
         throw new Error(
           t(
-            'Some of these are older than retry_days. Choose to include them.',
-            'Algumas são mais antigas que retry_days. Escolha incluí-las.',
+            'Some of these are older than the retry window. Choose to include them.',
+            'Algumas são mais antigas que a janela de repetição. Escolha incluí-las.',
           ),
         );
       try {

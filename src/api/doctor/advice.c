@@ -55,7 +55,6 @@ static const struct {
     {"`keyring`, or pass --keyring", "the option keyring", NULL},
     {"max_in_flight allows", "maxInFlight allows", "MaxConcurrency allows"},
     {"max_in_flight permite", "maxInFlight permite", "MaxConcurrency permite"},
-    {"older than retry_days", "older than retryDays", "older than Retention.RetryWindow"},
     {"sources[].purge_interval_s", "retention", "Retention"},
     {"sources[].messages_days", "retention.messagesDays", "Retention.Messages"},
     {"sources[].inbox_days", "retention.inboxDays", "Retention.Inbox"},

@@ -31,7 +31,7 @@ static const trilha_error_mapping OWN[] = {
     {"MESSAGE_ID_INVALID", 400, "a malformed id is a bad request"},
     {"MESSAGE_IN_FLIGHT", 409, "a worker is sending the message; retry after the attempt"},
     {"MESSAGE_NOT_DELIVERED", 409, "only a delivered message can be sent again"},
-    {"MESSAGE_TOO_OLD", 409, "a message is older than retry_days, so sending it again may repeat its effect"},
+    {"MESSAGE_TOO_OLD", 409, "a message is older than the retry window, so sending it again may repeat its effect"},
     {"MESSAGE_REFUSED", 422, "the request is well-formed, but the outbox rejects its content"},
     {"NO_MEMORY", 503, "the same request may succeed later"},
     {"OUTBOX_BUSY", 503, "too many requests are waiting for outboxes; retry later"},

@@ -9,6 +9,7 @@
 #include "base/position_name.h"
 #include "consumer/operate.h"
 #include "lib/handle.h"
+#include "lib/reprocess_audit.h"
 #include "trilha/private/bindings.h"
 
 static trilha_status missing(trilha_error *error, const char *what) {
@@ -110,20 +111,6 @@ static trilha_text user_or(const trilha *handle, trilha_text user) {
   return user.data == NULL ? trilha_text_of(handle->user) : user;
 }
 
-/* Texts of the row live in the arena. */
-static trilha_status reprocess_audit(trilha_text colonia, trilha_text user, const trilha_audit_pair *pairs,
-                                     size_t pair_count, trilha_arena *arena, trilha_audit_row *ret_row,
-                                     trilha_error *err) {
-  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("dead-letter-queue"),
-                                    .entity_id = colonia,
-                                    .change_type = TRILHA_TEXT("Updated"),
-                                    .action = TRILHA_TEXT("trilha.dead-letter-queue.reprocessed"),
-                                    .user = user,
-                                    .pairs = pairs,
-                                    .pair_count = pair_count};
-  return trilha_audit_row_build(&entry, arena, ret_row, err);
-}
-
 trilha_status trilha_reprocess(trilha *handle, trilha_text colonia, trilha_text user, unsigned wait_ms,
                                trilha_reprocessed *ret_reprocessed, trilha_error *error) {
   return trilha_reprocess_for(handle, colonia, user, NULL, 0, wait_ms, ret_reprocessed, error);
@@ -138,9 +125,14 @@ trilha_status trilha_reprocess_for(trilha *handle, trilha_text colonia, trilha_t
   TRILHA_ARENA_SCOPED arena = {0};
   trilha_audit_row audit;
   user = user_or(handle, user);
-  status = reprocess_audit(colonia, user, pairs, pair_count, &arena, &audit, error);
-  if (status != TRILHA_OK) return status;
   trilha_reprocessor r = reprocessor(handle);
+  const trilha_audit_entry entry = trilha_reprocess_entry(colonia, user, pairs, pair_count);
+  *ret_reprocessed = (trilha_reprocessed){0};
+  status = trilha_reprocess_obstacle(&r, colonia, &ret_reprocessed->reason, error);
+  if (status != TRILHA_OK) return status;
+  if (ret_reprocessed->reason != NULL) return trilha_reprocess_refuse(handle, entry, ret_reprocessed->reason, error);
+  status = trilha_audit_row_build(&entry, &arena, &audit, error);
+  if (status != TRILHA_OK) return status;
   return trilha_reprocess_colony(&r, colonia, user, &audit, wait_ms, ret_reprocessed, error);
 }
 
@@ -155,7 +147,9 @@ trilha_status trilha_reprocess_with(trilha *handle, trilha_text colonia, const i
   char id[24] = "";
   if (id_count == 1) snprintf(id, sizeof id, "%lld", (long long)ids[0]);
   const trilha_audit_pair pairs[] = {{"handler_nome", handler_nome}, {"dead_letter", trilha_text_of(id)}};
-  status = reprocess_audit(colonia, trilha_text_of(handle->user), pairs, id_count == 1 ? 2 : 1, &arena, &audit, error);
+  const trilha_audit_entry entry =
+      trilha_reprocess_entry(colonia, trilha_text_of(handle->user), pairs, id_count == 1 ? 2 : 1);
+  status = trilha_audit_row_build(&entry, &arena, &audit, error);
   if (status != TRILHA_OK) return status;
   trilha_reprocessor r = reprocessor(handle);
   trilha_reprocess_how how = {.colonia = colonia,

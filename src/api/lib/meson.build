@@ -68,6 +68,7 @@ api_sources = files(
     'open.c',
     'logins.c',
     'operator.c',
+    'reprocess_audit.c',
     'registry_review.c',
     'outbox.c',
     'partition.c',

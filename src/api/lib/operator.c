@@ -8,6 +8,7 @@
 #include "browse/browse.h"
 #include "consumer/operate.h"
 #include "lib/handle.h"
+#include "lib/reprocess_audit.h"
 #include "trilha/kafka.h"
 #include "trilha/pause.h"
 #include "trilha/repair.h"
@@ -118,18 +119,10 @@ static trilha_status request_retry(trilha *handle, const trilha_dead_letters_ret
                                      {"selected", trilha_text_of(count)},
                                      {"error", options->error},
                                      {"cause", options->cause},
-                                     {"dead_letter", trilha_text_of(options->id == 0 ? NULL : id)},
-                                     {"outcome", trilha_text_of(retried->reason)}};
-  const bool is_refused = retried->reason != NULL;
-  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("dead-letter-queue"),
-                                    .entity_id = options->colonia,
-                                    .change_type = TRILHA_TEXT("Updated"),
-                                    .action = is_refused ? TRILHA_TEXT("trilha.dead-letter-queue.retry-refused")
-                                                         : TRILHA_TEXT("trilha.dead-letter-queue.reprocessed"),
-                                    .user = user_or(handle, options->user),
-                                    .pairs = pairs,
-                                    .pair_count = sizeof pairs / sizeof pairs[0]};
-  if (is_refused) return trilha_audit_write(handle, &entry, error);
+                                     {"dead_letter", trilha_text_of(options->id == 0 ? NULL : id)}};
+  const trilha_audit_entry entry =
+      trilha_reprocess_entry(options->colonia, user_or(handle, options->user), pairs, sizeof pairs / sizeof pairs[0]);
+  if (retried->reason != NULL) return trilha_reprocess_refuse(handle, entry, retried->reason, error);
   trilha_audit_row audit;
   trilha_reprocessed done = {0};
   const trilha_reprocessor r = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};

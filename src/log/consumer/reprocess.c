@@ -382,6 +382,17 @@ static trilha_status wait_for(const trilha_reprocessor *r, int64_t request, unsi
   return op->request_withdraw(r->store, request, soon(), &withdrawn, err);
 }
 
+trilha_status trilha_reprocess_obstacle(const trilha_reprocessor *r, trilha_text colonia, const char **ret_obstacle,
+                                        trilha_error *err) {
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_text *types = NULL;
+  size_t type_count = 0;
+  *ret_obstacle = NULL;
+  const trilha_status status = trilha_bus_listened_types(r->bus, colonia, &arena, &types, &type_count, err);
+  if (status != TRILHA_OK || type_count != 0) return status;
+  return trilha_chosen_obstacle(r->store, colonia, (trilha_text){0}, ret_obstacle, err);
+}
+
 trilha_status trilha_reprocess_colony(const trilha_reprocessor *r, trilha_text colonia, trilha_text user,
                                       const trilha_audit_row *audit, unsigned wait_ms,
                                       trilha_reprocessed *ret_reprocessed, trilha_error *err) {

@@ -68,7 +68,8 @@ trilha_status trilha_resend_old_before(trilha_outbox *outbox, int64_t retry_ms, 
 trilha_status trilha_resend_refuse_old(int64_t count, trilha_error *err) {
   return trilha_error_set(
       err, TRILHA_CONFLICT, "MESSAGE_TOO_OLD",
-      "messages older than retry_days: %lld. The receiver may have forgotten their ids and would then repeat their "
+      "messages older than the retry window: %lld. The receiver may have forgotten their ids and would then repeat "
+      "their "
       "effects, so nothing was changed. Check the receiver, then add --allow-old (allow_old in the API)",
       (long long)count);
 }

@@ -101,9 +101,11 @@ def test_a_refused_retry_changes_nothing_and_the_trail_says_so():
         assert server.ask("/api/v1/dead-letters/retry", {"colonia": "D-4", "dry_run": False, **WHY})["reason"] == "colony paused"
         outcome = server.store.run("retry", letter_of(server, 3), "--reason", "ticket 7")
         assert outcome.status == 1 and "trilha consumers resume --colony D-4" in outcome.err, outcome
+        outcome = server.store.run("dlq", "reprocess", "--colony", "D-4")
+        assert outcome.status == 1 and "the colony is paused" in outcome.out, outcome
         assert letters(server) == before
         assert [(row["action"], row["metadata"]["outcome"]) for row in server.rows(trail)[:-earlier]] == [
-            ("trilha.dead-letter-queue.retry-refused", why) for why in ("colony paused", "colony paused", "no live listener")]
+            ("trilha.dead-letter-queue.retry-refused", why) for why in (*["colony paused"] * 3, "no live listener")]
         server.succeed("consumers", "resume", "--colony", "D-4", "--reason", "done")
         with server.running(*CONSUME, "--shell", HANDLER):
             server.until(lambda: server.rows("/api/v1/handlers")[0]["running"])

@@ -280,7 +280,7 @@ def test_every_quoted_command_of_the_sources_has_a_known_subcommand_and_options(
 
 @tap.only_if(KIND == "sqlite")
 def test_a_host_reads_its_own_options():
-    for phrase, node, dotnet in (("max_in_flight allows", "maxInFlight", "MaxConcurrency"), ("older than retry_days", "retryDays", "RetryWindow"),
+    for phrase, node, dotnet in (("max_in_flight allows", "maxInFlight", "MaxConcurrency"),
                                  ("add --allow-old (allow_old in the API)", "allowOld", "allowOld"),
                                  ("erasure_ledger in trilha.yaml", "TRILHA_ERASURE_LEDGER", "TRILHA_ERASURE_LEDGER")):
         assert phrase in texts_of_sources() and node in completed(phrase) and dotnet in completed(phrase, "dotnet"), phrase

@@ -61,6 +61,8 @@ def test_a_correction_gets_its_own_webhook_id_only_where_every_attempt_was_refus
             ok(store, "outbox", "correct", ID, store.write("new.json", json.dumps({"total": total})), "--reason", "wrong total")
 
         assert deliver() == ["", ""]
+        empty = store.run("outbox", "correct", ID, store.write("new.json", ""), "--reason", "wrong total")
+        assert empty.status == 3 and "the file is empty" in empty.err, empty
         correct(2)
         failing.status = 422
         assert deliver() == ["_r2", ""]

@@ -68,7 +68,7 @@ const cases = {
   },
 
   async an_old_message_is_retried_and_sent_again_only_with_consent() {
-    const id = site.enqueue('acme', 'old', '{"n": 4, "note": "refused"}'), consent = page.getByLabel('Include messages older than retry_days (1)');
+    const id = site.enqueue('acme', 'old', '{"n": 4, "note": "refused"}'), consent = page.getByLabel('Include messages older than the retry window (1)');
     const reaches = (status) => until(() => rows(`outbox show ${id}`).some((row) => row.destination === 'erp' && row.status === status));
     const guards = "FROM sqlite_master WHERE tbl_name = 'billing_outbox_message' AND sql LIKE '%BEFORE UPDATE%'";
     site.sql('', `BEGIN IMMEDIATE; ${site.sql('', `SELECT 'DROP TRIGGER ' || name || ';' ${guards}`)}

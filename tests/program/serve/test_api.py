@@ -175,8 +175,8 @@ def test_reprocessing_is_audited_once_a_minute_and_says_why_nothing_was_done():
         answer = server.call("POST", "/api/events/dlq/reprocessar", body={"colonia": "D-4"})
         assert answer.status == 429 and 1 <= int(answer.headers["retry-after"]) <= 60, answer
         assert server.get("/api/events").status == 200, "the other routes go on"
-        trail = server.get("/api/v1/audit-logs?action=trilha.dead-letter-queue.reprocessed").json()["linhas"]
-        assert [(row["entity_id"], row["metadata"]) for row in trail] == [("D-4", {"address": "127.0.0.1"})], trail
+        trail = server.get("/api/v1/audit-logs?action=trilha.dead-letter-queue.retry-refused").json()["linhas"]
+        assert [(row["entity_id"], row["metadata"]) for row in trail] == [("D-4", {"address": "127.0.0.1", "outcome": "no live listener"})], trail
         letter = server.get("/api/v1/dead-letters").json()["linhas"][0]
         assert (letter["status"], letter["tentativas"]) == ("pendente", 1), letter
 

@@ -108,7 +108,7 @@ def test_B28_a_forwarding_header_counts_from_a_trusted_proxy_alone_and_from_the_
             assert forwarded(server, "GET", "/api/events", *lines).status == 200, lines
         again = [forwarded(server, "POST", "/api/events/dlq/reprocessar", "203.0.113.9, " + client).status for client in ("10.0.0.5", "10.0.0.5", "10.0.0.6")]
         assert again == [200, 429, 200], "each client has its own minute"
-        trail = forwarded(server, "GET", "/api/v1/audit-logs?action=trilha.dead-letter-queue.reprocessed", "10.0.0.5").json()["linhas"]
+        trail = forwarded(server, "GET", "/api/v1/audit-logs?action=trilha.dead-letter-queue.retry-refused", "10.0.0.5").json()["linhas"]
         assert [row["metadata"]["address"] for row in trail] == ["10.0.0.5", "10.0.0.6"], trail
 
 

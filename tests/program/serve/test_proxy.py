@@ -20,7 +20,7 @@ def test_the_shipped_proxy_lets_operators_in_and_nobody_who_claims_to_be_one():
             assert proxy.ask("/api/events", client="127.0.0.2", **{"X-Forwarded-For": "127.0.0.3"}).status == 200
             sent = {"method": "POST", "client": "127.0.0.2", "body": json.dumps({"colonia": "D-4"}), "Content-Type": "application/json"}
             assert [proxy.ask("/api/events/dlq/reprocessar", **sent).status for _ in range(2)] == [200, 429]
-            trail = proxy.ask("/api/v1/audit-logs?action=trilha.dead-letter-queue.reprocessed", client="127.0.0.2").json()["linhas"]
+            trail = proxy.ask("/api/v1/audit-logs?action=trilha.dead-letter-queue.retry-refused", client="127.0.0.2").json()["linhas"]
             assert [row["metadata"]["address"] for row in trail] == ["127.0.0.2"], trail
             for path in ("/metrics", "/statusz", "/", "/console/"):
                 assert proxy.ask(path, client="127.0.0.2").status == 404, path

@@ -29,7 +29,6 @@ ELSEWHERE |= {"trilha.jump-rule.changed"}  # PostgreSQL only; see restore_action
 ELSEWHERE |= {"trilha.instance.requested"}  # test_health.py
 ELSEWHERE |= {"trilha.consumer.reactivated"}  # by a trigger; see delivery_actions
 ELSEWHERE |= {"trilha.hashed-field.searched"}  # tests/log/search/test_api.py
-ELSEWHERE |= {"trilha.dead-letter-queue.retry-refused"}  # nothing is done; tests/log/browse/test_rewind.py
 ELSEWHERE |= {"trilha.set-aside.retried", "trilha.set-aside.discarded"}  # tests/kafka/pending.py
 ELSEWHERE |= {"trilha.partition.started", "trilha.partition.converted", "trilha.partition.opened"}  # tests/log/partition/test_partition.py
 
@@ -118,7 +117,7 @@ def delivery_actions(scene):
         asked = scene.trail()
         scene.run(*reprocess)
         return scene.trail() != asked
-    yield "trilha.dead-letter-queue.reprocessed", ask
+    yield "trilha.dead-letter-queue.retry-refused", ask
     scene.server.until(lambda: attempt() and parsed(scene.run("dlq", "list", "--json").out)[0]["status"] == "failed_permanent")
     letter = parsed(scene.run("dlq", "list", "--json").out)[0]
     yield "trilha.dead-letter.retried", command(scene, "dlq", "retry", letter["id"], *REASON)
@@ -228,7 +227,7 @@ def test_an_action_of_the_api_or_a_signal_is_not_done_when_its_row_cannot_be_wri
                 assert answer.status == 200 or b'"STORE_' in body, (answer.status, body)
                 return answer.status == 200
         reprocess.client = 1
-        refused_then_done(scene, "trilha.dead-letter-queue.reprocessed", reprocess)
+        refused_then_done(scene, "trilha.dead-letter-queue.retry-refused", reprocess)
         refused_then_done(scene, "trilha.configuration.reloaded", server.reload,
                           unseen=lambda: server.get("/api/events").status == 200)
         assert server.get("/api/events").status == 403, "the new allowlist is in force"

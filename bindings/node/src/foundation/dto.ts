@@ -204,7 +204,7 @@ export interface Reprocessed {
   reprocessados: number;
   /** Dead letters that failed again; absent when none did. */
   falhas?: number;
-  /** Why pending dead letters were not run: 'no live listener' or 'not finished in time'. */
+  /** Why pending dead letters were not run: 'colony paused', 'no live listener' or 'not finished in time'. */
   motivo?: string;
 }
 

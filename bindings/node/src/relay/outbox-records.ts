@@ -266,7 +266,7 @@ export interface ResentMessages {
   purged: number;
   /** Present if `since` reaches back to deleted aggregates, which `purged` cannot count. */
   incomplete?: boolean;
-  /** older than retry_days and not known to be lost; they need allow_old */
+  /** older than the retry window and not known to be lost; they need allow_old */
   old?: number;
   /** pass it as after; absent on the last page */
   next?: string;

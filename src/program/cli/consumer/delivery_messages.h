@@ -82,6 +82,9 @@
 #define SAY_WHY_NO_LISTENER                                                              \
   "no live listener: start the colony's consumer, or give the handler here with --exec", \
       "nenhum consumidor vivo: inicie o consumidor da colônia ou dê o handler aqui com --exec"
+#define SAY_WHY_PAUSED                                                     \
+  "the colony is paused: resume it, or give the handler here with --exec", \
+      "a colônia está pausada: retome-a ou dê o handler aqui com --exec"
 #define SAY_WHY_NOTHING "nothing is pending", "nada está pendente"
 #define SAY_WHY_IN_TIME                                               \
   "not finished in time; the consumer completes what it has started", \

@@ -127,6 +127,7 @@ static trilha_cli_words why(const char *reason) {
     const char *reason;
     trilha_cli_words words;
   } known[] = {{"no live listener", {SAY_WHY_NO_LISTENER}},
+               {"colony paused", {SAY_WHY_PAUSED}},
                {"nothing pending", {SAY_WHY_NOTHING}},
                {"not finished in time", {SAY_WHY_IN_TIME}},
                {"stopped", {SAY_WHY_STOPPED}}};

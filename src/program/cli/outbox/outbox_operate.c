@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "base/uuid.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
@@ -23,12 +24,13 @@ static int check_needed(trilha_cli *cli, const trilha_cli_args *args, const char
 
 static void warn_of_old(trilha_cli_operation *o) {
   if (trilha_cli_result(o, "old") > 0 && !o->call.in.allow_old)
-    trilha_cli_say(o->cli,
-                   "messages older than retry_days: %lld. They stay dead without --allow-old, because the receiver may "
-                   "repeat their effects",
-                   "mensagens mais antigas que retry_days: %lld. Continuam mortas sem --allow-old, pois o destino pode "
-                   "repetir seus efeitos",
-                   trilha_cli_result(o, "old"));
+    trilha_cli_say(
+        o->cli,
+        "messages older than the retry window: %lld. They stay dead without --allow-old, because the receiver may "
+        "repeat their effects",
+        "mensagens mais antigas que a janela de repetição: %lld. Continuam mortas sem --allow-old, pois o destino pode "
+        "repetir seus efeitos",
+        trilha_cli_result(o, "old"));
 }
 
 static void print_unreconciled(trilha_cli_operation *o) {
@@ -167,10 +169,10 @@ static int trilha_cli_run_outbox_correct(trilha_cli *cli, const trilha_cli_args 
   if (trilha_cli_read_file(args->operands[1], PAYLOAD_BYTES_MAX + 1, &file, &error) != TRILHA_OK)
     return trilha_cli_fail(cli, &error);
   trilha_cli_operation o = {cli, print_corrected, .call.in.payload = without_last_line_feed(trilha_buffer_text(&file))};
-  if (o.call.in.payload.size == 0)
-    return trilha_cli_usage(cli, "the file is empty; it must hold the whole new payload",
-                            "o arquivo está vazio; ele deve conter todo o novo payload");
-  return trilha_cli_operate(&o, args, "correctMessage");
+  if (o.call.in.payload.size > 0) return trilha_cli_operate(&o, args, "correctMessage");
+  (void)trilha_error_set(&error, TRILHA_INVALID, "MESSAGE_REFUSED",
+                         "the file is empty; it must hold the whole new payload");
+  return trilha_cli_fail(cli, &error);
 }
 
 /* --- what destinations say --------------------------------------------------------------------------------------- */

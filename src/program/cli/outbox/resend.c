@@ -10,8 +10,8 @@
 #define SAY_CORRECTED "  corrected since their delivery; an inbox that has the earlier content answers conflict: %lld\n", \
                       "  corrigidas após a entrega; um inbox com o conteúdo anterior responde conflict: %lld\n"
 #define SAY_ERASED    "  erased since their delivery; a conflict counts as delivered: %lld\n", "  apagadas após a entrega; um conflito conta como entrega: %lld\n"
-#define SAY_OLD       "  older than retry_days, so the receiver may repeat their effects; they need --allow-old: %lld\n", \
-                      "  mais antigas que retry_days, e o destino pode repetir seus efeitos; exigem --allow-old: %lld\n"
+#define SAY_OLD       "  older than the retry window, so the receiver may repeat their effects; they need --allow-old: %lld\n", \
+                      "  mais antigas que a janela de repetição, e o destino pode repetir seus efeitos; exigem --allow-old: %lld\n"
 #define SAY_DEAD      "  lanes whose dead letter is tried again: %lld\n", "  faixas cuja dead letter é tentada de novo: %lld\n"
 #define SAY_LEASED    "  lanes that start when a worker's lease has run out: %lld\n", "  faixas que começam quando o lease de um worker vencer: %lld\n"
 #define SAY_PURGED    "  aggregates whose purged messages cannot be sent: %lld; an ordered inbox waits for them until --abandon-purged\n", \
