@@ -1017,6 +1017,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_handler_count', '', 'SELECT', ''),
     ('table', 'outbox_route_named', '', 'SELECT', ''),
     ('table', 'outbox_destination_undeclared', '', 'SELECT', ''),
+    ('table', 'outbox_known_as', '', 'SELECT', ''),
     ('table', 'outbox_handler_end_due', '', 'SELECT', ''),
     ('table', 'outbox_retiring', '', 'SELECT', ''),
     ('table', 'outbox_route_due', '', 'SELECT', ''),
@@ -2356,21 +2357,36 @@ CREATE TABLE billing.outbox_known_handler (
     place text NOT NULL,
     is_latest boolean NOT NULL,
     lineage text NOT NULL,
-    ordinal bigint DEFAULT 0 NOT NULL,
     inbox text DEFAULT ''::text NOT NULL,
     is_retired boolean DEFAULT false NOT NULL,
     ended_at timestamp with time zone
 );
+CREATE VIEW billing.outbox_known_as AS
+ SELECT d.build,
+    d.type_pattern,
+    d.name,
+    d.place,
+    d.role,
+    k.name AS known_name,
+    k.place AS known_place,
+    k.ended_at
+   FROM (billing.outbox_declared d
+     JOIN billing.outbox_known_handler k ON (((k.type_pattern = d.type_pattern) AND (k.lineage = d.lineage))))
+  WHERE ((k.name = d.name) OR (EXISTS ( SELECT 1
+           FROM (billing.outbox_move own
+             JOIN billing.outbox_move m ON (((m.type_pattern = own.type_pattern) AND (m.move = own.move))))
+          WHERE ((own.type_pattern = d.type_pattern) AND (own.destination_name = d.name) AND (m.destination_name = k.name) AND (strpos((chr(10) || own.places), ((chr(10) || d.lineage) || chr(10))) > 0)))));
 CREATE VIEW billing.outbox_handler_end_due AS
  SELECT k.type_pattern,
     k.name,
     k.place
    FROM billing.outbox_known_handler k
   WHERE ((k.ended_at IS NULL) AND (EXISTS ( SELECT 1
-           FROM billing.outbox_declared d
-          WHERE ((d.type_pattern = k.type_pattern) AND (d.name = k.name) AND (d.role = ANY (ARRAY['listener'::text, 'retired'::text]))))) AND (NOT (EXISTS ( SELECT 1
-           FROM billing.outbox_declared d
-          WHERE ((d.type_pattern = k.type_pattern) AND (d.lineage = k.lineage) AND (d.role = ANY (ARRAY['handler'::text, 'listener'::text])) AND ((d.name = k.name) OR (d.move IS NOT NULL)))))) AND (NOT (k.name IN ( SELECT u.destination_name
+           FROM (billing.outbox_declared d
+             LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move))))
+          WHERE ((d.type_pattern = k.type_pattern) AND (COALESCE(m.destination_name, d.name) = k.name) AND (d.role = ANY (ARRAY['listener'::text, 'retired'::text]))))) AND (NOT (EXISTS ( SELECT 1
+           FROM billing.outbox_known_as a
+          WHERE ((a.type_pattern = k.type_pattern) AND (a.known_name = k.name) AND (a.known_place = k.place) AND (a.role = ANY (ARRAY['handler'::text, 'listener'::text])))))) AND (NOT (k.name IN ( SELECT u.destination_name
            FROM billing.outbox_destination_undeclared u))));
 CREATE TABLE billing.outbox_handler_place (
     module text NOT NULL,
@@ -2722,19 +2738,10 @@ CREATE VIEW billing.outbox_retiring AS
     d.type_pattern,
     d.name,
     d.place,
-        CASE
-            WHEN (k.place IS NOT NULL) THEN k.ended_at
-            ELSE ( SELECT
-                    CASE
-                        WHEN (count(f.ended_at) = count(*)) THEN max(f.ended_at)
-                        ELSE NULL::timestamp with time zone
-                    END AS "case"
-               FROM (billing.outbox_move m
-                 JOIN billing.outbox_known_handler f ON (((f.type_pattern = m.type_pattern) AND (f.name = m.destination_name))))
-              WHERE ((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (f.lineage = d.lineage)))
-        END AS ended_at
-   FROM (billing.outbox_declared d
-     LEFT JOIN billing.outbox_known_handler k ON (((k.type_pattern = d.type_pattern) AND (k.name = d.name) AND (k.place = d.place))))
+    ( SELECT min(a.ended_at) AS min
+           FROM billing.outbox_known_as a
+          WHERE ((a.build = d.build) AND (a.type_pattern = d.type_pattern) AND (a.name = d.name) AND (a.place = d.place))) AS ended_at
+   FROM billing.outbox_declared d
   WHERE ((d.role = 'retired'::text) AND (d.label IS NOT NULL));
 CREATE TABLE billing.outbox_revision (
     message_id uuid NOT NULL,

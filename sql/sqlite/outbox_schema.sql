@@ -885,12 +885,14 @@ WHERE k.ended_us IS NULL
     AND EXISTS (
         SELECT 1
         FROM billing_outbox_declared d
-        WHERE d.type_pattern = k.type_pattern AND d.name = k.name AND d.role IN ('listener', 'retired'))
+        LEFT JOIN billing_outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move
+        WHERE d.type_pattern = k.type_pattern AND coalesce(m.destination_name, d.name) = k.name
+            AND d.role IN ('listener', 'retired'))
     AND NOT EXISTS (
         SELECT 1
-        FROM billing_outbox_declared d
-        WHERE d.type_pattern = k.type_pattern AND d.lineage = k.lineage AND d.role IN ('handler', 'listener')
-            AND (d.name = k.name OR d.move IS NOT NULL))
+        FROM billing_outbox_known_as a
+        WHERE a.type_pattern = k.type_pattern AND a.known_name = k.name AND a.known_place = k.place
+            AND a.role IN ('handler', 'listener'))
     AND k.name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u);
 
 CREATE TABLE billing_outbox_handler_place (
@@ -944,13 +946,23 @@ CREATE TABLE billing_outbox_import_aggregate (
     imported     INTEGER NOT NULL
 ) STRICT;
 
+CREATE VIEW billing_outbox_known_as AS
+SELECT d.build, d.type_pattern, d.name, d.place, d.role, k.name AS known_name, k.place AS known_place, k.ended_us
+FROM billing_outbox_declared d
+JOIN billing_outbox_known_handler k ON k.type_pattern = d.type_pattern AND k.lineage = d.lineage
+WHERE k.name = d.name OR EXISTS (
+    SELECT 1
+    FROM billing_outbox_move own
+    JOIN billing_outbox_move m ON m.type_pattern = own.type_pattern AND m.move = own.move
+    WHERE own.type_pattern = d.type_pattern AND own.destination_name = d.name AND m.destination_name = k.name
+        AND instr(char(10) || own.places, char(10) || d.lineage || char(10)) > 0);
+
 CREATE TABLE billing_outbox_known_handler (
     type_pattern TEXT NOT NULL,
     name         TEXT NOT NULL,
     place        TEXT NOT NULL,
     is_latest    INTEGER NOT NULL, -- the last build with that type and name had it
     lineage      TEXT NOT NULL, -- a listener's first place, which its renamed classes keep
-    ordinal      INTEGER NOT NULL DEFAULT 0, -- among the items of its last build
     inbox        TEXT NOT NULL DEFAULT '', -- the module with whose inbox it commits, if that is known
     is_retired   INTEGER NOT NULL DEFAULT 0,
     ended_us     INTEGER, -- since then its destination has been served without it, or with it retired
@@ -1582,14 +1594,11 @@ CREATE TABLE billing_outbox_retention (
 ) STRICT;
 
 CREATE VIEW billing_outbox_retiring AS
-SELECT d.build, d.type_pattern, d.name, d.place,
-    CASE WHEN k.place IS NOT NULL THEN k.ended_us ELSE (
-        SELECT CASE WHEN count(f.ended_us) = count(*) THEN max(f.ended_us) END
-        FROM billing_outbox_move m
-        JOIN billing_outbox_known_handler f ON f.type_pattern = m.type_pattern AND f.name = m.destination_name
-        WHERE m.type_pattern = d.type_pattern AND m.move = d.move AND f.lineage = d.lineage) END AS ended_us
+SELECT d.build, d.type_pattern, d.name, d.place, (
+    SELECT min(a.ended_us)
+    FROM billing_outbox_known_as a
+    WHERE a.build = d.build AND a.type_pattern = d.type_pattern AND a.name = d.name AND a.place = d.place) AS ended_us
 FROM billing_outbox_declared d
-LEFT JOIN billing_outbox_known_handler k ON k.type_pattern = d.type_pattern AND k.name = d.name AND k.place = d.place
 WHERE d.role = 'retired' AND d.label IS NOT NULL;
 
 CREATE TABLE billing_outbox_revision (

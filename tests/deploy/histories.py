@@ -125,11 +125,13 @@ class Generator:
         return following and self.refactor(following, [each for each in old if each.name == following[-1].name]) or following
 
     def with_class_lines(self, build: Build) -> Build:
-        """A renamed class needs its line if the builds differ in its neighbours."""
+        """A renamed class needs its line if the builds differ in its neighbours, or one of them is renamed too."""
         def neighbours(one: Handler, of: Build) -> frozenset[str]:
             return frozenset(each.feature for each in of if each.type == one.type and each.name in (one.name, one.formerly))
 
-        unclear = [each for each in build if each.refactored and len({neighbours(each, other) for other in (*self.builds, build)}) > 1]
+        renamed = tuple(each for each in build if each.refactored)
+        unclear = [each for each in renamed
+                   if len({neighbours(each, other) for other in (*self.builds, build)}) > 1 or len(neighbours(each, renamed)) > 1]
         return changed(build, unclear, names_class=True) if self.host == "dotnet" else build
 
     def is_valid(self, build: Build | None) -> bool:

@@ -8,7 +8,7 @@
 -- A route that the outbox has had: is_active if it is installed, and else has_work if its destination has lanes.
 -- Here is_shared means that a relay has run for its destination.
 -- A known handler: is_active if it is the latest of its type and name, is_shared if it is retired, and has_work
--- until it has ended. Its step is its ordinal.
+-- until it has ended.
 -- A debt: the shared destination, the handler's place, its move and its lineage.
 -- A build's schedule: its place lists the build's destinations, and is_active if that build starts or has a heartbeat.
 -- A step of a move: is_active if it has begun, and has_work until its destination has passed the time settled_ms after

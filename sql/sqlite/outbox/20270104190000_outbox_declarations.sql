@@ -54,7 +54,6 @@ CREATE TABLE {{p}}outbox_known_handler (
     place        TEXT NOT NULL,
     is_latest    INTEGER NOT NULL, -- the last build with that type and name had it
     lineage      TEXT NOT NULL, -- a listener's first place, which its renamed classes keep
-    ordinal      INTEGER NOT NULL DEFAULT 0, -- among the items of its last build
     inbox        TEXT NOT NULL DEFAULT '', -- the module with whose inbox it commits, if that is known
     is_retired   INTEGER NOT NULL DEFAULT 0,
     ended_us     INTEGER, -- since then its destination has been served without it, or with it retired
@@ -126,7 +125,20 @@ FROM {{p}}outbox_worker w
 JOIN {{p}}outbox_destination t ON instr(', ' || w.destinations || ', ', ', ' || t.name || ', ') > 0
 WHERE w.build IS NULL;
 
--- The handlers that have gone out of service.
+-- The rows of outbox_known_handler that are one declared handler: all its places, at each destination of its move.
+-- The same class at another destination is another handler.
+CREATE VIEW {{p}}outbox_known_as AS
+SELECT d.build, d.type_pattern, d.name, d.place, d.role, k.name AS known_name, k.place AS known_place, k.ended_us
+FROM {{p}}outbox_declared d
+JOIN {{p}}outbox_known_handler k ON k.type_pattern = d.type_pattern AND k.lineage = d.lineage
+WHERE k.name = d.name OR EXISTS (
+    SELECT 1
+    FROM {{p}}outbox_move own
+    JOIN {{p}}outbox_move m ON m.type_pattern = own.type_pattern AND m.move = own.move
+    WHERE own.type_pattern = d.type_pattern AND own.destination_name = d.name AND m.destination_name = k.name
+        AND instr(char(10) || own.places, char(10) || d.lineage || char(10)) > 0);
+
+-- The handlers that have gone out of service: a build serves their destination, and none has them in service.
 CREATE VIEW {{p}}outbox_handler_end_due AS
 SELECT k.type_pattern, k.name, k.place
 FROM {{p}}outbox_known_handler k
@@ -134,25 +146,24 @@ WHERE k.ended_us IS NULL
     AND EXISTS (
         SELECT 1
         FROM {{p}}outbox_declared d
-        WHERE d.type_pattern = k.type_pattern AND d.name = k.name AND d.role IN ('listener', 'retired'))
+        LEFT JOIN {{p}}outbox_move m ON m.type_pattern = d.type_pattern AND m.move = d.move
+        WHERE d.type_pattern = k.type_pattern AND coalesce(m.destination_name, d.name) = k.name
+            AND d.role IN ('listener', 'retired'))
     AND NOT EXISTS (
         SELECT 1
-        FROM {{p}}outbox_declared d
-        WHERE d.type_pattern = k.type_pattern AND d.lineage = k.lineage AND d.role IN ('handler', 'listener')
-            AND (d.name = k.name OR d.move IS NOT NULL))
+        FROM {{p}}outbox_known_as a
+        WHERE a.type_pattern = k.type_pattern AND a.known_name = k.name AND a.known_place = k.place
+            AND a.role IN ('handler', 'listener'))
     AND k.name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u);
 
 -- The retired handlers that share their destination. Each gets only the messages that were enqueued until its end.
--- One that is not yet known under its new name has ended if it has under all its former ones.
+-- That is the first end among its rows: a build that has it in service clears them all, and a rename adds a later one.
 CREATE VIEW {{p}}outbox_retiring AS
-SELECT d.build, d.type_pattern, d.name, d.place,
-    CASE WHEN k.place IS NOT NULL THEN k.ended_us ELSE (
-        SELECT CASE WHEN count(f.ended_us) = count(*) THEN max(f.ended_us) END
-        FROM {{p}}outbox_move m
-        JOIN {{p}}outbox_known_handler f ON f.type_pattern = m.type_pattern AND f.name = m.destination_name
-        WHERE m.type_pattern = d.type_pattern AND m.move = d.move AND f.lineage = d.lineage) END AS ended_us
+SELECT d.build, d.type_pattern, d.name, d.place, (
+    SELECT min(a.ended_us)
+    FROM {{p}}outbox_known_as a
+    WHERE a.build = d.build AND a.type_pattern = d.type_pattern AND a.name = d.name AND a.place = d.place) AS ended_us
 FROM {{p}}outbox_declared d
-LEFT JOIN {{p}}outbox_known_handler k ON k.type_pattern = d.type_pattern AND k.name = d.name AND k.place = d.place
 WHERE d.role = 'retired' AND d.label IS NOT NULL;
 
 -- The routes that somebody asked to remove, and that no build needs.

@@ -13,7 +13,7 @@ SELECT 'route', h.type_pattern, h.destination_name, '', '', 0, r.type_pattern IS
 FROM {{p}}outbox_route_history h
 LEFT JOIN {{p}}outbox_route_named r ON r.type_pattern = h.type_pattern AND r.destination_name = h.destination_name
 UNION ALL
-SELECT 'known', k.type_pattern, k.name, k.place, '', k.ordinal, k.is_latest, k.is_retired, k.ended_us IS NULL,
+SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, k.is_retired, k.ended_us IS NULL,
     k.lineage, k.inbox
 FROM {{p}}outbox_known_handler k
 UNION ALL
@@ -101,19 +101,19 @@ UPDATE {{p}}outbox_known_handler
 SET is_latest = 0
 WHERE (type_pattern, name) IN (
     SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name') FROM json_each(?2, '$.known') k);
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, ordinal, inbox, is_retired)
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, inbox, is_retired)
 SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_extract(k.value, '$.place'), 1,
-    json_extract(k.value, '$.lineage'), json_extract(k.value, '$.ordinal'), json_extract(k.value, '$.inbox'),
-    json_extract(k.value, '$.role') = 'retired'
+    json_extract(k.value, '$.lineage'), json_extract(k.value, '$.inbox'), json_extract(k.value, '$.role') = 'retired'
 FROM json_each(?2, '$.known') k
 WHERE true
 ON CONFLICT (type_pattern, name, place) DO UPDATE
-SET is_latest = 1, lineage = excluded.lineage, ordinal = excluded.ordinal, inbox = excluded.inbox,
-    is_retired = excluded.is_retired;
+SET is_latest = 1, lineage = excluded.lineage, inbox = excluded.inbox, is_retired = excluded.is_retired;
 UPDATE {{p}}outbox_known_handler
 SET ended_us = NULL, is_retired = 0
-WHERE (type_pattern, name, lineage) IN (
-    SELECT d.type_pattern, d.name, d.lineage FROM {{p}}outbox_declared d WHERE d.build = ?1 AND d.role = 'listener');
+WHERE (type_pattern, name, place) IN (
+    SELECT a.type_pattern, a.known_name, a.known_place
+    FROM {{p}}outbox_known_as a
+    WHERE a.build = ?1 AND a.role = 'listener');
 INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage)
 SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_extract(k.value, '$.place'), 0,
     json_extract(k.value, '$.lineage')

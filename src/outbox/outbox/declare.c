@@ -134,10 +134,9 @@ static void handler_members(trilha_buffer *out, const trilha_declared *item, tri
   trilha_json_put_string(out, "role", trilha_role_names[item->is_retiring ? TRILHA_ROLE_RETIRED : item->role]);
 }
 
-static void known_members(trilha_buffer *out, const trilha_declared *item, size_t ordinal) {
+static void known_members(trilha_buffer *out, const trilha_declared *item) {
   handler_members(out, item, item->name);
   trilha_json_put_text(out, "inbox", or_empty(item->inbox));
-  trilha_json_put_number(out, "ordinal", (int64_t)ordinal);
 }
 
 /* Ends the name of a destination of the listener's own: Shop.SendMail gives "send-mail-" and a digest. */
@@ -210,20 +209,33 @@ static bool is_known(const plan *p, const trilha_declared *item) {
   return k != NULL;
 }
 
-/* A name becomes known once its step has begun. So a deployment that is given up leaves nothing behind. */
+static bool has_arrived(const plan *p, size_t index) {
+  return p->moves[index] == NULL || trilha_move_step_named(p->moves[index], p->items[index].name)->has_begun;
+}
+
+/* A name becomes known once its step has begun. So a deployment that is given up leaves no name behind. */
 static void write_known(const plan *p, trilha_buffer *out) {
   trilha_json_open_array(out, "known");
   for (size_t i = 0; i < p->declaration->count; i++) {
     const trilha_declared *item = &p->declaration->items[i];
     if (!trilha_role_is_run(item->role) || item->place.size == 0) continue;
     if (item->role == TRILHA_ROLE_RETIRED && !is_known(p, item)) continue;
-    if (p->moves[i] == NULL || trilha_move_step_named(p->moves[i], item->name)->has_begun)
-      TRILHA_JSON_PUT_OBJECT(out, known_members, item, i);
+    if (has_arrived(p, i)) TRILHA_JSON_PUT_OBJECT(out, known_members, item);
   }
   trilha_json_close_array(out);
 }
 
-/* The former names that this outbox has never had. They tell a rollback from a rename without its line. */
+/* A listener's places, where it gets its messages now. Whichever of them a later build has, it is that handler. */
+static void write_places(const plan *p, size_t index, trilha_buffer *out) {
+  trilha_declared item = p->items[index];
+  if (!trilha_declared_is_listener(&item) || item.place.size == 0) return;
+  const trilha_text name = has_arrived(p, index) ? item.name : trilha_move_current(p->moves[index])->name;
+  if (!has_arrived(p, index)) TRILHA_JSON_PUT_OBJECT(out, handler_members, &item, name);
+  item.place = item.former_place;
+  if (item.place.size > 0) TRILHA_JSON_PUT_OBJECT(out, handler_members, &item, name);
+}
+
+/* The former names that this outbox has never had, and places. They tell a rollback from a rename without its line. */
 static void write_former(const plan *p, trilha_buffer *out) {
   trilha_json_open_array(out, "former");
   for (size_t i = 0; i < p->declaration->count; i++) {
@@ -231,6 +243,7 @@ static void write_former(const plan *p, trilha_buffer *out) {
     if ((item->role == TRILHA_ROLE_HANDLER || item->role == TRILHA_ROLE_LISTENER) && item->formerly.size > 0 &&
         item->place.size > 0 && trilha_past_route_of(&p->history, item->type_pattern, item->formerly) == NULL)
       TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->formerly);
+    write_places(p, i, out);
   }
   trilha_json_close_array(out);
 }

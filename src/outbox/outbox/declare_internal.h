@@ -17,7 +17,6 @@ typedef struct trilha_past_route {
 typedef struct trilha_known_handler {
   struct trilha_known_handler *next;
   trilha_text type_pattern, name, place, lineage, inbox;
-  int64_t ordinal; /* among the items of its last build */
   bool is_latest, is_retired;
   bool is_running; /* no build has yet served its destination without it */
 } trilha_known_handler;
@@ -104,6 +103,11 @@ static inline bool trilha_role_handles(trilha_role role) {
 /* Whether the declaring process runs it. */
 static inline bool trilha_role_is_run(trilha_role role) {
   return trilha_role_handles(role) && role != TRILHA_ROLE_OTHER;
+}
+
+/* Whether it has a lineage. Only a host with listeners names the inbox of a retired handler. */
+static inline bool trilha_declared_is_listener(const trilha_declared *item) {
+  return item->role == TRILHA_ROLE_LISTENER || (item->role == TRILHA_ROLE_RETIRED && item->inbox.size > 0);
 }
 
 #endif

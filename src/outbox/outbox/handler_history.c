@@ -50,7 +50,6 @@ static trilha_status add_row(void *user, const trilha_sql_declarations_row *borr
                                     .place = row.place,
                                     .lineage = row.lineage,
                                     .inbox = row.inbox,
-                                    .ordinal = row.step,
                                     .is_latest = row.is_active,
                                     .is_retired = row.is_shared,
                                     .is_running = row.has_work};

@@ -1,9 +1,9 @@
 /* outbox/handler_lineage: identifies the listeners that share a destination, whatever their classes are called.
  *
- * A listener's *lineage* is its first place in the code. A build's new places succeed the places that it lacks, by the
- * first rule that applies: the listener names its former place; only the namespace differs; or as many have come as
- * have gone, and they keep their order. The order is a guess, so it only pairs listeners that get the same messages at
- * the same destinations. Otherwise the declaration is refused. A rollback has no new place. */
+ * A listener's *lineage* is its first place in the code, and the outbox stores every place that a build has had or
+ * named. So a rollback has no new place. A new place succeeds one that the build lacks if the listener names it, or if
+ * the two are the only pair: first among the places that end alike, as after a change of namespace, and then among all.
+ * If a new and a missing place are left over, the declaration is refused. */
 #include "base/error.h"
 #include "outbox/declare_internal.h"
 
@@ -22,12 +22,8 @@ static bool are_neighbours(const trilha_declared *item, const trilha_declared *o
   return trilha_text_equal(other->type_pattern, item->type_pattern) && trilha_text_equal(other->name, item->name);
 }
 
-static bool is_listener(const trilha_declared *item) {
-  return item->role == TRILHA_ROLE_LISTENER || (item->role == TRILHA_ROLE_RETIRED && item->inbox.size > 0);
-}
-
 static bool is_new(const trilha_declared *item) {
-  return item->lineage.size == 0 && item->place.size > 0 && is_listener(item);
+  return item->lineage.size == 0 && item->place.size > 0 && trilha_declared_is_listener(item);
 }
 
 /* --- stored places ------------------------------------------------------------------------------------------------ */
@@ -61,8 +57,12 @@ static void recall(const tracing *t, trilha_declared *item, trilha_text place, b
 
 /* --- renamed classes ---------------------------------------------------------------------------------------------- */
 
-/* The handlers that a new class may succeed, in the order in which they are tried. */
-typedef enum standing { RUNNING, OWED, ENDED, STANDING_COUNT } standing;
+/* Longer namespaces are compared by this many of their last parts. */
+enum { NAME_PARTS_MAX = 8 };
+
+static bool is_retired(const trilha_declared *item) {
+  return item->is_retiring || item->role == TRILHA_ROLE_RETIRED;
+}
 
 static bool is_owed(const tracing *t, const trilha_known_handler *known) {
   for (const trilha_debt *debt = t->history->debts; debt != NULL; debt = debt->next)
@@ -71,110 +71,98 @@ static bool is_owed(const tracing *t, const trilha_known_handler *known) {
   return false;
 }
 
-/* Whether the build lacks this handler of the item's destination. Only one of a lineage's rows counts: the latest, and
- * at the item's own name if there is any. */
-static bool is_gone(const tracing *t, const trilha_declared *item, const trilha_known_handler *known, standing of) {
-  const bool is_here = trilha_text_equal(known->name, item->name);
-  if (!has_type(known, item) || !(is_here || trilha_text_equal(known->name, item->formerly))) return false;
-  for (const trilha_declared *other = t->items; other < t->end; other++)
-    if (has_type(known, other) && trilha_text_equal(other->lineage, known->lineage)) return false;
-  bool is_running = false, is_retired = false, is_earlier = true;
-  for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next) {
-    if (!has_type(k, item) || !trilha_text_equal(k->lineage, known->lineage)) continue;
-    if (!is_here && trilha_text_equal(k->name, item->name)) return false;
-    if (!trilha_text_equal(k->name, known->name)) continue;
-    is_earlier &= k != known;
-    if (k->is_latest != known->is_latest ? k->is_latest : is_earlier) return false;
-    is_running |= k->is_running;
-    is_retired |= k->is_retired;
+/* Whether it has moved on, and the item is not where it went. */
+static bool has_left(const tracing *t, const trilha_declared *item, const trilha_known_handler *known) {
+  for (const trilha_move *move = t->history->moves; !known->is_latest && move != NULL; move = move->next) {
+    const trilha_text current = trilha_move_current(move)->name;
+    if (trilha_text_equal(move->type_pattern, known->type_pattern) && trilha_move_has(move, known->lineage) &&
+        !trilha_text_equal(current, known->name) && !trilha_text_equal(current, item->name))
+      return true;
   }
-  return of == RUNNING ? is_running : !is_retired && (of == ENDED || is_owed(t, known));
-}
-
-static trilha_text without_namespace(trilha_text place) {
-  size_t start = 0;
-  for (size_t i = 0; i < place.size && place.data[i] != '`'; i++)
-    if (place.data[i] == '.') start = i + 1;
-  const char *generic = trilha_text_find(place, '`');
-  return (trilha_text){place.data + start, (generic != NULL ? (size_t)(generic - place.data) : place.size) - start};
-}
-
-typedef struct rivalry {
-  const trilha_known_handler *first; /* of those that are gone, in their build's order */
-  size_t gone, come;
-  bool differ; /* it matters which succeeds which */
-} rivalry;
-
-/* The steps of its move, if a message can still depend on them. A debt is a step too. */
-static const trilha_move_step *unfinished_steps(const tracing *t, const trilha_known_handler *known) {
-  for (const trilha_move *move = t->history->moves; move != NULL; move = move->next) {
-    if (!trilha_text_equal(move->type_pattern, known->type_pattern) || !trilha_move_has(move, known->lineage)) continue;
-    for (const trilha_move_step *step = move->steps; step != NULL; step = step->next)
-      if (step->has_work) return move->steps;
-  }
-  return NULL;
-}
-
-static bool run_alike(const tracing *t, const trilha_known_handler *known, const trilha_known_handler *other) {
-  const trilha_move_step *step = unfinished_steps(t, known), *others = unfinished_steps(t, other);
-  for (; step != NULL && others != NULL && trilha_text_equal(step->name, others->name); step = step->next)
-    others = others->next;
-  return step == NULL && others == NULL && trilha_text_equal(known->name, other->name);
-}
-
-static bool may_succeed_the_same(const tracing *t, const trilha_declared *item, const trilha_declared *other,
-                                 standing of) {
-  for (const trilha_known_handler *k = t->history->known; is_new(other) && k != NULL; k = k->next)
-    if (is_gone(t, item, k, of) && is_gone(t, other, k, of)) return true;
   return false;
 }
 
-static bool competes(const trilha_declared *item, trilha_text place, bool by_class) {
-  return !by_class || trilha_text_equal(without_namespace(place), without_namespace(item->place));
-}
+/* What a known handler is to a new class. */
+typedef enum standing {
+  UNRELATED, /* it is in the build or at another destination, or no message depends on it any more */
+  ABSENT,    /* it is owed messages or has moved on, so only a line makes the class its successor */
+  REPLACED   /* it was there until this build */
+} standing;
 
-static rivalry find_rivals(const tracing *t, const trilha_declared *item, standing of, bool by_class) {
-  rivalry r = {0};
+/* Only one of a lineage's rows counts: the latest, and at the item's own name if there is any. */
+static standing standing_of(const tracing *t, const trilha_declared *item, const trilha_known_handler *known) {
+  const bool is_here = trilha_text_equal(known->name, item->name);
+  if (!has_type(known, item) || !(is_here || trilha_text_equal(known->name, item->formerly))) return UNRELATED;
+  for (const trilha_declared *other = t->items; other < t->end; other++)
+    if (has_type(known, other) && trilha_text_equal(other->lineage, known->lineage)) return UNRELATED;
+  bool is_running = false, has_retired = false, is_earlier = true;
   for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next) {
-    if (!is_gone(t, item, k, of) || !competes(item, k->place, by_class)) continue;
-    r.gone++;
-    r.differ |= r.first != NULL && !run_alike(t, k, r.first);
-    if (r.first == NULL || k->ordinal <= r.first->ordinal) r.first = k;
+    if (!has_type(k, item) || !trilha_text_equal(k->lineage, known->lineage)) continue;
+    if (!is_here && trilha_text_equal(k->name, item->name)) return UNRELATED;
+    if (!trilha_text_equal(k->name, known->name)) continue;
+    is_earlier &= k != known;
+    if (k->is_latest != known->is_latest ? k->is_latest : is_earlier) return UNRELATED;
+    is_running |= k->is_running;
+    has_retired |= k->is_retired;
   }
-  for (const trilha_declared *other = t->items; other < t->end; other++) {
-    if (!may_succeed_the_same(t, item, other, of) || !competes(item, other->place, by_class)) continue;
-    r.come++;
-    r.differ |= !are_neighbours(item, other) || !trilha_text_equal(item->formerly, other->formerly);
-  }
-  return r;
+  if (is_running) return is_owed(t, known) || has_left(t, item, known) ? ABSENT : REPLACED;
+  if (has_retired && !is_retired(item)) return UNRELATED;
+  if (has_retired && known->is_latest) return REPLACED;
+  return is_owed(t, known) ? ABSENT : UNRELATED;
 }
 
-static trilha_status refuse_ambiguous(const tracing *t, const trilha_declared *item, standing of, trilha_error *err) {
+/* The last parts of a class's dotted name, without its type arguments. */
+static trilha_text last_parts(trilha_text place, int parts) {
+  const char *generic = trilha_text_find(place, '`');
+  const size_t end = generic != NULL ? (size_t)(generic - place.data) : place.size;
+  size_t start = end;
+  for (; parts > 0 && start > 0; start--)
+    if (place.data[start - 1] == '.' && --parts == 0) break;
+  return (trilha_text){place.data + start, end - start};
+}
+
+static bool may_succeed(const tracing *t, const trilha_declared *item, const trilha_known_handler *known, int parts) {
+  return is_new(item) && standing_of(t, item, known) == REPLACED &&
+         trilha_text_equal(last_parts(item->place, parts), last_parts(known->place, parts));
+}
+
+static void succeed_if_only_pair(const tracing *t, trilha_declared *item, int parts) {
+  const trilha_known_handler *found = NULL;
+  for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next) {
+    if (!may_succeed(t, item, k, parts)) continue;
+    if (found != NULL) return;
+    found = k;
+  }
+  if (found == NULL) return;
+  for (const trilha_declared *other = t->items; other < t->end; other++)
+    for (const trilha_known_handler *k = t->history->known; other != item && k != NULL; k = k->next)
+      if (has_type(k, item) && trilha_text_equal(k->lineage, found->lineage) && may_succeed(t, other, k, parts)) return;
+  item->lineage = found->lineage;
+}
+
+static bool may_succeed_the_same(const tracing *t, const trilha_declared *item, const trilha_declared *other) {
+  for (const trilha_known_handler *k = t->history->known; is_new(other) && k != NULL; k = k->next)
+    if (standing_of(t, item, k) != UNRELATED && standing_of(t, other, k) != UNRELATED) return true;
+  return false;
+}
+
+static trilha_status refuse_ambiguous(const tracing *t, const trilha_declared *item, trilha_error *err) {
+  if (!may_succeed_the_same(t, item, item)) return TRILHA_OK;
   TRILHA_BUFFER_SCOPED gone = {0}, come = {0};
   for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next)
-    if (is_gone(t, item, k, of))
+    if (standing_of(t, item, k) != UNRELATED)
       trilha_buffer_add_format(&gone, "%s\"%.*s\"", gone.size > 0 ? " or " : "", SHOWN(k->place));
   for (const trilha_declared *other = t->items; other < t->end; other++)
-    if (may_succeed_the_same(t, item, other, of))
+    if (may_succeed_the_same(t, item, other))
       trilha_buffer_add_format(&come, "%s%.*s", come.size > 0 ? ", " : "", SHOWN(other->place));
   return trilha_error_set(err, TRILHA_CONFLICT, "HANDLER_AMBIGUOUS",
                           "the handlers of %.*s at '%.*s' have lost and gained classes, and it is unclear which were "
                           "renamed. Keep a removed one with retired: true, and give a renamed one its former class: "
-                          "renamedFrom: %.*s. The new classes are %.*s",
+                          "renamedFrom: %.*s. The new classes are %.*s. A new handler can also take a destination of "
+                          "its own. If this build is older than the outbox, you can instead deploy the newer one with "
+                          "this build's class in renamedFrom first",
                           SHOWN(item->type_pattern), SHOWN(item->name), SHOWN(trilha_buffer_text(&gone)),
                           SHOWN(trilha_buffer_text(&come)));
-}
-
-static trilha_status succeed(const tracing *t, standing of, bool by_class, trilha_error *err) {
-  for (trilha_declared *item = t->items; item < t->end; item++) {
-    const rivalry r = is_new(item) ? find_rivals(t, item, of, by_class) : (rivalry){0};
-    if (r.first == NULL) continue;
-    if (r.gone == r.come && !r.differ)
-      item->lineage = r.first->lineage;
-    else if (!by_class && of != ENDED)
-      return refuse_ambiguous(t, item, of, err);
-  }
-  return TRILHA_OK;
 }
 
 /* An outbox that is newer than a rename takes the former place, which a rollback will have. */
@@ -212,7 +200,7 @@ static trilha_status refuse_other_inbox(const tracing *t, const trilha_declared 
   for (const trilha_known_handler *k = t->history->known; item->inbox.size > 0 && k != NULL; k = k->next) {
     if (!trilha_text_equal(k->name, name) || k->inbox.size == 0) continue;
     if (trilha_text_equal(k->inbox, item->inbox)) return TRILHA_OK;
-    if (k->is_running) other = k;
+    if (k->is_running && k->is_latest) other = k;
   }
   if (other == NULL) return TRILHA_OK;
   return trilha_error_set(
@@ -235,7 +223,8 @@ trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count,
   const tracing t = {items, items + count, history};
   trilha_status status = TRILHA_OK;
   for (trilha_declared *item = items; item < t.end; item++) {
-    item->lineage = is_listener(item) || item->role == TRILHA_ROLE_OTHER ? (trilha_text){0} : item->place;
+    item->lineage =
+        trilha_declared_is_listener(item) || item->role == TRILHA_ROLE_OTHER ? (trilha_text){0} : item->place;
     if (status == TRILHA_OK) status = refuse_reused_place(&t, item, err);
     if (status == TRILHA_OK) status = refuse_other_inbox(&t, item, item->name, err);
     if (status == TRILHA_OK && is_arriving(&t, item)) status = refuse_other_inbox(&t, item, item->formerly, err);
@@ -243,10 +232,10 @@ trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count,
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, true);
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, false);
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->former_place, false);
-  for (standing of = RUNNING; status == TRILHA_OK && of < STANDING_COUNT; of++) {
-    status = succeed(&t, of, true, err);
-    if (status == TRILHA_OK) status = succeed(&t, of, false, err);
-  }
+  for (int parts = NAME_PARTS_MAX; parts >= 0; parts--)
+    for (trilha_declared *item = items; item < t.end; item++) succeed_if_only_pair(&t, item, parts);
+  for (trilha_declared *item = items; status == TRILHA_OK && item < t.end; item++)
+    status = refuse_ambiguous(&t, item, err);
   for (trilha_declared *item = items; status == TRILHA_OK && item < t.end; item++) {
     if (is_new(item)) status = begin_lineage(&t, item, err);
     if (item->lineage.size == 0) item->lineage = item->place;

@@ -458,16 +458,96 @@ static void classes_that_are_renamed_together_while_one_moves_need_a_line(void *
   end(&w);
 }
 
-static void classes_that_move_together_are_renamed_without_a_line(void **state) {
+static void classes_that_move_together_keep_their_moves_when_they_are_renamed(void **state) {
   world w = begin(state);
   start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", ), ITEM(ROUTE, "a", "", )));
   stop(&w, "1");
-  const trilha_declaration *moved =
-      BUILD(ITEM(LISTENER, "b", "A2", FORMERLY("a")), ITEM(LISTENER, "b", "B2", FORMERLY("a")), ITEM(ROUTE, "b", "", ));
+  const trilha_declaration *moved = BUILD(ITEM(LISTENER, "b", "A2", FORMERLY("a"), WAS("A")),
+                                          ITEM(LISTENER, "b", "B2", FORMERLY("a")), ITEM(ROUTE, "b", "", ));
   start(&w, "2", moved);
-  start(&w, "3", BUILD(ITEM(LISTENER, "b", "A3", FORMERLY("a")), ITEM(LISTENER, "b", "B3", FORMERLY("a"))));
+  start(&w, "3", BUILD(ITEM(LISTENER, "b", "A3", FORMERLY("a"), WAS("A2")), ITEM(LISTENER, "b", "B3", FORMERLY("a"))));
   start(&w, "back", moved);
   assert_int_equal(trilha_producer_count(&w.p, "SELECT count(DISTINCT move) FROM {p}outbox_move"), 2);
+  end(&w);
+}
+
+static void two_renamed_classes_need_a_line_so_that_a_later_move_stays_with_its_handler(void **state) {
+  world w = begin(state);
+  const trilha_declaration *first =
+      BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "a", "B", ), ITEM(ROUTE, "a", "", ));
+  start(&w, "1", first);
+  stop(&w, "1");
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "a", "B2", ), ITEM(LISTENER, "a", "A2", )), "HANDLER_AMBIGUOUS",
+                      "renamedFrom: \"B\" or \"A\""));
+  start(&w, "2", BUILD(ITEM(LISTENER, "a", "B2", WAS("B")), ITEM(LISTENER, "a", "A2", )));
+  stop(&w, "2");
+  start(&w, "3", BUILD(ITEM(LISTENER, "a", "B2", ), ITEM(LISTENER, "b", "A2", FORMERLY("a")), ITEM(ROUTE, "b", "", )));
+  const trilha_declared_result back = start(&w, "back", first);
+  assert_true(runs_at(&back.placements[0], "a b") && runs_at(&back.placements[1], "a"));
+  end(&w);
+}
+
+static bool has_lineage(const trilha_declared_result *result, const char *place, const char *lineage) {
+  char members[160];
+  snprintf(members, sizeof members, "\"place\":\"%s\",\"lineage\":\"%s\"", place, lineage);
+  return strstr(result->build.data, members) != NULL;
+}
+
+static void classes_in_another_namespace_need_no_line_in_any_order(void **state) {
+  world w = begin(state);
+  start(&w, "1",
+        BUILD(ITEM(LISTENER, "a", "Shop.Mail.On", ), ITEM(LISTENER, "a", "Shop.Tax.On", ),
+              ITEM(LISTENER, "a", "Shop.Log`1[Shop.Paid]", ), ITEM(LISTENER, "a", "Shop.Stock", )));
+  const trilha_declared_result renamed =
+      start(&w, "2",
+            BUILD(ITEM(LISTENER, "a", "Acme.Depot", ), ITEM(LISTENER, "a", "Log`1[Acme.Paid]", ),
+                  ITEM(LISTENER, "a", "Acme.Tax.On", ), ITEM(LISTENER, "a", "Acme.Web.Mail.On", )));
+  assert_true(has_lineage(&renamed, "Acme.Web.Mail.On", "Shop.Mail.On"));
+  assert_true(has_lineage(&renamed, "Acme.Tax.On", "Shop.Tax.On"));
+  assert_true(has_lineage(&renamed, "Log`1[Acme.Paid]", "Shop.Log`1[Shop.Paid]"));
+  assert_true(has_lineage(&renamed, "Acme.Depot", "Shop.Stock"));
+  end(&w);
+}
+
+static void a_build_whose_class_never_ran_here_starts_once_either_build_has_the_line(void **state) {
+  world w = begin(state);
+  const trilha_declaration *older = BUILD(ITEM(LISTENER, "a", "A", ));
+  start(&w, "new", BUILD(ITEM(LISTENER, "a", "B", ), ITEM(LISTENER, "a", "A2", )));
+  assert_true(refuses(&w, older, "HANDLER_AMBIGUOUS", "renamedFrom: \"B\" or \"A2\""));
+  const trilha_declared_result edited =
+      declare(&w, &(trilha_declaration){ITEMS(ITEM(LISTENER, "a", "A", WAS("A2"))), .dry_run = true});
+  assert_true(runs_at(edited.placements, "a"));
+  start(&w, "with the line", BUILD(ITEM(LISTENER, "a", "B", ), ITEM(LISTENER, "a", "A2", WAS("A"))));
+  const trilha_declared_result back = start(&w, "back", older);
+  assert_true(has_lineage(&back, "A", "A2"));
+  end(&w);
+}
+
+static void a_build_that_renamed_and_moved_a_class_and_started_once_can_return(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(ROUTE, "a", "", )));
+  stop(&w, "1");
+  const trilha_declaration *second = BUILD(ITEM(LISTENER, "b", "A2", FORMERLY("a")), ITEM(ROUTE, "b", "", ));
+  start(&w, "2", second);
+  remove_as_a_migration(&w, "a");
+  stop(&w, "2");
+  start(&w, "3", BUILD(ITEM(LISTENER, "b", "A3", FORMERLY("a"), WAS("A")), ITEM(LISTENER, "b", "C", )));
+  const trilha_declared_result back = start(&w, "back", second);
+  assert_true(has_lineage(&back, "A2", "A"));
+  end(&w);
+}
+
+static void a_new_class_does_not_take_the_move_of_a_deleted_handler(void **state) {
+  world w = begin(state);
+  const trilha_declaration *added = BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "a", "C", ));
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "a", "A", ), ITEM(ROUTE, "a", "", )));
+  stop(&w, "1");
+  start(&w, "2", BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "b", "A", FORMERLY("a")), ITEM(ROUTE, "b", "", )));
+  stop(&w, "2");
+  assert_true(refuses(&w, added, "HANDLER_AMBIGUOUS", "retired: true"));
+  start(&w, "3", BUILD(ITEM(LISTENER, "a", "X", )));
+  const trilha_declared_result result = start(&w, "4", added);
+  assert_true(has_lineage(&result, "C", "C") && runs_at(&result.placements[1], "a"));
   end(&w);
 }
 
@@ -619,7 +699,12 @@ int main(void) {
       TEST(a_new_handler_cannot_take_the_class_name_that_its_neighbour_gives_up),
       TEST(a_handler_cannot_move_to_another_inbox),
       TEST(classes_that_are_renamed_together_while_one_moves_need_a_line),
-      TEST(classes_that_move_together_are_renamed_without_a_line),
+      TEST(classes_that_move_together_keep_their_moves_when_they_are_renamed),
+      TEST(two_renamed_classes_need_a_line_so_that_a_later_move_stays_with_its_handler),
+      TEST(classes_in_another_namespace_need_no_line_in_any_order),
+      TEST(a_build_whose_class_never_ran_here_starts_once_either_build_has_the_line),
+      TEST(a_build_that_renamed_and_moved_a_class_and_started_once_can_return),
+      TEST(a_new_class_does_not_take_the_move_of_a_deleted_handler),
       TEST(without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do),
       TEST(a_rename_with_another_pattern_is_refused),
       TEST(two_handlers_cannot_both_succeed_one),

@@ -7,6 +7,10 @@
 #define BILLING      LISTENER("a", "Billing")
 #define MAIL         LISTENER("a", "Shop.SendMail")
 #define RETIRED_MAIL ITEM(RETIRED, PLACED, "a", "Shop.SendMail", )
+#define LETTERS      ITEM(LISTENER, PLACED, "a", "Letters", .former_place = TRILHA_TEXT("Shop.SendMail"))
+/* The module "a" is now "b". */
+#define RENAMED_MODULE \
+  MOVED_LISTENER("b", "Billing", "a"), ITEM(RETIRED, PLACED, "b", "Shop.SendMail", .formerly = TRILHA_TEXT("a"))
 
 /* Its relay runs and ends without a delivery. */
 static void run_and_end(world *w, build *b, const build *survivor) {
@@ -104,10 +108,56 @@ static void a_debt_follows_a_renamed_class_and_never_a_renamed_neighbour(void **
   const build *old = roll_back_with_backlog(w);
   assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[owed] ");
   assert_null(strstr(DECLARE(w, LISTENER("a", "Invoices"))->text.data, OWN_NAME));
-  const build *again = DECLARE(w, LISTENER("a", "Invoices"), LISTENER("a", "Letters"));
+  const build *again = DECLARE(w, LISTENER("a", "Invoices"), LETTERS);
   assert_non_null(
       strstr(again->text.data, "\"Letters\",\"lineage\":\"Shop.SendMail\",\"role\":\"listener\",\"move\":\"" OWN_NAME));
   assert_string_equal(deliver(w, again, "o"), "o:k1 o:k2 ");
+}
+
+static void assert_needs_line_or_retired_mail(world *w, trilha_declared billing, trilha_declared added) {
+  const trilha_declaration declaration = {.items = (const trilha_declared[]){billing, added}, .count = 2};
+  trilha_declared_result result;
+  trilha_error error = {0};
+  assert_int_equal(trilha_outbox_declare(w->outbox, &declaration, &w->arena, &result, &error), TRILHA_CONFLICT);
+  assert_non_null(strstr(error.text, "renamedFrom: \"Shop.SendMail\""));
+}
+
+static void a_new_class_does_not_take_what_an_absent_handler_is_owed(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[owed] ");
+  assert_needs_line_or_retired_mail(w, (trilha_declared)BILLING, (trilha_declared)LISTENER("a", "Push"));
+  assert_string_equal(deliver(w, DECLARE(w, BILLING, RETIRED_MAIL, LISTENER("a", "Push")), "o"), "o:k1 o:k2 ");
+}
+
+/* The build that renamed the module started only once, so the outbox knows Mail only under the former name. */
+static void a_new_class_does_not_take_the_debt_of_a_handler_in_a_renamed_module(void **state) {
+  world *w = *state;
+  const trilha_declared billing = MOVED_LISTENER("b", "Billing", "a");
+  end_build(w, start_without_mail(w), NULL);
+  end_build(w, DECLARE(w, BILLING, MAIL), NULL);
+  add_route(w, "b");
+  build *renamed = DECLARE(w, billing, MOVED_LISTENER("b", "Shop.SendMail", "a"));
+  remove_route(w, "a");
+  trilha_producer_run(&w->producer, trilha_test_store_is_postgres()
+                                        ? "UPDATE {p}outbox_move SET since = since - interval '2 h' WHERE step > 0"
+                                        : "UPDATE {p}outbox_move SET since_us = since_us - 7200000000 WHERE step > 0");
+  enqueue(w, PLACED, "k");
+  run_and_end(w, renamed, DECLARE(w, billing));
+  assert_int_equal(count(w, "outbox_debt"), 1);
+  assert_needs_line_or_retired_mail(w, billing, (trilha_declared)MOVED_LISTENER("b", "Push", "a"));
+}
+
+static void a_handler_that_is_added_after_a_deletion_is_owed_its_own_backlog(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  end_build(w, DECLARE(w, BILLING, LISTENER("a", "Deleted")), NULL);
+  end_build(w, DECLARE(w, BILLING), NULL);
+  build *added = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  const build *first = DECLARE(w, BILLING, LISTENER("a", "Deleted"));
+  run_and_end(w, added, first);
+  assert_string_equal(deliver(w, first, "a"), "a:k1[owed] ");
 }
 
 /* The build adds Shop.SendMail, or has it under another class name, and is rolled back to Billing alone. */
@@ -136,11 +186,11 @@ static void a_rollback_over_a_rename_and_an_addition_owes_the_added_handler(void
   assert_mail_is_owed(w, DECLARE(w, MAIL, LISTENER("a", "Invoices")), "Shop.SendMail at " OWN_NAME);
 }
 
-static void classes_that_are_renamed_together_keep_their_order(void **state) {
+static void of_two_classes_that_are_renamed_and_reordered_the_added_one_is_owed(void **state) {
   world *w = *state;
   end_build(w, start_without_mail(w), NULL);
   end_build(w, DECLARE(w, BILLING, MAIL), NULL);
-  assert_mail_is_owed(w, DECLARE(w, LISTENER("a", "Taxes"), LISTENER("a", "Letters")), "Letters at " OWN_NAME);
+  assert_mail_is_owed(w, DECLARE(w, LETTERS, LISTENER("a", "Taxes")), "Letters at " OWN_NAME);
 }
 
 static void a_class_in_another_namespace_is_no_new_handler(void **state) {
@@ -171,17 +221,66 @@ static void a_retired_handler_gets_what_was_enqueued_while_an_older_build_lived(
   assert_int_equal(count(w, "outbox_debt") + count(w, "outbox_transition"), 0);
 }
 
-static void a_retired_handler_stays_retired_when_its_module_is_renamed(void **state) {
+/* k1 was enqueued before Mail's end, and k2 after it. */
+static void retire_mail_with_backlog(world *w) {
+  end_build(w, start_without_mail(w), NULL);
+  build *before = DECLARE(w, BILLING, MAIL), *retiring = DECLARE(w, BILLING, RETIRED_MAIL);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, before, retiring);
+  enqueue(w, PLACED, "k");
+  await_next_millisecond();
+  run_and_end(w, retiring, NULL);
+}
+
+static void a_retired_handler_keeps_its_end_when_its_class_is_renamed(void **state) {
+  world *w = *state;
+  retire_mail_with_backlog(w);
+  const build *renamed = DECLARE(w, BILLING, ITEM(RETIRED, PLACED, "a", "Letters", ));
+  assert_string_equal(deliver(w, renamed, "a"), "a:k1 a:k2[Letters>] ");
+  assert_int_equal(count(w, "outbox_debt"), 0);
+}
+
+static void a_retired_handler_keeps_its_end_when_its_module_is_renamed(void **state) {
+  world *w = *state;
+  retire_mail_with_backlog(w);
+  add_route(w, "b");
+  DECLARE(w, RENAMED_MODULE);
+  remove_route(w, "a");
+  enqueue(w, PLACED, "m");
+  await_next_millisecond();
+  const build *restarted = DECLARE(w, RENAMED_MODULE);
+  assert_string_equal(deliver(w, restarted, "a"), "a:k1 a:k2[Shop.SendMail>] ");
+  assert_string_equal(deliver(w, restarted, "b"), "b:m1[Shop.SendMail>] ");
+}
+
+static void a_handler_that_retires_while_its_module_is_renamed_ends_with_the_last_older_build(void **state) {
   world *w = *state;
   end_build(w, start_without_mail(w), NULL);
-  end_build(w, DECLARE(w, BILLING, MAIL), NULL);
-  end_build(w, DECLARE(w, BILLING, RETIRED_MAIL), NULL);
+  build *before = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, before, NULL);
   add_route(w, "b");
-  const build *renamed = DECLARE(w, MOVED_LISTENER("b", "Billing", "a"),
-                                 ITEM(RETIRED, PLACED, "b", "Shop.SendMail", .formerly = TRILHA_TEXT("a")));
+  const build *renamed = DECLARE(w, RENAMED_MODULE);
   remove_route(w, "a");
   enqueue(w, PLACED, "k");
-  assert_string_equal(deliver(w, renamed, "ab"), "b:k1[Shop.SendMail>] ");
+  assert_string_equal(deliver(w, renamed, "a"), "a:k1 ");
+  assert_string_equal(deliver(w, renamed, "b"), "b:k2[Shop.SendMail>] ");
+
+  renamed = DECLARE(w, RENAMED_MODULE);
+  before = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, before, renamed);
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, renamed, "b"), "b:k3 b:k4[Shop.SendMail>] ");
+}
+
+static void a_class_that_retires_at_one_destination_goes_on_at_another(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  end_build(w, DECLARE(w, BILLING, MAIL, LISTENER("z", "Shop.SendMail")), NULL);
+  const build *retiring = DECLARE(w, BILLING, RETIRED_MAIL, LISTENER("z", "Shop.SendMail"));
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, retiring, "a"), "a:k1[Shop.SendMail>] ");
 }
 
 static void a_deleted_handler_that_returns_retired_finishes_what_it_is_owed(void **state) {
@@ -429,12 +528,18 @@ int main(void) {
       TEST(an_owed_message_waits_until_the_shared_destination_has_finished_it),
       TEST(a_second_rollback_adds_to_the_debt),
       TEST(a_debt_follows_a_renamed_class_and_never_a_renamed_neighbour),
+      TEST(a_new_class_does_not_take_what_an_absent_handler_is_owed),
+      TEST(a_new_class_does_not_take_the_debt_of_a_handler_in_a_renamed_module),
+      TEST(a_handler_that_is_added_after_a_deletion_is_owed_its_own_backlog),
       TEST(a_handler_that_is_added_beside_a_renamed_class_is_owed_its_backlog),
       TEST(a_rollback_over_a_rename_and_an_addition_owes_the_added_handler),
-      TEST(classes_that_are_renamed_together_keep_their_order),
+      TEST(of_two_classes_that_are_renamed_and_reordered_the_added_one_is_owed),
       TEST(a_class_in_another_namespace_is_no_new_handler),
       TEST(a_retired_handler_gets_what_was_enqueued_while_an_older_build_lived),
-      TEST(a_retired_handler_stays_retired_when_its_module_is_renamed),
+      TEST(a_retired_handler_keeps_its_end_when_its_class_is_renamed),
+      TEST(a_retired_handler_keeps_its_end_when_its_module_is_renamed),
+      TEST(a_handler_that_retires_while_its_module_is_renamed_ends_with_the_last_older_build),
+      TEST(a_class_that_retires_at_one_destination_goes_on_at_another),
       TEST(a_deleted_handler_that_returns_retired_finishes_what_it_is_owed),
       TEST(a_handler_that_replaces_a_retired_one_gets_all_messages_of_its_build),
       TEST(a_retired_handler_that_is_deleted_early_is_owed_only_its_backlog),

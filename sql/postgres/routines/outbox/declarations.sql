@@ -89,7 +89,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
     FROM {{p}}outbox_route_named r
     FULL JOIN {{p}}outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination_name
     UNION ALL
-    SELECT 'known', k.type_pattern, k.name, k.place, '', k.ordinal, k.is_latest, k.is_retired, k.ended_at IS NULL,
+    SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, k.is_retired, k.ended_at IS NULL,
         k.lineage, k.inbox
     FROM {{p}}outbox_known_handler k
     UNION ALL
@@ -187,7 +187,7 @@ BEGIN
     WITH latest AS (
         SELECT DISTINCT ON (k.type, k.name, k.place) k.*
         FROM jsonb_to_recordset(p_declaration -> 'known')
-            k (type text, name text, place text, lineage text, role text, inbox text, ordinal bigint)
+            k (type text, name text, place text, lineage text, role text, inbox text)
     ), replaced AS (
         UPDATE {{p}}outbox_known_handler k
         SET is_latest = false
@@ -195,18 +195,16 @@ BEGIN
             AND (k.type_pattern, k.name) IN (SELECT l.type, l.name FROM latest l)
             AND (k.type_pattern, k.name, k.place) NOT IN (SELECT l.type, l.name, l.place FROM latest l)
     )
-    INSERT INTO {{p}}outbox_known_handler AS k
-        (type_pattern, name, place, is_latest, lineage, ordinal, inbox, is_retired)
-    SELECT l.type, l.name, l.place, true, l.lineage, l.ordinal, l.inbox, l.role = 'retired'
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, inbox, is_retired)
+    SELECT l.type, l.name, l.place, true, l.lineage, l.inbox, l.role = 'retired'
     FROM latest l
     ON CONFLICT (type_pattern, name, place) DO UPDATE
-    SET is_latest = true, lineage = excluded.lineage, ordinal = excluded.ordinal, inbox = excluded.inbox,
-        is_retired = excluded.is_retired;
+    SET is_latest = true, lineage = excluded.lineage, inbox = excluded.inbox, is_retired = excluded.is_retired;
     UPDATE {{p}}outbox_known_handler k
     SET ended_at = NULL, is_retired = false
-    FROM {{p}}outbox_declared d
-    WHERE d.build = p_build AND d.role = 'listener' AND (k.ended_at IS NOT NULL OR k.is_retired)
-        AND (k.type_pattern, k.name, k.lineage) = (d.type_pattern, d.name, d.lineage);
+    FROM {{p}}outbox_known_as a
+    WHERE a.build = p_build AND a.role = 'listener' AND (k.ended_at IS NOT NULL OR k.is_retired)
+        AND (k.type_pattern, k.name, k.place) = (a.type_pattern, a.known_name, a.known_place);
     INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage)
     SELECT k.type, k.name, k.place, false, k.lineage
     FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text, lineage text)

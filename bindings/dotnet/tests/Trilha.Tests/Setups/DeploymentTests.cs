@@ -46,7 +46,11 @@ public class DeploymentTests
         Assert.DoesNotContain(await old.Get<TrilhaRelay>().CheckHealthAsync(), finding => finding.Kind == "no_worker");
 
         site.Bug.IsPresent = false;
-        await site.SendAsync(await site.StartAsync(t => t.Handle<Approved, Prediction>()), 6);
+        await site.StartAsync(t => t.Handle<Approved, Idle>()).IsRefused($"renamedFrom: \"{typeof(Forecast)}\"");
+        await site.SendAsync(
+            await site.StartAsync(t => t.Handle<Approved, Prediction>(renamedFrom: $"{typeof(Forecast)}")),
+            6
+        );
         await site.AssertHandledOnceAsync();
     }
 
@@ -239,6 +243,45 @@ public class DeploymentTests
         site.Bug.IsPresent = false;
         await site.AssertHandledOnceAsync();
         Assert.Contains("after its end", updated.Reservations);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_handler_that_retires_while_it_and_its_module_are_renamed_ends_with_the_old_replica(Store store)
+    {
+        await using Site site = new(store);
+        var old = await site.StartAsync(t => t.Handle<Approved, Forecast>());
+        site.Bug.IsPresent = true;
+        foreach (var message in new[] { "order.approved", "order.announced" })
+        {
+            site.Migrate("add", "funds", message);
+            site.Migrate("remove", "budget", message);
+        }
+        var updated = await site.StartAsync(
+            t => t.Handle<Approved, Prediction>(retired: true).RenamedFrom("budget"),
+            module: "funds"
+        );
+        await site.SendAsync(updated, 5);
+        await old.Host.StopAsync();
+        await site.UntilMovedAsync("funds");
+        await updated.SendAsync(new Approved("after its end"));
+        site.Bug.IsPresent = false;
+        await site.AssertHandledOnceAsync();
+        Assert.Contains("after its end", updated.Reservations);
+    }
+
+    [Theory, EveryCase]
+    public async Task Two_classes_that_are_renamed_at_once_need_one_line(Store store)
+    {
+        await using Site site = new(store);
+        var old = await site.StartAsync(t => t.Handle<Approved, Forecast>().Handle<Approved, Idle>());
+        await site.StartAsync(t => t.Handle<Approved, Resting>().Handle<Approved, Prediction>())
+            .IsRefused($"\"{typeof(Forecast)}\"");
+        var updated = await site.StartAsync(t =>
+            t.Handle<Approved, Resting>().Handle<Approved, Prediction>(renamedFrom: $"{typeof(Forecast)}")
+        );
+        await site.SendAsync(old, 3);
+        await site.SendAsync(updated, 3);
+        await site.AssertHandledOnceAsync();
     }
 
     [Theory, EveryCase]
@@ -567,7 +610,9 @@ public class DeploymentTests
         }
     }
 
-    private sealed class Idle : IMessageHandler<Approved>
+    private sealed class Resting : Idle;
+
+    private class Idle : IMessageHandler<Approved>
     {
         public Task HandleAsync(Approved message, MessageContext context, CancellationToken cancellationToken) =>
             Task.CompletedTask;
