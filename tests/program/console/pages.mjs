@@ -226,6 +226,7 @@ const cases = {
       rows('billing.', "'2020-06-15 00:00Z'", "'2021-06-15 00:00Z'"),
       rows('billing_', 1592179200e6, 1623715200e6),
     );
+    await show(page, 'lanes'); // an open list of all tenants is not polled
     await show(page, 'delayed');
     await see(page, 'find schedule.failed in its log');
     await page.getByRole('row', { name: /nightly.*Overdue.*30 2 \* \* \*.*UTC.*2020.*2021/ }).waitFor();
