@@ -1,12 +1,11 @@
 // Message(), @Handle() and OutboxModule.forRoot() in one process. routes.test.ts has deployments, and tests/node-hosts the ORMs.
 /* eslint-disable @typescript-eslint/no-unused-vars -- a method must declare its tx */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
-import { Inject, Injectable, Module, type ModuleMetadata, type Provider, Scope } from '@nestjs/common';
-import { NestFactory, REQUEST } from '@nestjs/core';
-import Database from 'libsql';
+import { test } from 'node:test';
+import { Inject, Injectable, Module, Scope } from '@nestjs/common';
+import { REQUEST } from '@nestjs/core';
 import { Pool } from 'pg';
-import { type Diagnostic, EventBusModule, EventBusService } from 'trilha/nestjs';
+import { EventBusModule, EventBusService } from 'trilha/nestjs';
 import {
   type Delivery,
   Handle,
@@ -16,13 +15,12 @@ import {
   OnOutboxMessage,
   Outbox,
   type OutboxEnvelope,
-  type OutboxMessage,
   OutboxModule,
-  type OutboxRootOptions,
   transaction,
 } from 'trilha/outbox/nestjs';
 import { testBusOptions, waitForOutbox } from 'trilha/testing';
-import { PATIENCE_MS, emptyStore, freshOptions, onPostgres, until } from './fixture.js';
+import { PATIENCE_MS, freshOptions, until } from './fixture.js';
+import { openDatabase } from './root-application.js';
 
 type Order = { id: string; total: number };
 
@@ -41,34 +39,6 @@ class Placed extends Message('placed', { ...ofOrder, schema: strict }) {}
 class Paid extends Message<{ id: number }>('paid', ofOrder) {}
 
 const ORDER = { id: '1', total: 2 };
-
-async function open(t: TestContext, given?: string) {
-  const store = given ?? (await emptyStore());
-  const db = onPostgres
-    ? new Pool({ connectionString: store }).on('error', () => undefined)
-    : new Database(store.slice('sqlite:'.length), { timeout: PATIENCE_MS });
-  const logged: Diagnostic[] = [];
-  const apps: { close(): Promise<void> }[] = [];
-  t.after(async () => {
-    for (const app of apps) await app.close();
-    if (db instanceof Pool) await db.end();
-  });
-  const options: OutboxRootOptions = { store, client: 'db', logger: (line) => logged.push(line) };
-  async function boot(imports: ModuleMetadata['imports'], providers: Provider[]) {
-    @Module({ imports, providers: [...providers, { provide: 'db', useValue: db }] })
-    class AppModule {}
-    const app = await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false });
-    apps.push(app);
-    const bus = app.get(EventBusService);
-    const enqueue = (message: OutboxMessage) => transaction(db, (tx) => app.get(Outbox).enqueue(tx, message));
-    const deliver = (message: OutboxMessage) => enqueue(message).then(() => waitForOutbox(bus, PATIENCE_MS));
-    return { app, bus, enqueue, deliver };
-  }
-  const start = (providers: Provider[], more: OutboxRootOptions = {}) =>
-    boot([OutboxModule.forRoot({ ...options, ...more })], providers);
-  const named = (name: string): string[] => logged.filter((line) => line.name === name).map(({ message }) => message);
-  return { store, db, logged, named, options, boot, start };
-}
 
 function billing(calls: unknown[], name = 'billing') {
   @Injectable()
@@ -109,7 +79,7 @@ test('a message is validated when it is made, and keeps only what its schema kee
 });
 
 test('methods of classes, values and scoped providers get instances, and a resend runs only those without a transaction', async (t) => {
-  const { start, logged } = await open(t);
+  const { start, logged } = await openDatabase(t);
   const calls: string[] = [];
   @Injectable({ scope: Scope.REQUEST })
   class Scoped {
@@ -138,7 +108,7 @@ test('methods of classes, values and scoped providers get instances, and a resen
 });
 
 test("the outbox is installed after the providers' factories, and before their onModuleInit()", async (t) => {
-  const { start, db } = await open(t);
+  const { start, db } = await openDatabase(t);
   const calls: unknown[] = [];
   const enqueue = (outbox: Outbox) => transaction(db, (tx) => outbox.enqueue(tx, new Placed(ORDER)));
   const useFactory = async (outbox: Outbox) => {
@@ -151,7 +121,7 @@ test("the outbox is installed after the providers' factories, and before their o
 });
 
 test('mistakes stop the start, and name the method and the fix', async (t) => {
-  const { start, boot, options, store } = await open(t);
+  const { start, boot, options, store } = await openDatabase(t);
   class Second {
     @Handle(Placed, 'billing')
     issue(_message: Placed): void {}
@@ -173,7 +143,7 @@ test('mistakes stop the start, and name the method and the fix', async (t) => {
 });
 
 test('a stored payload that no longer fits fails without its values, until a schema with a default is deployed', async (t) => {
-  const { start, named } = await open(t);
+  const { start, named } = await openDatabase(t);
   const calls: unknown[] = [];
   const errors: string[] = [];
   const relay = { initialBackoffMs: 20, maxBackoffMs: 20, maxAttempts: 100_000 };
@@ -201,7 +171,7 @@ test('a stored payload that no longer fits fails without its values, until a sch
 });
 
 test("each method has its own time limit, or the relay's", async (t) => {
-  const { start, named } = await open(t);
+  const { start, named } = await openDatabase(t);
   const aborted = ({ signal }: Delivery) => new Promise((resolve) => signal.addEventListener('abort', resolve));
   class Slow {
     @Handle(Placed, 'slow', { transaction: false, timeoutMs: 400 })
@@ -222,7 +192,7 @@ test("each method has its own time limit, or the relay's", async (t) => {
 
 test('forRootAsync uses an imported bus, and released handlers run beside typed ones', async (t) => {
   const { options, store, logged } = await freshOptions();
-  const { boot } = await open(t, store);
+  const { boot } = await openDatabase(t, store);
   const calls: unknown[] = [];
   class Old {
     @OnOutboxMessage('mail')
@@ -251,7 +221,7 @@ test('forRootAsync uses an imported bus, and released handlers run beside typed 
 });
 
 test('a converted handler keeps its inbox, and gets a warning of the pattern that it no longer needs', async (t) => {
-  const { store, db, boot, start, named } = await open(t);
+  const { store, db, boot, start, named } = await openDatabase(t);
   const calls: string[] = [];
   const handlers = { billing: new Inbox(db, { schema: 'shop', consumer: 'old' }).handler(() => calls.push('old')) };
   const released = OutboxModule.register({
@@ -277,7 +247,7 @@ test('a converted handler keeps its inbox, and gets a warning of the pattern tha
 });
 
 test("a test drops the types that its modules do not handle, and the application's next start refuses them again", async (t) => {
-  const { start, store, named } = await open(t);
+  const { start, store, named } = await openDatabase(t);
   const calls: unknown[] = [];
   const partial = await start([billing(calls)], testBusOptions({ store }));
   await partial.deliver(new Paid({ id: 1 }));
@@ -288,7 +258,7 @@ test("a test drops the types that its modules do not handle, and the application
 });
 
 test('a test that has closed leaves no dropping route to a running application', async (t) => {
-  const { start, store } = await open(t);
+  const { start, store } = await openDatabase(t);
   const running = await start([billing([])]);
   const partial = await start([], testBusOptions({ store }));
   await partial.deliver(new Paid({ id: 1 }));
@@ -298,7 +268,7 @@ test('a test that has closed leaves no dropping route to a running application',
 });
 
 test("the application's start removes the dropping route of a killed test", async (t) => {
-  const { start } = await open(t);
+  const { start } = await openDatabase(t);
   const { bus, enqueue } = await start([]);
   await bus.installOutbox({ schema: 'outbox', routes: { paid: 'unhandled-in-test' } });
   await start([billing([])]);
@@ -306,7 +276,7 @@ test("the application's start removes the dropping route of a killed test", asyn
 });
 
 test('a test does not drop a type that install.routes has', async (t) => {
-  const { start, store, named } = await open(t);
+  const { start, store, named } = await openDatabase(t);
   const calls: string[] = [];
   const relay = { handlers: { mail: ({ message_type }: OutboxEnvelope) => void calls.push(message_type) } };
   const { deliver } = await start([], { ...testBusOptions({ store }), relay, install: { routes: { 'pa*': 'mail' } } });
@@ -315,7 +285,7 @@ test('a test does not drop a type that install.routes has', async (t) => {
 });
 
 test('a copied class that keeps its type is refused, and a subclass or a class of the same name is not', async (t) => {
-  const { start } = await open(t);
+  const { start } = await openDatabase(t);
   const define = () => class Shipped extends Message<Order>('shipped', ofOrder) {};
   class Express extends define() {}
   class Returned extends Message<Order>('shipped', ofOrder) {}
@@ -331,7 +301,7 @@ test('a copied class that keeps its type is refused, and a subclass or a class o
 });
 
 test('two names with one consumer stop the start, unless one is marked', async (t) => {
-  const { start } = await open(t);
+  const { start } = await openDatabase(t);
   const providerOf = (sharedConsumer: boolean) => {
     class Shop {
       @Handle(Placed, 'billing')
@@ -346,7 +316,7 @@ test('two names with one consumer stop the start, unless one is marked', async (
 });
 
 test('transaction() commits without waiting for a promise that its work returns beside a value', async (t) => {
-  const { start, db } = await open(t);
+  const { start, db } = await openDatabase(t);
   const calls: unknown[] = [];
   const { app } = await start([billing(calls)]);
   const [, delivered] = await transaction(db, async (tx) => [

@@ -39,7 +39,7 @@ test('an unknown major version waits without using attempts, until a release wit
   await until(() => named('handler.type_unknown').length > 0);
   await old.enqueue(new Placed({ id: 'b' }, { version: '1.4.0' }));
   await until(() => calls.length > 0);
-  assert.match(named('handler.type_unknown')[0].message, /'billing' has no method for placed 2.0.0/);
+  assert.match(named('handler.type_unknown')[0], /'billing' has no method for placed 2.0.0/);
   assert.deepEqual([named('handler.error'), await old.bus.listDeadMessages()], [[], []]);
   await old.app.close();
   assert.deepEqual(calls.splice(0), ['issue b 1.4.0']);
@@ -76,7 +76,7 @@ test("each version's method has its own name and time limit, and one method can 
   await enqueue(new Placed({ id: 'a' }));
   await enqueue(new PlacedV2({ id: 'b' }));
   await until(() => named('handler.timed_out').length === 2 && classes.length === 2);
-  const timeouts = named('handler.timed_out').map(({ message }) => message);
+  const timeouts = named('handler.timed_out');
   assert.match(timeouts.sort().join(), /Shop.first .* 100 ms.*Shop.second .* 200 ms/);
   assert.deepEqual(classes.sort(), ['Placed', 'PlacedV2']);
 });
