@@ -83,6 +83,7 @@ async function busyDestinations(bus: EventBus): Promise<string[]> {
  * unfinished delivery. That includes the messages and events that handlers cause, and no delayed message that is not due.
  *
  * After `timeoutMs` it rejects with DELIVERIES_UNFINISHED. If a handler has failed, its error is the `cause`.
+ * To fail on a dead letter too, call expectDelivered() instead.
  */
 export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<void> {
   needRelay(bus);
@@ -103,6 +104,19 @@ export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<
 }
 
 /**
+ * Calls waitForOutbox(), and then rejects with DELIVERIES_UNFINISHED if a destination of the bus's relays has a dead letter.
+ *
+ * If its handler has run on this bus, that handler's error is the `cause`. resetOutbox() removes earlier dead letters.
+ */
+export async function expectDelivered(bus: EventBus, timeoutMs?: number): Promise<void> {
+  await waitForOutbox(bus, timeoutMs);
+  for (const relay of bus.relays) {
+    const dead = await relay.firstDeadLetter();
+    if (dead !== undefined) throw bus.session.recentFailures.deadLetter(dead);
+  }
+}
+
+/**
  * Lets `ms` pass for the delayed messages that wait in the outboxes of the bus's relays, then calls waitForOutbox().
  *
  * Messages that handlers enqueue meanwhile keep their whole delay. The outbox's URL must be that of its owner.
@@ -114,7 +128,7 @@ export async function advanceOutboxTime(bus: EventBus, ms: number, timeoutMs?: n
 }
 
 /**
- * Enqueues an occurrence of one of OutboxModule's schedules, then calls waitForOutbox() if the bus runs a relay.
+ * Enqueues an occurrence of one of OutboxModule's schedules, then calls expectDelivered() if the bus runs a relay.
  *
  * `at` is its scheduled time; by default the schedule's next one. In a test, schedules have no other occurrences.
  */
@@ -123,7 +137,7 @@ export async function triggerSchedule(bus: EventBus, name: string, at?: Date, ti
   if (schedules === undefined) throw invalidArgument('this bus has no schedules: give them to OutboxModule.forRoot()');
   if (at !== undefined && !(at?.getTime?.() >= 0)) throw invalidArgument('at must be a valid Date, from 1970 on');
   await schedules.trigger(name, at);
-  if (bus.relays.length > 0) await waitForOutbox(bus, timeoutMs);
+  if (bus.relays.length > 0) await expectDelivered(bus, timeoutMs);
 }
 
 /**

@@ -4,7 +4,15 @@ import { type TestContext, test } from 'node:test';
 import { Inject, Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Handle, Message, Outbox, afterCommit, transaction } from 'trilha/outbox/nestjs';
-import { advanceOutboxTime, enqueued, resetOutbox, testBusOptions, testOutbox, waitForOutbox } from 'trilha/testing';
+import {
+  advanceOutboxTime,
+  enqueued,
+  expectDelivered,
+  resetOutbox,
+  testBusOptions,
+  testOutbox,
+  waitForOutbox,
+} from 'trilha/testing';
 import { PATIENCE_MS, freshBus, publish, until } from './fixture.js';
 import { openDatabase } from './root-application.js';
 
@@ -93,6 +101,19 @@ test("a failed wait names the handler, and has that handler's error as its cause
     assert.match(error.message, /messages for billing are unfinished; .*Billing.issue threw TypeError$/);
     return error.cause === errors.bad;
   });
+});
+
+test("expectDelivered() fails on a dead letter, with the handler's error as its cause", async (t) => {
+  const cause = Object.assign(new TypeError('secret'), { permanent: true });
+  const { bus, enqueue } = await startShop(t, ({ payload: { id } }) => (id === 'bad' ? Promise.reject(cause) : id));
+  await enqueue(new Placed({ id: 'good' }));
+  await expectDelivered(bus, PATIENCE_MS);
+  await enqueue(new Placed({ id: 'bad' }));
+  const message = /type placed is a dead letter at billing; Billing.issue threw TypeError$/;
+  await assert.rejects(expectDelivered(bus, PATIENCE_MS), { code: 'DELIVERIES_UNFINISHED', message, cause });
+  await waitForOutbox(bus, PATIENCE_MS);
+  await resetOutbox(bus, 'delete all messages');
+  await expectDelivered(bus, PATIENCE_MS);
 });
 
 test("in a test, a failed wait for the event bus has the handler's error as its cause too", async (t) => {

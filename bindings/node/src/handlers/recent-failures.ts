@@ -22,6 +22,19 @@ export class RecentFailures {
     this.#failures.clear();
   }
 
+  /** The error of a wait that has found this dead letter. */
+  deadLetter(dead: Record<'destination' | 'message_id' | 'message_type', string>): TrilhaError {
+    const message = `a message of the type ${dead.message_type} is a dead letter at ${dead.destination}`;
+    const details = { code: 'DELIVERIES_UNFINISHED', kind: 'conflict', message } as const;
+    const last = this.#failures.get(`${dead.destination}\n${dead.message_id}`);
+    if (last === undefined)
+      return new TrilhaError({ ...details, message: `${message}; if an earlier test left it, call resetOutbox()` });
+    return new TrilhaError(
+      { ...details, message: `${message}; ${last.handler} threw ${classOf(last.error)}` },
+      { cause: last.error },
+    );
+  }
+
   /** The error of a wait that has timed out. Its cause is the last failure, if given at one of `destinations`. */
   unfinished(message: string, destinations?: string[]): TrilhaError {
     const details = { code: 'DELIVERIES_UNFINISHED', kind: 'timeout', message } as const;

@@ -13,6 +13,7 @@ import { installedRoutes, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRout
 import type { Session } from '../session/session.js';
 import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { RunningWorker, type Worker } from '../session/worker.js';
+import type { OutboxLane } from './outbox-records.js';
 
 /** One outbox message on its way to one destination. */
 export interface OutboxEnvelope<P = Payload> {
@@ -263,6 +264,16 @@ export class RunningRelay extends RunningWorker implements Relay {
   async busyDestinations(): Promise<string[]> {
     const busy = await this.#list('busy');
     return this.#destinations.filter((destination) => busy.includes(destination));
+  }
+
+  /** Of its own destinations. */
+  async firstDeadLetter(): Promise<OutboxLane | undefined> {
+    for (const destination of this.#destinations) {
+      const filter = { ...this.#location, destination, status: 'DeadLettered', limit: 1 };
+      const [lane] = (await this.#session.job('listLanes', filter)) as OutboxLane[];
+      if (lane !== undefined) return lane;
+    }
+    return undefined;
   }
 
   /** The same for all relays of one outbox. */
