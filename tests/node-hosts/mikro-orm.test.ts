@@ -1,7 +1,7 @@
 // MikroORM 7, and the Kysely that it runs on. tests/orm has their older versions.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { EntitySchema, MikroORM } from '@mikro-orm/core';
+import { EntitySchema, MikroORM, RequestContext, TransactionContext } from '@mikro-orm/core';
 import { PostgreSqlDriver } from '@mikro-orm/postgresql';
 import { SqliteDriver } from '@mikro-orm/sqlite';
 import Database from 'better-sqlite3';
@@ -60,6 +60,44 @@ for (const store of STORES) {
     await assert.rejects(handler(received('a')), /undone/);
     await Promise.all([...'abcdef'].map((id) => handler(received(id))));
     await shop.has('xxxxxx', 1, 0);
+  });
+
+  test(`${store}: MikroORM's entities commit only with the transaction that has changed them`, async (t) => {
+    const shop = await Shop.open(t, store);
+    const em = await connect(shop);
+    await RequestContext.create(em, async () => {
+      const kept = em.create(effect, { note: 'kept' });
+      await transaction(em, ignore);
+      await assert.rejects(
+        transaction(em, () => ((kept.note = 'half'), em.flush().then(undo))),
+        /undone/,
+      );
+      await assert.rejects(em.flush(), { code: 'TRANSACTION_DOOMED' });
+    });
+    await transaction(em, async () => {
+      for (const [note, end] of [
+        ['kept', 'commit'],
+        ['half', 'rollback'],
+      ]) {
+        await em.begin();
+        em.create(effect, { note });
+        await shop.outbox.enqueue(message(note));
+        await em[end]();
+      }
+      // As @CreateRequestContext() does.
+      await TransactionContext.create(
+        em.fork({ useContext: true }),
+        async () => void em.create(effect, { note: 'kept' }),
+      );
+    });
+    const beside = transaction(em, async () => {
+      em.create(effect, { note: 'half' });
+      if (store === 'postgresql') await em.transactional(ignore, { propagation: 'requires_new' });
+      undo();
+    });
+    await assert.rejects(beside, /undone/);
+    await shop.has('kept', 3, 1);
+    await shop.has('half', 0, 0);
   });
 
   test(`${store}: MikroORM's nested and own transactions commit all or nothing`, async (t) => {

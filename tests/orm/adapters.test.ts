@@ -3,10 +3,13 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { type TestContext, after, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import {
+  EnsureRequestContext,
   EntityManager,
   EntitySchema,
+  IsolationLevel,
   LockMode,
   MikroORM,
   RequestContext,
@@ -14,14 +17,14 @@ import {
 } from '@mikro-orm/postgresql';
 import { Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { knex } from 'knex';
-import { CompiledQuery, Kysely, PostgresDialect } from 'kysely';
-import type { Pool } from 'pg';
+import { type Knex, knex } from 'knex';
+import { CompiledQuery, Kysely, PostgresDialect, sql } from 'kysely';
+import { Pool } from 'pg';
 import pgPromise from 'pg-promise';
 import { DataTypes, Sequelize } from 'sequelize';
 import { openBus } from 'trilha';
 import { EventBusService } from 'trilha/nestjs';
-import { Inbox, Message, Outbox, adaptClient, allowSeparateCommit, transaction } from 'trilha/outbox';
+import { Inbox, Message, Outbox, adaptClient, afterCommit, allowSeparateCommit, transaction } from 'trilha/outbox';
 import { Handle, OutboxModule } from 'trilha/outbox/nestjs';
 import { waitForOutbox } from 'trilha/testing';
 import { ignore, message, undo } from './joining.js';
@@ -42,6 +45,21 @@ const ACCOUNT = new EntitySchema<Account>({
   properties: { id: { type: 'text', primary: true }, points: { type: 'integer' } },
 });
 
+interface Entry {
+  id?: number;
+  note?: string;
+  account: Account;
+}
+
+const ENTRY = new EntitySchema<Entry>({
+  name: 'entry',
+  properties: {
+    id: { type: 'integer', primary: true },
+    note: { type: 'text', nullable: true },
+    account: { kind: 'm:1', entity: 'account' },
+  },
+});
+
 describe('adapters', { timeout: 300_000 }, () => {
   let pool: Pool;
   before(async () => {
@@ -51,6 +69,9 @@ describe('adapters', { timeout: 300_000 }, () => {
     const bus = await openBus({ store: url, migrate: true, logger: ignore });
     await bus.installOutbox({ schema: 'shop', routes: { kept: 'nobody' } }).finally(() => bus.close());
     await pool.query('CREATE TABLE account (id text PRIMARY KEY, points integer NOT NULL)');
+    await pool.query(
+      'CREATE TABLE entry (id serial PRIMARY KEY, note text, account_id text REFERENCES account INITIALLY DEFERRED)',
+    );
   });
   after(async () => {
     await pool.end();
@@ -62,6 +83,8 @@ describe('adapters', { timeout: 300_000 }, () => {
     (await pool.query('SELECT points FROM account WHERE id = $1', [id])).rows[0]?.points;
   const messagesOf = async (key: string): Promise<number> =>
     (await pool.query('SELECT FROM shop.outbox_message WHERE aggregate_key = $1', [key])).rows.length;
+  const entriesOf = async (id: string): Promise<number> =>
+    (await pool.query('SELECT FROM entry WHERE account_id = $1', [id])).rows.length;
   const ids = (count: number): string[] => Array.from({ length: count }, () => randomUUID());
 
   async function account(): Promise<string> {
@@ -76,7 +99,7 @@ describe('adapters', { timeout: 300_000 }, () => {
   }
 
   async function mikroOrm(t: TestContext, options: object = {}): Promise<MikroORM> {
-    const orm = await MikroORM.init({ clientUrl: url, entities: [ACCOUNT], ...options });
+    const orm = await MikroORM.init({ clientUrl: url, entities: [ACCOUNT, ENTRY], ...options });
     t.after(() => orm.close());
     return orm;
   }
@@ -161,6 +184,146 @@ describe('adapters', { timeout: 300_000 }, () => {
     }
   });
 
+  test('MikroORM: a failed nested transaction may load a reference of the outer one, but not change it', async (t) => {
+    const { em } = await mikroOrm(t);
+    const id = await account();
+    const run = (change: (entry: Entry, loaded: Account) => unknown) =>
+      transaction(em, async () => {
+        const entry = em.create(ENTRY, { account: id });
+        await transaction(em, async () => {
+          await change(entry, await em.findOneOrFail(ACCOUNT, id));
+          undo();
+        }).catch(ignore);
+      });
+    await run(ignore);
+    const changes: Parameters<typeof run>[0][] = [
+      (entry) => (entry.note = 'half'),
+      (_entry, loaded) => loaded.points++,
+      (_entry, loaded) => (loaded.points++, em.flush()),
+    ];
+    for (const change of changes) await assert.rejects(run(change), { code: 'TRANSACTION_DOOMED' });
+    assert.deepEqual([await pointsOf(id), await entriesOf(id)], [0, 1]);
+  });
+
+  test("MikroORM: a request's new and removed entities commit with the message", async (t) => {
+    const { em } = await mikroOrm(t);
+    const [id, removed] = [await account(), await account()];
+    await RequestContext.create(em, async () => {
+      em.remove(await em.findOneOrFail(ACCOUNT, removed));
+      em.create(ENTRY, { account: id });
+      await transaction(em, () => outbox.enqueue(message(id)));
+      assert.deepEqual([await entriesOf(id), await pointsOf(removed), await messagesOf(id)], [1, undefined, 1]);
+      await em.flush();
+    });
+    assert.equal(await entriesOf(id), 1);
+  });
+
+  test("MikroORM: a failed transaction's changes reach neither a later flush nor a second try", async (t) => {
+    const { em } = await mikroOrm(t);
+    const id = await account();
+    const pay = (end: () => unknown) =>
+      transaction(em, async () => {
+        (await em.findOneOrFail(ACCOUNT, id)).points++;
+        await outbox.enqueue(message(id));
+        await end();
+      });
+    for (const end of [undo, () => em.flush().then(undo)])
+      await RequestContext.create(em, async () => {
+        await em.findOneOrFail(ACCOUNT, id);
+        await assert.rejects(transaction(em, undo), /undone/);
+        await em.flush();
+        await assert.rejects(pay(end), /undone/);
+        for (const next of [() => em.flush(), () => pay(ignore)])
+          await assert.rejects(next(), { code: 'TRANSACTION_DOOMED', message: /em\.clear\(\)/ });
+        em.clear();
+        await pay(ignore);
+      });
+    await RequestContext.create(em, async () => {
+      await assert.rejects(pay(() => em.create(ENTRY, { account: 'refused at the commit' })));
+      await pay(ignore);
+    });
+    assert.deepEqual([await pointsOf(id), await messagesOf(id)], [3, 3]);
+  });
+
+  test("MikroORM: separate work commits no change of the transaction's entities", async (t) => {
+    const { em } = await mikroOrm(t);
+    const id = await account();
+    const beside = (separate: (changed: Account) => Promise<unknown>) =>
+      handlerOf(em, async () => {
+        const changed = await em.findOneOrFail(ACCOUNT, id);
+        changed.points++;
+        await separate(changed).then(undo);
+      })();
+    for (const propagation of [TransactionPropagation.REQUIRES_NEW, TransactionPropagation.NOT_SUPPORTED]) {
+      const apart = (work: () => unknown) => em.transactional(() => void work(), { propagation });
+      await assert.rejects(
+        beside(() => apart(() => em.create(ENTRY, { account: id }))),
+        /undone/,
+      );
+      await assert.rejects(
+        beside((changed) => apart(() => changed.points++)),
+        /belongs to the open transaction/,
+      );
+    }
+    await assert.rejects(
+      beside((account) => allowSeparateCommit(() => void em.create(ENTRY, { account }))),
+      /belongs to the open transaction/,
+    );
+    assert.deepEqual([await pointsOf(id), await entriesOf(id)], [0, 2]);
+  });
+
+  test('MikroORM: begin(), commit() and rollback() in a handler are a savepoint', async (t) => {
+    const { em } = await mikroOrm(t);
+    const [outer, kept, dropped] = ids(3);
+    const run = (end: (first: Account) => unknown) =>
+      handlerOf(em, async () => {
+        const first = em.create(ACCOUNT, { id: outer, points: 1 });
+        await em.begin();
+        em.create(ACCOUNT, { id: kept, points: 1 });
+        await em.commit();
+        await em.begin();
+        em.create(ACCOUNT, { id: dropped, points: 1 });
+        await outbox.enqueue(message(dropped));
+        end(first);
+        await em.rollback();
+        await outbox.enqueue(message(kept));
+      })();
+    await assert.rejects(
+      run((first) => first.points++),
+      { code: 'TRANSACTION_DOOMED' },
+    );
+    await run(ignore);
+    assert.deepEqual(await Promise.all([outer, kept, dropped].map(pointsOf)), [1, 1, undefined]);
+    assert.deepEqual([await messagesOf(kept), await messagesOf(dropped)], [1, 0]);
+  });
+
+  test('MikroORM: a method with a request context, and a nested transaction on a fork, are flushed', async (t) => {
+    const { em } = await mikroOrm(t);
+    class Points {
+      readonly em = em;
+      @EnsureRequestContext()
+      async add(id: string): Promise<void> {
+        (await em.findOneOrFail(ACCOUNT, id)).points++;
+      }
+    }
+    const [id, fork] = [await account(), em.fork()];
+    await handlerOf(em, () => new Points().add(id))();
+    await handlerOf(em, () => transaction(fork, () => void fork.create(ENTRY, { account: id })))();
+    assert.deepEqual([await pointsOf(id), await entriesOf(id)], [1, 1]);
+  });
+
+  test("MikroORM: the level of a nested transactional() becomes a handler's, and is otherwise refused", async (t) => {
+    const { em } = await mikroOrm(t);
+    const nested = () =>
+      em.transactional(
+        async () =>
+          assert.deepEqual(await em.execute('SHOW transaction_isolation'), [{ transaction_isolation: 'serializable' }]),
+        { isolationLevel: IsolationLevel.SERIALIZABLE },
+      );
+    await handlerOf(em, nested)();
+    await assert.rejects(transaction(em, nested), /cannot join one that is read committed/);
+  });
+
   test('MikroORM: a fork and a replica join, and only marked work commits separately', async (t) => {
     const { em } = await mikroOrm(t, { replicas: [{ name: 'replica' }] });
     const [joined, separate, fresh] = ids(3);
@@ -243,6 +406,86 @@ describe('adapters', { timeout: 300_000 }, () => {
     assert.deepEqual([await pointsOf(id), hooked, logged.filter((sql) => sql.startsWith('insert')).length], [1, 1, 2]);
   });
 
+  function kyselyOn(t: TestContext, own: Pool, options: object = {}): Kysely<{ account: Account }> {
+    t.after(() => own.end());
+    return new Kysely({ dialect: new PostgresDialect({ pool: own, ...options }) });
+  }
+
+  test("Kysely: a nested transaction has its own client's schema, and a copy of tx is that transaction", async (t) => {
+    const [db, id] = [kyselyOn(t, quietPool(url)), randomUUID()];
+    let committed = false;
+    await transaction(db, async (tx) => {
+      const nested = await transaction(db.withSchema('tenant'), (own) => own.selectFrom('account').compile().sql);
+      assert.match(nested, /"tenant"\."account"/);
+      await afterCommit(tx.withSchema('tenant').withoutPlugins(), () => (committed = true));
+    });
+    await assert.rejects(
+      transaction(db, () => sql`INSERT INTO account VALUES (${id}, 1)`),
+      /builder of Kysely/,
+    );
+    assert.ok(committed);
+  });
+
+  test("Kysely: an effect joins a transaction that has the pool's last connection", { timeout: 60_000 }, async (t) => {
+    const one = new Pool({ connectionString: url, max: 1 }).on('error', ignore);
+    const [db, id] = [kyselyOn(t, one, { onCreateConnection: ignore }), randomUUID()];
+    const effect = async () => void (await db.insertInto('account').values({ id, points: 1 }).execute());
+    const inbox = new Inbox(db, { schema: 'shop', consumer: id });
+    await db.transaction().execute((tx) => inbox.accept(tx, { message_id: id, body: '' }, effect));
+    assert.equal(await pointsOf(id), 1);
+  });
+
+  test('Kysely: a version that hides its driver, pool or connection is refused', async (t) => {
+    const id = randomUUID();
+    const hidden = kyselyOn(t, quietPool(url));
+    hidden.withoutPlugins = () => hidden;
+    await assert.rejects(transaction(hidden, undo), /cannot reach the driver of this Kysely: use version/);
+    const own = quietPool(url);
+    t.after(() => own.end());
+    const dialect = new PostgresDialect({ pool: own });
+    const driver = dialect.createDriver();
+    dialect.createDriver = () => driver;
+    await assert.rejects(transaction(new Kysely({ dialect }), undo), /cannot reach the pool/);
+    const db = kyselyOn(t, quietPool(url));
+    const accepting = db.transaction().execute(async (tx) => {
+      await tx.getExecutor().provideConnection((connection) => {
+        const known = Object.getPrototypeOf(connection) as typeof connection;
+        const late: typeof known.executeQuery = (query) =>
+          Promise.resolve().then(() => known.executeQuery.call(connection, query) as never);
+        return Promise.resolve(
+          Object.setPrototypeOf(connection, Object.create(known, { executeQuery: { value: late } })),
+        );
+      });
+      await new Inbox(db, { schema: 'shop', consumer: id }).accept(tx, { message_id: id, body: '' }, undo);
+    });
+    await assert.rejects(accepting, /cannot reach the connection/);
+  });
+
+  test('Knex: work that ends its tx is no success, and stores nothing', async (t) => {
+    const db = knex({ client: 'pg', connection: url });
+    t.after(() => db.destroy());
+    const id = randomUUID();
+    const ends: [(tx: Knex.Transaction) => PromiseLike<unknown>, RegExp][] = [
+      [(tx) => tx.rollback().then(undo), /undone/],
+      [(tx) => tx.rollback(), /rolled back its transaction/],
+      [
+        (tx) => tx.rollback(new Error()).then(() => sleep(10).then(() => db('account').insert({ id, points: 1 }))),
+        /has ended/,
+      ],
+      [(tx) => tx.commit().then(() => outbox.enqueue(message(id))), /must not commit its tx/],
+    ];
+    for (const [end, error] of ends)
+      await assert.rejects(
+        transaction(db, (tx) =>
+          tx('account')
+            .insert({ id, points: 1 })
+            .then(() => end(tx)),
+        ),
+        error,
+      );
+    assert.deepEqual([await pointsOf(id), await messagesOf(id)], [undefined, 0]);
+  });
+
   test('Kysely and Knex: a transaction that was begun by hand cannot commit after a caught failure', async (t) => {
     const kysely = new Kysely({ dialect: new PostgresDialect({ pool: quietPool(url) }) });
     const db = knex({ client: 'pg', connection: url });
@@ -298,6 +541,25 @@ describe('adapters', { timeout: 300_000 }, () => {
       await Promise.all(ids(8).map(deliver));
       assert.equal(await pointsOf(id), 8);
     });
+
+  test("Sequelize: a model's hooks enqueue, and afterCommit() waits for the real commit", async (t) => {
+    const { db, accounts } = sequelize(t);
+    const seen: unknown[] = [];
+    accounts.afterCreate(async (row, options) => {
+      const id = row.get('id') as string;
+      await outbox.enqueue(options.transaction as object, message(id));
+      options.transaction?.afterCommit(async () => void seen.push(await pointsOf(id)));
+    });
+    const [plain, found] = ids(2);
+    const run = (end: () => void) =>
+      transaction(db, async () => {
+        await accounts.create({ id: plain, points: 1 });
+        await accounts.findOrCreate({ where: { id: found }, defaults: { points: 2 } }).then(end);
+      });
+    await assert.rejects(run(undo), /undone/);
+    await run(ignore);
+    assert.deepEqual([seen, await messagesOf(plain), await messagesOf(found)], [[2], 1, 1]);
+  });
 
   test('Sequelize: the transaction of useCLS() is ambient, and allowSeparateCommit() leaves it', async (t) => {
     const storage = new AsyncLocalStorage<Map<string, unknown>>();

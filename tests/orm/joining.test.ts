@@ -136,6 +136,33 @@ describe('joining on PostgreSQL', () => {
         assert.deepEqual(await stored(key), [3, 1]);
       });
 
+      test('the commit waits for a series of statements on tx that was not awaited', async () => {
+        const key = randomUUID();
+        let series!: Promise<void>;
+        await transaction(lib.db, async (tx) => {
+          await outbox.enqueue(message(key));
+          series = (async () => {
+            for (let i = 0; i < 4; i++) await lib.insert(tx, key);
+          })();
+        });
+        await series;
+        assert.deepEqual(await stored(key), [4, 1]);
+      });
+
+      test('work that commits its tx, or rejects without an error, stores nothing', async () => {
+        const key = randomUUID();
+        const committing = transaction(lib.db, async (tx) => {
+          await lib.insert(tx, key);
+          await lib.value(tx, 'COMMIT').catch(ignore);
+          await outbox.enqueue(message(key));
+        });
+        await assert.rejects(committing, /must not commit its tx/);
+        await assert.rejects(
+          transaction(lib.db, (tx) => lib.insert(tx, key).then(() => Promise.reject(undefined as never))),
+        );
+        assert.deepEqual(await stored(key), [0, 0]);
+      });
+
       test('a rollback that would undo a write beside it fails the whole transaction', async () => {
         const key = randomUUID();
         const [first, beside] = [gate(), gate()];
@@ -296,6 +323,7 @@ describe('joining on PostgreSQL', () => {
       failure('TRANSACTION_ABORTED'),
     );
     await transaction(a, work);
+    assert.equal(await transaction(a, () => transaction(b, (tx) => lib.value(tx, TENANT))), 'b');
     assert.deepEqual(await stored(key), [2, 1]);
   });
 

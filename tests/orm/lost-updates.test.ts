@@ -109,6 +109,7 @@ for (const [name, open] of Object.entries(LIBRARIES))
         await write(key, points + 1);
       },
       'and does not await that': (key) => read(key).then(() => void addPoint(key).catch(ignore)),
+      'through tx, and does not await that': (key, tx) => read(key).then(() => void addPoint(key, tx).catch(ignore)),
       'in a routine': async (key) => await value(`SELECT set_points('${key}', ${(await read(key)) + 1}) AS value`),
       'and swallows errors': (key) => addPoint(key).catch(ignore),
       'and replaces errors': (key) => addPoint(key).catch(() => assert.fail('could not save')),
@@ -407,6 +408,8 @@ for (const [name, open] of Object.entries(LIBRARIES))
       const key = await customer();
       const order = { aggregate_type: 'order', aggregate_key: key, payload: {} };
       await transaction(db, () => outbox.enqueue({ ...order, message_type: 'placed' }));
+      const due = await other.query('SELECT FROM shop.outbox_lane WHERE due_at <= clock_timestamp()');
+      assert.equal(due.rowCount, 2, 'the message is committed, and due at both destinations');
       const begun = gate();
       let calls = 0;
       const billing = new Inbox(db, { schema: 'shop', consumer: 'billing' }).handler(async () => {

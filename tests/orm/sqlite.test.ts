@@ -132,6 +132,22 @@ for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
     });
     const watched: Run = (work) => transaction(lib.db, work, { isolationLevel: 'read committed' });
 
+    if (/Knex|Kysely|Sequelize|Mikro/.test(name))
+      test('the commit waits for statements that were not awaited, and the work cannot commit early', async () => {
+        const key = randomUUID();
+        let series!: Promise<unknown>;
+        await watched(async (tx) => {
+          await outbox.enqueue(message(key));
+          series = Promise.resolve(lib.insert(tx, key)).then(() => lib.insert(tx, key));
+        });
+        await series;
+        await assert.rejects(
+          watched(async (tx) => (await lib.insert(tx, key), lib.run(tx, 'COMMIT'))),
+          /must not commit its tx/,
+        );
+        assert.deepEqual(stored(file, key), [2, 1]);
+      });
+
     const synchronous = /synchronous|node:/.test(name);
     testJoining(
       () => ({

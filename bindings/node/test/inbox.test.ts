@@ -195,13 +195,14 @@ test("a free connection goes to another tenant or consumer before a slow tenant'
   assert.deepEqual(started.slice(2), ['stock b', 'mail a', 'stock a', 'stock a']);
 });
 
-test("an effect's own ROLLBACK fails the call, and its own COMMIT does not", async (t) => {
+test("an effect's own ROLLBACK or COMMIT fails the call, and stores nothing", async (t) => {
   const { pool, inbox, stored } = await scene(t);
   const endsWith = (ending: string) => inbox.process(fresh(), async (tx) => void (await tx.query(ending)));
   for (const committed of [1, 2]) {
     for (const ending of ['ROLLBACK', 'ROLLBACK; BEGIN'])
       await assert.rejects(endsWith(ending), { code: 'TRANSACTION_ABORTED', message: /rolled back/ });
-    assert.equal((await endsWith('COMMIT')).outcome, 'new');
+    await assert.rejects(endsWith('COMMIT'), { code: 'ARGUMENT_INVALID', message: /must not commit its tx/ });
+    assert.equal((await endsWith('SELECT')).outcome, 'new');
     assert.deepEqual(await stored(), [committed, 0]);
     const client = await pool.connect(); // a wrapped client takes the path of the ORMs
     client.query = client.query.bind(client);

@@ -33,7 +33,7 @@ const isWork = (value: unknown): boolean => isThenable(value) || isObservable(va
 
 interface Builder {
   expressionMap?: { queryType?: unknown };
-  toOperationNode?(): { kind: string };
+  toOperationNode?(): { kind: string; sqlFragments?: string[] };
   getFormattedQuery?: unknown;
   type?: unknown;
 }
@@ -43,11 +43,9 @@ function writeBuilderOf(value: unknown): string | undefined {
   const builder = value as Builder | null | undefined;
   const type = builder?.expressionMap?.queryType;
   if (typeof type === 'string' && type !== 'select') return 'TypeORM';
-  if (
-    typeof builder?.toOperationNode === 'function' &&
-    /^(Insert|Update|Delete|Merge)/.test(builder.toOperationNode().kind)
-  )
-    return 'Kysely';
+  const node = typeof builder?.toOperationNode === 'function' ? builder.toOperationNode() : undefined;
+  // A builder of `sql` has its text in fragments.
+  if (node && /^\s*(insert|update|delete|merge)/i.test(node.sqlFragments?.[0] ?? node.kind)) return 'Kysely';
   const writes =
     typeof builder?.getFormattedQuery === 'function' &&
     /^(INSERT|UPSERT|UPDATE|DELETE|TRUNCATE)/.test(String(builder.type));

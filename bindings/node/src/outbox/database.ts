@@ -5,7 +5,7 @@ import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type Adapter, type BeginOptions, type FullAdapter, applicationAdapterOf, rowsOf } from './adapter.js';
 import { databaseError } from './database-errors.js';
 import { isKnex, knexAdapter } from './knex.js';
-import { isKysely, kyselyAdapter } from './kysely.js';
+import { hasSamePlugins, isKysely, kyselyAdapter } from './kysely.js';
 import { isMikroOrm, mikroOrmAdapter } from './mikro-orm.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { type Prisma8, prisma8Queries } from './prisma8.js';
@@ -290,6 +290,14 @@ export function dialectOf(db: Shapes): 'postgres' | 'sqlite' {
   return onSqlite ? 'sqlite' : 'postgres';
 }
 
+/** @internal Whether `tx`, of the same library, would give a query another schema, tenant or mapping than `client` does. */
+export function hasOtherPlugins(client: Shapes, tx: Shapes): boolean {
+  const library = libraryOf(client);
+  if (library === 'kysely') return !hasSamePlugins(client, tx);
+  const extensionsOf = ({ _extensions }: Shapes): unknown => _extensions?.isEmpty?.() === false && _extensions;
+  return library === 'prisma' && extensionsOf(client) !== extensionsOf(tx);
+}
+
 /** @internal Of a client on SQLite. */
 export function isSynchronous(db: Shapes): boolean {
   return libraryOf(db) === 'sqlite' || db.resultKind === 'sync';
@@ -476,20 +484,16 @@ async function pgTransaction(
   }
 }
 
-/** If its ROLLBACK fails too, a library such as Drizzle, Knex or Kysely throws that error in place of the cause. */
+/**
+ * The work's failure is the outcome. If its ROLLBACK fails too, a library such as Drizzle, Knex or Kysely throws that
+ * error instead. Knex also settles as soon as the work ends its `tx`, and takes a rollback without an error for success.
+ */
 async function keepingCause(work: Work, start: (work: Work) => PromiseLike<unknown>): Promise<unknown> {
   let result: Promise<unknown> | undefined;
-  let failed = false;
-  const noted: Work = (tx) => {
-    result = work(tx);
-    result.catch(() => (failed = true));
-    return result;
-  };
   try {
-    return await start(noted);
-  } catch (error) {
-    if (failed) await result;
-    throw error;
+    return await start((tx) => (result = work(tx)));
+  } finally {
+    await result;
   }
 }
 

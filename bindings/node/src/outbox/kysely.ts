@@ -1,12 +1,13 @@
 // The adapter of Kysely. Its driver, dialect and pool are private fields, so each is observed once during a synchronous call.
+// It has no public way to them. A version in which an observation finds nothing is refused.
 import { createRequire } from 'node:module';
-import { invalidArgument } from '../foundation/errors.js';
+import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import type { FullAdapter } from './adapter.js';
 import { type Row, type Values, type Work, notInTransaction } from './database.js';
 import { aroundOwnTransaction } from './own-transactions.js';
 import { type PgPool, lend } from './pg-join.js';
 import { type PgConnection, replaceQuery } from './pg-lease.js';
-import { currentContext, frameOn, outsideTransactions } from './scope.js';
+import { currentContext, outsideTransactions } from './scope.js';
 import { type SqliteDriver, borrowSqlite, releaseOf } from './sqlite-lease.js';
 import { isFirstVisit, observeCalls, wrapMethod } from './wrap-method.js';
 
@@ -34,7 +35,11 @@ interface Kysely {
   /** Only of a transaction of startTransaction(). */
   isCommitted?: boolean;
   isRolledBack?: boolean;
-  getExecutor(): { adapter: object; provideConnection<R>(use: (connection: Connection) => Promise<R>): Promise<R> };
+  getExecutor(): {
+    adapter: object;
+    plugins: readonly object[];
+    provideConnection<R>(use: (connection: Connection) => Promise<R>): Promise<R>;
+  };
   withoutPlugins(): unknown;
   transaction(): Builder;
 }
@@ -66,6 +71,9 @@ interface Parts extends Props {
   pool?: Pool;
   /** Settles when `pool` is known, and hooked. */
   joined?: Promise<void>;
+  /** Resolves with the first connection that a transaction has shown. */
+  shown: Promise<Connection>;
+  show: (connection: Connection) => void;
 }
 
 /** One transaction's hooks, by its connection. */
@@ -73,6 +81,18 @@ interface Open {
   keys: object[];
   checks: (() => Promise<void>)[];
 }
+
+const DRIVER_METHODS = ['init', 'acquireConnection', 'releaseConnection', 'commitTransaction', 'rollbackTransaction'];
+/** They return another object for the same transaction. */
+const COPYING_METHODS = [
+  'withPlugin',
+  'withoutPlugins',
+  'withSchema',
+  'withTables',
+  '$extendTables',
+  '$omitTables',
+  '$pickTables',
+];
 
 const ignore = (): void => undefined;
 const clients = new WeakMap<object, Parts>();
@@ -86,6 +106,18 @@ const opens = new WeakMap<Connection, Open>();
 export const isKysely = (value: object): boolean =>
   typeof (value as Partial<Kysely>).getExecutor === 'function' && 'isTransaction' in value;
 
+/** @internal withSchema() is a plugin too. */
+export function hasSamePlugins(client: object, tx: object): boolean {
+  const [own, other] = [client, tx].map((db) => (db as Kysely).getExecutor().plugins);
+  return own.length === other.length && own.every((plugin, i) => plugin === other[i]);
+}
+
+function unsupported(part: string): TrilhaError {
+  return invalidArgument(
+    `Trilha cannot reach the ${part} of this Kysely: use version 0.28 or 0.29 without a wrapper, or give enqueue() or accept() a function (sql, values) => result that runs in its transaction`,
+  );
+}
+
 const rootOf = (db: Kysely): object => db.getExecutor().adapter;
 
 /** Kysely freezes the settings of each object that it makes. */
@@ -95,8 +127,8 @@ function frozenIn(make: () => unknown): Record<string, unknown>[] {
 
 function propsOf(db: Kysely): Props {
   const props = frozenIn(() => db.withoutPlugins()).findLast(({ driver, dialect }) => driver && dialect);
-  if (props !== undefined) return props as unknown as Props;
-  throw invalidArgument('Trilha cannot reach the driver of this Kysely: pass a supported version, without a wrapper');
+  if (DRIVER_METHODS.some((name) => typeof Object(props?.driver)[name] !== 'function')) throw unsupported('driver');
+  return props as unknown as Props;
 }
 
 function kindOf(root: object, { pool }: Config): string {
@@ -115,8 +147,12 @@ function partsOf(db: Kysely): Parts {
   if (parts === undefined) {
     const { driver, dialect } = propsOf(db);
     const config: Config = frozenIn(() => dialect.createDriver()).at(-1) ?? {};
+    if (dialect.constructor.name === 'PostgresDialect' && config.pool === undefined) throw unsupported('pool');
     const kind = kindOf(root, config);
-    parts = { root, driver, dialect, config, kind, pool: typeof config.pool === 'object' ? config.pool : undefined };
+    const pool = typeof config.pool === 'object' ? config.pool : undefined;
+    let show!: Parts['show'];
+    const shown = new Promise<Connection>((resolve) => (show = resolve));
+    parts = { root, driver, dialect, config, kind, pool, shown, show };
     clients.set(root, parts);
     hookDriver(parts);
   }
@@ -192,8 +228,11 @@ async function revealPool(parts: Parts): Promise<void> {
     const drivers = Object.getPrototypeOf(dialect.createDriver()) as object;
     inner = observeCalls(drivers, 'acquireConnection', () => (acquired = driver.acquireConnection()))[0]?.self;
   });
-  const connection = await acquired;
-  await driver.releaseConnection(connection);
+  // The caller may be in a transaction that has the pool's last connection.
+  const connection = await Promise.race([
+    acquired.then((own) => driver.releaseConnection(own).then(() => own)),
+    parts.shown,
+  ]);
   if (connected === undefined || inner === undefined)
     throw invalidArgument(
       "Trilha cannot find this Kysely's pool: give PostgresDialect the Pool itself, not a function",
@@ -218,7 +257,16 @@ async function join(db: Kysely): Promise<void> {
 function withContext(builder: Builder, root: object): Builder {
   for (const name of ['setIsolationLevel', 'setAccessMode'])
     wrapMethod(builder, name, (call) => withContext(call() as Builder, root));
-  wrapMethod(builder, 'execute', (call) => aroundOwnTransaction(root, () => call()));
+  wrapMethod(builder, 'execute', async (call, [work]) => {
+    let begun: object | undefined;
+    const noted: Work = (tx) => (followCopies(tx as Kysely), (work as Work)((begun = tx)));
+    try {
+      return await aroundOwnTransaction(root, () => call([noted]));
+    } finally {
+      // Early versions of 0.28 would go on to use its connection.
+      if (begun !== undefined) ended.add(begun);
+    }
+  });
   return builder;
 }
 
@@ -230,17 +278,29 @@ function guard(db: Kysely): void {
   if (!isFirstVisit(base)) return;
   wrapMethod(base, 'transaction', (call, _values, self) => {
     const root = rootOf(self as Kysely);
-    return frameOn(root) ? withContext(call() as Builder, root) : call();
+    return clients.has(root) ? withContext(call() as Builder, root) : call();
   });
 }
 
 function identityOf(tx: Kysely): object {
-  if (tx.isCommitted === undefined) return tx;
+  if (tx.isCommitted === undefined) return keys.get(tx) ?? tx;
   if (!keys.has(tx)) {
     const own = frozenIn(() => tx.withoutPlugins()).findLast(({ connection }) => connection);
-    keys.set(tx, (own?.connection as object | undefined) ?? tx);
+    if (own === undefined) throw unsupported('connection');
+    keys.set(tx, own.connection as object);
   }
   return keys.get(tx) as object;
+}
+
+function followCopies(tx: Kysely): void {
+  const transactions = Object.getPrototypeOf(tx) as object;
+  if (tx.isCommitted !== undefined || !isFirstVisit(transactions)) return;
+  for (const name of COPYING_METHODS)
+    wrapMethod(transactions, name, (call, _values, self) => {
+      const copy = call() as object;
+      keys.set(copy, keys.get(self) ?? self);
+      return copy;
+    });
 }
 
 /** Asks only once, since a transaction gives its connection to one caller at a time, and holds it during its commit. */
@@ -249,12 +309,14 @@ function connectionOf(tx: Kysely): Promise<Connection> {
   const noted = (connection: Connection): Promise<Connection> => {
     const open = opens.get(connection) ?? { keys: [], checks: [] };
     opens.set(connection, open);
+    partsOf(tx).show(connection);
     open.keys.push(key);
     open.checks.push(async () => await checks.get(key)?.());
     return Promise.resolve(connection);
   };
   if (!connections.has(key)) {
     partsOf(tx);
+    followCopies(tx);
     const provided = (async () => await tx.getExecutor().provideConnection(noted))();
     connections.set(
       key,
@@ -267,7 +329,7 @@ function connectionOf(tx: Kysely): Promise<Connection> {
 const checks = new WeakMap<object, () => Promise<void>>();
 
 /** The connection of `pg` that would get a statement of `connection`. That statement is not sent. */
-function pgConnectionOf(connection: Connection, pool: Pool): object | undefined {
+function pgConnectionOf(connection: Connection, pool: Pool): object {
   let found: object | undefined;
   const restores = pool._clients.map((client) =>
     replaceQuery(client, () => ((found = client), Promise.resolve({ rows: [] }))),
@@ -279,6 +341,7 @@ function pgConnectionOf(connection: Connection, pool: Pool): object | undefined 
   } finally {
     for (const restore of restores) restore();
   }
+  if (found === undefined) throw unsupported('connection');
   return found;
 }
 

@@ -1,43 +1,56 @@
 // The adapter of MikroORM. Its statements pass through Knex, or since version 7 through Kysely, whose adapters join them.
 // This file looks after its unit of work, and after the EntityManager that the global one stands for.
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { isDeepStrictEqual } from 'node:util';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import type { AmbientSource, BeginOptions, FullAdapter, OwnTransactions } from './adapter.js';
-import type { Work } from './database.js';
+import { type Work, connectionOf } from './database.js';
+import { partsAround } from './guest.js';
+import { requireLevel } from './isolation.js';
 import { isKnex, knexAdapter } from './knex.js';
 import { kyselyAdapter } from './kysely.js';
+import {
+  type Changes,
+  type Entities,
+  countFlushes,
+  markStale,
+  refuseEntitiesOf,
+  refuseStale,
+  sharedEntityError,
+  takePending,
+  watchEntities,
+} from './mikro-entities.js';
 import { inSavepoint } from './nested.js';
 import { joinPool } from './pg-join.js';
 import { type Scope, currentContext, frameOn, leaveTransactions } from './scope.js';
-import { isFirstVisit, wrapMethod } from './wrap-method.js';
+import { isFirstVisit, observeCalls, wrapMethod } from './wrap-method.js';
 
 interface Connection {
   getKnex?(): object;
   getClient?(): object;
 }
 
-interface Entity {
-  __helper: { __initialized: boolean };
-}
-
-interface Collection {
-  isInitialized(): boolean;
-  isDirty(): boolean;
-  getItems(check: false): object[];
-}
-
-interface Manager {
+interface Manager extends Entities {
   global: boolean;
   driver: { replicas: Connection[] };
   getConnection(type: 'write'): Connection;
   getContext(validate: false): Manager;
   getTransactionContext(): object | undefined;
-  getUnitOfWork(useContext: false): { getIdentityMap(): Iterable<Entity> };
-  getComparator(): { prepareEntity(entity: Entity): object };
+  setTransactionContext(context: object): void;
   fork(options?: object): Manager;
   flush(): Promise<void>;
   transactional(work: Work, options: object): Promise<unknown>;
+}
+
+interface Options {
+  propagation?: unknown;
+  isolationLevel?: string;
+}
+
+/** A savepoint of em.begin(). */
+interface Begun {
+  scope: Scope;
+  outer: object;
+  changes: Changes;
 }
 
 /** MikroORM itself, or an EntityManager. */
@@ -49,8 +62,9 @@ const SEPARATE_MODES: unknown[] = ['requires_new', 'not_supported'];
 const sources = new WeakMap<object, AmbientSource>();
 /** The forks that transaction() was called with, each with an EntityManager that follows the context. */
 const followers = new WeakMap<Manager, Manager>();
-/** The fork that a transaction was begun on. */
-const begunOn = new WeakMap<Scope, Manager>();
+/** The fork that a transaction was begun on, by its scope, or by its part if it is nested. */
+const begunOn = new WeakMap<object, Manager>();
+const begunByHand = new WeakMap<Manager, Begun[]>();
 /** For the EntityManager of a transaction that has ended: makes the one that its late work gets. */
 const successors = new WeakMap<Manager, () => Manager>();
 /** Inside allowSeparateCommit(): what takes the place of the transactions' EntityManagers. */
@@ -79,65 +93,122 @@ export function isMikroOrm(value: object): boolean {
   return getKnex !== undefined || (getClient !== undefined && 'createQueryBuilder' in manager);
 }
 
-const isCollection = (value: unknown): value is Collection =>
-  typeof (value as Partial<Collection> | null | undefined)?.isDirty === 'function';
-
-/** Returns whether an entity that `em` has now is changed or removed at the time of that call. */
-function watchEntities(em: Manager): () => boolean {
-  const identities = (): Entity[] => [...em.getUnitOfWork(false).getIdentityMap()];
-  const tests = identities().map((entity) => {
-    const before = Object.entries(em.getComparator().prepareEntity(entity));
-    const collections = Object.values(entity).filter(isCollection);
-    const items = collections.map((each) => (each.isInitialized() ? [...each.getItems(false)] : undefined));
-    const differs = (each: Collection, i: number): boolean =>
-      each.isDirty() ||
-      (items[i] !== undefined &&
-        (each.getItems(false).length !== items[i].length ||
-          each.getItems(false).some((item, n) => item !== items[i]?.[n])));
-    return (present: Set<Entity>): boolean => {
-      const now = em.getComparator().prepareEntity(entity) as Record<string, unknown>;
-      const gained = !entity.__helper.__initialized && Object.keys(now).length > before.length;
-      const changed = before.some(([name, value]) => !isDeepStrictEqual(value, now[name]));
-      return gained || changed || !present.has(entity) || collections.some(differs);
-    };
-  });
-  return () => {
-    const present = new Set(identities());
-    return tests.some((test) => test(present));
-  };
+/** The open transaction whose work is calling `em`. */
+function scopeAround(em: Manager): Scope | undefined {
+  const frame = currentContext() !== undefined && isMikroOrm(em) ? frameOn(rootOf(em)) : undefined;
+  return frame?.inWork && frame.scope.state === 'open' && frame.scope.savepoints ? frame.scope : undefined;
 }
 
 /** A nested transaction shares the outer one's entities, and its rollback does not restore them. */
-function nest(scope: Scope, outer: Manager, begin: () => unknown): Promise<unknown> {
+function doomIfChanged(scope: Scope, changes: Changes, cause?: unknown): void {
+  if (changes.all().length === 0) return;
+  const message =
+    'a nested transaction failed after it had changed an entity of the outer one, whose flush would store that change: let the error end the outer transaction, or load the entity inside the nested one';
+  scope.doom ??= new TrilhaError({ code: 'TRANSACTION_DOOMED', kind: 'conflict', message }, { cause });
+}
+
+/** MikroORM ignores the level of a savepoint. */
+async function prepareSavepoint(scope: Scope, outer: Manager, { isolationLevel }: Options): Promise<void> {
+  if (isolationLevel) await requireLevel(scope, connectionOf(outer), isolationLevel);
+  countFlushes(outer);
+  await outer.flush();
+}
+
+function nest(scope: Scope, outer: Manager, options: Options, begin: () => unknown): Promise<unknown> {
   const work = async (): Promise<unknown> => {
-    const hasChanged = watchEntities(outer);
+    const changes = watchEntities(outer);
     try {
       return await begin();
     } catch (cause) {
-      const message =
-        'a nested transaction failed after it had changed an entity of the outer one, whose flush would store that change: let the error end the outer transaction, or load the entity inside the nested one';
-      if (hasChanged())
-        scope.doom ??= new TrilhaError({ code: 'TRANSACTION_DOOMED', kind: 'conflict', message }, { cause });
+      doomIfChanged(scope, changes, cause);
       throw cause;
     }
   };
-  return inSavepoint(scope, work, { flush: () => outer.flush() });
+  return inSavepoint(scope, work, { flush: () => prepareSavepoint(scope, outer, options) });
 }
 
-function aroundTransactional(em: Manager, propagation: unknown, begin: () => unknown): unknown {
-  const frame = frameOn(rootOf(em));
-  if (!frame?.inWork || frame.scope.state !== 'open' || frame.scope.savepoints === undefined) return begin();
-  if (SEPARATE_MODES.includes(propagation)) return leaveTransactions(begin, rootOf(em));
-  if (em.getTransactionContext() === undefined)
-    return inSavepoint(frame.scope, async () => await begin(), { ofOrm: true });
-  return (propagation ?? 'nested') === 'nested' ? nest(frame.scope, em.getContext(false), begin) : begin();
+/** Gives `work` an EntityManager that takes the place of `left`, and flushes it. */
+function separately(left: Manager, work: (em: Manager) => Promise<unknown>): Promise<unknown> {
+  const separate = left.fork({ cloneEventManager: true, disableContextResolution: true });
+  refuseEntitiesOf(left, separate);
+  const all = new Map(replacements.getStore()).set(left, separate);
+  return replacements.run(all, () => work(separate).then((result) => separate.flush().then(() => result)));
+}
+
+/** MikroORM would give the work the open transaction's entities, and commit their changes with it. */
+function transactSeparately(left: Manager, work: Work, options: Options): Promise<unknown> {
+  const changes = watchEntities(left);
+  const checked: Work = async (tx) => {
+    const result = await work(tx);
+    const [changed] = changes.ofProperties();
+    if (changed !== undefined) throw sharedEntityError(changed);
+    return result;
+  };
+  return leaveTransactions(() => separately(left, (em) => em.transactional(checked, options)), rootOf(left));
+}
+
+async function aroundTransactional(em: Manager, work: Work, options: Options, begin: () => unknown): Promise<unknown> {
+  const [scope, context] = [scopeAround(em), em.getContext(false)];
+  refuseStale(context);
+  if (scope === undefined) return await begin();
+  const { propagation = 'nested' } = options;
+  const isOpen = context.getTransactionContext() !== undefined;
+  if (SEPARATE_MODES.includes(propagation))
+    return await (isOpen ? transactSeparately(context, work, options) : leaveTransactions(begin, rootOf(em)));
+  if (!isOpen) return await inSavepoint(scope, async () => await begin(), { ofOrm: true });
+  return await (propagation === 'nested' ? nest(scope, context, options, begin) : begin());
+}
+
+/** On the transaction's EntityManager, begin() would replace the transaction, and commit() would forget it. */
+function nestByHand(managers: object): void {
+  wrapMethod(managers, 'begin', async (call, [options = {}], self) => {
+    const em = (self as Manager).getContext(false);
+    const [scope, outer] = [scopeAround(em), em.getTransactionContext()];
+    if (scope === undefined || outer === undefined) return await call();
+    await prepareSavepoint(scope, em, options as Options);
+    await call([{ ...(options as Options), ctx: outer }]);
+    begunByHand.set(em, [...(begunByHand.get(em) ?? []), { scope, outer, changes: watchEntities(em) }]);
+    return undefined;
+  });
+  for (const name of ['commit', 'rollback'])
+    wrapMethod(managers, name, async (call, _values, self) => {
+      const em = (self as Manager).getContext(false);
+      const begun = begunByHand.get(em)?.at(-1);
+      if (begun === undefined) return await call();
+      if (name === 'rollback') {
+        doomIfChanged(begun.scope, begun.changes);
+        begun.changes.dropNew();
+      }
+      await call();
+      begunByHand.get(em)?.pop();
+      return em.setTransactionContext(begun.outer);
+    });
+}
+
+/** In a transaction, @CreateRequestContext() and @EnsureRequestContext() make the global EntityManager stand for a fork. */
+function flushRequestContexts(follower: Manager): void {
+  const [contexts] = observeCalls(AsyncLocalStorage.prototype, 'getStore', () => follower.getContext(false));
+  if (!isFirstVisit(contexts?.self)) return;
+  wrapMethod(contexts.self, 'run', (call, values) => {
+    const [context, next] = values as [{ em?: Manager } | undefined, () => unknown];
+    const em = context?.em;
+    // The fork of a transaction does not follow the context.
+    if (em === undefined || scopeAround(em) === undefined || em.getContext(false) === em) return call();
+    const flushing = (): unknown => {
+      const result = next();
+      const flushed = async (value: unknown): Promise<unknown> => (scopeAround(em) && (await em.flush()), value);
+      return result instanceof Promise ? result.then(flushed) : result;
+    };
+    return call([context, flushing]);
+  });
 }
 
 /** A fork as the client stands for the transaction's EntityManager inside its work, as the global one does. */
 function contextOf(em: Manager, resolve: () => Manager): Manager {
   const follower = followers.get(em);
   const frame = follower && frameOn(rootOf(em));
-  if (frame?.inWork && begunOn.get(frame.scope) === em) return (follower as Manager).getContext(false);
+  const transactions = frame?.inWork ? [frame.scope, ...(frame.parts ?? [])] : [];
+  if (transactions.some((each) => begunOn.get(each) === em)) return (follower as Manager).getContext(false);
   const resolved = resolve();
   if (resolved === em) return em;
   return replacements.getStore()?.get(resolved) ?? successors.get(resolved)?.() ?? resolved;
@@ -148,37 +219,52 @@ function guard(db: Db): void {
   let managers: object = managerOf(db);
   while (!Object.hasOwn(managers, 'getContext')) managers = Object.getPrototypeOf(managers) as object;
   if (!isFirstVisit(managers)) return;
+  flushRequestContexts(newFollower(managerOf(db)));
+  nestByHand(managers);
   wrapMethod(managers, 'getContext', (call, _values, em) => contextOf(em as Manager, call as () => Manager));
-  wrapMethod(managers, 'transactional', (call, [, options], em) =>
-    currentContext() === undefined || !isMikroOrm(em)
-      ? call()
-      : aroundTransactional(em as Manager, (options as { propagation?: unknown } | undefined)?.propagation, call),
+  wrapMethod(
+    managers,
+    'flush',
+    async (call, _values, em) => (refuseStale((em as Manager).getContext(false)), await call()),
+  );
+  wrapMethod(managers, 'transactional', (call, [work, options = {}], em) =>
+    aroundTransactional(em as Manager, work as Work, options as Options, call),
   );
 }
 
 const newFollower = (em: Manager): Manager => em.fork({ useContext: true, disableContextResolution: true });
 
 /** Without `fresh`, the work also has the entities of its request, as with transactional(). */
-function begin(db: Db, work: Work, { isolationLevel, fresh }: BeginOptions = {}): Promise<unknown> {
+async function begin(db: Db, work: Work, { isolationLevel, fresh }: BeginOptions = {}): Promise<unknown> {
   const given = managerOf(db);
   const scope = frameOn(rootOf(db))?.scope;
   const context = given.getContext(false);
-  if (scope?.state !== 'beginning') return context.transactional(work, {});
-  scope.clientIsTx = true;
-  if (!given.global) {
-    if (!followers.has(given)) followers.set(given, newFollower(given));
-    begunOn.set(scope, given);
-  }
+  const isOutermost = scope?.state === 'beginning';
+  if (scope === undefined || (!isOutermost && context.getTransactionContext() !== undefined))
+    return await context.transactional(work, {});
+  if (!given.global && !followers.has(given)) followers.set(given, newFollower(given));
   const parent = fresh || context.global ? context.fork() : context;
+  const changes = watchEntities(parent);
+  let committed: (() => void) | undefined;
   const inContext: Work = (tx) => {
     const em = tx as Manager;
     if (em.getTransactionContext() === undefined)
       throw invalidArgument('this EntityManager has disableTransactions, so a message could not commit with its rows');
+    if (!given.global) begunOn.set(partsAround(scope).at(-1) ?? scope, given);
+    countFlushes(em);
+    committed = takePending(parent, em);
     let successor: Manager | undefined;
     scope.atEnd(() => successors.set(em, () => (successor ??= parent.fork({ disableContextResolution: true }))));
     return work(tx);
   };
-  return parent.transactional(inContext, isolationLevel ? { isolationLevel } : {});
+  try {
+    const result = await parent.transactional(inContext, isolationLevel ? { isolationLevel } : {});
+    committed?.();
+    return result;
+  } catch (error) {
+    if (committed !== undefined) markStale(parent, changes);
+    throw error;
+  }
 }
 
 function ambientOf(db: Db): AmbientSource {
@@ -193,12 +279,7 @@ function ambientOf(db: Db): AmbientSource {
       return em.driver === driver ? em : db;
     },
     isTransactionActive: () => follower.getContext(false).driver === driver && keyOf(follower) !== undefined,
-    withoutTransaction(work) {
-      const left = follower.getContext(false);
-      const separate = left.fork();
-      const all = new Map(replacements.getStore()).set(left, separate);
-      return replacements.run(all, () => work().then((result) => separate.flush().then(() => result)));
-    },
+    withoutTransaction: (work) => separately(follower.getContext(false), () => work()),
   };
   sources.set(driver, source);
   return source;

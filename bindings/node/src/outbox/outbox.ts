@@ -368,7 +368,8 @@ export class Outbox {
     if (this.memory !== undefined) return this.#runInMemory(this.memory, type, valuesOf).then(resultOf);
     let tx: object, connection: Connection;
     try {
-      tx = given === CURRENT ? currentTransaction(what) : transactionOf(given);
+      // A model's hook in Sequelize has no tx if its call has joined the transaction.
+      tx = given === CURRENT || given === undefined ? currentTransaction(what) : transactionOf(given);
       connection = connectionOf(tx);
     } catch (error) {
       if (error instanceof SynchronousRefusal) throw error;

@@ -27,8 +27,12 @@ export class Scope {
   doom: Error | undefined;
   /** The library's object for the transaction, once it has begun. */
   tx!: object;
-  /** The client stands for `tx`, as MikroORM's does. The commit then waits for the statements of `tx` too. */
-  clientIsTx = false;
+  /** Somebody else began the transaction, and may end it while the work runs. */
+  adopted = false;
+  /** The work has tried to commit. This error takes the place of those that follow from its refusal. */
+  refusal: Error | undefined;
+  /** On SQLite: the client has no synchronous calls, so other requests can wait for a turn of the event loop. */
+  othersWait = false;
   /** Absent if the client's other statements cannot join. */
   savepoints: Savepoints | undefined;
   /** Only in a handler's transaction whose level the application has not chosen. */
@@ -73,12 +77,14 @@ export class Scope {
       do {
         while (this.#running.size > 0) await Promise.all(this.#running);
         // On SQLite, a turn would let other requests meet a transaction that is otherwise synchronous.
-        if (this.savepoints?.channel.dialect !== 'postgres') break;
+        if (this.savepoints?.channel.dialect !== 'postgres' && !this.othersWait) break;
         await (this.lastTurn = new Promise((resolve) => setImmediate(resolve)));
         this.lastTurn = undefined;
       } while (this.#running.size > 0);
       if (this.doom !== undefined) throw this.doom;
       return result;
+    } catch (error) {
+      throw this.refusal ?? error;
     } finally {
       this.state = 'closing';
     }

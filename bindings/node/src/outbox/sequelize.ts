@@ -5,7 +5,9 @@ import { type Borrowed, borrow, handleOf } from './own-pools.js';
 import { aroundOwnTransaction } from './own-transactions.js';
 import type { PgPool } from './pg-join.js';
 import type { PgConnection } from './pg-lease.js';
+import { frameOn } from './scope.js';
 import { type Route, type SqliteDriver, borrowSqlite, releaseOf } from './sqlite-lease.js';
+import { afterCommit, scopeWatches } from './watch.js';
 import { isFirstVisit, wrapMethod } from './wrap-method.js';
 
 interface Pool {
@@ -28,7 +30,7 @@ interface Namespace {
 }
 
 interface Sequelize {
-  constructor: { _cls?: Namespace };
+  constructor: { _cls?: Namespace; Transaction: { prototype: object } };
   connectionManager: ConnectionManager;
   getDialect(): string;
   transaction(options: object, work: Work): Promise<unknown>;
@@ -142,10 +144,25 @@ function ownPool(db: Db): PgPool | undefined {
   return onSqlite(db) ? undefined : handleOf(pool, config.pool.max, (handle) => hookPool(pool, handle));
 }
 
+/** Sequelize takes the end of a transaction that has joined another for a commit. */
+function deferCommitHooks(transactions: object): void {
+  wrapMethod(transactions, 'afterCommit', (call, [hook]) => {
+    if (typeof hook !== 'function') return call();
+    const deferred = (tx: Transaction): unknown => {
+      const run = (): unknown => Reflect.apply(hook, tx, [tx]);
+      const { scope, inWork } = frameOn(tx.sequelize) ?? {};
+      return inWork && scope?.state === 'open' && scopeWatches.has(scope) ? afterCommit(scope.tx, run) : run();
+    };
+    return call([deferred]);
+  });
+}
+
 function guard(db: Db): void {
   const client = clientOf(db);
   ownPool(client);
   if (!isFirstVisit(client)) return;
+  const transactions = client.constructor.Transaction.prototype;
+  if (isFirstVisit(transactions)) deferCommitHooks(transactions);
   if (onSqlite(client)) hookSqlite(client, client.connectionManager);
   wrapMethod(client, 'transaction', (call, values) => {
     const isOwn = typeof values.at(-1) === 'function' && !(values[0] as { transaction?: object })?.transaction;

@@ -1,4 +1,5 @@
 // One database transaction, shared between `tx` and the application's client. It works on statements as text.
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { abortedError } from './database-errors.js';
 import { Guest, isBoundary, partsAround } from './guest.js';
 import { type Channel, Savepoints } from './savepoints.js';
@@ -34,6 +35,16 @@ export interface GuestConnection<C> {
 
 const resultOf = ({ verb }: Control): object => ({ command: verb.toUpperCase(), rowCount: null, rows: [], fields: [] });
 
+/** After a COMMIT by the work, its later messages and the rest of a unit of work would be missing. */
+function noteEarlyEnd(scope: Scope, commits: boolean): void {
+  if (commits)
+    scope.refusal = invalidArgument(
+      'the work of a transaction() or handler must not commit its tx, so nothing was stored: remove that call, since Trilha commits when the work ends',
+    );
+  const message = 'the work rolled back its transaction, so nothing was stored: use a savepoint, or throw';
+  scope.doom ??= scope.refusal ?? new TrilhaError({ code: 'TRANSACTION_ABORTED', kind: 'conflict', message });
+}
+
 /** @internal */
 export class SharedTransaction<C extends Call> {
   readonly #savepoints: Savepoints;
@@ -57,6 +68,7 @@ export class SharedTransaction<C extends Call> {
     const inWork = findFrame((frame) => frame.scope === scope)?.inWork ?? true;
     const parts = partsAround(scope);
     const verbs = controlsIn(call.text).map(({ control }) => control?.verb);
+    const endsEarly = inWork && scope.state === 'open' && !scope.adopted;
     const send = (): Promise<unknown> => this.driver.send(call, inWork);
     const sent = this.#savepoints.inTurn(async () => {
       if (this.#released || (scope.fenced && inWork)) throw endedError();
@@ -64,6 +76,7 @@ export class SharedTransaction<C extends Call> {
       if (!verbs.includes('commit') && !verbs.includes('rollback'))
         return this.#savepoints.run({ text: call.text, values: call.values, parts, send });
       scope.fenced = true;
+      if (endsEarly) noteEarlyEnd(scope, verbs.includes('commit'));
       if (verbs.includes('commit') && scope.doom !== undefined) {
         await this.driver.execute(['ROLLBACK']).catch(ignore);
         throw scope.doom;
@@ -72,7 +85,7 @@ export class SharedTransaction<C extends Call> {
       if (verbs[0] === 'commit' && result?.command === 'ROLLBACK') throw abortedError('the commit');
       return result;
     });
-    return scope.clientIsTx && inWork ? scope.track(sent) : sent;
+    return inWork ? scope.track(sent) : sent;
   };
 
   /** `separate` runs what comes after the transaction's work. */

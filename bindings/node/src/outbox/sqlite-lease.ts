@@ -41,7 +41,7 @@ async function ownerLease(scope: Scope, pool: SqlitePool): Promise<object> {
   await keepDurableOn(connection, { query: (sql) => pool.query(connection, sql, []), execute }).catch(ignore);
   const transaction = share(scope, execute);
   senders.set(scope, (send) => send(connection));
-  scope.fenced = false;
+  [scope.fenced, scope.othersWait] = [false, true];
   // SQLite keeps the transaction open after a failed COMMIT, and Knex would return its connection to the pool.
   const rollBack = async (error: unknown): Promise<never> => {
     if (scope.fenced) await execute('ROLLBACK').catch(ignore);

@@ -18,6 +18,7 @@ import {
   dataSourceOf,
   dialectOf,
   fullAdapterOf,
+  hasOtherPlugins,
   isQueryFunction,
   isRunner,
   isTransaction,
@@ -102,6 +103,7 @@ export async function runWork<R>(db: object, tx: object, work: () => R | Promise
     await other.ended;
   }
   const scope = new Scope(rootOf(tx));
+  scope.adopted = true;
   adopted.set(key, scope);
   scope.atEnd(() => adopted.delete(key));
   return scope.run(async () => {
@@ -209,10 +211,10 @@ export async function runTransaction<D extends object, R>(
   };
   if (scope === undefined) return await joinAmbient(db, open, atLevel);
   const nested = (tx: object): Promise<R> => runNested(scope, tx, atLevel);
-  // A runner, or another library on the same pool, needs a transaction object of its own. So does a unit of work.
+  // A runner, another library on the same pool, other plugins and a unit of work each need a transaction object of their own.
   const hasUnitOfWork = adapterOf(client).flush !== undefined;
-  const needsOwnTx =
-    hasUnitOfWork || (ambient === undefined && (isRunner(db) || libraryOf(client) !== libraryOf(scope.tx)));
+  const differs = isRunner(db) || libraryOf(client) !== libraryOf(scope.tx) || hasOtherPlugins(client, scope.tx);
+  const needsOwnTx = hasUnitOfWork || (ambient === undefined && differs);
   return await inSavepoint(scope, () => (needsOwnTx ? (begin(db, nested, {}) as Promise<R>) : nested(open)), {
     flush: adapterOf(open).flush && (() => flush(open)),
   });
