@@ -66,9 +66,7 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
             (inner, provider) => new ComparingBatchFactory(inner, Link(provider))
         );
         if (services.Any(service => service.ServiceType.Assembly.GetName().Name == ContextLink.Sqlite))
-            services
-                .AddSingleton<IInterceptor, SqliteLeftovers.OfNewFile>()
-                .AddSingleton<IInterceptor, SqliteBusyTimeout>();
+            services.AddSingleton<IInterceptor, SqliteConnectionSetup>();
         services.Replace(ServiceDescriptor.Singleton<IRelationalTransactionFactory, OutboxTransactionFactory>());
         services.Decorate<IDbContextTransactionManager>(
             (inner, provider) => new JoiningTransactionManager((IRelationalTransactionManager)inner, Link(provider))

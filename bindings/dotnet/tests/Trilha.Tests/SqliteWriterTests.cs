@@ -111,16 +111,57 @@ public class SqliteWriterTests
         Assert.Empty(app.Failures);
     }
 
-    [Theory]
-    [InlineData(false, 500)]
-    [InlineData(true, 7000)]
-    public async Task A_connection_gets_a_busy_timeout_unless_it_has_its_own(bool hasOwn, int expected)
+    [Fact]
+    public async Task Handlers_pause_at_times_that_all_processes_of_a_machine_share()
+    {
+        const int PeriodMs = 450;
+        await using App app = new(Store.Sqlite);
+        List<(long Start, long End)> runs = [];
+        app.Handle = async call =>
+        {
+            var start = Now();
+            var next = start - (start % PeriodMs) + PeriodMs;
+            // The first handler earns a pause, which ends shortly before a shared time. The second runs until then.
+            var end = runs.Count switch
+            {
+                0 => next + PeriodMs + 200,
+                1 => next,
+                _ => start,
+            };
+            while (Now() < end)
+                await Task.Delay(5);
+            runs.Add((start, Now()));
+        };
+        await app.StartRelayAsync();
+        await DrainAsync(app);
+
+        Assert.InRange(runs[2].Start - runs[1].End, 150, long.MaxValue);
+
+        static long Now() => (long)Stopwatch.GetElapsedTime(0).TotalMilliseconds;
+    }
+
+    [Fact]
+    public async Task A_request_polls_the_file_for_longer_than_a_handler_on_the_same_connections()
     {
         await using App app = new(Store.Sqlite);
-        if (hasOwn)
-            await app.Db().Database.ExecuteSqlRawAsync("PRAGMA busy_timeout = 7000");
-        Assert.Equal(expected, app.Db().Database.SqlQuery<int>($"PRAGMA busy_timeout").AsEnumerable().Single());
+        HashSet<int> ofHandlers = [];
+        app.Handle = call => Task.FromResult(ofHandlers.Add(BusyTimeoutOf(call.Db)));
+        await app.StartRelayAsync();
+        await DrainAsync(app);
+
+        Assert.Equal((18, 500), (Assert.Single(ofHandlers), BusyTimeoutOf(app.Db())));
     }
+
+    [Fact]
+    public async Task A_connection_keeps_its_own_busy_timeout()
+    {
+        await using App app = new(Store.Sqlite);
+        await app.Db().Database.ExecuteSqlRawAsync("PRAGMA busy_timeout = 7000");
+        Assert.Equal(7000, BusyTimeoutOf(app.Db()));
+    }
+
+    private static int BusyTimeoutOf(DbContext db) =>
+        db.Database.SqlQuery<int>($"PRAGMA busy_timeout").AsEnumerable().Single();
 
     private static async Task DrainAsync(App app, Func<bool>? until = null)
     {

@@ -32,50 +32,37 @@ internal static class SqliteLeftovers
 
     /// <summary>Removes them once a connection has created an empty file, and under a read lock, as SQLite does with such a WAL.</summary>
     /// <remarks>The lock keeps every process from writing the file's first page, so none can have a WAL of its own yet.</remarks>
-    public sealed class OfNewFile : DbConnectionInterceptor
+    public static void RemoveBesideNewFile(DbConnection connection)
     {
-        public override void ConnectionOpened(DbConnection connection, ConnectionEndEventData eventData)
+        if (!AreBeside(connection.DataSource, IsEmpty))
+            return;
+        try
         {
-            if (!AreBeside(connection.DataSource, IsEmpty))
-                return;
-            try
-            {
-                Run(connection, "PRAGMA page_count");
-            }
-            catch (DbException)
-            {
-                // SQLite deletes the old WAL in the first read, and fails if another process was faster. Any other error repeats below.
-            }
-            Run(connection, "BEGIN");
-            try
-            {
-                if (Run(connection, "PRAGMA page_count") is 0L)
-                    RemoveIf(connection.DataSource, IsEmpty);
-            }
-            finally
-            {
-                Run(connection, "ROLLBACK");
-            }
+            Run(connection, "PRAGMA page_count");
         }
-
-        public override Task ConnectionOpenedAsync(
-            DbConnection connection,
-            ConnectionEndEventData eventData,
-            CancellationToken cancellationToken = default
-        )
+        catch (DbException)
         {
-            ConnectionOpened(connection, eventData);
-            return Task.CompletedTask;
+            // SQLite deletes the old WAL in the first read, and fails if another process was faster. Any other error repeats below.
         }
-
-        private static bool IsEmpty(FileInfo file) => file is { Exists: true, Length: 0 };
-
-        private static object? Run(DbConnection connection, string sql)
+        Run(connection, "BEGIN");
+        try
         {
-            using var command = connection.CreateCommand();
-            command.CommandText = sql;
-            return command.ExecuteScalar();
+            if (Run(connection, "PRAGMA page_count") is 0L)
+                RemoveIf(connection.DataSource, IsEmpty);
         }
+        finally
+        {
+            Run(connection, "ROLLBACK");
+        }
+    }
+
+    private static bool IsEmpty(FileInfo file) => file is { Exists: true, Length: 0 };
+
+    private static object? Run(DbConnection connection, string sql)
+    {
+        using var command = connection.CreateCommand();
+        command.CommandText = sql;
+        return command.ExecuteScalar();
     }
 
     /// <summary>Removes them as soon as the file is missing. That suits only tests: a file that was renamed still needs its WAL.</summary>

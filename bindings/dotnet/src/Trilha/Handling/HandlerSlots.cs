@@ -13,11 +13,17 @@ internal sealed class HandlerSlots(int count, bool holdsWriteLock = false, PoolS
     private static readonly TimeSpan Slice = TimeSpan.FromMilliseconds(300),
         Gap = SqliteWriter.RetryGap;
 
-    private readonly Stopwatch busy = Stopwatch.StartNew(),
-        idle = Stopwatch.StartNew();
+    // A gap helps only if the handlers of all processes leave it together, so gaps move to the multiples of this on the machine's clock.
+    // It is less than a slice and a gap, which makes a late gap come earlier in each round.
+    private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(450);
+
+    private readonly Stopwatch idle = Stopwatch.StartNew();
     private readonly List<string> running = [];
     private readonly List<(string Tenant, TaskCompletionSource<bool> Admitted)> waiting = [];
     private readonly Lock guard = share?.Guard ?? new();
+    private TimeSpan gapAt = Now + Slice;
+
+    private static TimeSpan Now => Stopwatch.GetElapsedTime(0);
 
     public int Count => count;
 
@@ -48,10 +54,11 @@ internal sealed class HandlerSlots(int count, bool holdsWriteLock = false, PoolS
 
     public async Task LeaveAsync(string tenant)
     {
-        if (holdsWriteLock && busy.Elapsed > Slice)
+        if (holdsWriteLock && Now >= gapAt)
         {
             await Task.Delay(Gap).ConfigureAwait(false);
-            busy.Restart();
+            var now = Now.Ticks;
+            gapAt = new(now + Math.Min(Slice.Ticks, Period.Ticks - (now % Period.Ticks)));
         }
         lock (guard)
         {
@@ -96,7 +103,7 @@ internal sealed class HandlerSlots(int count, bool holdsWriteLock = false, PoolS
         if (next < 0)
             return false;
         if (idle.Elapsed > Gap)
-            busy.Restart();
+            gapAt = Now + Slice;
         running.Add(waiting[next].Tenant);
         waiting[next].Admitted.SetResult(true);
         waiting.RemoveAt(next);

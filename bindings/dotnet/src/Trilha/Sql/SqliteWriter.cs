@@ -14,6 +14,12 @@ internal sealed partial class SqliteWriter : IDisposable
     /// <summary>Longer than the 150 ms after which Microsoft.Data.Sqlite tries a locked file again.</summary>
     public static readonly TimeSpan RetryGap = TimeSpan.FromMilliseconds(170);
 
+    // The driver checks its command timeout, which is at least a second, only between these waits.
+    private const long RequestTimeoutMs = 500;
+
+    // Enough for a transaction of the relay. A handler that kept polling would fill the pauses of another process's handlers.
+    private const long HandlerTimeoutMs = 18;
+
     private static readonly List<SqliteWriter> Queue = [];
 
     private readonly string database;
@@ -29,10 +35,14 @@ internal sealed partial class SqliteWriter : IDisposable
             return;
         using var command = opened.CreateCommand();
         command.CommandText = "PRAGMA busy_timeout";
-        if (command.ExecuteScalar() is not 0L)
+        var (current, wanted) = (
+            command.ExecuteScalar(),
+            Delivery.Current is null ? RequestTimeoutMs : HandlerTimeoutMs
+        );
+        // A pooled connection keeps the value of its last user.
+        if (current is not (0L or RequestTimeoutMs or HandlerTimeoutMs) || current.Equals(wanted))
             return;
-        // The driver checks its command timeout, which is at least a second, only between these waits.
-        command.CommandText = "PRAGMA busy_timeout = 500";
+        command.CommandText = $"PRAGMA busy_timeout = {wanted}";
         command.ExecuteNonQuery();
     }
 

@@ -3,11 +3,14 @@ using Microsoft.EntityFrameworkCore.Diagnostics;
 
 namespace Trilha;
 
-/// <summary>Gives a context's connections a busy timeout. Without one, each collision with the relay or a handler costs 150 ms.</summary>
-internal sealed class SqliteBusyTimeout : DbConnectionInterceptor
+/// <summary>Prepares each SQLite connection that a context opens.</summary>
+internal sealed class SqliteConnectionSetup : DbConnectionInterceptor
 {
-    public override void ConnectionOpened(DbConnection connection, ConnectionEndEventData eventData) =>
+    public override void ConnectionOpened(DbConnection connection, ConnectionEndEventData eventData)
+    {
+        SqliteLeftovers.RemoveBesideNewFile(connection);
         SqliteWriter.SetBusyTimeout(connection);
+    }
 
     public override Task ConnectionOpenedAsync(
         DbConnection connection,
