@@ -16,6 +16,7 @@ while (await Task.Factory.StartNew(Console.ReadLine, TaskCreationOptions.LongRun
         words[0] switch
         {
             "backlog" => round.EnqueueAndDrainAsync(count),
+            "without-trilha" => round.CommitWithoutTrilhaAsync(count),
             "saves" => round.SaveAsync(count, backlog: 0),
             "saves-in-backlog" => round.SaveAsync(count, backlog: count * 60),
             var other => throw new ArgumentException($"unknown work: {other}"),
@@ -30,6 +31,7 @@ internal sealed class Round : IDisposable
     private static readonly TimeSpan SaveInterval = TimeSpan.FromMilliseconds(40);
     private static readonly string Text = new('x', 250);
 
+    private readonly string connectionString;
     private readonly IHost host;
     private readonly TaskCompletionSource<TimeSpan> drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long firstStart;
@@ -38,10 +40,11 @@ internal sealed class Round : IDisposable
 
     public Round(string file)
     {
+        connectionString = $"Data Source={file}";
         var builder = Host.CreateEmptyApplicationBuilder(new());
         builder
             .Services.AddSingleton(this)
-            .AddDbContext<Shop>(options => options.UseSqlite($"Data Source={file}"))
+            .AddDbContext<Shop>(options => options.UseSqlite(connectionString))
             .AddTrilha<Shop>("shop", t => t.Message<Charge>("shop.charge", to: "shop").Handle<Charge, Handler>())
             .AddTrilhaRelay();
         host = builder.Build();
@@ -57,6 +60,25 @@ internal sealed class Round : IDisposable
         var drain = await drained.Task;
         await host.StopAsync();
         return [enqueue, drain.TotalMilliseconds];
+    }
+
+    /// <summary>Returns the time of that many transactions like a handler's, in EF Core alone.</summary>
+    public async Task<double[]> CommitWithoutTrilhaAsync(int count)
+    {
+        await using var services = new ServiceCollection()
+            .AddDbContext<Shop>(options => options.UseSqlite(connectionString))
+            .BuildServiceProvider();
+        var clock = Stopwatch.StartNew();
+        for (var account = 0; account < count; account++)
+        {
+            await using var scope = services.CreateAsyncScope();
+            var db = scope.ServiceProvider.GetRequiredService<Shop>();
+            await using var transaction = await db.Database.BeginTransactionAsync();
+            db.Add(new Effect { Account = account });
+            await db.SaveChangesAsync();
+            await transaction.CommitAsync();
+        }
+        return [clock.Elapsed.TotalMilliseconds];
     }
 
     /// <summary>Starts saves at a fixed rate, each with a row and a message, and returns their durations.</summary>

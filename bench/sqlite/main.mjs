@@ -9,8 +9,8 @@ import { openBus } from '../../bindings/node/dist/src/index.js';
 import { Inbox, Outbox, transaction } from '../../bindings/node/dist/src/outbox/index.js';
 import { median, report } from '../hosted/report.mjs';
 
-const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 5), MESSAGES = Number(process.env.BENCH_MESSAGES ?? 1500);
-const SAVES = 100 * ROUNDS, LONG_WAIT_MS = 140;
+const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3), MESSAGES = Number(process.env.BENCH_MESSAGES ?? 1500);
+const SAVES = Math.ceil(MESSAGES / 3), LONG_WAIT_MS = 140;
 const TEXT = 'x'.repeat(250);
 
 const folder = mkdtempSync(join(tmpdir(), 'trilha-bench-'));
@@ -56,13 +56,14 @@ async function compareBacklogs() {
   const [node, dotnet] = [[], []];
   for (let round = 0; round <= ROUNDS; round++) {
     node.push(await backlogInNode());
-    dotnet.push(await inDotnet('backlog', MESSAGES));
+    dotnet.push([...await inDotnet('backlog', MESSAGES), ...await inDotnet('without-trilha', MESSAGES)]);
   }
   for (const side of [node, dotnet]) side.shift(); // the warm-up
-  const ratios = (at) => node.map((times, round) => times[at] / dotnet[round][at]);
+  const ratios = (at, against = at) => node.map((times, round) => times[at] / dotnet[round][against]);
   const ms = (side, at) => median(side.map((times) => times[at]));
-  const rate = (side) => (MESSAGES / ms(side, 1) * 1000).toFixed(0);
+  const rate = (side, at = 1) => (MESSAGES / ms(side, at) * 1000).toFixed(0);
   report('a backlog in .NET, beside Node', ratios(1), ['>=', 0.5], `${rate(dotnet)} against ${rate(node)} messages/s`);
+  report('EF Core without Trilha, beside Node', ratios(1, 2), undefined, `${rate(dotnet, 2)} transactions/s`);
   report('an enqueue in Node, beside .NET', ratios(0), ['<=', 2], `${ms(node, 0).toFixed(0)} against ${ms(dotnet, 0).toFixed(0)} ms`);
 }
 
