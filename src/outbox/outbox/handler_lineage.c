@@ -64,6 +64,11 @@ static bool is_retired(const trilha_declared *item) {
   return item->is_retiring || item->role == TRILHA_ROLE_RETIRED;
 }
 
+/* A class may handle a type at several destinations, and is renamed at all of them. */
+static bool is_same_class(const trilha_declared *item, const trilha_declared *other) {
+  return trilha_text_equal(item->place, other->place);
+}
+
 static bool is_owed(const tracing *t, const trilha_known_handler *known) {
   for (const trilha_debt *debt = t->history->debts; debt != NULL; debt = debt->next)
     if (trilha_text_equal(debt->type_pattern, known->type_pattern) && trilha_text_equal(debt->lineage, known->lineage))
@@ -94,7 +99,8 @@ static standing standing_of(const tracing *t, const trilha_declared *item, const
   const bool is_here = trilha_text_equal(known->name, item->name);
   if (!has_type(known, item) || !(is_here || trilha_text_equal(known->name, item->formerly))) return UNRELATED;
   for (const trilha_declared *other = t->items; other < t->end; other++)
-    if (has_type(known, other) && trilha_text_equal(other->lineage, known->lineage)) return UNRELATED;
+    if (has_type(known, other) && trilha_text_equal(other->lineage, known->lineage) && !is_same_class(item, other))
+      return UNRELATED;
   bool is_running = false, has_retired = false, is_earlier = true;
   for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next) {
     if (!has_type(k, item) || !trilha_text_equal(k->lineage, known->lineage)) continue;
@@ -111,32 +117,48 @@ static standing standing_of(const tracing *t, const trilha_declared *item, const
   return is_owed(t, known) ? ABSENT : UNRELATED;
 }
 
-/* The last parts of a class's dotted name, without its type arguments. */
-static trilha_text last_parts(trilha_text place, int parts) {
-  const char *generic = trilha_text_find(place, '`');
-  const size_t end = generic != NULL ? (size_t)(generic - place.data) : place.size;
+/* How much of two places must be equal: the last parts of the class's dotted name, and perhaps of its type arguments.
+ */
+typedef struct likeness {
+  int parts;
+  bool has_arguments;
+} likeness;
+
+/* Takes the next name of a place such as Shop.Copy`2[Shop.Paid,Shop.Orders], and returns its last parts. */
+static trilha_text take_last_parts(trilha_text *rest, int parts) {
+  const char *name = rest->data;
+  size_t end = 0;
+  while (end < rest->size && name[end] != '[' && name[end] != ',') end++;
+  *rest = end < rest->size ? (trilha_text){name + end + 1, rest->size - end - 1} : TRILHA_TEXT("");
   size_t start = end;
   for (; parts > 0 && start > 0; start--)
-    if (place.data[start - 1] == '.' && --parts == 0) break;
-  return (trilha_text){place.data + start, end - start};
+    if (name[start - 1] == '.' && --parts == 0) break;
+  return (trilha_text){name + start, end - start};
 }
 
-static bool may_succeed(const tracing *t, const trilha_declared *item, const trilha_known_handler *known, int parts) {
-  return is_new(item) && standing_of(t, item, known) == REPLACED &&
-         trilha_text_equal(last_parts(item->place, parts), last_parts(known->place, parts));
+static bool end_alike(trilha_text place, trilha_text other, likeness like) {
+  do {
+    if (!trilha_text_equal(take_last_parts(&place, like.parts), take_last_parts(&other, like.parts))) return false;
+  } while (like.has_arguments && place.size + other.size > 0);
+  return true;
 }
 
-static void succeed_if_only_pair(const tracing *t, trilha_declared *item, int parts) {
+static bool may_succeed(const tracing *t, const trilha_declared *item, const trilha_known_handler *known,
+                        likeness like) {
+  return is_new(item) && standing_of(t, item, known) == REPLACED && end_alike(item->place, known->place, like);
+}
+
+static void succeed_if_only_pair(const tracing *t, trilha_declared *item, likeness like) {
   const trilha_known_handler *found = NULL;
   for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next) {
-    if (!may_succeed(t, item, k, parts)) continue;
+    if (!may_succeed(t, item, k, like)) continue;
     if (found != NULL) return;
     found = k;
   }
   if (found == NULL) return;
   for (const trilha_declared *other = t->items; other < t->end; other++)
-    for (const trilha_known_handler *k = t->history->known; other != item && k != NULL; k = k->next)
-      if (has_type(k, item) && trilha_text_equal(k->lineage, found->lineage) && may_succeed(t, other, k, parts)) return;
+    for (const trilha_known_handler *k = t->history->known; !is_same_class(item, other) && k != NULL; k = k->next)
+      if (has_type(k, item) && trilha_text_equal(k->lineage, found->lineage) && may_succeed(t, other, k, like)) return;
   item->lineage = found->lineage;
 }
 
@@ -232,8 +254,10 @@ trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count,
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, true);
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, false);
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->former_place, false);
-  for (int parts = NAME_PARTS_MAX; parts >= 0; parts--)
-    for (trilha_declared *item = items; item < t.end; item++) succeed_if_only_pair(&t, item, parts);
+  for (int parts = NAME_PARTS_MAX; parts >= 0; parts--) {
+    for (trilha_declared *item = items; item < t.end; item++) succeed_if_only_pair(&t, item, (likeness){parts, true});
+    for (trilha_declared *item = items; item < t.end; item++) succeed_if_only_pair(&t, item, (likeness){parts, false});
+  }
   for (trilha_declared *item = items; status == TRILHA_OK && item < t.end; item++)
     status = refuse_ambiguous(&t, item, err);
   for (trilha_declared *item = items; status == TRILHA_OK && item < t.end; item++) {

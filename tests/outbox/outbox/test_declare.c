@@ -509,6 +509,34 @@ static void classes_in_another_namespace_need_no_line_in_any_order(void **state)
   end(&w);
 }
 
+static void generic_classes_in_another_namespace_are_told_by_their_arguments_and_nested_names(void **state) {
+  world w = begin(state);
+  start(&w, "1",
+        BUILD(ITEM(LISTENER, "a", "S.Copy`2[S.Paid,S.Orders]", ), ITEM(LISTENER, "a", "S.Copy`2[S.Paid,S.Sums]", ),
+              ITEM(LISTENER, "a", "S.On`1+Mail[S.Paid]", ), ITEM(LISTENER, "a", "S.On`1+Tax[S.Paid]", )));
+  const trilha_declared_result renamed =
+      start(&w, "2",
+            BUILD(ITEM(LISTENER, "a", "T.On`1+Tax[T.Settled]", ), ITEM(LISTENER, "a", "T.On`1+Mail[T.Settled]", ),
+                  ITEM(LISTENER, "a", "T.Copy`2[T.Paid,T.Sums]", ), ITEM(LISTENER, "a", "T.Copy`2[T.Paid,Orders]", )));
+  assert_true(has_lineage(&renamed, "T.Copy`2[T.Paid,Orders]", "S.Copy`2[S.Paid,S.Orders]"));
+  assert_true(has_lineage(&renamed, "T.Copy`2[T.Paid,T.Sums]", "S.Copy`2[S.Paid,S.Sums]"));
+  assert_true(has_lineage(&renamed, "T.On`1+Mail[T.Settled]", "S.On`1+Mail[S.Paid]"));
+  assert_true(has_lineage(&renamed, "T.On`1+Tax[T.Settled]", "S.On`1+Tax[S.Paid]"));
+  end(&w);
+}
+
+static void a_class_at_two_destinations_is_renamed_at_both(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "Audit", ), ITEM(LISTENER, "b", "Audit", )));
+  const trilha_declared_result renamed =
+      start(&w, "2", BUILD(ITEM(LISTENER, "a", "Log", ), ITEM(LISTENER, "b", "Log", )));
+  assert_false(has_lineage(&renamed, "Log", "Log"));
+  start(&w, "with one line",
+        BUILD(ITEM(LISTENER, "a", "Trail", WAS("Log")), ITEM(LISTENER, "a", "Mail", ), ITEM(LISTENER, "b", "Trail", )));
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT count(*) FROM {p}outbox_declared WHERE lineage = 'Audit'"), 6);
+  end(&w);
+}
+
 static void a_build_whose_class_never_ran_here_starts_once_either_build_has_the_line(void **state) {
   world w = begin(state);
   const trilha_declaration *older = BUILD(ITEM(LISTENER, "a", "A", ));
@@ -702,6 +730,8 @@ int main(void) {
       TEST(classes_that_move_together_keep_their_moves_when_they_are_renamed),
       TEST(two_renamed_classes_need_a_line_so_that_a_later_move_stays_with_its_handler),
       TEST(classes_in_another_namespace_need_no_line_in_any_order),
+      TEST(generic_classes_in_another_namespace_are_told_by_their_arguments_and_nested_names),
+      TEST(a_class_at_two_destinations_is_renamed_at_both),
       TEST(a_build_whose_class_never_ran_here_starts_once_either_build_has_the_line),
       TEST(a_build_that_renamed_and_moved_a_class_and_started_once_can_return),
       TEST(a_new_class_does_not_take_the_move_of_a_deleted_handler),
