@@ -2742,7 +2742,9 @@ CREATE VIEW billing.outbox_retiring AS
            FROM billing.outbox_known_as a
           WHERE ((a.build = d.build) AND (a.type_pattern = d.type_pattern) AND (a.name = d.name) AND (a.place = d.place))) AS ended_at
    FROM billing.outbox_declared d
-  WHERE ((d.role = 'retired'::text) AND (d.label IS NOT NULL));
+  WHERE ((d.role = 'retired'::text) AND ((d.label IS NOT NULL) OR (EXISTS ( SELECT 1
+           FROM billing.outbox_declared other
+          WHERE ((other.type_pattern = d.type_pattern) AND (other.name = d.name) AND (other.role = 'listener'::text) AND (other.lineage <> d.lineage))))));
 CREATE TABLE billing.outbox_revision (
     message_id uuid NOT NULL,
     aggregate_id bigint NOT NULL,

@@ -1599,7 +1599,11 @@ SELECT d.build, d.type_pattern, d.name, d.place, (
     FROM billing_outbox_known_as a
     WHERE a.build = d.build AND a.type_pattern = d.type_pattern AND a.name = d.name AND a.place = d.place) AS ended_us
 FROM billing_outbox_declared d
-WHERE d.role = 'retired' AND d.label IS NOT NULL;
+WHERE d.role = 'retired' AND (d.label IS NOT NULL OR EXISTS (
+    SELECT 1
+    FROM billing_outbox_declared other
+    WHERE other.type_pattern = d.type_pattern AND other.name = d.name AND other.role = 'listener'
+        AND other.lineage <> d.lineage));
 
 CREATE TABLE billing_outbox_revision (
     message_id         TEXT    NOT NULL,

@@ -2299,7 +2299,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_follow_builds 38e62abe55a5061edf85b8c0ac4e86891655dcc73b50b1402859936a34f830fc
+-- source: outbox/outbox_follow_builds 9015876f5c4c712574a647e68df96f42bea7ec3011be3349e05d9284fdb69c61
 
 -- Forgets the builds that have ended, begins the moves that waited for them, and removes the routes that they kept.
 -- Locks outbox_destination. Without p_waits it does nothing while a migration holds that lock.
@@ -2363,6 +2363,17 @@ BEGIN
             SET since = begun
             WHERE (m.type_pattern, m.move, m.step, m.destination_name)
                 = (due.type_pattern, due.move, due.step, due.destination_name);
+            -- The next build that starts there may already have another class for the listener.
+            INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, is_retired)
+            SELECT d.type_pattern, d.name, min(d.place), true, d.lineage, bool_and(d.role = 'retired')
+            FROM {{p}}outbox_declared d
+            WHERE (d.type_pattern, d.move, d.name) = (due.type_pattern, due.move, due.destination_name)
+                AND d.label IS NOT NULL AND NOT EXISTS (
+                    SELECT
+                    FROM {{p}}outbox_known_handler k
+                    WHERE k.type_pattern = d.type_pattern AND k.name = d.name AND k.lineage = d.lineage)
+            GROUP BY d.type_pattern, d.name, d.lineage
+            ON CONFLICT DO NOTHING;
             PERFORM {{p}}outbox_route_add(due.type_pattern, due.destination_name);
         END LOOP;
     END IF;

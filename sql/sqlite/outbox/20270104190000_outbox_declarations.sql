@@ -156,7 +156,8 @@ WHERE k.ended_us IS NULL
             AND a.role IN ('handler', 'listener'))
     AND k.name NOT IN (SELECT u.destination_name FROM {{p}}outbox_destination_undeclared u);
 
--- The retired handlers that share their destination. Each gets only the messages that were enqueued until its end.
+-- The retired handlers that share their destination with a listener, of their own build or another.
+-- Each gets only the messages that were enqueued until its end.
 -- That is the first end among its rows: a build that has it in service clears them all, and a rename adds a later one.
 CREATE VIEW {{p}}outbox_retiring AS
 SELECT d.build, d.type_pattern, d.name, d.place, (
@@ -164,7 +165,11 @@ SELECT d.build, d.type_pattern, d.name, d.place, (
     FROM {{p}}outbox_known_as a
     WHERE a.build = d.build AND a.type_pattern = d.type_pattern AND a.name = d.name AND a.place = d.place) AS ended_us
 FROM {{p}}outbox_declared d
-WHERE d.role = 'retired' AND d.label IS NOT NULL;
+WHERE d.role = 'retired' AND (d.label IS NOT NULL OR EXISTS (
+    SELECT 1
+    FROM {{p}}outbox_declared other
+    WHERE other.type_pattern = d.type_pattern AND other.name = d.name AND other.role = 'listener'
+        AND other.lineage <> d.lineage));
 
 -- The routes that somebody asked to remove, and that no build needs.
 CREATE VIEW {{p}}outbox_route_due AS

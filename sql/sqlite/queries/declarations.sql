@@ -196,6 +196,16 @@ WHERE NOT EXISTS (
 INSERT INTO {{p}}outbox_route_add (type_pattern, destination_name)
 SELECT d.type_pattern, d.destination_name
 FROM {{p}}outbox_move_due d;
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, is_retired)
+SELECT d.type_pattern, d.name, min(d.place), 1, d.lineage, min(d.role) = 'retired'
+FROM {{p}}outbox_move_due m
+JOIN {{p}}outbox_declared d ON d.type_pattern = m.type_pattern AND d.move = m.move AND d.name = m.destination_name
+WHERE d.label IS NOT NULL AND NOT EXISTS (
+    SELECT 1
+    FROM {{p}}outbox_known_handler k
+    WHERE k.type_pattern = d.type_pattern AND k.name = d.name AND k.lineage = d.lineage)
+GROUP BY d.type_pattern, d.name, d.lineage
+ON CONFLICT DO NOTHING;
 UPDATE {{p}}outbox_move
 SET since_us = ?20 + 1
 WHERE (type_pattern, move, step, destination_name) IN (

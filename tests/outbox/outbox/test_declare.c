@@ -565,6 +565,19 @@ static void a_build_that_renamed_and_moved_a_class_and_started_once_can_return(v
   end(&w);
 }
 
+/* No replica starts between the beginning of the move and the next release. */
+static void a_class_that_is_renamed_right_after_its_move_is_the_same_handler(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "A", ), ITEM(LISTENER, "b", "X", ), ITEM(ROUTE, "a", "", )));
+  const trilha_declared_result moved = start(
+      &w, "2", BUILD(ITEM(LISTENER, "b", "A", FORMERLY("a")), ITEM(LISTENER, "b", "X", ), ITEM(ROUTE, "b", "", )));
+  stop(&w, "1");
+  beat(&w, "2", &moved, false);
+  const trilha_declared_result renamed = start(&w, "3", BUILD(ITEM(LISTENER, "b", "A2", ), ITEM(LISTENER, "b", "X", )));
+  assert_true(has_lineage(&renamed, "A2", "A") && runs_at(&renamed.placements[0], "b a"));
+  end(&w);
+}
+
 static void a_new_class_does_not_take_the_move_of_a_deleted_handler(void **state) {
   world w = begin(state);
   const trilha_declaration *added = BUILD(ITEM(LISTENER, "a", "X", ), ITEM(LISTENER, "a", "C", ));
@@ -734,6 +747,7 @@ int main(void) {
       TEST(a_class_at_two_destinations_is_renamed_at_both),
       TEST(a_build_whose_class_never_ran_here_starts_once_either_build_has_the_line),
       TEST(a_build_that_renamed_and_moved_a_class_and_started_once_can_return),
+      TEST(a_class_that_is_renamed_right_after_its_move_is_the_same_handler),
       TEST(a_new_class_does_not_take_the_move_of_a_deleted_handler),
       TEST(without_the_right_to_change_routes_a_build_learns_what_an_operator_must_do),
       TEST(a_rename_with_another_pattern_is_refused),

@@ -307,6 +307,21 @@ static void a_handler_that_replaces_a_retired_one_gets_all_messages_of_its_build
   assert_string_equal(trilha_buffer_text(&w->calls).data, "a:k1 ");
 }
 
+static void a_build_with_only_a_retired_handler_leaves_new_messages_to_a_later_one(void **state) {
+  world *w = *state;
+  build *before = DECLARE(w, MAIL, ITEM(ROUTE, PLACED, "a", "", ));
+  const build *retired = DECLARE(w, RETIRED_MAIL);
+  enqueue(w, PLACED, "m");
+  end_build(w, before, retired);
+  const build *added = DECLARE(w, BILLING, ITEM(ROUTE, PLACED, "a", "", ));
+  enqueue(w, PLACED, "k");
+  assert_string_equal(deliver(w, retired, "a"), "a:m1 ");
+  const process p = start(w, added, "a");
+  WAIT_UNTIL(count(w, "outbox_lane") == 0);
+  stop(p);
+  assert_string_equal(trilha_buffer_text(&w->calls).data, "a:m1 a:k1 ");
+}
+
 static void a_retired_handler_that_is_deleted_early_is_owed_only_its_backlog(void **state) {
   world *w = *state;
   const build *old = start_without_mail(w);
@@ -542,6 +557,7 @@ int main(void) {
       TEST(a_class_that_retires_at_one_destination_goes_on_at_another),
       TEST(a_deleted_handler_that_returns_retired_finishes_what_it_is_owed),
       TEST(a_handler_that_replaces_a_retired_one_gets_all_messages_of_its_build),
+      TEST(a_build_with_only_a_retired_handler_leaves_new_messages_to_a_later_one),
       TEST(a_retired_handler_that_is_deleted_early_is_owed_only_its_backlog),
       TEST(the_grants_of_the_shared_destination_cover_what_a_handler_is_owed),
       TEST(a_build_that_was_taken_for_ended_neither_repeats_nor_overtakes_what_it_is_owed),

@@ -322,6 +322,17 @@ BEGIN
             SET since = begun
             WHERE (m.type_pattern, m.move, m.step, m.destination_name)
                 = (due.type_pattern, due.move, due.step, due.destination_name);
+            -- The next build that starts there may already have another class for the listener.
+            INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, is_retired)
+            SELECT d.type_pattern, d.name, min(d.place), true, d.lineage, bool_and(d.role = 'retired')
+            FROM {{p}}outbox_declared d
+            WHERE (d.type_pattern, d.move, d.name) = (due.type_pattern, due.move, due.destination_name)
+                AND d.label IS NOT NULL AND NOT EXISTS (
+                    SELECT
+                    FROM {{p}}outbox_known_handler k
+                    WHERE k.type_pattern = d.type_pattern AND k.name = d.name AND k.lineage = d.lineage)
+            GROUP BY d.type_pattern, d.name, d.lineage
+            ON CONFLICT DO NOTHING;
             PERFORM {{p}}outbox_route_add(due.type_pattern, due.destination_name);
         END LOOP;
     END IF;
