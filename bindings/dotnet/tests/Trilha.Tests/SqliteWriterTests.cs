@@ -121,11 +121,11 @@ public class SqliteWriterTests
         {
             var start = Now();
             var next = start - (start % PeriodMs) + PeriodMs;
-            // The first handler earns a pause, which ends shortly before a shared time. The second runs until then.
+            // After a warm-up, one handler earns a pause that ends shortly before a shared time. The next runs until then.
             var end = runs.Count switch
             {
-                0 => next + PeriodMs + 200,
-                1 => next,
+                1 => next + PeriodMs + 200,
+                2 => next,
                 _ => start,
             };
             while (Now() < end)
@@ -135,7 +135,7 @@ public class SqliteWriterTests
         await app.StartRelayAsync();
         await DrainAsync(app);
 
-        Assert.InRange(runs[2].Start - runs[1].End, 150, long.MaxValue);
+        Assert.InRange(runs[3].Start - runs[2].End, 150, long.MaxValue);
 
         static long Now() => (long)Stopwatch.GetElapsedTime(0).TotalMilliseconds;
     }
