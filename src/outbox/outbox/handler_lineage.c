@@ -187,6 +187,15 @@ static trilha_status refuse_ambiguous(const tracing *t, const trilha_declared *i
                           SHOWN(trilha_buffer_text(&come)));
 }
 
+/* A class that takes the name of a handler that has ended looks like its return, unless it names its former place. */
+static void recall_if_name_is_reused(const tracing *t, trilha_declared *item) {
+  const trilha_known_handler *own = stored(t, item, item->place), *former = stored(t, item, item->former_place);
+  if (own == NULL || former == NULL || own->is_running || !former->is_running || is_owed(t, own)) return;
+  for (const trilha_declared *other = t->items; other < t->end; other++)
+    if (are_neighbours(item, other) && trilha_text_equal(other->place, item->former_place)) return;
+  recall(t, item, item->former_place, false);
+}
+
 /* An outbox that is newer than a rename takes the former place, which a rollback will have. */
 static trilha_status begin_lineage(const tracing *t, trilha_declared *item, trilha_error *err) {
   TRILHA_BUFFER_SCOPED lineage = {0};
@@ -251,6 +260,7 @@ trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count,
     if (status == TRILHA_OK) status = refuse_other_inbox(&t, item, item->name, err);
     if (status == TRILHA_OK && is_arriving(&t, item)) status = refuse_other_inbox(&t, item, item->formerly, err);
   }
+  for (trilha_declared *item = items; item < t.end; item++) recall_if_name_is_reused(&t, item);
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, true);
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, false);
   for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->former_place, false);

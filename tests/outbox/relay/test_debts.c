@@ -160,6 +160,24 @@ static void a_handler_that_is_added_after_a_deletion_is_owed_its_own_backlog(voi
   assert_string_equal(deliver(w, first, "a"), "a:k1[owed] ");
 }
 
+static void a_class_that_takes_a_deleted_handlers_name_with_its_line_leaves_no_debt(void **state) {
+  world *w = *state;
+  const trilha_declared second = LISTENER("a", "Shop.SendMailV2");
+  const trilha_declared renamed = ITEM(LISTENER, PLACED, "a", "Shop.SendMail", .former_place = second.place);
+  end_build(w, start_without_mail(w), NULL);
+  end_build(w, DECLARE(w, BILLING, MAIL), NULL);
+  end_build(w, DECLARE(w, BILLING, RETIRED_MAIL, second), NULL);
+  build *before = DECLARE(w, BILLING, second), *after = DECLARE(w, BILLING, renamed);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, before, after);
+  assert_string_equal(deliver(w, after, "a"), "a:k1 ");
+  const build *restarted = DECLARE(w, BILLING, MAIL), *back = DECLARE(w, BILLING, second);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, after, back);
+  assert_string_equal(deliver(w, restarted, "a"), "a:k2 ");
+  assert_int_equal(count(w, "outbox_debt"), 0);
+}
+
 /* The build adds Shop.SendMail, or has it under another class name, and is rolled back to Billing alone. */
 static void assert_mail_is_owed(world *w, build *b, const char *finding) {
   enqueue(w, PLACED, "k");
@@ -546,6 +564,7 @@ int main(void) {
       TEST(a_new_class_does_not_take_what_an_absent_handler_is_owed),
       TEST(a_new_class_does_not_take_the_debt_of_a_handler_in_a_renamed_module),
       TEST(a_handler_that_is_added_after_a_deletion_is_owed_its_own_backlog),
+      TEST(a_class_that_takes_a_deleted_handlers_name_with_its_line_leaves_no_debt),
       TEST(a_handler_that_is_added_beside_a_renamed_class_is_owed_its_backlog),
       TEST(a_rollback_over_a_rename_and_an_addition_owes_the_added_handler),
       TEST(of_two_classes_that_are_renamed_and_reordered_the_added_one_is_owed),
