@@ -81,7 +81,7 @@ export default {
       const { findings } = await failing.get('/api/v1/overview', who);
       const { fix, text } = findings.find(({ kind }) => kind === 'lanes_dead');
       assert.match(fix, new RegExp(`^${program} [^#]*--schema outbox_shop[^#]*$`));
-      assert.match(text, /\/dead-advised \(initech\) failed once: \S*(Error|Exception)/);
+      assert.match(text, /\S*(Error|Exception) in .*\/dead-advised \(initech\) failed once/);
       assert.doesNotMatch(text, /TRILHA_STORE|trilha /);
       assert.doesNotMatch(JSON.stringify(findings), /--source|trilha\.yaml/);
     }

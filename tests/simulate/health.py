@@ -87,6 +87,12 @@ def check(world):
     return bool(world.eventually(check_all) or world.causes or world.model.paused)
 
 
+def reopen_dead_letters(world, colony):
+    """What a retry advises while the colony has no running consumer."""
+    for row in world.read("dlq", "list", "--colony", colony, "--status", "failed_permanent"):
+        world.run("dlq", "retry", row["id"], "--reason", "handler fixed")
+
+
 def follow(world, finding):
     """Runs a finding's command as it is printed. The operator supplies only transports and handlers."""
     if any(each(world, finding) for each in HOOKS["advice"]):
@@ -102,6 +108,8 @@ def follow(world, finding):
         result = world.run(*words[1:], may_fail=True, variables=variables)
         if result.returncode:
             world.commands.append(f"  failed: {' '.join(result.stderr.split())[-300:]}")
+            if "`trilha dlq retry ID" in " ".join(result.stderr.split()):
+                reopen_dead_letters(world, words[words.index("--colony") + 1])
         elif words[2:3] == ["resume"]:
             value = dict(zip(words, words[1:], strict=False))
             world.model.paused.discard(value.get("--colony") or (value["--source"], value["--destination"]))

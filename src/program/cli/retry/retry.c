@@ -110,12 +110,13 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
                    "%s está pausada: execute `trilha consumers resume --colony %s --reason TEXT` e repita", colony,
                    colony);
   else if (trilha_json_is(reason, "no live listener"))
-    trilha_cli_say(cli,
-                   "no consumer of %s is running: start it and retry again, or use `trilha dlq reprocess --colony %s "
-                   "--exec PROGRAM`",
-                   "nenhum consumidor de %s está em execução: inicie-o e repita, ou use `trilha dlq reprocess --colony "
-                   "%s --exec PROGRAMA`",
-                   colony, colony);
+    trilha_cli_say(
+        cli,
+        "no consumer of %s is running: start it and retry again. Or reopen each failed_permanent or dismissed dead "
+        "letter with `trilha dlq retry ID --reason TEXT`, and use `trilha dlq reprocess --colony %s --exec PROGRAM`",
+        "nenhum consumidor de %s está em execução: inicie-o e repita. Ou reabra cada dead letter failed_permanent ou "
+        "dispensada com `trilha dlq retry ID --reason TEXTO` e use `trilha dlq reprocess --colony %s --exec PROGRAMA`",
+        colony, colony);
   else
     trilha_cli_say(cli, "the consumer of %s has not finished; `trilha dlq list` shows the result later",
                    "o consumidor de %s não terminou; `trilha dlq list` mostra o resultado depois", colony);
