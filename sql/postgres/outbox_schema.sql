@@ -53,6 +53,12 @@ CREATE FUNCTION billing.inbox_keep_lanes(p_message_id uuid) RETURNS void
     LANGUAGE plpgsql
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
+CREATE FUNCTION billing.inbox_lacks(p_tenants text[], p_consumer text, p_messages uuid[]) RETURNS uuid[]
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
 CREATE FUNCTION billing.inbox_list(p_tenant text, p_consumer text, p_message uuid, p_limit bigint, p_after_at timestamp with time zone DEFAULT 'infinity'::timestamp with time zone, p_after_tenant text DEFAULT NULL::text, p_after_consumer text DEFAULT NULL::text, p_after_message uuid DEFAULT NULL::uuid) RETURNS TABLE(tenant_id text, consumer text, message_id uuid, payload_sha256 text, accepted_at timestamp with time zone, result_bytes bigint, duplicates bigint, conflicts bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -89,6 +95,9 @@ CREATE FUNCTION billing.inbox_subject_rows(p_search uuid, p_tenant text, p_messa
     SET enable_hashjoin TO 'off'
     SET enable_mergejoin TO 'off'
     SET jit TO 'off';
+CREATE FUNCTION billing.inbox_take(p_tenant text, p_consumer text, p_message uuid, p_digest text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.inbox_was_purged(p_tenant text, p_consumer text, p_message uuid, p_type text, p_key text, p_sequence bigint) RETURNS boolean
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_aggregate_id(p_tenant text, p_type text, p_key text) RETURNS bigint
@@ -1100,6 +1109,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'inbox_accept_ordered(text, text, uuid, text, text, text, bigint, bigint)', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_accept_all(text, text, uuid[], text[])', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_accept_runs(text, text, uuid[], text[], text[], text[], bigint[], bigint[], bigint[])', 'consumer', 'EXECUTE', ''),
+    ('function', 'inbox_lacks(text[], text, uuid[])', 'consumer', 'EXECUTE', ''),
+    ('function', 'inbox_take(text, text, uuid, text)', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_finish(text, text, uuid, text)', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_list(text, text, uuid, bigint, timestamptz, text, text, uuid)', 'operator', 'EXECUTE', ''),
     ('function', 'inbox_conflicts(text, text, uuid, bigint, bigint)', 'operator', 'EXECUTE', ''),

@@ -160,6 +160,50 @@ BEGIN
 END
 $$;
 
+-- source: outbox/inbox_lacks 5125a8fc723a98558ed9b4c62acdab3eeb385968a5961dde5408127647c8355c
+
+-- Those of the messages that the inbox lacks. p_tenants has the tenant of each. One delivery asks for all that wait
+-- behind it, which may then use inbox_take. A row that another transaction has not committed counts as lacking.
+-- No locks. Index: inbox_message_pkey, one descent for each message.
+CREATE OR REPLACE FUNCTION {{p}}inbox_lacks(p_tenants text[], p_consumer text, p_messages uuid[]) RETURNS uuid[]
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+BEGIN
+    IF (cardinality(p_tenants) = cardinality(p_messages) AND p_consumer IS NOT NULL) IS NOT TRUE THEN
+        RAISE EXCEPTION 'a consumer is needed, and the tenants and the messages must be lists of the same length'
+            USING ERRCODE = 'TL001';
+    END IF;
+    RETURN ARRAY(
+        SELECT m.id
+        FROM (SELECT unnest(p_tenants), unnest(p_messages)) m (tenant, id)
+        WHERE NOT EXISTS (
+            SELECT
+            FROM {{p}}inbox_message i
+            WHERE i.tenant_id = m.tenant COLLATE "C" AND i.consumer = p_consumer COLLATE "C" AND i.message_id = m.id
+            OFFSET 0));
+END
+$$;
+
+-- source: outbox/inbox_take 484b62340228adeaf4e036a99500866813eea5ce9975f8fd420b9243911b8602
+
+-- Accepts a message after its effect, in place of inbox_accept and outbox_require_standby, whose result it returns.
+-- Send it with COMMIT, and only for a message that the inbox is known to lack. A repeat waits for the other
+-- transaction's end, and fails at inbox_message_pkey: roll back, and call inbox_accept, which reports and records it.
+-- Not for a handler that needs trilha.keep_lanes, whose lock must precede the effect.
+CREATE OR REPLACE FUNCTION {{p}}inbox_take(p_tenant text, p_consumer text, p_message uuid, p_digest text)
+    RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    fault text := {{p}}inbox_fault(p_tenant, p_consumer, p_message, p_digest);
+BEGIN
+    IF fault IS NOT NULL THEN RAISE EXCEPTION '%', fault USING ERRCODE = 'TL001'; END IF;
+    INSERT INTO {{p}}inbox_message (tenant_id, consumer, message_id, payload_sha256)
+    VALUES (p_tenant, p_consumer, p_message, p_digest);
+    IF current_setting('synchronous_standby_names') = '' THEN RETURN false; END IF;
+    RETURN {{p}}outbox_require_standby();
+END
+$$;
+
 -- source: outbox/outbox_answers_store 1413652007c6e7854abd5f22b1732e1f919e735fd7e38eb9bd84c23fd40730d7
 
 -- p_answers is a JSON array of objects. A row is stored only under its lane's lease, so never after an erasure. One

@@ -148,4 +148,26 @@ def test_a_reset_waits_for_an_open_enqueue_until_its_lock_timeout() -> None:
         assert site.query("SELECT max(row_count) AS deleted FROM {p}outbox_upkeep") == [{"deleted": 2}]
 
 
+@tap.only_if(POSTGRES)
+def test_a_message_that_the_inbox_lacks_can_be_taken_once() -> None:
+    first, second = (f"00000000-0000-4000-8000-00000000000{n}" for n in (1, 2))
+    take = call("inbox_take", tenant="acme", consumer="erp", message=first, digest="a" * 64)
+
+    def lacks(tenants: str, consumer: str | None) -> str:
+        return f"SELECT unnest(({call('inbox_lacks', tenants=tenants, consumer=consumer, messages=f'{{{first},{second}}}')})) AS id"
+
+    with installed("0.4.0") as site:
+        site.execute(take, "consumer")
+        for tenants, consumer, expected in (("{acme,acme}", "erp", [second]), ("{globex,acme}", "erp", [first, second]),
+                                            ("{acme,acme}", "mail", [first, second])):
+            assert [row["id"] for row in site.query(lacks(tenants, consumer), role="consumer")] == expected
+        assert "inbox_message_pkey" in refusal(site, take, "consumer")
+        assert site.query(take.replace("{p}inbox_take", "outcome FROM {p}inbox_accept"), role="consumer") == [{"outcome": "duplicate"}]
+        assert "hexadecimal" in refusal(site, take.replace("a" * 64, "A" * 64), "consumer")
+        for sql in (lacks("{acme}", "erp"), lacks("{acme,acme}", None)):
+            assert "same length" in refusal(site, sql, "consumer")
+        for sql in (take, lacks("{acme,acme}", "erp")):
+            assert "permission denied" in refusal(site, sql, "producer")
+
+
 tap.run(globals())
