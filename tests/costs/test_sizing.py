@@ -1,4 +1,4 @@
-# costs: docs/operating/sizing.md names every table, and has the bytes that a row of the log takes.
+# costs: docs/reference/tables.md names every table, and has the bytes that a row of the log takes.
 """test_sizing.py PROGRAM. TRILHA_SIZING_EVENTS sets the number of events; the page's figures are for 50000."""
 import os
 import random
@@ -8,7 +8,7 @@ import uuid
 from support import program, tap
 from support.archive import KIND, Scene
 
-PAGE = (program.ROOT / "docs/operating/sizing.md").read_text(encoding="utf-8")
+PAGE = (program.ROOT / "docs/reference/tables.md").read_text(encoding="utf-8")
 EVENTS = int(os.environ.get("TRILHA_SIZING_EVENTS", "10000"))
 AT = "2024-01-15T10:00:00.00Z"
 

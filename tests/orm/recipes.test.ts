@@ -100,5 +100,5 @@ for (const kind of ['PostgreSQL', 'SQLite'])
 
 test("the guide prints the adapter that the tests call 'adapted'", () => {
   const [, printed] = /(const pgPromiseAdapter[^]*?\n};)/.exec(readFileSync('src/pg-promise.ts', 'utf8')) ?? [];
-  assert.ok(readFileSync('node-orms.md', 'utf8').includes(printed));
+  assert.ok(readFileSync('node-adapters.md', 'utf8').includes(printed));
 });

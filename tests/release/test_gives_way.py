@@ -226,7 +226,7 @@ def test_an_upgrade_extends_a_backup_role_and_closes_only_new_objects(release):
             psql(as_superuser(site), f"SET ROLE {report}; SELECT * FROM core.event_position")
 
 
-# Tables that grow with the traffic. Only these released migrations read them under their locks; docs/operating/upgrading.md lists them.
+# Tables that grow with the traffic. Only these released migrations read them under their locks; docs/reference/older-releases.md lists them.
 GROWING = {"event_log", "event_key", "archived_event", "audit_log", "dead_letter_queue", "subject_key", "kafka_inbox", "kafka_handled", "outbox_progress",
            "outbox_aggregate", "outbox_lane_key", "outbox_lane", "outbox_message", "outbox_delivery", "outbox_purged", "outbox_receipt", "outbox_attempt",
            "outbox_delayed", "inbox_message", "inbox_order", "inbox_purged"}

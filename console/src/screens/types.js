@@ -26,7 +26,7 @@ import { t } from '../core/words.js';
 
 const TYPES_SHOWN = 200;
 
-/** The codes of docs/event-log/types.md. @type {Map<string, string[]>} */
+/** The codes of docs/reference/registry-reviews.md. @type {Map<string, string[]>} */
 const REASONS = new Map(
   Object.entries({
     rule: ['by its rule', 'pela sua regra'],

@@ -16,7 +16,7 @@ typedef struct bound {
   bool has_default;              /* every scheduled purge of the service applies it */
 } bound;
 
-/* docs/operating/sizing.md has the reason for each table that is missing here or has no setting. */
+/* docs/reference/tables.md has the reason for each table that is missing here or has no setting. */
 static const bound bounds[] = {{"event_log", "archive", "to", false},
                                {"archived_event", "archive", "ids_days", false},
                                {"event_key", "archive", "ids_days", false},

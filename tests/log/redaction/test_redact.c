@@ -211,7 +211,7 @@ static void token_is_the_documented_construction(void **state) {
   trilha_keyring *keyring = keyring_of("k1:" KEY_A);
   char token[64];
   token_of("{\"a\":\"Falta d'\\u00e1gua\"}", keyring, token);
-  /* Computed apart, with Python's hmac and hashlib, from docs/event-log/redaction.md. */
+  /* Computed apart, with Python's hmac and hashlib, from docs/reference/formats.md. */
   assert_string_equal(token, "h1:k1:fRBAiPTzyuSv7r0UVJHJil");
   trilha_keyring_free(keyring);
 }

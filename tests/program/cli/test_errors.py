@@ -6,7 +6,7 @@ from support import tap
 from support.program import ROOT, run
 from support.stores import parsed
 
-DOCUMENT = ROOT / "docs/operating/api.md"
+DOCUMENT = ROOT / "docs/reference/http-statuses.md"
 
 
 def test_list_has_exact_mappings_with_reasons_then_ten_suffixes_then_400():
@@ -55,7 +55,7 @@ def test_the_documentation_is_the_table():
     text, blocks = re.subn(r"(<!-- generated: statuses -->\n).*?(<!-- end -->)", rf"\1\n{table}\n\2", DOCUMENT.read_text(encoding="utf-8"), flags=re.S)
     if os.environ.get("TRILHA_UPDATE_DOCS"):
         DOCUMENT.write_text(text, encoding="utf-8")
-    assert blocks == 1 and DOCUMENT.read_text(encoding="utf-8") == text, "TRILHA_UPDATE_DOCS=1 updates the table in docs/operating/api.md"
+    assert blocks == 1 and DOCUMENT.read_text(encoding="utf-8") == text, "TRILHA_UPDATE_DOCS=1 updates the table in docs/reference/http-statuses.md"
 
 
 if __name__ == "__main__":
