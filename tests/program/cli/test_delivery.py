@@ -1,4 +1,4 @@
-# cli: the table of a dead letter's states in docs/event-log/consumers.md is what the program does.
+# cli: the table of a dead letter's states in docs/reference/command-line.md is what the program does.
 import json
 import re
 import sqlite3
@@ -8,7 +8,7 @@ from support import tap
 from support.program import PROGRAM, ROOT
 from support.stores import Store, parsed
 
-TEXT = (ROOT / "docs/event-log/consumers.md").read_text(encoding="utf-8")
+TEXT = (ROOT / "docs/reference/command-line.md").read_text(encoding="utf-8")
 
 # --- the table of states ------------------------------------------------------------------------------------------
 
