@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 
 namespace Trilha;
 
@@ -12,6 +13,7 @@ internal sealed class Dispatcher(
 )
 {
     private readonly ConcurrentDictionary<ulong, Call> calls = new();
+    private readonly ConditionalWeakTable<Receiver, InboxLookahead> lookaheads = [];
 
     /// <summary>The ends of the handlers that still run.</summary>
     public List<Task> Running => [.. calls.Values.Select(call => call.Ended.Task)];
@@ -29,7 +31,10 @@ internal sealed class Dispatcher(
                 host.Logger.NoHandler($"{message.Name} {message.Version}", destination.Name);
             return;
         }
-        var call = calls[id] = new(new(), new(), new(TaskCreationOptions.RunContinuationsAsynchronously));
+        var lookahead = lookaheads.GetOrCreateValue(receiver);
+        if (InboxEntry.IsWorthAsking(destination, message))
+            lookahead.Add(message);
+        var call = calls[id] = new(new(), new(), new(TaskCreationOptions.RunContinuationsAsynchronously), lookahead);
         _ = RunInSlotAsync(id, receiver, message, call);
     }
 
@@ -76,6 +81,7 @@ internal sealed class Dispatcher(
         }
         finally
         {
+            call.Lookahead.Remove(message);
             calls.TryRemove(id, out _);
             call.Ended.SetResult();
         }
@@ -88,11 +94,11 @@ internal sealed class Dispatcher(
         try
         {
             await slot.EnterAsync().ConfigureAwait(false);
-            await DeliverAsync(destination, message, call, slot).ConfigureAwait(false);
+            await DeliverAsync(destination, message, call, slot, call.Lookahead).ConfigureAwait(false);
             foreach (var guest in receiver.Guests)
             {
                 if (guest.Takes(message))
-                    await DeliverAsync(destination = guest, message, call, slot).ConfigureAwait(false);
+                    await DeliverAsync(destination = guest, message, call, slot, lookahead: null).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (slot.IsRefused)
@@ -119,11 +125,18 @@ internal sealed class Dispatcher(
         handle.Acknowledge(id, failure);
     }
 
-    private Task DeliverAsync(Destination destination, MessageContext message, Call call, Slot slot) =>
+    private Task DeliverAsync(
+        Destination destination,
+        MessageContext message,
+        Call call,
+        Slot slot,
+        InboxLookahead? lookahead
+    ) =>
         new Delivery(host, destination, message, call.Cancellation.Token)
         {
             Abandoned = call.Abandoned.Token,
             Slot = slot,
+            Lookahead = lookahead,
         }.RunAsync(() =>
             (stopping.IsCancellationRequested && call.Abandoned.IsCancellationRequested) || IsHostDisposed()
         );
@@ -181,6 +194,7 @@ internal sealed class Dispatcher(
     private sealed record Call(
         CancellationTokenSource Cancellation,
         CancellationTokenSource Abandoned,
-        TaskCompletionSource Ended
+        TaskCompletionSource Ended,
+        InboxLookahead Lookahead
     );
 }

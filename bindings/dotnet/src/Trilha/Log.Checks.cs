@@ -18,6 +18,18 @@ internal static partial class Log
     );
 
     [LoggerMessage(
+        215,
+        LogLevel.Debug,
+        "{Destination} could not commit {MessageName} {MessageId} together with its inbox row, and repeats it, asking the inbox first."
+    )]
+    public static partial void RepeatedWithInbox(
+        this ILogger logger,
+        string destination,
+        string messageName,
+        Guid messageId
+    );
+
+    [LoggerMessage(
         203,
         LogLevel.Warning,
         "Module {Module} sends {MessageName} to {Destination}, but its database does not have that route, so new messages do not go there. "

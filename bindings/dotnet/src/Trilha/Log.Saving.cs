@@ -67,4 +67,11 @@ internal static partial class Log
             + "Apply the pending migrations, and check that the role has the producer duty."
     )]
     public static partial void SaveRepeatedWithoutReport(this ILogger logger, string schema);
+
+    [LoggerMessage(
+        361,
+        LogLevel.Information,
+        "A prepared statement for {Schema} was lost, as after DISCARD ALL, so the save is repeated. Trilha prepares no more statements in this connection pool."
+    )]
+    public static partial void SaveRepeatedUnprepared(this ILogger logger, string schema);
 }

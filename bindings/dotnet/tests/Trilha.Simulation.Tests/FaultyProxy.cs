@@ -46,6 +46,7 @@ public sealed class FaultyProxy : IDisposable
         client.NoDelay = true;
         await server.ConnectAsync(IPAddress.Loopback, serverPort);
         Fact? cut = null;
+        Trilha.Tests.CommitFinder finder = new();
         await Task.WhenAny(
             CopyAsync(client, server, dice.Fork(), PassesRequestAsync),
             CopyAsync(server, client, dice.Fork(), answer => new(cut is null || !HasCommit(answer)))
@@ -53,7 +54,7 @@ public sealed class FaultyProxy : IDisposable
 
         async ValueTask<bool> PassesRequestAsync(ReadOnlyMemory<byte> request)
         {
-            if (!HasCommit(request) || !dice.OneIn(CommitsPerCut))
+            if (!finder.Commits(request.Span) || !dice.OneIn(CommitsPerCut))
                 return true;
             cut = CommitCuts[Interlocked.Increment(ref commitCuts) % CommitCuts.Length];
             record(new(cut.Value));

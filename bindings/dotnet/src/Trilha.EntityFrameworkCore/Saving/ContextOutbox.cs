@@ -298,6 +298,14 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
             ReportRequest = null;
             return await SaveAndCommitAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
         }
+        catch (Exception error) when (request is not null && PlanCache.IsLost(error))
+        {
+            // Everything has rolled back, as before an execution strategy's retry.
+            producer.Host.Logger.SaveRepeatedUnprepared(Module.Schema);
+            TrackedEntities.DiscardGeneratedValues(entries);
+            ReportRequest = null;
+            return await SaveAndCommitAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
+        }
         finally
         {
             ReportRequest = null;

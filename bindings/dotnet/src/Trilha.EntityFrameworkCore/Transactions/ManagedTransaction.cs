@@ -1,5 +1,7 @@
 using System.Data;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
 
@@ -66,6 +68,8 @@ internal static class ManagedTransaction
         }
         await using var ending = transaction.ConfigureAwait(false);
         transaction.Record.IsManaged = true;
+        transaction.Record.HasInterceptor =
+            outbox.Context.GetService<IInterceptors>().Aggregate<IDbTransactionInterceptor>() is not null;
         outbox.Involve(transaction.Record);
         try
         {

@@ -44,6 +44,9 @@ internal sealed class Delivery(
     /// <summary>Its place among the handlers that run at once, if a relay limits them.</summary>
     public IHandlerSlot? Slot { get; init; }
 
+    /// <summary>The messages that wait behind it, if a relay delivers them.</summary>
+    public InboxLookahead? Lookahead { get; init; }
+
     /// <summary>The DbContexts that were created or queried during the delivery.</summary>
     public ConcurrentQueue<IUsedContext> UsedContexts { get; } = [];
 
@@ -55,6 +58,8 @@ internal sealed class Delivery(
 
     /// <summary>Whether only comparisons keep this try from losing an update.</summary>
     public bool ComparesValues => Guards(transaction) && !Guard.HasSnapshot;
+
+    private InboxEntry Inbox => field ??= new(destination, context, Lookahead);
 
     private ModuleDefinition Module => destination.Module;
 
@@ -107,6 +112,7 @@ internal sealed class Delivery(
     public void NoteOwnSql()
     {
         Guard.HasOwnSql = true;
+        Inbox.ForbidLateRow();
         if (OwnContext() is { } own)
             TenantCheck.Current?.Use(Module, own);
     }
@@ -150,6 +156,7 @@ internal sealed class Delivery(
             )
             ?.Type;
         var startedAt = Stopwatch.GetTimestamp();
+        var tries = 0;
         // Each try has its own instance, so that no context or task of an earlier one counts as part of it.
         await destination
             .Conflicts.RunAsync(
@@ -158,6 +165,7 @@ internal sealed class Delivery(
                     {
                         Abandoned = Abandoned,
                         Guard = Guard,
+                        Lookahead = tries++ == 0 ? Lookahead : null,
                     }.TryAsync(mayRepeat, OnFailure),
                 Slot,
                 cancellationToken
@@ -200,6 +208,14 @@ internal sealed class Delivery(
         }
         catch (Exception error)
         {
+            if (
+                await Inbox.NeedsRepeatAsync(error, cancellationToken).ConfigureAwait(false)
+                && mayRepeat(new(IsProven: true, null))
+            )
+            {
+                host.Logger.RepeatedWithInbox(destination.Name, context.Name, context.MessageId);
+                return false;
+            }
             // A transport's effect is not rolled back, so it is not repeated.
             if (
                 destination.Transport is null
@@ -308,9 +324,7 @@ internal sealed class Delivery(
                         context.Services,
                         async record =>
                         {
-                            outcome = record is null
-                                ? "new"
-                                : await AcceptAsync(record, destination.Consumer, IsOrdered).ConfigureAwait(false);
+                            outcome = record is null ? "new" : await AcceptAsync(record).ConfigureAwait(false);
                             if (record is not null && context.Elsewhere.Length > 0 && outcome is ("new" or "duplicate"))
                                 await RecordDebtsAsync(record, outcome == "new").ConfigureAwait(false);
                             if (outcome == "new")
@@ -320,12 +334,17 @@ internal sealed class Delivery(
                     )
                     .ConfigureAwait(false);
             }
+            catch (Exception error) when (Inbox.MayLackRow)
+            {
+                throw InboxEntry.EndedWithoutRow(error);
+            }
             catch (Exception error) when (failure is not null && error != failure)
             {
                 // Whatever followed, such as the handler's rejection of the message, rests on an error that it should not have caught.
                 ThrowIfFailed();
             }
-            catch (Exception error) when (outcome is null && DatabaseErrors.IsUnavailable(error))
+            catch (Exception error)
+                when (outcome is null && (DatabaseErrors.IsUnavailable(error) || Inbox.MayAcceptAgain))
             {
                 if (tries == 2)
                     throw new DestinationUnavailableException(
@@ -338,6 +357,8 @@ internal sealed class Delivery(
                 context.OpenTransaction = null;
             }
         }
+        if (outcome == "new")
+            Inbox.NoteCommit();
         // A conflict is committed first, so that operators can see it.
         if (outcome == "conflict")
             throw new MessageRejectedException(
@@ -353,6 +374,11 @@ internal sealed class Delivery(
                 isTransient: true
             );
     }
+
+    private Task<string> AcceptAsync(TransactionRecord record) =>
+        record.Dialect == Dialect.Postgres
+            ? Inbox.AcceptAsync(new(host, Module), record, IsOrdered, cancellationToken)
+            : AcceptAsync(record, destination.Consumer, IsOrdered);
 
     private async Task<string> AcceptAsync(TransactionRecord record, string consumer, bool ordered)
     {

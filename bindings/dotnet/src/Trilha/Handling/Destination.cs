@@ -31,6 +31,9 @@ internal sealed record Destination(
     /// <summary>By message name.</summary>
     public ConcurrentDictionary<string, HandlerHabit> Habits { get; } = new();
 
+    /// <summary>Whether a handler's inbox row may be sent with COMMIT. It is unknown until the handler has run.</summary>
+    public ConcurrentDictionary<(Type Handler, string Message), bool> AllowsLateRow { get; } = new();
+
     public IEnumerable<Subscription> AllSubscriptions => Subscriptions.SelectMany(each => each);
 
     public static ILookup<string, Subscription> ByMessage(IEnumerable<Subscription> subscriptions) =>

@@ -103,6 +103,12 @@ public sealed class MessageContext
 
     /// <summary>Whether it was due later than its enqueue.</summary>
     internal bool IsDelayed { get; init; }
+
+    /// <summary>Whether this process has just saved it, so that no inbox has it. The relay sets it before the delivery starts.</summary>
+    internal bool IsJustSaved { get; set; }
+
+    /// <summary>The connection string of the database whose inbox lacked it when an earlier delivery asked.</summary>
+    internal string? LackingIn { get; set; }
     internal string? TraceParent { get; set; }
 
     /// <summary>Reads the payload. For a base class, an interface or <c>object</c>, it returns the class that the producer declares, if that module is in this process.</summary>

@@ -9,6 +9,9 @@ internal sealed record TransactionState(long Mark, string? Id = null, string? Se
 {
     /// <summary>False only if the server has said, in this transaction, that it has no synchronous standby.</summary>
     public bool MayHaveStandby { get; init; } = true;
+
+    /// <summary>Its server process, for a transaction whose id may be unknown.</summary>
+    public Backend? Backend { get; init; }
 }
 
 /// <summary>Calls the SQL API of one kind of database.</summary>
@@ -112,7 +115,7 @@ internal abstract class Dialect
                 ORDER BY s.installed DESC LIMIT 1), '{RouteState.Missing}')
             """;
 
-    protected static object[] InboxArguments(string consumer, MessageContext message, bool ordered)
+    public static object[] InboxArguments(string consumer, MessageContext message, bool ordered)
     {
         object[] identity =
         [

@@ -107,15 +107,10 @@ internal sealed class PostgresDialect : Dialect
         bool ordered
     )
     {
-        var call = ordered
-            ? "inbox_accept_ordered(@p0, @p1, @p2::uuid, @p3, @p4, @p5, @p6, @p7)"
-            : "inbox_accept(@p0, @p1, @p2::uuid, @p3)";
-        // The server parses and plans this for each message. Casts and a function in FROM would cost more than the inbox's row.
-        var sql = $"SELECT ({Prefix(module.Schema)}{call}).outcome, {TransactionReport.Expression}";
-        var row = (await session.QueryAsync(sql, InboxArguments(consumer, message, ordered)).ConfigureAwait(false))[0];
-        var report = TransactionReport.Parse((string)row[1])!;
-        await PlanCache.KeepAsync(session, report.BackendId).ConfigureAwait(false);
-        return ((string)row[0], report.State);
+        var answer = await InboxQuestion
+            .AskAsync(session, module.Schema, consumer, message, ordered, waiting: [], probes: false)
+            .ConfigureAwait(false);
+        return (answer.Outcome, answer.Report.State);
     }
 
     public override async Task<TransactionState> ReadStateAsync(Session session) =>
@@ -129,11 +124,15 @@ internal sealed class PostgresDialect : Dialect
     {
         using var other = (DbConnection)((ICloneable)session.Connection).Clone();
         await other.OpenAsync().ConfigureAwait(false);
+        var outside = session with { Connection = other, Transaction = null };
+        if (state is { Id: null, Backend: { } backend })
+        {
+            await backend.AbortAsync(outside, session).ConfigureAwait(false);
+            return;
+        }
         var sql =
             $"SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity WHERE backend_xid = @p0::xid8::xid AND {ServerStart} = @p1";
-        await (session with { Connection = other, Transaction = null })
-            .QueryAsync(sql, state.Id!, state.ServerStart!)
-            .ConfigureAwait(false);
+        await outside.QueryAsync(sql, state.Id!, state.ServerStart!).ConfigureAwait(false);
     }
 
     // The server refuses, so that the rest of the batch does not run.

@@ -15,6 +15,9 @@ internal sealed record Session(
     /// <summary>Null keeps the connection's limit, and 0 means none.</summary>
     public int? TimeoutSeconds { get; init; }
 
+    /// <summary>Whether frequent statements are prepared. The caller must then repeat its transaction after an error that <see cref="PlanCache.IsLost"/> recognizes.</summary>
+    public bool Prepares { get; init; }
+
     /// <summary>Takes the result of a method that was told not to run asynchronously.</summary>
     public static T Completed<T>(Task<T> task)
     {
@@ -55,8 +58,10 @@ internal sealed record Session(
 
     public async Task<List<object[]>> QueryAsync(DbCommand command)
     {
+        var isPrepared = false;
         try
         {
+            isPrepared = Prepares && await PlanCache.PrepareAsync(this, command).ConfigureAwait(false);
             List<object[]> rows = [];
             using var reader = Async
                 ? await command.ExecuteReaderAsync(CancellationToken).ConfigureAwait(false)
@@ -73,9 +78,13 @@ internal sealed record Session(
             );
             return rows;
         }
-        catch (DbException error) when (DatabaseErrors.Translate(error, command) is { } translated)
+        catch (DbException error)
         {
-            throw translated;
+            if (isPrepared)
+                PlanCache.NoteFailure(Connection, error);
+            if (DatabaseErrors.Translate(error, command) is { } translated)
+                throw translated;
+            throw;
         }
     }
 }

@@ -34,17 +34,21 @@ internal static class PostgresCommit
 
     public static async Task RunAsync(Session session, string schema, TransactionState state, FinalWrite? finalWrite)
     {
-        var requireStandby = $"SELECT {session.Dialect.Prefix(schema)}outbox_require_standby()";
+        var requireStandby = RequireStandbySql(schema);
         // Either fails in an aborted transaction, and a savepoint costs the server a tenth of the call.
         var check = state.MayHaveStandby ? requireStandby : "SAVEPOINT trilha_commit";
         var commitSql = $"{check};\nCOMMIT";
         var recoveryTime = await ReadRecoveryTimeAsync(session, state.ServerStart!).ConfigureAwait(false);
-        using var notices = state.MayHaveStandby ? new ServerNotices(session.Connection) : null;
-        try
+        await RunAsync(session, state, SendAsync, other =>
+                AskAsync(other, requireStandby, state, recoveryTime, finalWrite?.Report.BackendId)
+            )
+            .ConfigureAwait(false);
+
+        async Task SendAsync(ServerNotices? notices)
         {
             if (finalWrite is not null)
             {
-                await finalWrite.SendAsync(session, commitSql, notices).ConfigureAwait(false);
+                await finalWrite.SendAsync(session with { Prepares = true }, commitSql, notices).ConfigureAwait(false);
             }
             else if (CanSendAsSql(session.Transaction))
             {
@@ -59,12 +63,66 @@ internal static class PostgresCommit
                     session.Transaction!.Commit();
             }
         }
+    }
+
+    /// <summary>Commits a handler's transaction together with its inbox row.</summary>
+    /// <remarks>
+    /// Without the transaction's id, the inbox resolves a lost answer. Its row may be that of an overlapping call, which then runs the events itself.
+    /// So a transaction with events needs its id, and has it already unless it has written nothing.
+    /// </remarks>
+    public static async Task RunAsync(
+        Session session,
+        string schema,
+        TransactionState state,
+        LateInboxRow row,
+        bool hasEvents
+    )
+    {
+        if (hasEvents && state.Id is null)
+        {
+            var assigned = await session
+                .QueryAsync("SELECT pg_catalog.pg_current_xact_id()::text")
+                .ConfigureAwait(false);
+            state = state with { Id = (string)assigned[0][0] };
+        }
+        var recoveryTime = state.Id is null
+            ? null
+            : await ReadRecoveryTimeAsync(session, state.ServerStart!).ConfigureAwait(false);
+        await RunAsync(session, state, _ => row.CommitAsync(session), AskOtherAsync).ConfigureAwait(false);
+
+        async Task<Outcome> AskOtherAsync(Session other)
+        {
+            var requireStandby = RequireStandbySql(schema);
+            if (state.Id is not null)
+                return await AskAsync(other, requireStandby, state, recoveryTime, row.Backend.Id).ConfigureAwait(false);
+            if (!await row.Backend.HasEndedAsync(other).ConfigureAwait(false))
+                return Outcome.InProgress;
+            return await row.IsStoredAsync(other).ConfigureAwait(false)
+                ? await AwaitStandbyAsync(other, requireStandby).ConfigureAwait(false)
+                : Outcome.Aborted;
+        }
+    }
+
+    private static string RequireStandbySql(string schema) =>
+        $"SELECT {Dialect.Postgres.Prefix(schema)}outbox_require_standby()";
+
+    private static async Task RunAsync(
+        Session session,
+        TransactionState state,
+        Func<ServerNotices?, Task> send,
+        Func<Session, Task<Outcome>> ask
+    )
+    {
+        using var notices = state.MayHaveStandby ? new ServerNotices(session.Connection) : null;
+        try
+        {
+            await send(notices).ConfigureAwait(false);
+        }
         catch (Exception lost) when (session.Connection.State != ConnectionState.Open)
         {
             var outcome = FailedInRoutine(lost)
                 ? Outcome.Aborted
-                : await ResolveAsync(session, requireStandby, state, recoveryTime, finalWrite?.Report)
-                    .ConfigureAwait(false);
+                : await ResolveAsync(session, ask).ConfigureAwait(false);
             if (outcome == Outcome.Committed)
                 return;
             RecoveryTimes.TryRemove(state.ServerStart!, out _);
@@ -115,15 +173,9 @@ internal static class PostgresCommit
         }
     }
 
-    private static async Task<Outcome> ResolveAsync(
-        Session lost,
-        string requireStandby,
-        TransactionState state,
-        string? recoveryTime,
-        TransactionReport? writer
-    )
+    private static async Task<Outcome> ResolveAsync(Session lost, Func<Session, Task<Outcome>> ask)
     {
-        if (state.Id is null || lost.Connection is not ICloneable original)
+        if (lost.Connection is not ICloneable original)
             return Outcome.Unknown;
         for (var clock = Stopwatch.StartNew(); clock.Elapsed < ResolveTimeout; )
         {
@@ -140,11 +192,9 @@ internal static class PostgresCommit
                     Transaction = null,
                     TimeoutSeconds = (int)ResolveTimeout.TotalSeconds,
                 };
-                var outcome = await AskAsync(session, requireStandby, state, recoveryTime).ConfigureAwait(false);
+                var outcome = await ask(session).ConfigureAwait(false);
                 if (outcome != Outcome.InProgress)
                     return outcome;
-                if (writer is not null)
-                    await EndIfWaitingAsync(session, writer).ConfigureAwait(false);
             }
             catch (Exception error)
             {
@@ -162,7 +212,7 @@ internal static class PostgresCommit
 
     // A backend does not notice that its client has gone while it waits for a lock, and would commit at any later time.
     // One that waits for the standby has committed, and is left alone.
-    private static async Task EndIfWaitingAsync(Session session, TransactionReport writer)
+    private static async Task EndIfWaitingAsync(Session session, int backendId, TransactionState state)
     {
         const string Sql = $"""
             SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
@@ -171,9 +221,7 @@ internal static class PostgresCommit
             """;
         try
         {
-            await session
-                .QueryAsync(Sql, writer.BackendId, writer.State.Id!, writer.State.ServerStart!)
-                .ConfigureAwait(false);
+            await session.QueryAsync(Sql, backendId, state.Id!, state.ServerStart!).ConfigureAwait(false);
         }
         catch (TrilhaException)
         {
@@ -185,29 +233,37 @@ internal static class PostgresCommit
         Session session,
         string requireStandby,
         TransactionState state,
-        string? recoveryTime
+        string? recoveryTime,
+        int? writerId
     )
     {
+        if (state.Id is null)
+            return Outcome.Unknown;
         var sql =
             $"SELECT pg_catalog.pg_xact_status(@p0::xid8), {PostgresDialect.ServerStart}, {(recoveryTime is null ? "NULL" : RecoveryTime)}";
-        var row = (await session.QueryAsync(sql, state.Id!).ConfigureAwait(false))[0];
+        var row = (await session.QueryAsync(sql, state.Id).ConfigureAwait(false))[0];
         var unbroken = row[2].Equals(recoveryTime);
         if (!unbroken && !row[1].Equals(state.ServerStart))
             return Outcome.Unknown;
         switch (row[0])
         {
             case "in progress":
+                if (writerId is { } backendId)
+                    await EndIfWaitingAsync(session, backendId, state).ConfigureAwait(false);
                 return Outcome.InProgress;
             case "aborted": // if this server reused the id, our transaction had not reached its disk
                 return Outcome.Aborted;
             case "committed" when unbroken:
-                using (ServerNotices notices = new(session.Connection))
-                {
-                    await session.QueryAsync(requireStandby).ConfigureAwait(false);
-                    return notices.StandbyWaitWasCancelled ? Outcome.Unknown : Outcome.Committed;
-                }
+                return await AwaitStandbyAsync(session, requireStandby).ConfigureAwait(false);
             default:
                 return Outcome.Unknown;
         }
+    }
+
+    private static async Task<Outcome> AwaitStandbyAsync(Session session, string requireStandby)
+    {
+        using ServerNotices notices = new(session.Connection);
+        await session.QueryAsync(requireStandby).ConfigureAwait(false);
+        return notices.StandbyWaitWasCancelled ? Outcome.Unknown : Outcome.Committed;
     }
 }

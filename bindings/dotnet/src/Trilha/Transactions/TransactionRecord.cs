@@ -39,6 +39,7 @@ internal sealed class TransactionRecord
     private string? schema; // null while Trilha has done nothing in the transaction
     private TransactionState? state;
     private FinalWrite? finalWrite;
+    private LateInboxRow? lateRow;
     private int sharers;
 
     private TransactionRecord(Dialect dialect, DbConnection connection, DbTransaction transaction, bool adopted)
@@ -72,6 +73,12 @@ internal sealed class TransactionRecord
     public List<object> Joined { get; } = [];
 
     public int? TimeoutSeconds { get; set; }
+
+    /// <summary>Whether an interceptor of the application takes part in its commit.</summary>
+    public bool HasInterceptor { get; set; }
+
+    /// <summary>Whether its connection was broken when it rolled back.</summary>
+    public bool HasLostConnection { get; private set; }
 
     public static TransactionRecord Begin(Dialect dialect, DbConnection connection, DbTransaction transaction) =>
         new(dialect, connection, transaction, adopted: false);
@@ -140,6 +147,13 @@ internal sealed class TransactionRecord
         Wrote(write.Report.State, mark: null, events);
     }
 
+    /// <summary>Takes the inbox's row, which <see cref="CommitAsync"/> will send. Call it before the transaction's first statement.</summary>
+    public void WriteAtCommit(LateInboxRow row)
+    {
+        lateRow = row;
+        state = new(Mark: 0, Id: null, row.Backend.ServerStart);
+    }
+
     public void Doom()
     {
         if (IsActive)
@@ -176,7 +190,9 @@ internal sealed class TransactionRecord
         var due = SurvivingEvents(state.Mark);
         try
         {
-            if (finalWrite is null)
+            if (lateRow is not null)
+                await PostgresCommit.RunAsync(session, schema, state, lateRow, due.Count > 0).ConfigureAwait(false);
+            else if (finalWrite is null)
                 await dialect.CommitAsync(session, schema, state).ConfigureAwait(false);
             else
                 await PostgresCommit.RunAsync(session, schema, state, finalWrite).ConfigureAwait(false);
@@ -210,7 +226,14 @@ internal sealed class TransactionRecord
     public Task AbortAsync(Task handler)
     {
         Doom();
-        return dialect.AbortAsync(Session(async: true, CancellationToken.None), state!, handler);
+        return dialect.AbortAsync(
+            Session(async: true, CancellationToken.None),
+            state! with
+            {
+                Backend = lateRow?.Backend,
+            },
+            handler
+        );
     }
 
     public void RolledBack()
@@ -221,6 +244,7 @@ internal sealed class TransactionRecord
             span.Outcome = SpanOutcome.RolledBack;
         SpanEnding?.Invoke();
         Status = TransactionStatus.RolledBack;
+        HasLostConnection = connection.State != ConnectionState.Open;
     }
 
     public void SavepointCreated(string name)

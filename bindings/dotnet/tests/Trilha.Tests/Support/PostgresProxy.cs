@@ -81,6 +81,7 @@ public sealed class PostgresProxy : IDisposable
         clients.Enqueue(client);
         await server.ConnectAsync(IPAddress.Loopback, serverPort);
         Plan? taken = null;
+        CommitFinder finder = new();
         await Task.WhenAny(
             CopyAsync(client, server, Request),
             CopyAsync(server, client, answer => taken is null || answer.Span.IndexOf("COMMIT\0"u8) < 0, () => Delay)
@@ -93,7 +94,7 @@ public sealed class PostgresProxy : IDisposable
             // The client waits after a Sync message, or after a simple query, which ends with a zero.
             if (bytes.Span.EndsWith("S\0\0\0\x04"u8) || bytes.Span is [(byte)'Q', .., 0])
                 Interlocked.Increment(ref roundTrips);
-            if (bytes.Span.IndexOf("COMMIT\0"u8) >= 0)
+            if (finder.Commits(bytes.Span))
                 taken = Interlocked.Exchange(ref plan, null);
             return taken?.Cut != Cut.BeforeCommit;
         }

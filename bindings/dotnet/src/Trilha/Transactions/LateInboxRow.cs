@@ -1,0 +1,81 @@
+using System.Data.Common;
+
+namespace Trilha;
+
+internal enum LateRowStatus
+{
+    Unsent,
+
+    /// <summary>Its transaction's status says whether it is stored.</summary>
+    Sent,
+
+    /// <summary>The server did not take it, for a reason that asking the inbox first would have shown.</summary>
+    Failed,
+
+    /// <summary>The same, because the routine is missing, or the transaction may not call it.</summary>
+    Refused,
+}
+
+/// <summary>A handler's last statement, which writes the inbox's row and is sent with COMMIT. If it fails, the server skips the COMMIT.</summary>
+/// <param name="schema">The inbox's schema.</param>
+/// <param name="consumer">The destination's name in the inbox.</param>
+/// <param name="message">The message.</param>
+/// <param name="backend">The process that runs the transaction.</param>
+internal sealed class LateInboxRow(string schema, string consumer, MessageContext message, Backend backend)
+{
+    private readonly string prefix = Dialect.Postgres.Prefix(schema);
+
+    public Backend Backend => backend;
+
+    public LateRowStatus Status { get; private set; }
+
+    /// <summary>Whether a routine is missing or forbidden, as after the restore of an older backup, or under another role.</summary>
+    public static bool IsRefusal(Exception? error) =>
+        error is DbException { SqlState: "42883" or "3F000" or "42501" or "25006" }
+        || (error is not null && IsRefusal(error.InnerException));
+
+    /// <summary>Selects whether the login may call both routines.</summary>
+    public static string ProbeSql(string schema) =>
+        $"{MayCall(schema, "inbox_take(text,text,uuid,text)")} AND {MayCall(schema, "inbox_lacks(text[],text,uuid[])")}";
+
+    /// <summary>The routine also does the work of outbox_require_standby, and fails in an aborted transaction.</summary>
+    public async Task CommitAsync(Session session)
+    {
+        Status = LateRowStatus.Sent;
+        try
+        {
+            await (session with { Prepares = true })
+                .QueryAsync(
+                    $"SELECT {prefix}inbox_take(@p0, @p1, @p2::uuid, @p3);\nCOMMIT",
+                    Dialect.InboxArguments(consumer, message, ordered: false)
+                )
+                .ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            if (IsRefusal(error))
+                Status = LateRowStatus.Refused;
+            else if (IsRepeat(error) || PlanCache.IsLost(error) || DatabaseErrors.IsUnavailable(error))
+                Status = LateRowStatus.Failed;
+            throw;
+        }
+    }
+
+    /// <summary>Whether this or another call has committed the row.</summary>
+    public async Task<bool> IsStoredAsync(Session session) =>
+        await session
+            .QueryAsync(
+                $"SELECT {prefix}inbox_lacks(ARRAY[@p0], @p1, ARRAY[@p2]) = '{{}}'",
+                message.Tenant,
+                consumer,
+                message.MessageId
+            )
+            .ConfigureAwait(false)
+            is [[true]];
+
+    private static string MayCall(string schema, string routine) =>
+        $"pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('{Dialect.Postgres.Prefix(schema)}{routine}'), 'EXECUTE')";
+
+    private static bool IsRepeat(Exception? error) =>
+        error is not null && (error.Data["ConstraintName"] is "inbox_message_pkey" || IsRepeat(error.InnerException));
+}
