@@ -29,6 +29,11 @@ if get_option('tests')
     runtime = cc.get_id() == 'clang' ? 'libclang_rt.asan-@0@.so'.format(host_machine.cpu_family()) : 'libasan.so'
     node_env += 'TRILHA_TEST_ASAN=' + run_command(cc.cmd_array(), '-print-file-name=' + runtime, check : true).stdout().strip()
   endif
+  node_linger = []
+  if host_machine.system() == 'linux' and get_option('b_sanitize') == 'none'
+    node_linger = shared_module('linger', 'test/linger.c')
+    node_env += 'TRILHA_TEST_LINGER=' + node_linger.full_path()
+  endif
   # Name, stores and suites. The programs outside the suite `processes` also run under AddressSanitizer in a full CI run.
   foreach program : [
     ['bus', ['sqlite', 'postgresql'], ['node']],
@@ -72,7 +77,8 @@ if get_option('tests')
     foreach store : program[1]
       test('node-@0@-@1@'.format(program[0], store), find_program('scripts/test'), args : [program[0], node_addon],
         env : node_env + ['TRILHA_TEST_STORE=' + store] + (program[0] == 'tls' ? own_server : []),
-        protocol : 'tap', suite : program[2], depends : exe_trilha, timeout : program[0] in ['crashes', 'routes', 'deployments'] ? 300 : 120,
+        protocol : 'tap', suite : program[2], depends : [exe_trilha, node_linger],
+        timeout : program[0] in ['crashes', 'routes', 'deployments'] ? 300 : 120,
         priority : program[0] in ['limits', 'crashes', 'routes', 'deployments'] ? 1 : 0)
     endforeach
   endforeach

@@ -1,7 +1,7 @@
 /* Blocking calls, each on a thread of its own, and the messages that bring their results back.
  *
  * They stay off libuv's pool: a reprocessing waits for JavaScript handlers, which may need that pool. JavaScript limits
- * how many run at once.
+ * how many run at once. The library starts the threads, so that none uses OpenSSL after process.exit() has freed it.
  *
  * Locks and ownership: see node_session in addon.h. A job's thread is detached and frees its job. The session is not
  * freed until `jobs` is zero. The JavaScript thread frees the messages. */
@@ -11,8 +11,6 @@
 
 /* JavaScript parses about this much before the event loop gets its next turn. */
 enum { TURN_BYTES = 256 * 1024 };
-/* As glibc gives. macOS gives 512 KiB, which is too little for a deep schema. */
-enum { STACK_BYTES = 8 << 20 };
 
 struct node_message {
   node_message *next;
@@ -115,18 +113,6 @@ static void *run_job(void *data) {
   return NULL;
 }
 
-static int start_thread(running_job *job) {
-  pthread_t thread;
-  pthread_attr_t attributes;
-  int failure = pthread_attr_init(&attributes);
-  if (failure != 0) return failure;
-  (void)pthread_attr_setstacksize(&attributes, STACK_BYTES);
-  (void)pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-  failure = pthread_create(&thread, &attributes, run_job, job);
-  (void)pthread_attr_destroy(&attributes);
-  return failure;
-}
-
 static trilha_status launch(running_job *job, trilha_error *error) {
   node_session *session = job->session;
   job->async = session->async;
@@ -135,7 +121,7 @@ static trilha_status launch(running_job *job, trilha_error *error) {
   const bool closes = is_named(job, "close");
   if (closes) node_session_unwatch_items(session);
   pthread_mutex_lock(&session->lock);
-  const int failure = start_thread(job);
+  const int failure = trilha_async_start_job_thread(run_job, job);
   if (failure == 0) session->jobs++;
   pthread_mutex_unlock(&session->lock);
   if (failure != 0) return node_fail(error, TRILHA_IO, "THREAD_FAILED", "cannot start a thread: %s", strerror(failure));

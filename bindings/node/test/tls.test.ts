@@ -1,12 +1,15 @@
 // libpq uses the OpenSSL inside Node, not the one that it was built with. This program has a server of its own.
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { chmodSync, chownSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, type Socket, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, type ClientConfig, Pool } from 'pg';
 import { type PgConfig, openBus } from 'trilha';
-import { freshBus, freshOptions, freshStore, publish, scratch, sql, until } from './fixture.js';
+import { freshBus, freshOptions, freshStore, gate, publish, scratch, sql, until } from './fixture.js';
 
 function certify(folder: string, name: string, names = 'IP:127.0.0.1'): string {
   const [key, certificate] = ['key', 'crt'].map((extension) => join(folder, `${name}.${extension}`));
@@ -205,4 +208,50 @@ test('process.exit() keeps its status while threads open TLS connections', async
     });
     assert.deepEqual([status, signal], [3, null]);
   }
+});
+
+const LINGER = process.env.TRILHA_TEST_LINGER;
+
+test('process.exit() keeps its status when the server answers a login after the exit', { skip: !LINGER }, async (t) => {
+  const { hostname, port } = new URL(plain);
+  const answers = gate();
+  let isSilent = false;
+  const held: Socket[] = [];
+  const proxy = createServer(async (client) => {
+    client.on('error', () => undefined);
+    if (isSilent && held.push(client)) await answers.opened;
+    client.pipe(connect(Number(port), hostname).on('error', () => client.destroy())).pipe(client);
+  }).listen(0, '127.0.0.1');
+  t.after(() => proxy.close());
+  await once(proxy, 'listening');
+  // Without TLS, which would fail first, libpq goes on to hash the password.
+  const store = Object.assign(new URL(plain), {
+    port: (proxy.address() as AddressInfo).port,
+    search: 'sslmode=disable',
+  });
+  const source = `require('trilha').openBus({ store: process.argv[1] }).then((bus) => {
+    process.stdin.once('data', () => {
+      for (let i = 0; i < 6; i++) void bus.health();
+      process.stdin.once('data', () => process.exit(3));
+    });
+    console.log('open');
+  })`;
+  const child = spawn(process.execPath, ['-e', source, store.href], {
+    cwd: __dirname,
+    env: { ...process.env, LD_PRELOAD: LINGER },
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  t.after(() => child.kill('SIGKILL'));
+  const exited = once(child, 'exit');
+  await once(child.stdout, 'data');
+  isSilent = true;
+  child.stdin.write('call');
+  await until(() => held.length > 0);
+  child.stdin.write('exit');
+  assert.equal(String(await once(child.stdout, 'data')), 'lingering\n');
+  answers.open();
+  await until(() => held.some((client) => client.bytesWritten > 0));
+  await Promise.race([exited, sleep(500)]); // the time to crash: a parked thread shows nothing
+  child.stdin.end();
+  assert.deepEqual(await exited, [3, null]);
 });

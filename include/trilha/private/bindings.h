@@ -81,6 +81,11 @@ TRILHA_API void trilha_async_end_reservation(trilha_async *async, int64_t id, co
 
 /* --- jobs --------------------------------------------------------------------------------------------------------- */
 
+/** The work of a job's thread. */
+typedef void *(*trilha_async_job_run)(void *user);
+/** Runs `run` on a new, detached thread, for a binding that has no threads of its own for jobs. Returns 0 or an errno
+ * value. Unlike a thread of the host, it parks for good if it wakes after an exit has stopped waiting for it. */
+TRILHA_API int trilha_async_start_job_thread(trilha_async_job_run run, void *user) TRILHA_MUST_USE;
 /** Receives JSON ahead of a job's result, on the calling thread. Return false to cancel a replay. */
 typedef bool (*trilha_async_part)(void *user, const char *json, size_t size);
 /** Runs a job, such as "checkHealth", and returns its result as JSON. Blocks. src/api/jobs/README.md lists the jobs.

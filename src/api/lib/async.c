@@ -107,6 +107,13 @@ void trilha_async_close(trilha_async *take_async) {
   }
 }
 
+int trilha_async_start_job_thread(trilha_async_job_run run, void *user) {
+  pthread_t thread;
+  const int failed = trilha_thread_start(&thread, run, user);
+  if (failed == 0) (void)pthread_detach(thread);
+  return failed;
+}
+
 trilha_status trilha_async_call(trilha_async *async, const char *job, const char *arguments, trilha_async_part part,
                                 void *user, char **ret_json, trilha_error *error) {
   if (job == NULL || ret_json == NULL)

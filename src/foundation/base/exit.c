@@ -160,6 +160,7 @@ bool trilha_exit_enter_call(void) {
 }
 
 void trilha_exit_leave_call(void) {
+  trilha_exit_park();
   OPENSSL_thread_stop(); /* the exit does not join this thread, whose destructors could run during OpenSSL's handler */
   trilha_exit_leave();
   process.users--;
