@@ -3,7 +3,6 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/position_name.h"
 #include "doctor/check.h"
 #include "doctor/example.h"
 #include "os/os.h"
@@ -20,7 +19,7 @@ enum {
 };
 
 static bool is_kafka(const trilha_consumer_state *c) {
-  return trilha_position_names_partition(c->tipo);
+  return c->kafka != NULL;
 }
 
 static bool is_forwarder(const trilha_consumer_state *c) {

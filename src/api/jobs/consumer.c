@@ -1,5 +1,4 @@
 /* jobs/consumer: the jobs on durable consumers. */
-#include "base/position_name.h"
 #include "jobs/jobs_internal.h"
 #include "trilha/kafka.h"
 #include "view/kafka.h"
@@ -51,7 +50,7 @@ static bool is_held_or_paused(const trilha_consumer_state *row) {
 }
 
 static bool is_own_partition(const consumer *c, const trilha_consumer_state *row) {
-  return trilha_position_names_partition(row->tipo) && trilha_text_is(c->grupo, row->grupo);
+  return row->kafka != NULL && trilha_text_is(c->grupo, row->grupo);
 }
 
 static const trilha_consumer_state *cursor_of(const consumer *c, trilha_text tipo) {

@@ -210,12 +210,11 @@ static trilha_status refuse_running(const char *holder, trilha_error *error) {
 }
 
 static bool is_chosen(const trilha_retire_options *o, const trilha_consumer_state *item) {
-  const trilha_text partitions = trilha_retirement_key_of(item->grupo, item->tipo).tipo;
+  const trilha_text partitions = trilha_retirement_key_of(item).tipo;
   if (o->grupo.data != NULL && !trilha_text_is(o->grupo, item->grupo)) return false;
   if (o->tipo.data == NULL) return true;
   /* The name of a partition, as the list shows it, stands for its topic. */
-  const bool of_kafka = partitions.size != strlen(item->tipo);
-  const char *slash = of_kafka ? trilha_text_find(o->tipo, '/') : NULL;
+  const char *slash = item->kafka != NULL ? trilha_text_find(o->tipo, '/') : NULL;
   return trilha_text_equal(partitions,
                            slash == NULL ? o->tipo : (trilha_text){o->tipo.data, (size_t)(slash - o->tipo.data)});
 }
@@ -227,7 +226,7 @@ static trilha_status choose(const trilha_retire_options *o, const trilha_consume
     const trilha_consumer_state *item = &states->items[i];
     if (item->is_subscription || !is_chosen(o, item)) continue;
     if (item->holder != NULL) return refuse_running(item->holder, error);
-    const trilha_retirement_key key = trilha_retirement_key_of(item->grupo, item->tipo);
+    const trilha_retirement_key key = trilha_retirement_key_of(item);
     trilha_buffer_add_string(chosen, chosen->size == 0 ? "[[" : ",[");
     trilha_json_write_string(chosen, key.grupo);
     trilha_buffer_add_char(chosen, ',');

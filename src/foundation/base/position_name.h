@@ -1,7 +1,8 @@
 /* base/position_name: what a consumer's position counts in.
  *
  * Lists, commands and stored retirements name a position by one text, `tipo`. It is an event type for a cursor of the
- * log, "kafka:TOPIC/PARTITION" for a partition, and "kafka:TOPIC" for all partitions of a topic. */
+ * log, "kafka:TOPIC/PARTITION" for a partition, and "kafka:TOPIC" for all partitions of a topic. An event type can
+ * have these forms too, so for a listed position ask trilha_consumer_state.kafka. */
 #ifndef TRILHA_BASE_POSITION_NAME_H
 #define TRILHA_BASE_POSITION_NAME_H
 
@@ -25,12 +26,6 @@ trilha_text trilha_position_name_format(const char *topic, int64_t partition, ch
 /* `tipo` may be NULL. */
 static inline trilha_position_name trilha_position_name_of(const char *tipo) {
   return trilha_position_name_parse(trilha_text_of(tipo));
-}
-
-/* For the name of a listed position, which never stands for a whole topic. Only trilha_consumer_state.kafka can also
- * tell a partition from an event type that has this whole form. */
-static inline bool trilha_position_names_partition(const char *tipo) {
-  return trilha_position_name_of(tipo).partition >= 0;
 }
 
 #endif

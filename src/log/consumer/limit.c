@@ -1,5 +1,4 @@
 /* consumer/limit: what a consumer records on its lease for the health checks: its time limit, and a normal end. */
-#include "base/position_name.h"
 #include "bus/deferred.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/lease_name.h"
@@ -51,9 +50,8 @@ static trilha_status describe_end(void *user, const trilha_sql_leases_ended_once
     const trilha_consumer_state *item = &list->items[i];
     const trilha_text group = trilha_text_of(item->grupo);
     if (item->holder != NULL || !trilha_text_is(row->colonia, item->colonia)) continue;
-    list->items[i].ran_once |= trilha_position_names_partition(item->tipo)
-                                   ? strcmp(lease.group.hex, trilha_lease_mark_of(&group, 1).hex) == 0
-                                   : trilha_text_is(row->grupo, item->grupo);
+    list->items[i].ran_once |= item->kafka != NULL ? strcmp(lease.group.hex, trilha_lease_mark_of(&group, 1).hex) == 0
+                                                   : trilha_text_is(row->grupo, item->grupo);
   }
   return TRILHA_OK;
 }

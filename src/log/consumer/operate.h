@@ -28,7 +28,7 @@ trilha_status trilha_move_preview(trilha_store *store, const trilha_consumer_sta
 typedef struct trilha_retirement_key {
   trilha_text grupo, tipo;
 } trilha_retirement_key;
-trilha_retirement_key trilha_retirement_key_of(const char *grupo, const char *tipo);
+trilha_retirement_key trilha_retirement_key_of(const trilha_consumer_state *item);
 /* Gives the retired items of a list of consumers the state "retired". */
 trilha_status trilha_retirement_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
                                          size_t count, trilha_error *err) TRILHA_MUST_USE;

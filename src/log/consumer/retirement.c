@@ -3,10 +3,9 @@
 #include "consumer/operate.h"
 #include "store/operator.h"
 
-trilha_retirement_key trilha_retirement_key_of(const char *grupo, const char *tipo) {
-  const trilha_position_name name = trilha_position_name_of(tipo);
-  const bool is_partition = name.partition != TRILHA_ALL_PARTITIONS;
-  return (trilha_retirement_key){trilha_text_of(is_partition ? grupo : ""), name.without_partition};
+trilha_retirement_key trilha_retirement_key_of(const trilha_consumer_state *item) {
+  if (item->kafka == NULL) return (trilha_retirement_key){TRILHA_TEXT(""), trilha_text_of(item->tipo)};
+  return (trilha_retirement_key){trilha_text_of(item->grupo), trilha_position_name_of(item->tipo).without_partition};
 }
 
 typedef struct consumer_list {
@@ -20,7 +19,7 @@ static trilha_status mark(void *user, const trilha_sql_retirements_row *row, tri
     trilha_consumer_state *item = &list->items[i];
     if (!trilha_text_is(row->colonia, item->colonia) || item->tipo == NULL) continue;
     if (item->holder != NULL && strcmp(item->state, "held") != 0) continue;
-    const trilha_retirement_key key = trilha_retirement_key_of(item->grupo, item->tipo);
+    const trilha_retirement_key key = trilha_retirement_key_of(item);
     if (trilha_text_equal(key.grupo, row->grupo) && trilha_text_equal(key.tipo, row->tipo)) item->state = "retired";
   }
   return TRILHA_OK;

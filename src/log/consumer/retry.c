@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "base/position_name.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
 #include "store/operator.h"
@@ -42,8 +41,7 @@ typedef struct consumer_list {
 static bool is_about(const trilha_sql_lease_retries_row *row, const trilha_consumer_state *item, bool is_subscription) {
   if (item->holder == NULL || !trilha_text_is(row->colonia, item->colonia)) return false;
   if (is_subscription) return trilha_text_is(row->grupo, item->grupo);
-  return trilha_text_is(row->holder, item->holder) &&
-         (trilha_text_is(row->tipo, item->tipo) || trilha_position_names_partition(item->tipo));
+  return trilha_text_is(row->holder, item->holder) && (trilha_text_is(row->tipo, item->tipo) || item->kafka != NULL);
 }
 
 /* Any other state, such as that of a stopped partition, is more urgent. */

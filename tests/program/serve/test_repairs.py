@@ -177,6 +177,16 @@ def test_a_dead_letter_whose_retry_was_killed_can_be_dismissed_and_is_by_retirin
             assert len(letters(server, "dismissed")) == number, repair
 
 
+def test_a_type_that_is_named_like_a_partition_is_retired_until_its_consumer_runs_again():
+    with Server() as server:
+        consume = ("consume", "-c", "mailer", "-t", "kafka:orders/0", "--once", "--exec", "true")
+        ok(server, *consume)
+        ok(server, "consumers", "retire", "mailer", "-t", "kafka:orders/0", "--reason", "replaced", "--yes")
+        assert states(server, "-c", "mailer") == [("mailer", "retired")]
+        ok(server, *consume)
+        assert states(server) == [("mailer", "stopped")]
+
+
 def test_a_retired_consumer_is_not_reported_and_skips_nothing_when_it_starts_again():
     with Server() as server:
         assert server.store.ndjson([order(n) for n in range(2)]).status == 0
