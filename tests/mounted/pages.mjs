@@ -98,7 +98,7 @@ async function retryTwoBugs(store) {
   assert.deepEqual(found.map(({ kind, count, headline }) => [kind, count, SECOND.test(headline)]), [['lanes_failing', 8, false], ['lanes_failing', 6, true]]);
   const firsts = await Promise.all(ids.slice(taxes.length).map(firstFailure));
   assert.ok(Date.parse(found[1].since) <= Math.min(...firsts.map(Date.parse)), `${found[1].since} ${firsts}`);
-  assert.ok(found[0].fix.includes('outbox retry') && found[0].fix.endsWith(`--cause ${found[0].cause_id}`), found[0].fix);
+  assert.ok(found[0].fix.includes('trilha retry') && found[0].fix.endsWith(`--cause ${found[0].cause_id}`), found[0].fix);
   assert.match(database.outbox(`retry -d shop --cause ${found[0].cause_id} --reason count`), /\b8\b/);
   await inPage(app, OPERATOR, async (page) => {
     const issues = page.locator('li.issue', { has: button(page, 'Retry all') });

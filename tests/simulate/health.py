@@ -87,10 +87,12 @@ def check(world):
     return bool(world.eventually(check_all) or world.causes or world.model.paused)
 
 
-def reopen_dead_letters(world, colony):
+def reprocess_dead_letters(world, colony):
     """What a retry advises while the colony has no running consumer."""
     for row in world.read("dlq", "list", "--colony", colony, "--status", "failed_permanent"):
         world.run("dlq", "retry", row["id"], "--reason", "handler fixed")
+    if not world.services:
+        world.run("dlq", "reprocess", "--colony", colony, *world.handler(colony), may_fail=True)
 
 
 def follow(world, finding):
@@ -103,13 +105,11 @@ def follow(world, finding):
             variables.update([words.pop(0).split("=", 1)])
         if words[:1] != ["trilha"] or words[1] in ("worker", "consume"):  # the next drain runs these two
             continue
-        if words[1:3] == ["dlq", "reprocess"] and not world.services:
-            words += world.handler(words[words.index("--colony") + 1])
         result = world.run(*words[1:], may_fail=True, variables=variables)
         if result.returncode:
             world.commands.append(f"  failed: {' '.join(result.stderr.split())[-300:]}")
             if "`trilha dlq retry ID" in " ".join(result.stderr.split()):
-                reopen_dead_letters(world, words[words.index("--colony") + 1])
+                reprocess_dead_letters(world, words[words.index("--colony") + 1])
         elif words[2:3] == ["resume"]:
             value = dict(zip(words, words[1:], strict=False))
             world.model.paused.discard(value.get("--colony") or (value["--source"], value["--destination"]))

@@ -22,15 +22,25 @@ static const struct {
   const char *words;
   trilha_advice_scope scope;
 } SCOPES[] = {
-    {"outbox", TRILHA_SCOPE_OUTBOX},       {"inbox", TRILHA_SCOPE_OUTBOX},
-    {"worker", TRILHA_SCOPE_OUTBOX},       {"service", TRILHA_SCOPE_OUTBOX},
-    {"purge", TRILHA_SCOPE_OUTBOX},        {"restore reconcile", TRILHA_SCOPE_OUTBOX},
-    {"kafka topics", TRILHA_SCOPE_CONFIG}, {"source", TRILHA_SCOPE_CONFIG},
-    {"audit lint", TRILHA_SCOPE_NONE},     {"completion", TRILHA_SCOPE_NONE},
-    {"demo", TRILHA_SCOPE_NONE},           {"errors", TRILHA_SCOPE_NONE},
-    {"help", TRILHA_SCOPE_NONE},           {"init --nestjs", TRILHA_SCOPE_NONE},
-    {"keyring", TRILHA_SCOPE_NONE},        {"schema", TRILHA_SCOPE_NONE},
-    {"version", TRILHA_SCOPE_NONE},        {"init --nestjs-outbox", TRILHA_SCOPE_NONE},
+    {"outbox", TRILHA_SCOPE_OUTBOX},
+    {"inbox", TRILHA_SCOPE_OUTBOX},
+    {"worker", TRILHA_SCOPE_OUTBOX},
+    {"service", TRILHA_SCOPE_OUTBOX},
+    {"purge", TRILHA_SCOPE_OUTBOX},
+    {"restore reconcile", TRILHA_SCOPE_OUTBOX},
+    {"kafka topics", TRILHA_SCOPE_CONFIG},
+    {"source", TRILHA_SCOPE_CONFIG},
+    {"audit lint", TRILHA_SCOPE_NONE},
+    {"completion", TRILHA_SCOPE_NONE},
+    {"demo", TRILHA_SCOPE_NONE},
+    {"errors", TRILHA_SCOPE_NONE},
+    {"help", TRILHA_SCOPE_NONE},
+    {"init --nestjs", TRILHA_SCOPE_NONE},
+    {"keyring", TRILHA_SCOPE_NONE},
+    {"schema", TRILHA_SCOPE_NONE},
+    {"version", TRILHA_SCOPE_NONE},
+    {"init --nestjs-outbox", TRILHA_SCOPE_NONE},
+    {"retry --destination", TRILHA_SCOPE_OUTBOX}, /* with an id, it searches every outbox */
 };
 
 /* The program's options, as the library's texts name them, and each host's words for them. NULL: the same.

@@ -73,7 +73,7 @@ static trilha_status count_pending(trilha_doctor *d, census *c, trilha_error *er
   return status;
 }
 
-static void describe(trilha_doctor *d, const char *kind, const colony *one, const share *s, const char *fix) {
+static void describe(trilha_doctor *d, const char *kind, const colony *one, const share *s) {
   d->about = (trilha_finding_about){.kind = kind,
                                     .colonia = trilha_text_of(one->name),
                                     .cause = s->error,
@@ -92,13 +92,13 @@ static void describe(trilha_doctor *d, const char *kind, const colony *one, cons
   trilha_doctor_add_thrower(d);
   trilha_doctor_extra(d, TRILHA_EXTRA_COMMANDS, "`trilha dlq list` shows {it|them}",
                       "`trilha dlq list` mostra os detalhes");
-  trilha_doctor_fix(d, fix);
+  trilha_doctor_fix(d, "retry --reason 'handler fixed' --yes");
   trilha_doctor_fix_option(d, "colony", trilha_text_of(one->name));
 }
 
 static void report(trilha_doctor *d, const colony *one) {
   if (one->pending.count > 0) {
-    describe(d, "dead_letters", one, &one->pending, "dlq reprocess");
+    describe(d, "dead_letters", one, &one->pending);
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
         "%s failed to handle %lld {event|events}. Fix the handler and retry, or dismiss {it|them}",
@@ -106,7 +106,7 @@ static void report(trilha_doctor *d, const colony *one) {
         one->name, (long long)one->pending.count);
   }
   if (one->exhausted.count == 0) return;
-  describe(d, "dead_letters_exhausted", one, &one->exhausted, "retry --reason 'handler fixed' --yes");
+  describe(d, "dead_letters_exhausted", one, &one->exhausted);
   trilha_doctor_report(
       d, TRILHA_FINDING_PROBLEM,
       "%s has %lld {dead letter|dead letters} with no attempts left. Fix the handler and retry, or dismiss {it|them}",

@@ -328,7 +328,7 @@ static void report_dead(survey *s, const trilha_outbox_blocked_group *group) {
   const bool refused = mentions(group->code, "_REFUSED");
   d->about.kind = "lanes_dead";
   d->about.actions = TRILHA_ACTION_RETRY_LANES | TRILHA_ACTION_DISCARD_LANES;
-  fix_for_tenant(d, "outbox retry --reason 'cause fixed' --yes");
+  fix_for_tenant(d, "retry --reason 'cause fixed' --yes");
   if (group->code.data != NULL) trilha_doctor_fix_option(d, "code", group->code);
   if (group->cause->id.data == NULL)
     trilha_buffer_add_string(&d->fix, " --all");
@@ -364,7 +364,7 @@ static void report_failing(survey *s, const trilha_outbox_blocked_group *group, 
   add_next_try(d);
   offer_retry_of_cause(d);
   if (trilha_group_is_thrown(group)) {
-    fix_for_tenant(d, "outbox retry --reason 'cause fixed' --yes");
+    fix_for_tenant(d, "retry --reason 'cause fixed' --yes");
     trilha_doctor_fix_option(d, "cause", group->cause->id);
   } else {
     fix_by_ending_wait(s);

@@ -313,7 +313,7 @@ static trilha_status explain_message(const resend *r, trilha_error *err) {
                           "the message is %s, and only a delivered one can be sent again: %s", s.status,
                           strcmp(s.status, "Discarded") == 0 ? "enqueue a new one"
                           : strcmp(s.status, "DeadLettered") == 0
-                              ? "use `trilha outbox retry ID --destination NAME --reason TEXT`"
+                              ? "use `trilha retry ID --destination NAME --reason TEXT`"
                               : "a worker will send it");
 }
 

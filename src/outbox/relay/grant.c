@@ -17,23 +17,27 @@ static int shown(trilha_text text) {
 }
 
 static trilha_status refuse(const trilha_service_grant *asked, const trilha_service_answer *answer, trilha_error *err) {
+  const trilha_text to = asked->destination;
   if (answer->credential[0] == '\0')
     return trilha_error_set(
         err, TRILHA_INVALID, "SERVICE_FORBIDDEN",
         "this outbox requires a service credential and the worker has none: start it with one, then "
-        "`trilha outbox retry --code SERVICE_FORBIDDEN`");
+        "`trilha retry --destination %.*s --code SERVICE_FORBIDDEN`",
+        shown(to), to.data);
   if (!answer->proven)
     return trilha_error_set(err, TRILHA_INVALID, "SERVICE_UNPROVEN",
                             "the worker's login is neither the service credential %s nor a member of it: give it the "
-                            "membership or another login, then `trilha outbox retry --code SERVICE_UNPROVEN`",
-                            answer->credential);
+                            "membership or another login, then "
+                            "`trilha retry --destination %.*s --code SERVICE_UNPROVEN`",
+                            answer->credential, shown(to), to.data);
   bool company = asked->company_id.data != NULL;
   return trilha_error_set(err, TRILHA_INVALID, "SERVICE_FORBIDDEN",
                           "the service credential %s has no grant for %.*s in tenant %.*s%s%.*s: `trilha service "
-                          "grant`, then `trilha outbox retry --code SERVICE_FORBIDDEN`",
+                          "grant`, then `trilha retry --destination %.*s --code SERVICE_FORBIDDEN`",
                           answer->credential, shown(asked->operation), asked->operation.data, shown(asked->tenant_id),
                           asked->tenant_id.data, company ? ", company " : " (without company)",
-                          company ? shown(asked->company_id) : 0, company ? asked->company_id.data : "");
+                          company ? shown(asked->company_id) : 0, company ? asked->company_id.data : "", shown(to),
+                          to.data);
 }
 
 static bool needs_one(const trilha_sending *lane) {

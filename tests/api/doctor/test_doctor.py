@@ -2,6 +2,8 @@
 import contextlib
 import json
 import os
+import re
+import shlex
 import sqlite3
 import subprocess
 import uuid
@@ -131,7 +133,10 @@ def log_faults_are_found_and_repaired(kind):
         i.publish()
         i.fail_once("D-1")
         letters, = i.findings("dead letters")
-        i.fix(letters, " --each --exec true")
+        refusal = i.run(*shlex.split(letters["fix"])[1:])  # no consumer runs
+        command = re.search(r"`([^`]*dlq reprocess[^`]*) --exec PROGRAM`", refusal.err)
+        assert refusal.status == 1 and command, refusal
+        i.fix({"fix": command[1]}, " --each --exec true")
         assert not i.findings("dead letters")
         i.publish()
         assert "no process consumes pedido.criado for D-1" in i.findings("cursors", level="warning")[0]["text"]

@@ -154,7 +154,7 @@ def test_a_message_is_stuck_behind_the_head_of_another_story_or_a_pause() -> Non
             (0, "invoice.issued", "mail Pending, shipping Pending"), (1, "invoice.overdue", "mail delayed")]
         waiting = stuck(story)[behind]
         assert [waiting[name] for name in ("destination", "head_id", "head_status", "can_retry")] == ["shipping", shop.invoice, "DeadLettered", True]
-        assert f"retry {shop.invoice}" in shop.printed(OTHER) and shop.printed("i-1").count("outbox retry") == 1
+        assert f"retry {shop.invoice}" in shop.printed(OTHER) and shop.printed("i-1").count("trilha retry") == 1
         shop.server.ask(f"/api/v1/outbox/billing/messages/{shop.invoice}/discard", {"destination": "shipping", "reason": "test", "override": True})
         assert outline(story := shop.story("aggregate_key=i-1"))[1][2] == "mail Dispatched, shipping Discarded" and stuck(story) == {}, story
         shop.server.ask("/api/v1/outbox/billing/destinations/mail/pause", {"reason": "test"})

@@ -98,7 +98,7 @@ static void assert_dead(scene *s, const char *aggregate, int64_t sequence, const
            (long long)sequence);
   trilha_producer_text(&s->p, sql, told, sizeof told);
   assert_int_equal(strncmp(told, code, strlen(code)), 0);
-  assert_non_null(strstr(told, "trilha outbox retry --code ")); /* and what to do */
+  assert_non_null(strstr(told, "trilha retry --destination ")); /* and what to do */
 }
 
 /* --- tests ------------------------------------------------------------------------------------------------------- */

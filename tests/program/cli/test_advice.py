@@ -71,6 +71,27 @@ def test_status_leads_to_the_error_and_the_retry_of_a_failed_or_dead_message():
             assert IDS[0] in deliver(store)
 
 
+def test_findings_and_refusals_lead_to_one_command_that_retries():
+    for where in ("--config 'my site.yaml'", "--store {}"):
+        with failing(65, messages=3) as store:
+            where = where.format(shlex.quote(store.source))
+            outbox = where if "--config" in where else where + " --schema billing"
+            refusal = shell(store, f"{LAUNCHER} outbox resend {IDS[0]} -d erp -r lost --yes {outbox}", succeeds=False)
+            assert "trilha retry" in refusal and "outbox retry" not in refusal, refusal
+            story = shell(store, f"{LAUNCHER} outbox show {IDS[1]} --story {outbox}")
+            retry, = (each for each in commands_in(story) if f"trilha retry {IDS[1]}" in each)
+            shell(store, retry, TRILHA_STORE=store.source)
+            follow(store, shell(store, f"{LAUNCHER} doctor {where}", succeeds=False), "trilha retry --reason")
+            assert len(parsed(deliver(store))) == 3
+
+
+def test_a_hosts_retry_of_a_destination_names_its_outbox():
+    with failing(65, messages=2) as store:
+        for host, program in (("node", "npx trilha"), ("dotnet", "dotnet trilha")):
+            text = completed("`trilha retry --destination erp --code COMMAND_REFUSED`", host, "billing")
+            assert program in text and IDS[1] in follow(store, text.replace(program, LAUNCHER), "retry"), text
+
+
 def test_two_commands_read_the_error_with_an_audit_row_and_end_the_backoff():
     with failing(1) as store:
         assert ERROR in ok(store, "status", "--errors", "--store", store.source)

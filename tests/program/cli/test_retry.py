@@ -2,7 +2,7 @@
 import contextlib
 import json
 
-from known_ids import enqueue, ok, scene
+from known_ids import KIND, enqueue, ok, scene
 from support import tap
 from support.stores import order, parsed
 
@@ -67,6 +67,35 @@ def test_a_dead_message_needs_only_its_id_unless_several_things_match():
         ok(store, "retry", SHORT[2], "-r", "found in the store", "--store", store.source)
 
 
+def test_the_dead_messages_of_one_tenant_are_retried():
+    with scene() as store:
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "route", "*", "erp")
+        enqueue(store, IDS[0], "0")
+        enqueue(store, IDS[1], "1", tenant="beta")
+        refuse(store, "erp")
+        for other in ((SHORT[0],), ("-c", "mail"), ("kafka:orders",)):
+            assert "--tenant" in fails(store, 2, *other, "--tenant", "beta", "-r", "fixed", "--yes")
+        ok(store, "retry", "-d", "erp", "--tenant", "beta", "-r", "fixed", "--yes")
+        assert dead(store) == [(IDS[0], "erp")]
+
+
+@tap.only_if(KIND == "sqlite")
+def test_a_destination_without_a_schema_is_that_of_the_outbox_without_a_prefix():
+    with scene() as store:
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "route", "*", "erp")
+        enqueue(store, IDS[0], "0")
+        refuse(store, "erp")
+        ok(store, "outbox", "install", "--store", store.source, "--schema", "other")
+        retry = ("-d", "erp", "--store", store.source, "-r", "fixed", "--yes")
+        assert "choose one with --schema" in fails(store, 2, *retry)
+        ok(store, "outbox", "install", "--store", store.source)
+        ok(store, "outbox", "route", "*", "erp", "--store", store.source)
+        ok(store, "retry", *retry)
+        assert dead(store) == [(IDS[0], "erp")]
+
+
 def test_a_failed_message_becomes_due_and_keeps_its_count():
     with scene() as store:
         ok(store, "outbox", "install")
@@ -96,6 +125,8 @@ def test_a_dead_letter_is_run_by_its_consumer_also_after_its_last_attempt():
         assert all(word in fails(store, 2, SHORT[0], "-r", "fixed") for word in ("colony a", "colony b"))
         assert "several" in fails(store, 2, "0199", "-r", "a prefix is no number")
         assert "no consumer of b is running" in fails(store, 1, "4", "-r", "fixed")
+        advised = [row["fix"] for row in parsed(store.run("doctor", "--json").out) if row.get("kind") == "dead_letters"]
+        assert advised == ["trilha retry --reason 'handler fixed' --yes --colony b"], advised
         with consumer(store, "a", "true"):
             assert json.loads(ok(store, "retry", "1", "-r", "fixed", "--json"))["succeeded"] == 1
             assert "is resolved" in fails(store, 1, "1", "-r", "again")

@@ -71,10 +71,10 @@ const trilha_cli_verb trilha_cli_verb_service_revoke =
   {.noun = "service",
    .name = "revoke",
    .summary = {"revoke a service grant", "revogar uma concessão de serviço"},
-   .explains = {"Revokes a grant, named as for 'service grant'. It applies to each worker's next message. After granting again, resume the dead letters with 'outbox retry --code SERVICE_FORBIDDEN'.",
+   .explains = {"Revokes a grant, named as for 'service grant'. It applies to each worker's next message. After granting again, resume the dead letters with 'trilha retry --destination NAME --code SERVICE_FORBIDDEN'.",
                 "Revoga uma concessão, identificada como em 'service grant'. Vale a partir da próxima "
-                "mensagem de cada worker. Depois de conceder de novo, reenvie as dead letters com 'outbox "
-                "retry --code SERVICE_FORBIDDEN'."},
+                "mensagem de cada worker. Depois de conceder de novo, reenvie as dead letters com 'trilha "
+                "retry --destination NOME --code SERVICE_FORBIDDEN'."},
    .operands = "CREDENTIAL",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,

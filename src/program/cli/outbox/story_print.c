@@ -103,7 +103,7 @@ static void put_commands(const trilha_cli_targets *t, const trilha_story_step *s
   if (one->held.data != NULL)
     put_command(t->cli, &advice, "trilha status");
   else if (one->can_retry)
-    put_command(t->cli, &advice, "trilha outbox retry %s --destination %s --reason fixed", id, one->destination.data);
+    put_command(t->cli, &advice, "trilha retry %s --destination %s --reason fixed", id, one->destination.data);
 }
 
 static void print_stuck(const trilha_cli_targets *t, const trilha_story_step *step, const trilha_story_delivery *one) {

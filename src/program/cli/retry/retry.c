@@ -47,6 +47,7 @@ static int retry_messages(trilha_cli *cli, const trilha_cli_args *args, const tr
                                  {"reason", reason == NULL ? "backoff ended" : reason}, /* a count stores none */
                                  {"code", trilha_cli_value(args, "code")},
                                  {"cause", trilha_cli_value(args, "cause")},
+                                 {"tenant", trilha_cli_value(args, "tenant")},
                                  {"all", trilha_cli_value(args, "all")},
                                  {"before", id == NULL ? "9999-01-01T00:00:00Z" : NULL},
                                  {"allow-old", trilha_cli_value(args, "allow-old")},
@@ -62,7 +63,12 @@ static int retry_destination(trilha_cli_targets *t, const char *destination) {
   int code = trilha_cli_targets_list_outboxes(t);
   if (code != TRILHA_EXIT_OK) return code;
   if (t->outbox_count == 0) return trilha_cli_usage(t->cli, SAY_OPTION_MISSING, "schema");
-  if (t->outbox_count == 1) return retry_messages(t->cli, t->args, t->outboxes, destination, NULL);
+  for (size_t i = 0; i < t->outbox_count; i++) {
+    const trilha_cli_outbox_address *outbox = &t->outboxes[i];
+    /* As in the outbox subcommands, no --schema means the outbox without a prefix: nothing else can name it. */
+    if (t->outbox_count == 1 || (outbox->schema == NULL && !outbox->is_declared))
+      return retry_messages(t->cli, t->args, outbox, destination, NULL);
+  }
   const bool registered = t->cli->config_path != NULL && !trilha_cli_has(t->args, "store");
   return trilha_cli_usage(t->cli, "there are several outboxes; choose one with --%s",
                           "há vários outboxes; escolha um com --%s", registered ? "source" : "schema");
@@ -278,6 +284,8 @@ static int check_options(trilha_cli *cli, const trilha_cli_args *args, const cha
     if (trilha_cli_has(args, not_for_kafka[i])) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, not_for_kafka[i]);
   if (id != NULL && trilha_cli_has(args, "cause")) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "cause");
   if (id != NULL && trilha_cli_has(args, "error")) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "error");
+  if (trilha_cli_has(args, "tenant") && (id != NULL || trilha_cli_has(args, "colony")))
+    return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "tenant");
   if (!of_kafka && trilha_cli_has(args, "code") && (id != NULL || trilha_cli_has(args, "colony")))
     return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "code");
   if (id == NULL && !trilha_cli_has(args, "colony") && !trilha_cli_has(args, "destination"))
@@ -314,6 +322,7 @@ static const trilha_cli_option retry_options[] = {
     DESTINATION("only messages to this destination; without ID, all its dead ones", "só mensagens para este destino; sem ID, todas as mortas"),
     {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"only this colony; without ID, all its open dead letters", "só esta colônia; sem ID, todas as suas dead letters abertas"}},
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE", {"of many messages or Kafka records, those with this error code", "de várias mensagens ou registros do Kafka, os que têm este código de erro"}},
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"of a destination's messages, only this tenant's", "das mensagens de um destino, só as deste tenant"}},
     {"error", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"of a colony's dead letters, those with this error text", "das dead letters de uma colônia, as que têm este texto de erro"}},
     {"yes", 'y', TRILHA_CLI_FLAG, false, 0, NULL, {"retry many; without it they are only counted", "repetir várias; sem esta opção, só contar"}},
     WHOLE_GROUP,
