@@ -594,6 +594,10 @@ CREATE FUNCTION billing.outbox_is_conflict(p_code text, p_text text) RETURNS boo
 CREATE FUNCTION billing.outbox_is_served(p_destination text) RETURNS boolean
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_is_usual(p_company text, p_trace text, p_occurred timestamp with time zone) RETURNS boolean
+    LANGUAGE sql STABLE;
+CREATE FUNCTION billing.outbox_is_usual(p_tenant text, p_type text, p_key text, p_name text, p_version text, p_payload text, p_origin text, p_correlation uuid) RETURNS boolean
+    LANGUAGE sql STABLE;
 CREATE FUNCTION billing.outbox_jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) RETURNS record
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -665,6 +669,10 @@ CREATE FUNCTION billing.outbox_lost_set(p_destination text, p_answers jsonb, p_u
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
     SET enable_seqscan TO 'off';
+CREATE FUNCTION billing.outbox_may_lease(p_destination smallint, p_name text, p_tenant text, p_owner text, p_at timestamp with time zone) RETURNS boolean
+    LANGUAGE plpgsql
+    SET lock_timeout TO '1'
+    SET plan_cache_mode TO 'force_generic_plan';
 CREATE FUNCTION billing.outbox_message_boundary(p_low uuid, p_high uuid, p_offset bigint) RETURNS uuid
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -693,6 +701,8 @@ CREATE FUNCTION billing.outbox_messages_in_state(p_status text, p_limit bigint) 
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
+CREATE FUNCTION billing.outbox_minimum_sequence(p_minimum bigint) RETURNS bigint
+    LANGUAGE sql;
 CREATE FUNCTION billing.outbox_move_record() RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1158,6 +1168,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_stalls()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_backlog_types(boolean)', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_enqueue(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz)', 'producer', 'EXECUTE', ''),
+    ('function', 'outbox_save(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz, text[], bigint, text, bigint)', 'producer', 'EXECUTE', ''),
+    ('function', 'outbox_save_all(text[], text[], text[], text[], text[], text[], text, uuid[], uuid[], text[], uuid[], text[], text[], text[])', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_destination_number(text)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
@@ -1166,6 +1178,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_fetch(smallint, bigint[], bigint[], bigint, bigint, text[], text[], text[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_renew(smallint, text, timestamptz, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_settle_lanes(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], text[], bigint[], text[], text[], uuid[], timestamptz, text[])', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_settle_saved(bigint[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_end(text, bigint, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
@@ -1219,6 +1232,13 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_message_id()', '', 'EXECUTE', ''),
     ('function', 'outbox_payload_fault(text)', '', 'EXECUTE', ''),
     ('function', 'outbox_message_check(text, text, text, text, text, text, text, uuid, text, text, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_is_usual(text, text, text, text, text, text, text, uuid)', '', 'EXECUTE', ''),
+    ('function', 'outbox_is_usual(text, text, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_minimum_sequence(bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_may_lease(smallint, text, text, text, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_save_each(text[], text[], text[], text[], text[], text[], text, uuid[], uuid[], text[], uuid[], text[], bigint[])', '', 'EXECUTE', ''),
+    ('function', 'outbox_save_usual(text[], text[], text[], text[], text[], text[], text, uuid[], uuid[], text[], uuid[], text[])', '', 'EXECUTE', ''),
+    ('function', 'outbox_route_state(text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_route_search(text)', '', 'EXECUTE', ''),
     ('function', 'outbox_route_add(text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_route_remove(text, text)', '', 'EXECUTE', ''),
@@ -1555,6 +1575,8 @@ CREATE FUNCTION billing.outbox_route_remove(type_pattern text, destination_name 
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_route_search(message_type text) RETURNS bigint
     LANGUAGE plpgsql;
+CREATE FUNCTION billing.outbox_route_state(p_type text, p_destination text) RETURNS text
+    LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_route_states() RETURNS TABLE(type_pattern text, destination text, installed boolean)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1564,6 +1586,20 @@ CREATE FUNCTION billing.outbox_routes() RETURNS TABLE(type_pattern text, destina
 CREATE FUNCTION billing.outbox_routing_renew() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_save(p_tenant text, p_type text, p_key text, p_name text, p_version text, p_payload text, p_origin text, p_correlation uuid, p_message uuid, p_company text, p_causation uuid, p_trace text, p_occurred timestamp with time zone, p_destinations text[], p_leases bigint, p_owner text, p_lease_ms bigint) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_save_all(p_tenants text[], p_types text[], p_keys text[], p_names text[], p_versions text[], p_payloads text[], p_origin text, p_correlations uuid[], p_messages uuid[], p_companies text[], p_causations uuid[], p_traces text[], p_routed text[], p_destinations text[]) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION billing.outbox_save_each(p_tenants text[], p_types text[], p_keys text[], p_names text[], p_versions text[], p_payloads text[], p_origin text, p_correlations uuid[], p_messages uuid[], p_companies text[], p_causations uuid[], p_traces text[], p_places bigint[]) RETURNS void
+    LANGUAGE plpgsql
+    SET plan_cache_mode TO 'force_generic_plan';
+CREATE FUNCTION billing.outbox_save_usual(p_tenants text[], p_types text[], p_keys text[], p_names text[], p_versions text[], p_payloads text[], p_origin text, p_correlations uuid[], p_messages uuid[], p_companies text[], p_causations uuid[], p_traces text[]) RETURNS bigint[]
+    LANGUAGE plpgsql
+    SET enable_nestloop TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_saved_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1623,6 +1659,12 @@ CREATE FUNCTION billing.outbox_settle_lanes(p_destination smallint, p_places tid
     SET enable_hashjoin TO 'off'
     SET enable_mergejoin TO 'off'
     SET enable_memoize TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off';
+CREATE FUNCTION billing.outbox_settle_saved(p_lease bigint[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_space_crashes(p_destination smallint, p_backoff_ms bigint, p_backoff_max_ms bigint) RETURNS void

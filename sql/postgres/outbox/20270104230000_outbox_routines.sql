@@ -2138,6 +2138,26 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_enqueue 2af1782ee1795dd3e7476d49c288068d4ac9dd48b5930a8640edc0c6584a4b45
+
+-- Enqueues a message with outbox_save. Refuses the id of a delayed message.
+CREATE OR REPLACE FUNCTION {{p}}outbox_enqueue(tenant_id text, aggregate_type text, aggregate_key text,
+    message_type text, version text, payload text, origin text, correlation_id uuid, message_id uuid DEFAULT NULL,
+    company_id text DEFAULT NULL, causation_id uuid DEFAULT NULL, traceparent text DEFAULT NULL,
+    occurred_at timestamptz DEFAULT NULL) RETURNS {{p}}outbox_enqueued
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF message_id IS NULL THEN
+        message_id := {{p}}outbox_message_id();
+    ELSE
+        PERFORM {{p}}outbox_delayed_check_id(message_id);
+    END IF;
+    RETURN (message_id, {{p}}outbox_save(tenant_id, aggregate_type, aggregate_key, message_type, version, payload,
+        origin, correlation_id, message_id, company_id, causation_id, traceparent, occurred_at, NULL, NULL, NULL,
+        NULL)::bigint)::{{p}}outbox_enqueued;
+END
+$$;
+
 -- source: outbox/outbox_enqueue_delayed c30f490019088adad104bff28e90a66f6e55f83d9a499188825096dac6e7e7cc
 
 -- Writes a message that is not sent before due_at. It replaces the tenant's waiting message with the same delay_key,
@@ -2571,13 +2591,40 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_is_usual 685c0dd4feef58ecf2bbd31eb9337a570432474f451e44918bbf39bbfb1be25f
+
+-- Whether a message is valid by a test that is quicker, and stricter, than outbox_message_check. It raises for a
+-- payload that is not JSON. The planner inlines it. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_is_usual(p_tenant text, p_type text, p_key text, p_name text, p_version text,
+    p_payload text, p_origin text, p_correlation uuid) RETURNS boolean
+    LANGUAGE sql STABLE AS $$
+    -- 48 bytes of headers and at most 200 of text, so origin has at most 100
+    SELECT pg_column_size(ARRAY[p_tenant, p_type, p_key, p_name, p_origin, p_origin]) <= 248
+        AND '' NOT IN (p_tenant, p_type, p_key, p_name, p_origin)
+        AND p_version COLLATE "C" ~ '^[1-9]?[0-9][.][1-9]?[0-9][.][1-9]?[0-9]$'
+        AND p_correlation IS NOT NULL
+        AND octet_length(p_payload) <= 1048576
+        AND json_typeof(p_payload::json) = 'object'
+$$;
+
+-- The same for its optional fields.
+CREATE OR REPLACE FUNCTION {{p}}outbox_is_usual(p_company text, p_trace text, p_occurred timestamptz) RETURNS boolean
+    LANGUAGE sql STABLE AS $$
+    SELECT coalesce(octet_length(p_company) BETWEEN 1 AND 255, true)
+        AND coalesce(p_trace COLLATE "C" LIKE '__-________________________________-________________-__'
+            AND p_trace COLLATE "C" ~ '^[0-9a-f]+-[0-9a-f]+-[0-9a-f]+-[0-9a-f]+$',
+            true) -- counted characters cost a state each
+        AND coalesce(date_part('year', p_occurred) BETWEEN 2 AND 9998, true)
+$$;
+
 -- source: outbox/outbox_lease_new_lane 0adc57d8e79db6b9c3f31ee1a34ab0d19f1969bd04510505cde3c51927191f62
 
--- The work of outbox_try_lease (docs/adr/0144). A lane is new if the message is its head, and it is due since that
+-- The work of outbox_try_lease. A lane is new if the message is its head, and it is due since that
 -- message's creation. The lease counts from the same moment, so that outbox_saved_lease can find it by the message
 -- alone. The owner's heartbeat proves that it reads this database, and has not stopped.
 -- Locks: no row that another transaction can see, and tables only if they are free.
 -- Indexes: one entry for the message, and one of outbox_lane_due.
+-- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_lease_new_lane(p_destination text, p_message uuid, p_owner text,
     p_lease_ms bigint) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
@@ -2729,6 +2776,36 @@ EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
 END
 $$;
 
+-- source: outbox/outbox_may_lease 8654284324aba4e5a11122b655c97f3c6110565c206901091c9fac2a3b29b3eb
+
+-- Whether outbox_save may lease the lane of a message that it creates at p_at (docs/adr/0144). NULL: it may not, or a
+-- table is locked. False: it may, but the relay must read the message as a claim would. True: the relay can send the
+-- message as it was given.
+-- The login needs the duty relay too. The owner's heartbeat proves that it reads this database, and has not stopped.
+-- It locks no row. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_may_lease(p_destination smallint, p_name text, p_tenant text, p_owner text,
+    p_at timestamptz) RETURNS boolean
+    LANGUAGE plpgsql SET lock_timeout = 1 SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN (
+        SELECT NOT EXISTS (SELECT FROM {{p}}outbox_service_change)
+            AND NOT EXISTS (SELECT FROM {{p}}outbox_transition t WHERE t.destination_name = p_name)
+        FROM {{p}}outbox_lease_state(p_destination, p_tenant, p_at) s
+        WHERE s.is_free
+            AND p_at <= clock_timestamp()
+            -- A snapshot would miss a pause. Without the commit's flush, a crash could undo a message that was handled.
+            AND current_setting('transaction_isolation') = 'read committed'
+            AND current_setting('synchronous_commit') <> 'off'
+            AND has_function_privilege(coalesce(nullif(current_setting('role'), 'none'), session_user),
+                '{{p}}outbox_saved_lease'::regproc, 'EXECUTE')
+            AND EXISTS (
+                SELECT FROM {{p}}outbox_worker w
+                WHERE w.worker = p_owner AND w.drain_at IS NULL AND w.expected_by > p_at));
+EXCEPTION WHEN OTHERS THEN
+    RETURN NULL;
+END
+$$;
+
 -- source: outbox/outbox_messages 6349c911f80b5d36fcda00b96ce19419be32d266f5e612e438a61360ae9acbbb
 
 -- Messages with an id from p_low to p_high; a NULL filter matches all. p_ids is a JSON array that limits the search to
@@ -2780,6 +2857,16 @@ BEGIN
         CASE WHEN p_aggregate IS NULL THEN m.message_id END DESC
     LIMIT p_limit;
 END
+$$;
+
+-- source: outbox/outbox_minimum_sequence 481aa38eedf34e2acda92e04a560a4e8a6695df258a930756347050cf6a03ac4
+
+-- The lowest sequence that this session may give a message, from outbox_routing's minimum. It notices a restore. The
+-- planner inlines it. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_minimum_sequence(p_minimum bigint) RETURNS bigint LANGUAGE sql AS $$
+    SELECT greatest(p_minimum, coalesce({{p}}outbox_identity_planned(),
+        nullif(current_setting('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, true), '')::bigint,
+        {{p}}outbox_identity_notice()))
 $$;
 
 -- source: outbox/outbox_move_record db49d1c1259be5e30d427eb7da5cab13ed6dbb0dd1d0825db9b6e239a81fe2ed
@@ -3087,6 +3174,24 @@ BEGIN
         r.next_minor := ids[cardinality(ids)];
     END IF;
     RETURN r;
+END
+$$;
+
+-- source: outbox/outbox_report_transaction 76954048bdae379fe8cbe1dc102e871a87f327b2845e6c50ee3531d192e9b8f1
+
+-- Reports the caller's transaction in an INFO notice, for a client that cannot read a further result set.
+-- The notice has SQLSTATE TL900 and six words: the transaction's id, the server's start time, the backend's process
+-- id, whether a synchronous standby is configured, whether the caller may lease its lanes, and whether it may call
+-- outbox_save (each t or f). The server sends INFO at once, whatever client_min_messages says. No locks.
+CREATE OR REPLACE PROCEDURE {{p}}outbox_report_transaction()
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RAISE INFO SQLSTATE 'TL900'
+        USING MESSAGE = concat_ws(' ', pg_current_xact_id(), extract(epoch FROM pg_postmaster_start_time()),
+            pg_backend_pid(), current_setting('synchronous_standby_names') <> '',
+            has_function_privilege('{{p}}outbox_try_lease'::regproc, 'EXECUTE')
+                AND has_function_privilege('{{p}}outbox_saved_lease'::regproc, 'EXECUTE'),
+            has_function_privilege('{{p}}outbox_save'::regproc, 'EXECUTE'));
 END
 $$;
 
@@ -3529,6 +3634,329 @@ BEGIN
             USING ERRCODE = 'TL002';
     END IF;
     RETURN targets;
+END
+$$;
+
+-- source: outbox/outbox_route_state af800b87f02c7b9ba6da72835c392969e11aa9b7bf4ed85b39c79163a05e2248
+
+-- 'Installed' if a route takes the type to the destination, and 'Removed' if one has done so before. Otherwise it
+-- raises. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_state(p_type text, p_destination text) RETURNS text
+    LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    is_installed constant boolean := (
+        SELECT bool_or(s.installed)
+        FROM {{p}}outbox_route_states() s
+        WHERE s.destination = p_destination COLLATE "C"
+            AND {{p}}outbox_pattern_takes(s.type_pattern, p_type COLLATE "C"));
+BEGIN
+    IF is_installed IS NULL THEN RAISE EXCEPTION '% to "%"', p_type, p_destination USING ERRCODE = 'TL002'; END IF;
+    RETURN CASE WHEN is_installed THEN 'Installed' ELSE 'Removed' END;
+END
+$$;
+
+-- source: outbox/outbox_save e411bcbbea19750d5b4162bea1113f2ce48ec4bb182e57c23e41c2a4d9b534b6
+
+-- Enqueues a message under an id that its caller has just made.
+-- Runs in the caller's transaction and locks the aggregate's row until its commit, so sequences follow the order of
+-- commits. No text here may hold a backslash, and the caller's collation must not decide a comparison. PL/pgSQL
+-- prepares each expression once per transaction, so keep the common path short.
+-- A transaction that writes to several aggregates takes them in the order of (tenant, type, key), or repeats on 40P01.
+--
+-- p_destinations are those that the caller expects: one that never had a route for the type is refused. Bit N of
+-- p_leases asks to lease the lane of destination N + 1 of that list for p_owner, a relay in the caller's process.
+-- Returns the sequence, and after it a line for each destination: the report of its lease, or its outbox_route_state.
+CREATE OR REPLACE FUNCTION {{p}}outbox_save(p_tenant text, p_type text, p_key text, p_name text, p_version text,
+    p_payload text, p_origin text, p_correlation uuid, p_message uuid, p_company text, p_causation uuid, p_trace text,
+    p_occurred timestamptz, p_destinations text[], p_leases bigint, p_owner text, p_lease_ms bigint) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    targets bigint;
+    aggregate bigint;
+    sequence bigint;
+    at timestamptz;
+    wakes bigint;
+    range_start text;
+    minimum bigint;
+    highest_purged bigint;
+    wants_keys boolean;
+    has_keys boolean;
+    wanted text;
+    number smallint;
+    is_plain boolean;
+    answer text;
+BEGIN
+    BEGIN
+        IF {{p}}outbox_is_usual(p_tenant, p_type, p_key, p_name, p_version, p_payload, p_origin, p_correlation)
+            IS NOT TRUE THEN
+            RAISE data_exception;
+        ELSIF p_company IS NOT NULL OR p_trace IS NOT NULL OR p_occurred IS NOT NULL THEN
+            IF NOT {{p}}outbox_is_usual(p_company, p_trace, p_occurred) THEN RAISE data_exception; END IF;
+        END IF;
+    EXCEPTION WHEN data_exception OR statement_too_complex THEN
+        PERFORM {{p}}outbox_message_check(p_tenant, p_type, p_key, p_name, p_version, p_payload, p_origin,
+            p_correlation, p_company, p_trace, p_occurred);
+    END;
+    -- All columns in the table's order: the scan then needs no projection.
+    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys
+    INTO range_start, targets, minimum, wants_keys
+    FROM {{p}}outbox_routing r
+    WHERE r.lowest <= p_name COLLATE "C"
+    ORDER BY r.lowest DESC
+    LIMIT 1;
+    IF targets IS NULL THEN -- it has no route, or another dispatcher has its path
+        PERFORM {{p}}outbox_route_state(p_name, d.name) FROM unnest(p_destinations) d (name);
+        targets := {{p}}outbox_route_search(p_name COLLATE "C");
+        p_leases := NULL;
+    END IF;
+    minimum := {{p}}outbox_minimum_sequence(minimum);
+
+    -- A purge may have deleted an earlier row of this aggregate, also while this statement waited.
+    INSERT INTO {{p}}outbox_aggregate AS k
+        (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
+    VALUES (p_tenant, p_type, p_key, greatest(minimum, pg_sequence_last_value('{{p}}outbox_highest_purged') + 1),
+        clock_timestamp(), targets, targets)
+    ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE
+    SET last_sequence = greatest(k.last_sequence + 1, minimum),
+        last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake,
+        awake = k.awake | targets
+    WHERE NOT k.deferred
+    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys,
+        -- only for a row that was inserted
+        CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('{{p}}outbox_highest_purged') END
+    INTO aggregate, sequence, at, wakes, has_keys, highest_purged;
+    IF highest_purged >= sequence THEN
+        sequence := highest_purged + 1;
+        UPDATE {{p}}outbox_aggregate k
+        SET last_sequence = sequence
+        WHERE k.aggregate_id = aggregate;
+    END IF;
+    IF (wants_keys OR has_keys OR sequence & 31 = 0 OR current_setting('transaction_isolation') <> 'read committed')
+        IS NOT FALSE THEN -- NULL: deferred
+        SELECT x.aggregate, x.sequence, x.at, x.woken
+        INTO aggregate, sequence, at, wakes
+        FROM {{p}}outbox_enqueue_special(p_tenant, p_type, p_key, targets, wants_keys, aggregate, sequence, at, wakes,
+            has_keys) x;
+    END IF;
+
+    answer := sequence;
+    IF p_destinations IS NOT NULL THEN
+        FOREACH wanted IN ARRAY p_destinations LOOP
+            SELECT d.destination, d.name INTO number, range_start FROM {{p}}outbox_destination d WHERE d.name = wanted;
+            is_plain := CASE
+                WHEN p_leases & (wakes >> number) & 1 = 1
+                    THEN {{p}}outbox_may_lease(number, wanted, p_tenant, p_owner, at)
+            END;
+            IF is_plain IS NULL THEN
+                answer := answer || chr(10) || CASE
+                    WHEN (targets >> number) & 1 = 1 THEN 'Installed'
+                    ELSE {{p}}outbox_route_state(p_name, wanted)
+                END;
+            ELSE
+                -- The lease counts from the message's creation, so that outbox_saved_lease finds it by the message.
+                INSERT INTO {{p}}outbox_lane AS l (destination, tenant_id, due_at, aggregate_id, aggregate_type,
+                    aggregate_key, head_sequence, state, lease_owner, lease_token)
+                VALUES (number, p_tenant, at + p_lease_ms * interval '1 ms', aggregate, p_type, p_key, sequence, 'L',
+                    p_owner, nextval('{{p}}outbox_lease_token'))
+                RETURNING format('%s%s{"aggregate_id":%s,"sequence":%s,"token":%s,"place":"%s","until":%s,"server":%s,'
+                    '"is_free":true,"is_plain":%s}', answer, chr(10), aggregate, sequence, l.lease_token, l.ctid,
+                    extract(epoch FROM l.due_at) * 1000000, extract(epoch FROM pg_postmaster_start_time()) * 1000000,
+                    is_plain::text)
+                INTO answer;
+                wakes := wakes # (1::bigint << number);
+            END IF;
+            p_leases := p_leases >> 1;
+        END LOOP;
+    END IF;
+    -- only the first destination, as in every outbox that has one: no need to read outbox_destination
+    IF wakes = 1 THEN
+        INSERT INTO {{p}}outbox_lane
+            (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+        VALUES (0, p_tenant, at, aggregate, p_type, p_key, sequence);
+    ELSIF wakes <> 0 THEN
+        INSERT INTO {{p}}outbox_lane
+            (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+        SELECT d.destination, p_tenant, at, aggregate, p_type, p_key, sequence
+        FROM {{p}}outbox_destination d
+        WHERE (wakes >> d.destination) & 1 = 1;
+    END IF;
+    INSERT INTO {{p}}outbox_message (aggregate_id, aggregate_sequence, destinations, created_at, message_id, tenant_id,
+        company_id, aggregate_type, aggregate_key, message_type, version, origin, correlation_id, causation_id,
+        traceparent, occurred_at, payload)
+    VALUES (aggregate, sequence, targets, at, p_message, p_tenant, p_company, p_type, p_key, p_name, p_version,
+        p_origin, p_correlation, p_causation, p_trace, coalesce(p_occurred, at), p_payload);
+    RETURN answer;
+END
+$$;
+
+-- source: outbox/outbox_save_all bfa9d5a725ed03997f9ea88a07bd5142052ff894f62a22c1ccaaee4dcf09c0f5
+
+-- Enqueues messages as outbox_save would, each aggregate's in the order given. It locks the aggregates in the order of
+-- (tenant, type, key). p_routed and p_destinations pair each type with the destinations that the caller expects.
+-- Returns the number of messages, and after it a line for each pair: its outbox_route_state.
+CREATE OR REPLACE FUNCTION {{p}}outbox_save_all(p_tenants text[], p_types text[], p_keys text[], p_names text[],
+    p_versions text[], p_payloads text[], p_origin text, p_correlations uuid[], p_messages uuid[], p_companies text[],
+    p_causations uuid[], p_traces text[], p_routed text[], p_destinations text[]) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    answer text := cardinality(p_messages);
+    left_out bigint[];
+BEGIN
+    FOR i IN 1..cardinality(p_routed) LOOP
+        PERFORM FROM (
+            SELECT g.destinations
+            FROM {{p}}outbox_routing g
+            WHERE g.lowest <= p_routed[i] COLLATE "C"
+            ORDER BY g.lowest DESC
+            LIMIT 1) r
+        JOIN {{p}}outbox_destination d ON (r.destinations >> d.destination) & 1 = 1
+        WHERE d.name = p_destinations[i];
+        answer := answer || chr(10)
+            || CASE WHEN FOUND THEN 'Installed' ELSE {{p}}outbox_route_state(p_routed[i], p_destinations[i]) END;
+    END LOOP;
+    -- For fewer, starting the large statement costs more than it saves.
+    IF cardinality(p_messages) > 3 AND current_setting('transaction_isolation') = 'read committed' THEN
+        left_out := {{p}}outbox_save_usual(p_tenants, p_types, p_keys, p_names, p_versions, p_payloads, p_origin,
+            p_correlations, p_messages, p_companies, p_causations, p_traces);
+        IF left_out = '{}' THEN RETURN answer; END IF;
+    END IF;
+    PERFORM {{p}}outbox_save_each(p_tenants, p_types, p_keys, p_names, p_versions, p_payloads, p_origin, p_correlations,
+        p_messages, p_companies, p_causations, p_traces, left_out);
+    RETURN answer;
+END
+$$;
+
+-- source: outbox/outbox_save_each 1e5c247b122334ec55a96c4524d9a912b4f69d3e5e035223387bd3619a3736d5
+
+-- Calls outbox_save for the messages at these places of the arrays, or with NULL for all. The caller has set the search
+-- path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_save_each(p_tenants text[], p_types text[], p_keys text[], p_names text[],
+    p_versions text[], p_payloads text[], p_origin text, p_correlations uuid[], p_messages uuid[], p_companies text[],
+    p_causations uuid[], p_traces text[], p_places bigint[]) RETURNS void
+    LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    -- PostgreSQL calls a volatile function after the sort.
+    PERFORM {{p}}outbox_save(m.tenant, m.type, m.key, m.name, m.version, m.payload, p_origin, m.correlation, m.id,
+        m.company, m.causation, m.trace, NULL, NULL, NULL, NULL, NULL)
+    FROM unnest(p_tenants, p_types, p_keys, p_names, p_versions, p_payloads, p_correlations, p_messages, p_companies,
+            p_causations, p_traces)
+        WITH ORDINALITY m (tenant, type, key, name, version, payload, correlation, id, company, causation, trace, place)
+    WHERE p_places IS NULL OR m.place IN (SELECT unnest(p_places))
+    ORDER BY m.tenant COLLATE "C", m.type COLLATE "C", m.key COLLATE "C", m.place;
+END
+$$;
+
+-- source: outbox/outbox_save_usual cdb6488d716a78b6eeb980c95c5effffbb53fbd509f267ea4f1f41fd1c3c990c
+
+-- The usual case of outbox_save for many messages, with one statement for each table. It needs READ COMMITTED.
+-- Returns the places of the messages that it leaves to outbox_save, whose aggregates it has locked: those with lane
+-- keys, and those that this transaction may have written before, whose counter outbox_save can defer.
+-- NULL: it has done nothing, because a message or a route is unusual.
+-- The planner expects ten elements in an array, and would join them with nested loops. The caller has set the search
+-- path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_save_usual(p_tenants text[], p_types text[], p_keys text[], p_names text[],
+    p_versions text[], p_payloads text[], p_origin text, p_correlations uuid[], p_messages uuid[], p_companies text[],
+    p_causations uuid[], p_traces text[]) RETURNS bigint[]
+    LANGUAGE plpgsql SET enable_nestloop = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    name text;
+    names text[];
+    route record;
+    targets bigint[]; -- of each name
+    minimum bigint;
+    first bigint;     -- the sequence with which a new aggregate begins
+    left_out bigint[];
+    raced bigint[];
+    shifts bigint[];
+BEGIN
+    BEGIN
+        SELECT array_agg(DISTINCT m.name COLLATE "C")
+        INTO names
+        FROM unnest(p_tenants, p_types, p_keys, p_names, p_versions, p_payloads, p_correlations, p_companies, p_traces)
+            m (tenant, type, key, name, version, payload, correlation, company, trace)
+        HAVING every(({{p}}outbox_is_usual(m.tenant, m.type, m.key, m.name, m.version, m.payload, p_origin,
+            m.correlation) AND {{p}}outbox_is_usual(m.company, m.trace, NULL)) IS TRUE);
+    EXCEPTION WHEN data_exception OR statement_too_complex THEN
+    END;
+    IF names IS NULL THEN RETURN NULL; END IF;
+    FOREACH name IN ARRAY names LOOP
+        SELECT *
+        INTO route
+        FROM {{p}}outbox_routing r
+        WHERE r.lowest <= name COLLATE "C"
+        ORDER BY r.lowest DESC
+        LIMIT 1;
+        IF route.destinations IS NULL OR route.lane_keys THEN RETURN NULL; END IF;
+        targets := targets || route.destinations;
+    END LOOP;
+    minimum := {{p}}outbox_minimum_sequence(route.minimum_sequence);
+    first := greatest(minimum, pg_sequence_last_value('{{p}}outbox_highest_purged') + 1);
+
+    WITH given AS MATERIALIZED (
+        SELECT m.*, targets[array_position(names, m.name COLLATE "C")] AS bits,
+            row_number() OVER (
+                PARTITION BY m.tenant COLLATE "C", m.type COLLATE "C", m.key COLLATE "C"
+                ORDER BY m.place DESC ROWS CURRENT ROW) - 1 AS later
+        FROM unnest(p_tenants, p_types, p_keys, p_names, p_versions, p_payloads, p_correlations, p_messages,
+                p_companies, p_causations, p_traces)
+            WITH ORDINALITY m (tenant, type, key, name, version, payload, correlation, id, company, causation, trace,
+                place)
+    ), counted AS (
+        INSERT INTO {{p}}outbox_aggregate AS k
+            (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
+        SELECT g.tenant COLLATE "C", g.type COLLATE "C", g.key COLLATE "C", first + max(g.later), clock_timestamp(),
+            bit_or(g.bits), bit_or(g.bits)
+        FROM given g
+        GROUP BY 1, 2, 3
+        ORDER BY 1, 2, 3
+        ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE
+        SET last_sequence = greatest(k.last_sequence + 1, minimum) + (EXCLUDED.last_sequence - first),
+            last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = EXCLUDED.awake & ~k.awake,
+            awake = k.awake | EXCLUDED.awake
+        WHERE NOT k.deferred AND NOT k.lane_keys AND k.last_created_at < transaction_timestamp()
+        RETURNING k.tenant_id, k.aggregate_type, k.aggregate_key, k.aggregate_id, k.last_sequence, k.last_created_at,
+            k.woken,
+            -- A purge may have deleted an earlier row of a new aggregate meanwhile.
+            greatest(0, CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('{{p}}outbox_highest_purged') + 1 - first END)
+                AS shift
+    ), numbered AS MATERIALIZED (
+        SELECT g.*, c.aggregate_id, c.last_sequence + c.shift - g.later AS sequence, c.last_created_at AS at,
+            c.woken & g.bits AS wakes, c.shift
+        FROM given g
+        LEFT JOIN counted c ON (c.tenant_id, c.aggregate_type, c.aggregate_key)
+            = (g.tenant COLLATE "C", g.type COLLATE "C", g.key COLLATE "C")
+    ), lanes AS (
+        INSERT INTO {{p}}outbox_lane
+            (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+        SELECT DISTINCT ON (n.aggregate_id, d.destination) d.destination, n.tenant, n.at, n.aggregate_id, n.type, n.key,
+            n.sequence
+        FROM numbered n
+        JOIN (
+            SELECT o.destination
+            FROM {{p}}outbox_destination o
+            WHERE (1::bigint << o.destination) & (SELECT bit_or(t) FROM unnest(targets) t) <> 0) d
+            ON (n.wakes >> d.destination) & 1 = 1
+        ORDER BY n.aggregate_id, d.destination, n.sequence
+    ), messages AS (
+        INSERT INTO {{p}}outbox_message (aggregate_id, aggregate_sequence, destinations, created_at, message_id,
+            tenant_id, company_id, aggregate_type, aggregate_key, message_type, version, origin, correlation_id,
+            causation_id, traceparent, occurred_at, payload)
+        SELECT n.aggregate_id, n.sequence, n.bits, n.at, n.id, n.tenant, n.company, n.type, n.key, n.name, n.version,
+            p_origin, n.correlation, n.causation, n.trace, n.at, n.payload
+        FROM numbered n
+        WHERE n.aggregate_id IS NOT NULL
+    )
+    SELECT coalesce(array_agg(n.place) FILTER (WHERE n.aggregate_id IS NULL), '{}'),
+        array_agg(n.aggregate_id) FILTER (WHERE n.shift > 0 AND n.later = 0),
+        array_agg(n.shift) FILTER (WHERE n.shift > 0 AND n.later = 0)
+    INTO left_out, raced, shifts
+    FROM numbered n;
+    FOR i IN 1..coalesce(cardinality(raced), 0) LOOP
+        UPDATE {{p}}outbox_aggregate k
+        SET last_sequence = k.last_sequence + shifts[i]
+        WHERE k.aggregate_id = raced[i];
+    END LOOP;
+    RETURN left_out;
 END
 $$;
 
@@ -4000,6 +4428,50 @@ BEGIN
         FROM unnest(places, rows_at) u (place, row_at)) x
     WHERE o.ctid = x.row_at;
     RETURN QUERY SELECT unnest(done);
+END
+$$;
+
+-- source: outbox/outbox_settle_saved e2a1305775c6a67e60446c666cd914baa5fbb822dc2a75a458a618ddbb084e6b
+
+-- Settles a lease that outbox_save took, in the transaction of its head's handler: the message is delivered, and the
+-- lane is parked as by outbox_settle_lanes. p_lease is the `lease` of a trilha_async_item: the aggregate's id, the
+-- token, the row's address and the lease's end. False: nothing has changed, and the relay settles. That is so if the
+-- lease has changed, the aggregate has more messages, or either row is locked.
+-- Locks: the lane and its aggregate, without waiting. Index: outbox_aggregate_pkey.
+CREATE OR REPLACE FUNCTION {{p}}outbox_settle_saved(p_lease bigint[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    lane_at constant tid := format('(%s,%s)', p_lease[3] >> 16, p_lease[3] & 65535);
+    aggregate_at tid;
+    has_keys boolean;
+    number smallint;
+    head bigint;
+BEGIN
+    SELECT a.ctid, a.lane_keys, l.destination, l.head_sequence
+    INTO aggregate_at, has_keys, number, head
+    FROM {{p}}outbox_lane l
+    JOIN {{p}}outbox_aggregate a USING (tenant_id, aggregate_type, aggregate_key)
+    WHERE l.ctid = lane_at
+        AND l.aggregate_id = p_lease[1]
+        AND l.lease_token = p_lease[2]
+        AND l.lease_owner IS NOT NULL
+        AND extract(epoch FROM l.due_at) * 1000000 = p_lease[4]
+        AND a.last_sequence = l.head_sequence
+        AND NOT a.deferred
+        AND current_setting('transaction_isolation') = 'read committed'
+    FOR UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN RETURN false; END IF;
+    IF has_keys THEN
+        DELETE FROM {{p}}outbox_lane_key k WHERE k.aggregate_id = p_lease[1] AND k.destination = number;
+    ELSE
+        UPDATE {{p}}outbox_aggregate a SET awake = a.awake & ~(1::bigint << number) WHERE a.ctid = aggregate_at;
+        IF NOT FOUND THEN RETURN false; END IF; -- a lane that is gone while its bit is set would never be made again
+    END IF;
+    DELETE FROM {{p}}outbox_lane l WHERE l.ctid = lane_at;
+    INSERT INTO {{p}}outbox_delivery (aggregate_id, destination, sequence_from, sequence_to, delivered_at)
+    VALUES (p_lease[1], number, head, head, clock_timestamp());
+    RETURN true;
 END
 $$;
 

@@ -29,3 +29,6 @@ endforeach
 foreach store : stores_of_tests
   test('outbox-sql-' + store, python, args : [files('test_sql.py'), store, exe_trilha], protocol : 'tap', suite : ['outbox', 'plain'], timeout : 300)
 endforeach
+if stores_of_tests.contains('postgresql')
+  test('outbox-save', python, args : [files('test_save.py'), exe_trilha], protocol : 'tap', suite : ['outbox', 'plain'], timeout : 300)
+endif

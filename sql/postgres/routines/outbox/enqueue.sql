@@ -30,135 +30,25 @@ EXCEPTION WHEN lock_not_available THEN
 END
 $$;
 
--- Enqueues a message. Refuses the id of a delayed message.
--- Runs in the caller's transaction and locks the aggregate's row until its commit, so sequences follow the order of
--- commits. No text here may hold a backslash, and the caller's collation must not decide a comparison. PL/pgSQL
--- prepares each expression once per transaction, so keep the common path short.
--- A transaction that writes to several aggregates takes them in the order of (tenant, type, key), or repeats on 40P01.
+-- Enqueues a message with outbox_save. Refuses the id of a delayed message.
 CREATE OR REPLACE FUNCTION {{p}}outbox_enqueue(tenant_id text, aggregate_type text, aggregate_key text,
     message_type text, version text, payload text, origin text, correlation_id uuid, message_id uuid DEFAULT NULL,
     company_id text DEFAULT NULL, causation_id uuid DEFAULT NULL, traceparent text DEFAULT NULL,
     occurred_at timestamptz DEFAULT NULL) RETURNS {{p}}outbox_enqueued
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-#variable_conflict use_column
-DECLARE
-    targets bigint; -- parameters are read as outbox_enqueue.NAME: bare names are columns
-    aggregate bigint;
-    sequence bigint;
-    at timestamptz;
-    woken bigint;
-    range_start text;
-    minimum bigint;
-    highest_purged bigint;
-    wants_keys boolean;
-    has_keys boolean;
-    enqueued {{p}}outbox_enqueued;
 BEGIN
-    BEGIN
-        IF (pg_column_size(ARRAY[outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key,
-                -- 48 bytes of headers and at most 200 of text, so origin has at most 100
-                outbox_enqueue.message_type, outbox_enqueue.origin, outbox_enqueue.origin]) <= 248
-            AND '' NOT IN (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key,
-                outbox_enqueue.message_type, outbox_enqueue.origin)
-            AND outbox_enqueue.version COLLATE "C" ~ '^[1-9]?[0-9][.][1-9]?[0-9][.][1-9]?[0-9]$'
-            AND outbox_enqueue.correlation_id IS NOT NULL
-            AND octet_length(outbox_enqueue.payload) <= 1048576
-            AND json_typeof(outbox_enqueue.payload::json) = 'object') IS NOT TRUE THEN
-            RAISE data_exception;
-        ELSIF outbox_enqueue.company_id IS NOT NULL
-            OR outbox_enqueue.traceparent IS NOT NULL
-            OR outbox_enqueue.occurred_at IS NOT NULL
-            OR outbox_enqueue.message_id IS NOT NULL THEN
-            IF outbox_enqueue.message_id IS NOT NULL THEN
-                PERFORM {{p}}outbox_delayed_check_id(outbox_enqueue.message_id);
-            END IF;
-            IF NOT (coalesce(octet_length(outbox_enqueue.company_id) BETWEEN 1 AND 255, true)
-                AND coalesce(outbox_enqueue.traceparent COLLATE "C" LIKE
-                        '__-________________________________-________________-__'
-                    AND outbox_enqueue.traceparent COLLATE "C" ~ '^[0-9a-f]+-[0-9a-f]+-[0-9a-f]+-[0-9a-f]+$',
-                    true) -- counted characters cost a state each
-                AND coalesce(date_part('year', outbox_enqueue.occurred_at) BETWEEN 2 AND 9998, true)) THEN
-                RAISE data_exception;
-            END IF;
-        END IF;
-    EXCEPTION WHEN data_exception OR statement_too_complex THEN
-        PERFORM {{p}}outbox_message_check(outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type,
-            outbox_enqueue.aggregate_key, outbox_enqueue.message_type, outbox_enqueue.version, outbox_enqueue.payload,
-            outbox_enqueue.origin, outbox_enqueue.correlation_id, outbox_enqueue.company_id, outbox_enqueue.traceparent,
-            outbox_enqueue.occurred_at);
-        PERFORM {{p}}outbox_delayed_check_id(outbox_enqueue.message_id);
-    END;
-    -- All columns in the table's order: the scan then needs no projection.
-    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys
-    INTO range_start, targets, minimum, wants_keys
-    FROM {{p}}outbox_routing r
-    WHERE r.lowest <= outbox_enqueue.message_type COLLATE "C"
-    ORDER BY r.lowest DESC
-    LIMIT 1;
-    IF targets IS NULL THEN targets := {{p}}outbox_route_search(outbox_enqueue.message_type COLLATE "C"); END IF;
-    minimum := greatest(minimum,
-        coalesce({{p}}outbox_identity_planned(),
-            nullif(current_setting('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, true),
-                '')::bigint,
-            {{p}}outbox_identity_notice()));
-
-    INSERT INTO {{p}}outbox_aggregate AS k
-        (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
-    VALUES (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, minimum,
-        clock_timestamp(), targets, targets)
-    ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE
-    SET last_sequence = greatest(k.last_sequence + 1, minimum),
-        last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake,
-        awake = k.awake | targets
-    WHERE NOT k.deferred
-    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys,
-        -- only for a row that was inserted
-        CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('{{p}}outbox_highest_purged') END
-    INTO aggregate, sequence, at, woken, has_keys, highest_purged;
-    IF highest_purged >= sequence THEN -- a purge may have deleted an earlier row of this aggregate
-        sequence := highest_purged + 1;
-        UPDATE {{p}}outbox_aggregate k
-        SET last_sequence = sequence
-        WHERE k.aggregate_id = aggregate;
+    IF message_id IS NULL THEN
+        message_id := {{p}}outbox_message_id();
+    ELSE
+        PERFORM {{p}}outbox_delayed_check_id(message_id);
     END IF;
-    IF (wants_keys OR has_keys OR sequence & 31 = 0 OR current_setting('transaction_isolation') <> 'read committed')
-        IS NOT FALSE THEN -- NULL: deferred
-        SELECT x.aggregate, x.sequence, x.at, x.woken
-        INTO aggregate, sequence, at, woken
-        FROM {{p}}outbox_enqueue_special(outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type,
-            outbox_enqueue.aggregate_key, targets, wants_keys, aggregate, sequence, at, woken, has_keys) x;
-    END IF;
-    IF woken <> 0 THEN
-        -- only the first destination, as in every outbox that has one: no need to read outbox_destination
-        IF woken = 1 THEN
-            INSERT INTO {{p}}outbox_lane
-                (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
-            VALUES (0, outbox_enqueue.tenant_id, at, aggregate, outbox_enqueue.aggregate_type,
-                outbox_enqueue.aggregate_key, sequence);
-        ELSE
-            INSERT INTO {{p}}outbox_lane
-                (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
-            SELECT d.destination, outbox_enqueue.tenant_id, at, aggregate, outbox_enqueue.aggregate_type,
-                outbox_enqueue.aggregate_key, sequence
-            FROM {{p}}outbox_destination d
-            WHERE (woken >> d.destination) & 1 = 1;
-        END IF;
-    END IF;
-    INSERT INTO {{p}}outbox_message AS m (aggregate_id, aggregate_sequence, destinations, created_at, message_id,
-        tenant_id, company_id, aggregate_type, aggregate_key, message_type, version, origin, correlation_id,
-        causation_id, traceparent, occurred_at, payload)
-    VALUES (aggregate, sequence, targets, at, coalesce(outbox_enqueue.message_id, {{p}}outbox_message_id()),
-        outbox_enqueue.tenant_id, outbox_enqueue.company_id, outbox_enqueue.aggregate_type,
-        outbox_enqueue.aggregate_key, outbox_enqueue.message_type, outbox_enqueue.version, outbox_enqueue.origin,
-        outbox_enqueue.correlation_id, outbox_enqueue.causation_id, outbox_enqueue.traceparent,
-        coalesce(outbox_enqueue.occurred_at, at), outbox_enqueue.payload)
-    RETURNING m.message_id, m.aggregate_sequence
-    INTO enqueued;
-    RETURN enqueued;
+    RETURN (message_id, {{p}}outbox_save(tenant_id, aggregate_type, aggregate_key, message_type, version, payload,
+        origin, correlation_id, message_id, company_id, causation_id, traceparent, occurred_at, NULL, NULL, NULL,
+        NULL)::bigint)::{{p}}outbox_enqueued;
 END
 $$;
 
--- The less common cases of outbox_enqueue, which holds the aggregate's lock and has set the search path. The INOUT
+-- The less common cases of outbox_save, which holds the aggregate's lock and has set the search path. The INOUT
 -- values are what its upsert returned: all NULL while the counter is deferred. On return, `woken` has a bit for each
 -- lane that the caller must insert.
 CREATE OR REPLACE FUNCTION {{p}}outbox_enqueue_special(p_tenant text, p_type text, p_key text, p_targets bigint,
@@ -258,6 +148,30 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_is_conflict(p_code text, p_text text) RET
         OR (p_code = 'WEBHOOK_REFUSED' AND p_text ~ 'answered (409|422)')
 $$;
 
+-- Whether a message is valid by a test that is quicker, and stricter, than outbox_message_check. It raises for a
+-- payload that is not JSON. The planner inlines it. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_is_usual(p_tenant text, p_type text, p_key text, p_name text, p_version text,
+    p_payload text, p_origin text, p_correlation uuid) RETURNS boolean
+    LANGUAGE sql STABLE AS $$
+    -- 48 bytes of headers and at most 200 of text, so origin has at most 100
+    SELECT pg_column_size(ARRAY[p_tenant, p_type, p_key, p_name, p_origin, p_origin]) <= 248
+        AND '' NOT IN (p_tenant, p_type, p_key, p_name, p_origin)
+        AND p_version COLLATE "C" ~ '^[1-9]?[0-9][.][1-9]?[0-9][.][1-9]?[0-9]$'
+        AND p_correlation IS NOT NULL
+        AND octet_length(p_payload) <= 1048576
+        AND json_typeof(p_payload::json) = 'object'
+$$;
+
+-- The same for its optional fields.
+CREATE OR REPLACE FUNCTION {{p}}outbox_is_usual(p_company text, p_trace text, p_occurred timestamptz) RETURNS boolean
+    LANGUAGE sql STABLE AS $$
+    SELECT coalesce(octet_length(p_company) BETWEEN 1 AND 255, true)
+        AND coalesce(p_trace COLLATE "C" LIKE '__-________________________________-________________-__'
+            AND p_trace COLLATE "C" ~ '^[0-9a-f]+-[0-9a-f]+-[0-9a-f]+-[0-9a-f]+$',
+            true) -- counted characters cost a state each
+        AND coalesce(date_part('year', p_occurred) BETWEEN 2 AND 9998, true)
+$$;
+
 -- Raises whatever is wrong with a message. Called inside functions that have set their search path.
 CREATE OR REPLACE FUNCTION {{p}}outbox_message_check(tenant_id text, aggregate_type text, aggregate_key text,
     message_type text, version text, payload text, origin text, correlation_id uuid, company_id text, traceparent text,
@@ -291,6 +205,14 @@ DECLARE
 BEGIN
     IF fault IS NOT NULL THEN RAISE EXCEPTION '%', fault USING ERRCODE = 'TL001'; END IF;
 END
+$$;
+
+-- The lowest sequence that this session may give a message, from outbox_routing's minimum. It notices a restore. The
+-- planner inlines it. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_minimum_sequence(p_minimum bigint) RETURNS bigint LANGUAGE sql AS $$
+    SELECT greatest(p_minimum, coalesce({{p}}outbox_identity_planned(),
+        nullif(current_setting('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, true), '')::bigint,
+        {{p}}outbox_identity_notice()))
 $$;
 
 -- UUIDv7: the version's two bits are set in a random id whose first 48 bits are the time in milliseconds. Without a
@@ -339,18 +261,150 @@ END
 $$;
 
 -- Reports the caller's transaction in an INFO notice, for a client that cannot read a further result set.
--- The notice has SQLSTATE TL900 and five words: the transaction's id, the server's start time, the backend's process
--- id, whether a synchronous standby is configured, and whether the caller may lease its lanes with outbox_try_lease
--- (each t or f). The server sends INFO at once, whatever client_min_messages says. No locks.
+-- The notice has SQLSTATE TL900 and six words: the transaction's id, the server's start time, the backend's process
+-- id, whether a synchronous standby is configured, whether the caller may lease its lanes, and whether it may call
+-- outbox_save (each t or f). The server sends INFO at once, whatever client_min_messages says. No locks.
 CREATE OR REPLACE PROCEDURE {{p}}outbox_report_transaction()
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     RAISE INFO SQLSTATE 'TL900'
         USING MESSAGE = concat_ws(' ', pg_current_xact_id(), extract(epoch FROM pg_postmaster_start_time()),
             pg_backend_pid(), current_setting('synchronous_standby_names') <> '',
-            has_function_privilege('{{p}}outbox_try_lease(text, uuid, text, bigint)'::regprocedure, 'EXECUTE')
-                AND has_function_privilege('{{p}}outbox_lease_new_lane(text, uuid, text, bigint)'::regprocedure,
-                    'EXECUTE'));
+            has_function_privilege('{{p}}outbox_try_lease'::regproc, 'EXECUTE')
+                AND has_function_privilege('{{p}}outbox_saved_lease'::regproc, 'EXECUTE'),
+            has_function_privilege('{{p}}outbox_save'::regproc, 'EXECUTE'));
+END
+$$;
+
+-- Enqueues a message under an id that its caller has just made.
+-- Runs in the caller's transaction and locks the aggregate's row until its commit, so sequences follow the order of
+-- commits. No text here may hold a backslash, and the caller's collation must not decide a comparison. PL/pgSQL
+-- prepares each expression once per transaction, so keep the common path short.
+-- A transaction that writes to several aggregates takes them in the order of (tenant, type, key), or repeats on 40P01.
+--
+-- p_destinations are those that the caller expects: one that never had a route for the type is refused. Bit N of
+-- p_leases asks to lease the lane of destination N + 1 of that list for p_owner, a relay in the caller's process.
+-- Returns the sequence, and after it a line for each destination: the report of its lease, or its outbox_route_state.
+CREATE OR REPLACE FUNCTION {{p}}outbox_save(p_tenant text, p_type text, p_key text, p_name text, p_version text,
+    p_payload text, p_origin text, p_correlation uuid, p_message uuid, p_company text, p_causation uuid, p_trace text,
+    p_occurred timestamptz, p_destinations text[], p_leases bigint, p_owner text, p_lease_ms bigint) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    targets bigint;
+    aggregate bigint;
+    sequence bigint;
+    at timestamptz;
+    wakes bigint;
+    range_start text;
+    minimum bigint;
+    highest_purged bigint;
+    wants_keys boolean;
+    has_keys boolean;
+    wanted text;
+    number smallint;
+    is_plain boolean;
+    answer text;
+BEGIN
+    BEGIN
+        IF {{p}}outbox_is_usual(p_tenant, p_type, p_key, p_name, p_version, p_payload, p_origin, p_correlation)
+            IS NOT TRUE THEN
+            RAISE data_exception;
+        ELSIF p_company IS NOT NULL OR p_trace IS NOT NULL OR p_occurred IS NOT NULL THEN
+            IF NOT {{p}}outbox_is_usual(p_company, p_trace, p_occurred) THEN RAISE data_exception; END IF;
+        END IF;
+    EXCEPTION WHEN data_exception OR statement_too_complex THEN
+        PERFORM {{p}}outbox_message_check(p_tenant, p_type, p_key, p_name, p_version, p_payload, p_origin,
+            p_correlation, p_company, p_trace, p_occurred);
+    END;
+    -- All columns in the table's order: the scan then needs no projection.
+    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys
+    INTO range_start, targets, minimum, wants_keys
+    FROM {{p}}outbox_routing r
+    WHERE r.lowest <= p_name COLLATE "C"
+    ORDER BY r.lowest DESC
+    LIMIT 1;
+    IF targets IS NULL THEN -- it has no route, or another dispatcher has its path
+        PERFORM {{p}}outbox_route_state(p_name, d.name) FROM unnest(p_destinations) d (name);
+        targets := {{p}}outbox_route_search(p_name COLLATE "C");
+        p_leases := NULL;
+    END IF;
+    minimum := {{p}}outbox_minimum_sequence(minimum);
+
+    -- A purge may have deleted an earlier row of this aggregate, also while this statement waited.
+    INSERT INTO {{p}}outbox_aggregate AS k
+        (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
+    VALUES (p_tenant, p_type, p_key, greatest(minimum, pg_sequence_last_value('{{p}}outbox_highest_purged') + 1),
+        clock_timestamp(), targets, targets)
+    ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE
+    SET last_sequence = greatest(k.last_sequence + 1, minimum),
+        last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake,
+        awake = k.awake | targets
+    WHERE NOT k.deferred
+    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys,
+        -- only for a row that was inserted
+        CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('{{p}}outbox_highest_purged') END
+    INTO aggregate, sequence, at, wakes, has_keys, highest_purged;
+    IF highest_purged >= sequence THEN
+        sequence := highest_purged + 1;
+        UPDATE {{p}}outbox_aggregate k
+        SET last_sequence = sequence
+        WHERE k.aggregate_id = aggregate;
+    END IF;
+    IF (wants_keys OR has_keys OR sequence & 31 = 0 OR current_setting('transaction_isolation') <> 'read committed')
+        IS NOT FALSE THEN -- NULL: deferred
+        SELECT x.aggregate, x.sequence, x.at, x.woken
+        INTO aggregate, sequence, at, wakes
+        FROM {{p}}outbox_enqueue_special(p_tenant, p_type, p_key, targets, wants_keys, aggregate, sequence, at, wakes,
+            has_keys) x;
+    END IF;
+
+    answer := sequence;
+    IF p_destinations IS NOT NULL THEN
+        FOREACH wanted IN ARRAY p_destinations LOOP
+            SELECT d.destination, d.name INTO number, range_start FROM {{p}}outbox_destination d WHERE d.name = wanted;
+            is_plain := CASE
+                WHEN p_leases & (wakes >> number) & 1 = 1
+                    THEN {{p}}outbox_may_lease(number, wanted, p_tenant, p_owner, at)
+            END;
+            IF is_plain IS NULL THEN
+                answer := answer || chr(10) || CASE
+                    WHEN (targets >> number) & 1 = 1 THEN 'Installed'
+                    ELSE {{p}}outbox_route_state(p_name, wanted)
+                END;
+            ELSE
+                -- The lease counts from the message's creation, so that outbox_saved_lease finds it by the message.
+                INSERT INTO {{p}}outbox_lane AS l (destination, tenant_id, due_at, aggregate_id, aggregate_type,
+                    aggregate_key, head_sequence, state, lease_owner, lease_token)
+                VALUES (number, p_tenant, at + p_lease_ms * interval '1 ms', aggregate, p_type, p_key, sequence, 'L',
+                    p_owner, nextval('{{p}}outbox_lease_token'))
+                RETURNING format('%s%s{"aggregate_id":%s,"sequence":%s,"token":%s,"place":"%s","until":%s,"server":%s,'
+                    '"is_free":true,"is_plain":%s}', answer, chr(10), aggregate, sequence, l.lease_token, l.ctid,
+                    extract(epoch FROM l.due_at) * 1000000, extract(epoch FROM pg_postmaster_start_time()) * 1000000,
+                    is_plain::text)
+                INTO answer;
+                wakes := wakes # (1::bigint << number);
+            END IF;
+            p_leases := p_leases >> 1;
+        END LOOP;
+    END IF;
+    -- only the first destination, as in every outbox that has one: no need to read outbox_destination
+    IF wakes = 1 THEN
+        INSERT INTO {{p}}outbox_lane
+            (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+        VALUES (0, p_tenant, at, aggregate, p_type, p_key, sequence);
+    ELSIF wakes <> 0 THEN
+        INSERT INTO {{p}}outbox_lane
+            (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+        SELECT d.destination, p_tenant, at, aggregate, p_type, p_key, sequence
+        FROM {{p}}outbox_destination d
+        WHERE (wakes >> d.destination) & 1 = 1;
+    END IF;
+    INSERT INTO {{p}}outbox_message (aggregate_id, aggregate_sequence, destinations, created_at, message_id, tenant_id,
+        company_id, aggregate_type, aggregate_key, message_type, version, origin, correlation_id, causation_id,
+        traceparent, occurred_at, payload)
+    VALUES (aggregate, sequence, targets, at, p_message, p_tenant, p_company, p_type, p_key, p_name, p_version,
+        p_origin, p_correlation, p_causation, p_trace, coalesce(p_occurred, at), p_payload);
+    RETURN answer;
 END
 $$;
 

@@ -158,11 +158,12 @@ BEGIN
 END
 $$;
 
--- The work of outbox_try_lease (docs/adr/0144). A lane is new if the message is its head, and it is due since that
+-- The work of outbox_try_lease. A lane is new if the message is its head, and it is due since that
 -- message's creation. The lease counts from the same moment, so that outbox_saved_lease can find it by the message
 -- alone. The owner's heartbeat proves that it reads this database, and has not stopped.
 -- Locks: no row that another transaction can see, and tables only if they are free.
 -- Indexes: one entry for the message, and one of outbox_lane_due.
+-- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_lease_new_lane(p_destination text, p_message uuid, p_owner text,
     p_lease_ms bigint) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
@@ -269,6 +270,34 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lease_state(p_destination smallint, p_ten
         LEFT JOIN {{p}}outbox_tenant_pause p ON p.destination = p_destination AND p.tenant_id = p_tenant COLLATE "C") s
 $$;
 
+-- Whether outbox_save may lease the lane of a message that it creates at p_at (docs/adr/0144). NULL: it may not, or a
+-- table is locked. False: it may, but the relay must read the message as a claim would. True: the relay can send the
+-- message as it was given.
+-- The login needs the duty relay too. The owner's heartbeat proves that it reads this database, and has not stopped.
+-- It locks no row. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_may_lease(p_destination smallint, p_name text, p_tenant text, p_owner text,
+    p_at timestamptz) RETURNS boolean
+    LANGUAGE plpgsql SET lock_timeout = 1 SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN (
+        SELECT NOT EXISTS (SELECT FROM {{p}}outbox_service_change)
+            AND NOT EXISTS (SELECT FROM {{p}}outbox_transition t WHERE t.destination_name = p_name)
+        FROM {{p}}outbox_lease_state(p_destination, p_tenant, p_at) s
+        WHERE s.is_free
+            AND p_at <= clock_timestamp()
+            -- A snapshot would miss a pause. Without the commit's flush, a crash could undo a message that was handled.
+            AND current_setting('transaction_isolation') = 'read committed'
+            AND current_setting('synchronous_commit') <> 'off'
+            AND has_function_privilege(coalesce(nullif(current_setting('role'), 'none'), session_user),
+                '{{p}}outbox_saved_lease'::regproc, 'EXECUTE')
+            AND EXISTS (
+                SELECT FROM {{p}}outbox_worker w
+                WHERE w.worker = p_owner AND w.drain_at IS NULL AND w.expected_by > p_at));
+EXCEPTION WHEN OTHERS THEN
+    RETURN NULL;
+END
+$$;
+
 -- The id that comes p_offset entries below p_high in outbox_message_message_id_key. NULL: the range ends before.
 CREATE OR REPLACE FUNCTION {{p}}outbox_message_boundary(p_low uuid, p_high uuid, p_offset bigint) RETURNS uuid
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
@@ -355,7 +384,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_renew(p_destination smallint, p_tenant te
     RETURNING due_at -- not = 'L': see outbox_settle_lanes
 $$;
 
--- The report of the lease that outbox_try_lease took with these arguments, or NULL unless that lease is committed and
+-- The report of the lease that outbox_save took with these arguments, or NULL unless that lease is committed and
 -- unchanged. Its is_free is false if a pause or a breaker has begun since. No locks.
 -- Indexes: one entry for the message, and one of outbox_lane_due.
 CREATE OR REPLACE FUNCTION {{p}}outbox_saved_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint)
@@ -397,10 +426,10 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_sent_sequence(p_destination smallint, p_a
 $$;
 
 -- Leases the lane that the caller's transaction has just created with a message, for a relay in the caller's process.
--- The last two arguments come from trilha_async_reserve_lane(). Returns a report for trilha_async_end_reservation().
 -- It never waits or fails: after NULL, a claim takes the lane as usual.
 -- It runs with the caller's privileges, so only a producer that also has the duty relay gets a lease. It names nothing
 -- that a search path could change.
+-- replaced in: 0.8.0
 CREATE OR REPLACE FUNCTION {{p}}outbox_try_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint)
     RETURNS text
     LANGUAGE plpgsql AS $$

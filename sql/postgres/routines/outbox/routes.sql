@@ -357,6 +357,22 @@ BEGIN
 END
 $$;
 
+-- 'Installed' if a route takes the type to the destination, and 'Removed' if one has done so before. Otherwise it
+-- raises. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_state(p_type text, p_destination text) RETURNS text
+    LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    is_installed constant boolean := (
+        SELECT bool_or(s.installed)
+        FROM {{p}}outbox_route_states() s
+        WHERE s.destination = p_destination COLLATE "C"
+            AND {{p}}outbox_pattern_takes(s.type_pattern, p_type COLLATE "C"));
+BEGIN
+    IF is_installed IS NULL THEN RAISE EXCEPTION '% to "%"', p_type, p_destination USING ERRCODE = 'TL002'; END IF;
+    RETURN CASE WHEN is_installed THEN 'Installed' ELSE 'Removed' END;
+END
+$$;
+
 -- Lists every route that the outbox has had, and whether it is still installed.
 -- A producer calls it before an enqueue, so it takes that call's first lock first: an upgrade relies on this order.
 CREATE OR REPLACE FUNCTION {{p}}outbox_route_states()

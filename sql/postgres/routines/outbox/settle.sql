@@ -477,6 +477,48 @@ BEGIN
 END
 $$;
 
+-- Settles a lease that outbox_save took, in the transaction of its head's handler: the message is delivered, and the
+-- lane is parked as by outbox_settle_lanes. p_lease is the `lease` of a trilha_async_item: the aggregate's id, the
+-- token, the row's address and the lease's end. False: nothing has changed, and the relay settles. That is so if the
+-- lease has changed, the aggregate has more messages, or either row is locked.
+-- Locks: the lane and its aggregate, without waiting. Index: outbox_aggregate_pkey.
+CREATE OR REPLACE FUNCTION {{p}}outbox_settle_saved(p_lease bigint[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
+    SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    lane_at constant tid := format('(%s,%s)', p_lease[3] >> 16, p_lease[3] & 65535);
+    aggregate_at tid;
+    has_keys boolean;
+    number smallint;
+    head bigint;
+BEGIN
+    SELECT a.ctid, a.lane_keys, l.destination, l.head_sequence
+    INTO aggregate_at, has_keys, number, head
+    FROM {{p}}outbox_lane l
+    JOIN {{p}}outbox_aggregate a USING (tenant_id, aggregate_type, aggregate_key)
+    WHERE l.ctid = lane_at
+        AND l.aggregate_id = p_lease[1]
+        AND l.lease_token = p_lease[2]
+        AND l.lease_owner IS NOT NULL
+        AND extract(epoch FROM l.due_at) * 1000000 = p_lease[4]
+        AND a.last_sequence = l.head_sequence
+        AND NOT a.deferred
+        AND current_setting('transaction_isolation') = 'read committed'
+    FOR UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN RETURN false; END IF;
+    IF has_keys THEN
+        DELETE FROM {{p}}outbox_lane_key k WHERE k.aggregate_id = p_lease[1] AND k.destination = number;
+    ELSE
+        UPDATE {{p}}outbox_aggregate a SET awake = a.awake & ~(1::bigint << number) WHERE a.ctid = aggregate_at;
+        IF NOT FOUND THEN RETURN false; END IF; -- a lane that is gone while its bit is set would never be made again
+    END IF;
+    DELETE FROM {{p}}outbox_lane l WHERE l.ctid = lane_at;
+    INSERT INTO {{p}}outbox_delivery (aggregate_id, destination, sequence_from, sequence_to, delivered_at)
+    VALUES (p_lease[1], number, head, head, clock_timestamp());
+    RETURN true;
+END
+$$;
+
 -- Ends the backoff of up to p_limit failed heads. It keeps the wait after a crash, and any wait that was asked for:
 -- that of a breaker, and that of a message which its handler gave back. Such a message is spared although its tenant
 -- has no outage. It notifies nobody, so that the calling worker claims the lanes first.
