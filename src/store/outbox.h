@@ -139,6 +139,7 @@ typedef struct trilha_saved_lane {
   const unsigned char *message_id; /* 16 bytes */
   int64_t lease_ms;
   trilha_text report; /* what the producer got with the lease, if that can still be trusted */
+  trilha_text given;  /* the message as the producer gave it, in JSON; absent: the store reads it */
   int64_t server_us;  /* of the relay's last claim. A report from another server, as in a failover, is not used. */
   trilha_lane_lease *ret_lease;
   bool is_found;          /* out: otherwise the other results mean nothing */

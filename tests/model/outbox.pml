@@ -2,7 +2,7 @@
  * below is walked by spin; README.md says what is proved and what each mutant takes away.
  *
  * One statement of SQL is one atomic step, as row locks and READ COMMITTED make it; a transaction is several steps, and what it
- * wrote is visible at its commit. Sources: sql/postgres/outbox (outbox_enqueue, outbox_try_lease, outbox_claim, outbox_fetch,
+ * wrote is visible at its commit. Sources: sql/postgres/outbox (outbox_save, outbox_claim, outbox_fetch, outbox_settle_saved,
  * outbox_settle_lanes, outbox_count_crashes, outbox_operate), src/relay. Time appears as "the lease ran out", which may happen whenever it can matter. */
 
 #ifndef PRODUCERS
@@ -75,10 +75,15 @@ bool hint;                /* a wake-up in flight; it may be lost */
 #endif
 
 #define claimable (lane_lock == NOBODY && (lane == ready || (lane == leased && expired)))
+#ifdef MUTANT_HANDLER_PARKS_ANY
+#define is_last true
+#else
+#define is_last (last == head)
+#endif
 #define all_delivered (done == PRODUCERS && reached == last && lane == none)
 
 /* --- producers ------------------------------------------------------------------------------------------------------- */
-/* outbox_try_lease, visible with the commit: only the lane that this transaction has created. */
+/* The lease of outbox_save, visible with the commit: only the lane that this transaction has created. */
 inline try_lease() {
   saves++; reserved++;
   if
@@ -139,7 +144,7 @@ proctype producer(byte me) {
 }
 
 /* --- relays ---------------------------------------------------------------------------------------------------------- */
-inline forget() { next = 0; upto = 0; failed = false; drained = false; found = false }
+inline forget() { next = 0; upto = 0; failed = false; drained = false; found = false; direct = false }
 
 inline may_crash() {                       /* its session ends: locks and an open transaction go, the lease stays */
   if
@@ -200,13 +205,14 @@ inline send(s) {
 proctype relay(byte me) {
   byte next, upto;
   bool failed, drained, found;
+  bool direct;                             /* the lease is a save's, so the head's handler may settle it */
 again:
   atomic {
     forget();
     if
     :: all_delivered -> goto ended
     :: me == 0 && reported > 0 ->          /* the save's own report, whose lease may be lost by now */
-       reserved--; next = reported; upto = next + 1; drained = (RUN > 1); reported = 0;
+       reserved--; next = reported; upto = next + 1; drained = (RUN > 1); reported = 0; direct = true;
        if :: saved && head == next -> saved = false; current[0] = true :: else fi;
        goto sending
     :: me == 0 && reserved > 0 ->          /* outbox_saved_lease, which an old report needs too */
@@ -218,7 +224,7 @@ again:
        :: saved ->
 #endif
           assert(!current[1]);
-          saved = false; current[0] = true; next = head;
+          saved = false; current[0] = true; next = head; direct = true;
           if
           :: goto holding
 #ifdef MUTANT_FORGET_UNCERTAIN
@@ -268,7 +274,19 @@ sending:
        if :: failed && next + 1 < upto -> failed = false; next++ :: else fi
 #endif
      }
+     direct = false;
      may_crash()
+  :: atomic {                              /* outbox_settle_saved, which waits for neither row */
+       direct && next < upto && lane == leased && current[me] && lane_lock == NOBODY && aggregate_lock == NOBODY && is_last ->
+       lane_lock = me; aggregate_lock = me
+     }
+     may_crash();
+     atomic {                              /* the handler's COMMIT */
+       arrive(next); next++; direct = false;
+       lane = none; awake = false; head = 0; attempts = 0;
+       lane_lock = NOBODY; aggregate_lock = NOBODY; current[me] = false;
+       if :: goto again :: goto settling fi /* if its answer is lost, the relay settles too */
+     }
   :: else -> break
   od;
 settling:

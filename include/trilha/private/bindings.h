@@ -62,7 +62,7 @@ TRILHA_API void trilha_async_wake_relay(trilha_async *async, int64_t id);
  * delivers the message without a claim.
  *
  * Call it just before sending the enqueue together with COMMIT. Returns the lease's duration in milliseconds, and
- * writes its owner, for which 64 bytes are enough. Pass both to the SQL function outbox_try_lease() after the enqueue,
+ * writes its owner, for which 64 bytes are enough. Pass both to the SQL function outbox_save(),
  * and always call trilha_async_end_reservation() afterwards.
  *
  * Returns 0 if the relay is busy or has no handler for the destination, or if an argument is unknown or NULL. It is
@@ -71,13 +71,20 @@ TRILHA_API int64_t trilha_async_reserve_lane(trilha_async *async, int64_t id, co
                                              const char *message_id, char *ret_owner, size_t owner_size);
 /** Ends a reservation of trilha_async_reserve_lane(), once its transaction has ended.
  *
- * `report` is the text that outbox_try_lease() returned, or NULL if none arrived. It is copied, and spares the relay a
- * read. `may_be_leased` is false only if that function returned NULL. `committed` is true only if the commit is
+ * `report` is the lease's line of outbox_save(). `message` is a JSON object with the texts that it was given, under the
+ * names of outbox_enqueue()'s parameters. Both are copied, and spare the relay a read; either may be NULL. The
+ * envelope then has no previous_sequence, so pass no message for a destination that needs one.
+ * `may_be_leased` is false only if outbox_save() reported no lease. `committed` is true only if the commit is
  * confirmed; otherwise the relay gives back any lease that it finds. It never waits for the database. An unknown
  * reservation is ignored. */
 TRILHA_API void trilha_async_end_reservation(trilha_async *async, int64_t id, const char *destination,
-                                             const char *message_id, const char *report, bool may_be_leased,
-                                             bool committed);
+                                             const char *message_id, const char *report, const char *message,
+                                             bool may_be_leased, bool committed);
+/** Reports that a delivery's handler has settled its lane, so that the relay need not.
+ *
+ * Pass the item's `lease` to the SQL function outbox_settle_saved() as the handler's last statement. If that returned
+ * true and the commit is confirmed, call this before trilha_async_ack(). A delivery that is over is ignored. */
+TRILHA_API void trilha_async_note_settled(trilha_async *async, uint64_t delivery);
 
 /* --- jobs --------------------------------------------------------------------------------------------------------- */
 

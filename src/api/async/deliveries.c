@@ -359,6 +359,14 @@ trilha_status trilha_async_withdraw(trilha_async *async, uint64_t delivery, tril
   return found ? TRILHA_OK : trilha_async_no_delivery(error);
 }
 
+void trilha_async_note_settled(trilha_async *async, uint64_t delivery) {
+  if (trilha_async_check(async, true, "", NULL) != TRILHA_OK) return;
+  pthread_mutex_lock(&async->mutex);
+  const trilha_async_delivery *d = trilha_async_find(async, delivery);
+  if (d != NULL && d->sending != NULL) trilha_sending_set_settled(d->sending);
+  pthread_mutex_unlock(&async->mutex);
+}
+
 static trilha_text cut(trilha_text text, size_t max) {
   if (text.size > max) text.size = trilha_utf8_boundary(text.data, max);
   return text;

@@ -19,13 +19,27 @@ typedef struct trilha_async_destination {
   bool yields;      /* it leaves the messages to other processes while the caller is blocked */
 } destination;
 
-/* `elsewhere` then borrows from the content too. */
-static trilha_async_content *copy_envelope(const trilha_envelope *envelope, trilha_text *elsewhere) {
+/* `elsewhere` and `lease` then borrow from the content too. */
+static trilha_async_content *copy_envelope(const trilha_envelope *envelope, trilha_text *elsewhere,
+                                           trilha_text *lease) {
   trilha_envelope e = *envelope;
-  trilha_text *const texts[] = {&e.destination,    &e.message_id,     &e.tenant_id,    &e.company_id,
-                                &e.aggregate_type, &e.aggregate_key,  &e.message_type, &e.version,
-                                &e.origin,         &e.correlation_id, &e.causation_id, &e.traceparent,
-                                &e.occurred_at,    &e.payload,        &e.credential,   elsewhere};
+  trilha_text *const texts[] = {&e.destination,
+                                &e.message_id,
+                                &e.tenant_id,
+                                &e.company_id,
+                                &e.aggregate_type,
+                                &e.aggregate_key,
+                                &e.message_type,
+                                &e.version,
+                                &e.origin,
+                                &e.correlation_id,
+                                &e.causation_id,
+                                &e.traceparent,
+                                &e.occurred_at,
+                                &e.payload,
+                                &e.credential,
+                                elsewhere,
+                                lease};
   const size_t count = sizeof texts / sizeof texts[0];
   size_t size = sizeof e + count;
   for (size_t i = 0; i < count; i++) size += texts[i]->size;
@@ -118,8 +132,8 @@ static void set_limits(const destination *to, trilha_async_delivery *d, unsigned
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
   const destination *to = user;
   trilha_async *async = to->async;
-  trilha_text elsewhere = trilha_sending_elsewhere(sending);
-  trilha_async_content *content = copy_envelope(envelope, &elsewhere);
+  trilha_text elsewhere = trilha_sending_elsewhere(sending), lease = trilha_sending_saved_lease(sending);
+  trilha_async_content *content = copy_envelope(envelope, &elsewhere, &lease);
   trilha_async_delivery *d =
       trilha_async_delivery_new(content, (trilha_text){0}, (trilha_text){0}, to->token, envelope->attempt);
   trilha_async_content_release(content);
@@ -129,6 +143,7 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
     d->node.item.traceparent = d->content->envelope->traceparent.data;
     d->node.item.failed_before = trilha_sending_failed_before(sending);
     d->node.item.elsewhere = elsewhere.data;
+    d->node.item.lease = lease.data;
     d->finish = finish;
     d->sending = sending;
     trilha_sending_set_queued(sending, async->options.explicit_begin);

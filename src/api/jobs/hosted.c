@@ -135,7 +135,7 @@ void trilha_async_wake_relay(trilha_async *async, int64_t id) {
 
 typedef struct reserving {
   int64_t id, lease_ms;
-  const char *destination, *message_id, *report;
+  const char *destination, *message_id, *report, *message;
   char *owner;
   size_t owner_size;
   trilha_reservation_state next;
@@ -160,15 +160,17 @@ int64_t trilha_async_reserve_lane(trilha_async *async, int64_t id, const char *d
 static void end_reservation(void *user, int64_t id, void *subject) {
   const reserving *r = user;
   const trilha_hosted *h = subject;
-  if (id == r->id) trilha_relay_end_reservation(h->relay, r->destination, r->message_id, r->next, r->report);
+  if (id == r->id)
+    trilha_relay_end_reservation(h->relay, r->destination, r->message_id, r->next, r->report, r->message);
 }
 
 void trilha_async_end_reservation(trilha_async *async, int64_t id, const char *destination, const char *message_id,
-                                  const char *report, bool may_be_leased, bool committed) {
+                                  const char *report, const char *message, bool may_be_leased, bool committed) {
   reserving r = {.id = id,
                  .destination = destination,
                  .message_id = message_id,
                  .report = report,
+                 .message = message,
                  .next = TRILHA_RESERVATION_FREE};
   if (may_be_leased) r.next = committed ? TRILHA_RESERVATION_COMMITTED : TRILHA_RESERVATION_UNCERTAIN;
   trilha_async_visit(async, &trilha_hosted_work, end_reservation, &r);

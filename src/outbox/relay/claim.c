@@ -336,6 +336,16 @@ static bool holds(const trilha_relay_round *round, const trilha_lane_lease *leas
   return found;
 }
 
+/* Without memory the text stays absent, and the relay settles. */
+static void describe_saved_lease(trilha_sending *lane) {
+  const trilha_lane_lease *lease = lane->lease;
+  char text[96];
+  (void)snprintf(text, sizeof text, "{%lld,%lld,%lld,%lld}", (long long)lease->aggregate_id, (long long)lease->token,
+                 (long long)lease->place, (long long)lease->until_us);
+  const char *copy = trilha_arena_copy(&lane->group->arena, trilha_text_of(text));
+  if (copy != NULL) lane->saved_lease = trilha_text_of(copy);
+}
+
 trilha_status trilha_relay_take_saved_lane(trilha_relay_round *round, const trilha_relay_reservation *reservation,
                                            bool sends, trilha_error *err) {
   const trilha_relay *relay = round->worker->relay;
@@ -354,14 +364,18 @@ trilha_status trilha_relay_take_saved_lane(trilha_relay_round *round, const tril
                              .lease_ms = r.lease_ms,
                              .server_us = round->gate.server_us,
                              .ret_lease = group->leases};
-  if (reservation->report != NULL && !trilha_deadline_passed(reservation->report_trusted_until))
+  if (reservation->report != NULL && reservation->message != NULL &&
+      !trilha_deadline_passed(reservation->report_trusted_until)) {
     saved.report = trilha_text_of(reservation->report);
+    saved.given = trilha_text_of(reservation->message);
+  }
   trilha_status status = store->op->read_saved_lane(store, &saved, &group->arena, err);
   const bool is_new = status == TRILHA_OK && saved.is_found && !holds(round, group->leases);
   if (is_new) status = keep_message(&r, &saved.head, err);
   if (is_new && status == TRILHA_OK) status = trilha_relay_place(round, group, err);
   if (is_new && status == TRILHA_OK) status = charge(round, group, &(trilha_claim){0}, err);
   if (is_new && status == TRILHA_OK) {
+    if (!group->in_transition) describe_saved_lease(group->lanes); /* else its settlement may wake other lanes */
     enter_group(round, group, sends && saved.is_free);
   } else {
     free_group(group);

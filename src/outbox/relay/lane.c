@@ -3,8 +3,8 @@
  *   CLAIMED -> WAITING -> SENDING or BATCHED -> RETURNED -> FINISHED -> CLOSED
  *
  * A lane that has returned waits again if its run has more messages. One that is not to be sent goes straight to
- * FINISHED. One whose lease is lost, or whose process is crashing, is closed without being settled. Only the worker's
- * thread changes the state. */
+ * FINISHED. One whose lease is lost, whose process is crashing, or whose handler has settled it, is closed at once.
+ * Only the worker's thread changes the state. */
 #include "base/assert.h"
 #include "relay/relay_internal.h"
 

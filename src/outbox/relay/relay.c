@@ -213,7 +213,10 @@ void trilha_relay_release(trilha_relay *take_relay) {
     free_text(r->transports[i].destination.data);
     free_text(r->transports[i].because);
   }
-  for (size_t i = 0; i < TRILHA_RELAY_RESERVATIONS; i++) free(r->reservations[i].report);
+  for (size_t i = 0; i < TRILHA_RELAY_RESERVATIONS; i++) {
+    free(r->reservations[i].report);
+    free(r->reservations[i].message);
+  }
   free(r->transports);
   free(r->destinations);
   free(r->url);

@@ -58,7 +58,7 @@ typedef enum trilha_reservation_state {
 int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const char *message_id, char *ret_owner,
                              size_t owner_size);
 void trilha_relay_end_reservation(trilha_relay *relay, const char *destination, const char *message_id,
-                                  trilha_reservation_state next, const char *report);
+                                  trilha_reservation_state next, const char *report, const char *message);
 
 typedef struct trilha_relay_health {
   char code[TRILHA_ERROR_CODE_MAX];              /* of the error that a worker has not recovered from; "": none */

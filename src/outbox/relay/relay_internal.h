@@ -92,6 +92,7 @@ struct trilha_sending {
   trilha_deadline lease_end;   /* on our own clock, from before it was asked for: never later than the database's */
   trilha_outbox_row *messages; /* the run */
   char *texts;                 /* of the messages, owned; NULL: they are in the group */
+  trilha_text saved_lease;     /* for outbox_settle_saved, in the group; absent: no save has taken this lease */
   trilha_relay_placement *placements; /* of each message; NULL: the destination is not in transition */
   size_t skipped;                     /* of the messages before `at`, those that were not sent */
   size_t count, at;                   /* of messages; the one that is next or under way */
@@ -121,7 +122,7 @@ struct trilha_sending {
   bool crashed;                  /* its call was running when the process began to exit with a failure */
   bool lease_lost;               /* a renewal during its call was refused */
   bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
-  bool of_handler;                                /* likewise */
+  bool of_handler, settled_by_handler;            /* likewise */
   atomic_bool queued;                             /* likewise */
   int64_t overdue_since_ns; /* the start of a call that has passed its limit; 0: it has not. In in_flight.c's lock */
 };
@@ -358,7 +359,7 @@ typedef struct trilha_relay_reservation { /* reservations.c */
   unsigned char message_id[16];
   int64_t begun_ns;              /* before its lease began */
   trilha_deadline awaited_until; /* by a relay that is ending; zero before that */
-  char *report;                  /* of the lease and its message; owned, and only in the state committed */
+  char *report, *message;        /* as the producer passed them on; owned, and only in the state committed */
   trilha_deadline report_trusted_until;
 } trilha_relay_reservation;
 
@@ -441,6 +442,8 @@ bool trilha_relay_beats_steadily(trilha_relay *relay);
 void trilha_relay_follow_builds(trilha_relay *relay, trilha_outbox_store *store, trilha_builds_work work, bool steady);
 
 /* reservations.c */
+/* Closes a lane that its handler has settled. */
+void trilha_relay_close_settled_lane(trilha_sending *lane);
 /* Call it at the end of each turn. */
 void trilha_relay_update_offer(const trilha_relay_round *round);
 void trilha_relay_withdraw_offers(const trilha_relay_worker *worker);

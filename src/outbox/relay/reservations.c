@@ -7,8 +7,10 @@
  *   committed   the lane may be leased                            the worker takes the lease, and sends the message
  *   uncertain   likewise, but the commit may not be durable       the worker takes the lease, and gives the lane back
  *
- * The producer passes on the database's report of the lease and its message. The worker asks for a new report if that
- * one is missing or old, or if the commit is unconfirmed.
+ * The producer passes on the database's report of the lease, and its own copy of the message. The worker asks the
+ * database if either is missing, if the report is old or says so, or if the commit is unconfirmed.
+ *
+ * The handler may settle such a lane with its own commit. The message then needs no statement of the relay.
  *
  * A reservation keeps no room from a claim, so a producer that hangs delays nothing.
  *
@@ -67,18 +69,24 @@ int64_t trilha_relay_reserve(trilha_relay *relay, const char *destination, const
 }
 
 void trilha_relay_end_reservation(trilha_relay *relay, const char *destination, const char *message_id,
-                                  trilha_reservation_state next, const char *report) {
+                                  trilha_reservation_state next, const char *report, const char *message) {
   trilha_relay_reservation wanted = {0};
   if (!describe(relay, destination, message_id, &wanted)) return;
+  const bool copies = next == TRILHA_RESERVATION_COMMITTED && report != NULL && message != NULL;
+  char *own_report = copies ? strdup(report) : NULL, *own_message = copies ? strdup(message) : NULL; /* NULL: a read */
   pthread_mutex_lock(&relay->lock);
   trilha_relay_reservation *r = find(relay, &wanted);
   if (r != NULL && r->state == TRILHA_RESERVATION_PENDING) {
     r->state = next;
-    if (next == TRILHA_RESERVATION_COMMITTED && report != NULL) r->report = strdup(report); /* NULL costs a read */
+    r->report = own_report;
+    r->message = own_message;
+    own_report = own_message = NULL;
     if (next != TRILHA_RESERVATION_FREE) atomic_fetch_add(&relay->ended_reservations, 1);
     if (relay->worker_count > 0) trilha_relay_wake_worker(relay->workers);
   }
   pthread_mutex_unlock(&relay->lock);
+  free(own_report);
+  free(own_message);
 }
 
 /* --- the worker --------------------------------------------------------------------------------------------------- */
@@ -112,6 +120,14 @@ void trilha_relay_update_offer(const trilha_relay_round *round) {
   atomic_store(&round->worker->relay->offers[round - round->worker->rounds], offer);
 }
 
+/* A claim follows only if this lane may have kept another one waiting. The watch finds all others. */
+void trilha_relay_close_settled_lane(trilha_sending *lane) {
+  trilha_relay_round *round = lane->round;
+  if (!may_offer(round) || room_in(round) <= 0) trilha_relay_claim_soon(round);
+  round->settled_ms = trilha_clock_monotonic_ns() / 1000000;
+  trilha_relay_close_lane(lane);
+}
+
 void trilha_relay_withdraw_offers(const trilha_relay_worker *worker) {
   for (size_t i = 0; serves(worker) && i < worker->relay->options.transport_count; i++)
     atomic_store(&worker->relay->offers[i], 0);
@@ -141,6 +157,7 @@ static trilha_status adopt(trilha_relay_round *round, trilha_relay_reservation *
   if (transient && !has_expired) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && !transient) stop_offering(round, &own);
   free(r->report);
+  free(r->message);
   pthread_mutex_lock(&relay->lock);
   *r = (trilha_relay_reservation){.state = TRILHA_RESERVATION_FREE};
   atomic_fetch_sub(&relay->ended_reservations, 1);

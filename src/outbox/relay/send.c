@@ -425,6 +425,11 @@ void trilha_relay_arrived(trilha_sending *lane) {
   trilha_status status = lane->result.status;
   lane->envelope = (trilha_envelope){0}; /* nothing of a message is there when another begins */
   remove_call(round, lane);
+  if (lane->settled_by_handler) { /* so whatever went wrong afterwards changes nothing */
+    advance(lane, 1);
+    trilha_relay_close_settled_lane(lane);
+    return;
+  }
   if (TRILHA_FAULT("relay.send.after")) {
     status = TRILHA_UNAVAILABLE;
     trilha_error_clear(&lane->result.error);

@@ -25,6 +25,14 @@ bool trilha_sending_failed_before(const trilha_sending *sending) {
   return sending->at == 0 && sending->lease->failed_us != 0;
 }
 
+trilha_text trilha_sending_saved_lease(const trilha_sending *sending) {
+  return sending->saved_lease;
+}
+
+void trilha_sending_set_settled(trilha_sending *sending) {
+  sending->settled_by_handler = sending->saved_lease.data != NULL;
+}
+
 int64_t trilha_sending_id_revision(const trilha_sending *sending) {
   return sending->messages[sending->at].id_revision;
 }

@@ -21,6 +21,9 @@ bool trilha_sending_failed_before(const trilha_sending *sending);
 /* The moves whose handlers get its first message at another destination, separated by line feeds. Absent: there are
  * none. Call it inside begin. */
 trilha_text trilha_sending_elsewhere(const trilha_sending *sending);
+/* The argument of outbox_settle_saved, if a save in this process has just leased the lane with its message. Otherwise
+ * it is absent. Call it inside begin. */
+trilha_text trilha_sending_saved_lease(const trilha_sending *sending);
 /* The last correction of its first message before which this destination had refused every attempt; 0: there is none.
  * An idempotency key may change with it, because no earlier revision can have had an effect. Call it inside begin. */
 int64_t trilha_sending_id_revision(const trilha_sending *sending);
@@ -43,6 +46,8 @@ void trilha_sending_set_crashed(trilha_sending *sending);
 void trilha_sending_set_unreachable(trilha_sending *sending);
 /* The failure that follows is that of a handler in the application. */
 void trilha_sending_set_handler_failed(trilha_sending *sending);
+/* A transaction in which outbox_settle_saved returned true has committed. */
+void trilha_sending_set_settled(trilha_sending *sending);
 /* Copies the cause of the failure that follows, which may be NULL. */
 void trilha_sending_set_cause(trilha_sending *sending, const trilha_cause *cause);
 /* Whether the message waits for a free handler. */

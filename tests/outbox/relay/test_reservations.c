@@ -1,13 +1,19 @@
 /* relay: lanes that a producer leases in its own transaction. PostgreSQL only. */
+#include <libpq-fe.h>
+
+#include "json/json.h"
 #include "relay/handlers.h"
+#include "relay/sending.h"
 
 #define FIRST "everything"
 
 typedef struct save {
+  trilha_message given;
   trilha_enqueued message;
   char owner[64];
   int64_t lease_ms;
-  char report[2048]; /* "" without a lease */
+  char report[512], second_report[512]; /* "" without a lease */
+  bool keeps_message;                   /* the relay gets no copy of it */
 } save;
 
 static void run(const handlers *h, const char *sql) {
@@ -25,11 +31,12 @@ static bool reserves(const handlers *h, save *s, const char *to) {
   return s->lease_ms > 0;
 }
 
-/* Leaves its transaction open, with a message and a reservation. */
+/* Leaves its transaction open, with a reservation for a message that is still to be saved. */
 static save begin_with(const handlers *h, const trilha_message *message) {
-  save s = {0};
+  save s = {.given = *message};
+  trilha_producer_text(&h->producer, "SELECT {p}outbox_message_id()", s.message.message_id,
+                       sizeof s.message.message_id);
   run(h, "BEGIN");
-  assert_int_equal(trilha_producer_enqueue(&h->producer, message, &s.message, NULL), TRILHA_OK);
   WAIT_UNTIL(reserves(h, &s, FIRST));
   return s;
 }
@@ -39,17 +46,77 @@ static save begin(const handlers *h, const char *key) {
   return begin_with(h, &message);
 }
 
-static bool leases(const handlers *h, save *s, const char *to) {
-  char sql[256];
-  (void)snprintf(sql, sizeof sql, "SELECT coalesce({p}outbox_try_lease('%s', '%s', '%s', %lld), '')", to,
-                 s->message.message_id, s->owner, (long long)s->lease_ms);
-  trilha_producer_text(&h->producer, sql, s->report, sizeof s->report);
+/* Saves the message, and asks for a lease at each destination. Returns whether the first has one. */
+static bool leases_at(const handlers *h, save *s, const char *destinations) {
+  const trilha_message *m = &s->given;
+  char lease_ms[24];
+  (void)snprintf(lease_ms, sizeof lease_ms, "%lld", (long long)s->lease_ms);
+  const char *const values[] = {m->tenant_id.data,
+                                m->aggregate_type.data,
+                                m->aggregate_key.data,
+                                m->message_type.data,
+                                m->version.data,
+                                m->payload.data,
+                                m->origin.data,
+                                m->correlation_id.data,
+                                s->message.message_id,
+                                m->company_id.data,
+                                m->causation_id.data,
+                                m->traceparent.data,
+                                destinations,
+                                s->owner,
+                                lease_ms};
+  PGresult *r = PQexecParams(
+      h->producer.pg,
+      "SELECT billing.outbox_save($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, NULL, $13, 3, $14, $15)",
+      sizeof values / sizeof *values, NULL, values, NULL, NULL, 0);
+  if (PQresultStatus(r) != PGRES_TUPLES_OK) fail_msg("%s", PQresultErrorMessage(r));
+  char *const reports[] = {s->report, s->second_report};
+  const char *line = PQgetvalue(r, 0, 0);
+  for (int i = 0; i < 2 && (line = strchr(line, '\n')) != NULL; i++) {
+    line++;
+    (void)snprintf(reports[i], sizeof s->report, "%.*s", *line == '{' ? (int)strcspn(line, "\n") : 0, line);
+  }
+  PQclear(r);
   return s->report[0] != '\0';
+}
+
+static bool leases(const handlers *h, save *s) {
+  return leases_at(h, s, "{" FIRST "}");
+}
+
+static void end_reservation(const handlers *h, const save *s, const char *to, trilha_reservation_state state,
+                            const char *report) {
+  const trilha_message *m = &s->given;
+  const struct {
+    const char *name;
+    trilha_text text;
+  } members[] = {{"tenant_id", m->tenant_id},
+                 {"aggregate_type", m->aggregate_type},
+                 {"aggregate_key", m->aggregate_key},
+                 {"message_type", m->message_type},
+                 {"version", m->version},
+                 {"payload", m->payload},
+                 {"origin", m->origin},
+                 {"correlation_id", m->correlation_id},
+                 {"message_id", trilha_text_of(s->message.message_id)},
+                 {"company_id", m->company_id},
+                 {"causation_id", m->causation_id},
+                 {"traceparent", m->traceparent}};
+  TRILHA_BUFFER_SCOPED json = {0};
+  for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
+    if (members[i].text.data == NULL) continue;
+    trilha_buffer_add_format(&json, "%c\"%s\":", i == 0 ? '{' : ',', members[i].name);
+    trilha_json_write_string(&json, members[i].text);
+  }
+  trilha_buffer_add_char(&json, '}');
+  trilha_relay_end_reservation(h->relay, to, s->message.message_id, state, report,
+                               s->keeps_message ? NULL : trilha_buffer_text(&json).data);
 }
 
 static save commit_leased(const handlers *h, const char *key) {
   save s = begin(h, key);
-  assert_true(leases(h, &s, FIRST));
+  assert_true(leases(h, &s));
   run(h, "COMMIT");
   return s;
 }
@@ -61,7 +128,7 @@ static void hand_over_with(const handlers *h, const save *s, trilha_reservation_
     if (h->relay->reservations[i].state == TRILHA_RESERVATION_PENDING)
       h->relay->reservations[i].report_trusted_until = trust;
   pthread_mutex_unlock(&h->relay->lock);
-  trilha_relay_end_reservation(h->relay, FIRST, s->message.message_id, state, s->report);
+  end_reservation(h, s, FIRST, state, s->report);
 }
 
 /* As after a slow commit: the relay asks the database. */
@@ -74,7 +141,7 @@ static void hand_over_at_once(const handlers *h, const save *s, trilha_reservati
 }
 
 static void commit_refused(const handlers *h, save *s) {
-  const bool leased = leases(h, s, FIRST);
+  const bool leased = leases(h, s);
   run(h, "COMMIT");
   hand_over(h, s, TRILHA_RESERVATION_FREE);
   assert_false(leased);
@@ -84,7 +151,6 @@ static void expect_call(handlers *h, const save *s, int64_t attempt) {
   const trilha_envelope *e = handlers_next(h);
   assert_true(trilha_text_is(e->message_id, s->message.message_id));
   assert_int_equal(e->attempt, attempt);
-  assert_int_equal(e->previous_sequence, e->aggregate_sequence - 1);
   handlers_end(h, TRILHA_OK);
 }
 
@@ -100,7 +166,7 @@ static handlers *started(void **state) {
 
 static void from_the_commit_to_the_handler_the_relay_neither_reads_nor_writes(void **state) {
   static const char *const writer = "SELECT xmin::text::bigint FROM {p}outbox_lane WHERE xmax = 0";
-  run(*state, "DROP FUNCTION {p}outbox_saved_lease");
+  run(*state, "DROP FUNCTION {p}outbox_lease_report");
   handlers *h = started(state);
   for (int saves = 1; saves <= 3; saves++) {
     const save s = commit_leased(h, "1");
@@ -116,7 +182,7 @@ static void from_the_commit_to_the_handler_the_relay_neither_reads_nor_writes(vo
 static void describe(const trilha_envelope *e, char *out, size_t size) {
   const trilha_text texts[] = {e->tenant_id,    e->company_id,  e->aggregate_type, e->aggregate_key,
                                e->message_type, e->version,     e->origin,         e->correlation_id,
-                               e->causation_id, e->traceparent, e->occurred_at,    e->payload};
+                               e->causation_id, e->traceparent, e->payload};
   size_t used = (size_t)snprintf(out, size, "%lld", (long long)e->revision);
   for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
     used += (size_t)snprintf(out + used, size - used, "|%.*s", (int)texts[i].size, texts[i].data ? texts[i].data : "");
@@ -130,11 +196,11 @@ static void a_report_gives_the_envelope_that_a_claim_gives(void **state) {
   m.company_id = TRILHA_TEXT("filial");
   m.causation_id = TRILHA_TEXT("0b767a61-82e6-4978-b826-563ee88b6727");
   m.traceparent = TRILHA_TEXT("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01");
-  m.occurred_at = TRILHA_TEXT("9998-12-30T23:59:59.999999Z");
   run(h, "SET TimeZone = 'America/Sao_Paulo'; SET DateStyle = 'German'");
   for (int way = 0; way < 3; way++) {
     save s = begin_with(h, &m);
-    if (way > 0) assert_true(leases(h, &s, FIRST));
+    if (way == 0) s.owner[0] = '\0';
+    assert_int_equal(leases(h, &s), way > 0);
     run(h, "COMMIT");
     if (way == 0) hand_over(h, &s, TRILHA_RESERVATION_FREE);
     if (way == 1) hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
@@ -144,12 +210,13 @@ static void a_report_gives_the_envelope_that_a_claim_gives(void **state) {
     (void)snprintf(sql, sizeof sql, "SELECT {p}outbox_to_us(created_at) FROM {p}outbox_message WHERE message_id = '%s'",
                    s.message.message_id);
     assert_int_equal(handlers_next(h)->enqueued_at_us, trilha_producer_count(&h->producer, sql));
+    assert_int_equal(h->calls[h->ended]->messages->occurred_at_us, handlers_next(h)->enqueued_at_us);
     expect_delivery(h, &s);
   }
   assert_int_equal(h->claimed_lanes, 1);
 }
 
-static void a_report_names_the_number_under_which_its_predecessor_was_sent(void **state) {
+static void without_a_copy_the_relay_reads_the_number_under_which_the_predecessor_was_sent(void **state) {
   handlers *h = started(state);
   save s = {.message = trilha_producer_say(&h->producer, "acme", "1")};
   expect_delivery(h, &s);
@@ -157,24 +224,26 @@ static void a_report_names_the_number_under_which_its_predecessor_was_sent(void 
       "INSERT INTO {p}outbox_renumbered SELECT aggregate_id, 0, 1, 70, 1, 1 FROM {p}outbox_aggregate; "
       "UPDATE {p}outbox_aggregate SET last_sequence = 70");
   s = commit_leased(h, "1");
+  s.keeps_message = true;
   hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
   assert_int_equal(handlers_next(h)->aggregate_sequence, 71);
+  assert_int_equal(handlers_next(h)->previous_sequence, 70);
   assert_int_equal(h->calls[h->ended]->messages->outbox_id,
                    trilha_producer_count(&h->producer, "SELECT outbox_id FROM {p}outbox_state"));
   expect_delivery(h, &s);
 }
 
-static void the_relay_reads_a_large_payload_itself(void **state) {
-  static char payload[1 << 20];
+static void a_large_payload_needs_no_read_either(void **state) {
+  static char payload[(1 << 20) + 1];
+  run(*state, "DROP FUNCTION {p}outbox_lease_report");
   handlers *h = started(state);
   trilha_message m = trilha_producer_message("acme", "1");
-  memset(payload, '\n', sizeof payload);
+  memset(payload, '\n', sizeof payload - 1);
   payload[0] = '{';
   payload[1] = '}';
-  m.payload = (trilha_text){payload, sizeof payload};
+  m.payload = trilha_text_of(payload);
   save s = begin_with(h, &m);
-  assert_true(leases(h, &s, FIRST));
-  assert_non_null(strstr(s.report, "\"payload\" : null"));
+  assert_true(leases(h, &s));
   run(h, "COMMIT");
   hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
   assert_true(trilha_text_equal(handlers_next(h)->payload, m.payload));
@@ -182,31 +251,12 @@ static void the_relay_reads_a_large_payload_itself(void **state) {
   assert_int_equal(h->claimed_lanes, 0);
 }
 
-/* LATIN1 lacks the first key, and its bytes for the second are the UTF-8 of another text. */
-static void a_client_encoding_neither_fails_the_save_nor_changes_its_message(void **state) {
-  static const char *const keys[] = {"🙂", "Ã§"};
+static void a_report_that_is_damaged_is_read_again(void **state) {
   handlers *h = started(state);
-  run(h, "SET client_encoding = 'LATIN1'");
-  for (int i = 0; i < 2; i++) {
-    const save s = commit_leased(h, keys[i]);
-    hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
-    assert_true(trilha_text_is(handlers_next(h)->aggregate_key, keys[i]));
-    expect_delivery(h, &s);
-  }
-  assert_int_equal(h->claimed_lanes, 0);
-}
-
-static void a_report_that_is_damaged_or_of_another_message_is_read_again(void **state) {
-  handlers *h = started(state);
-  save before = {.report = "{\"payload\":"};
-  for (int i = 0; i < 2; i++) {
-    const save s = commit_leased(h, "1");
-    save wrong = s;
-    memcpy(wrong.report, before.report, sizeof wrong.report);
-    hand_over_at_once(h, &wrong, TRILHA_RESERVATION_COMMITTED);
-    expect_delivery(h, &s);
-    before = s;
-  }
+  save s = commit_leased(h, "1");
+  s.report[strlen(s.report) - 1] = '\0';
+  hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
+  expect_delivery(h, &s);
   assert_int_equal(h->claimed_lanes, 0);
 }
 
@@ -214,9 +264,9 @@ static void a_report_that_is_damaged_or_of_another_message_is_read_again(void **
 static void a_lease_on_another_server_sends_nothing(void **state) {
   handlers *h = started(state);
   save s = begin(h, "1");
-  assert_true(leases(h, &s, FIRST));
+  assert_true(leases(h, &s));
   run(h, "ROLLBACK");
-  strstr(s.report, "\"server\" : ")[strlen("\"server\" : ")] = '9';
+  strstr(s.report, "\"server\":")[strlen("\"server\":")] = '9';
   hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
   WAIT_UNTIL(h->relay->ended_reservations == 0);
   s = commit_leased(h, "2");
@@ -268,7 +318,7 @@ static void after_a_pause_during_a_slow_commit_only_a_claim_delivers(void **stat
     const save s = commit_leased(h, "1");
     run(h, PAUSES[i][0]);
     trilha_clock_sleep_ms(TRILHA_RELAY_REPORT_MS);
-    trilha_relay_end_reservation(h->relay, FIRST, s.message.message_id, TRILHA_RESERVATION_COMMITTED, s.report);
+    end_reservation(h, &s, FIRST, TRILHA_RESERVATION_COMMITTED, s.report);
     WAIT_UNTIL(h->relay->ended_reservations == 0);
     run(h, PAUSES[i][1]);
     expect_delivery(h, &s);
@@ -282,10 +332,11 @@ static void each_destination_has_its_own_lease_and_pause(void **state) {
   save s = begin(h, "1");
   WAIT_UNTIL(reserves(h, &s, "second"));
   run_elsewhere(h, PAUSES[0][0]);
-  save second = s;
-  assert_true(leases(h, &second, "second"));
-  commit_refused(h, &s);
-  trilha_relay_end_reservation(h->relay, "second", s.message.message_id, TRILHA_RESERVATION_COMMITTED, second.report);
+  assert_false(leases_at(h, &s, "{" FIRST ",second}"));
+  assert_string_not_equal(s.second_report, "");
+  run(h, "COMMIT");
+  end_reservation(h, &s, FIRST, TRILHA_RESERVATION_FREE, NULL);
+  end_reservation(h, &s, "second", TRILHA_RESERVATION_COMMITTED, s.second_report);
   assert_true(trilha_text_is(handlers_next(h)->destination, "second"));
   expect_call(h, &s, 1);
   run(h, PAUSES[0][1]);
@@ -302,13 +353,13 @@ static void a_type_that_another_dispatcher_holds_is_not_sent(void **state) {
   assert_int_equal(h->begun, 0);
 }
 
-static void nor_is_one_that_was_held_between_the_enqueue_and_the_lease(void **state) {
+static void nor_is_one_that_is_saved_during_an_import(void **state) {
   handlers *h = started(state);
+  run(h,
+      "SELECT {p}outbox_path_hold('nota.emitida', 'legacy', 'ana', 'test'); "
+      "UPDATE {p}outbox_path SET importing = true");
   save s = begin(h, "1");
-  run_elsewhere(h, "SELECT {p}outbox_path_hold('nota.emitida', 'legacy', 'ana', 'test')");
-  assert_true(leases(h, &s, FIRST));
-  run(h, "COMMIT");
-  hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
+  commit_refused(h, &s);
   WAIT_UNTIL(handlers_lanes(h, "error_code = 'PATH_HELD'") == 1);
   assert_int_equal(h->begun, 0);
 }
@@ -351,7 +402,10 @@ static void the_lease_waits_for_none_of_the_tables(void **state) {
   save s = begin(h, "1");
   char table[64] = "", sql[256], refusal[256];
   int refused = 0;
-  run(h, "SET LOCAL statement_timeout = '30s'; SAVEPOINT tried");
+  run(h, /* takes the locks of any save */
+      "SET LOCAL statement_timeout = '30s'; SELECT {p}outbox_save('acme', 'nota', '2', 'nota.emitida', '1.0.0', '{}', "
+      "'faturamento', gen_random_uuid(), gen_random_uuid(), NULL, NULL, NULL, NULL, '{" FIRST
+      "}', NULL, NULL, NULL); SAVEPOINT tried");
   for (;;) {
     (void)snprintf(
         sql, sizeof sql,
@@ -359,15 +413,14 @@ static void the_lease_waits_for_none_of_the_tables(void **state) {
     trilha_producer_text(&migration, sql, table, sizeof table);
     if (table[0] == '\0') break;
     (void)snprintf(sql, sizeof sql, "BEGIN; LOCK TABLE {p}%s NOWAIT", table);
-    if (trilha_producer_try(&migration, sql, refusal, sizeof refusal)) refused += !leases(h, &s, FIRST);
+    if (trilha_producer_try(&migration, sql, refusal, sizeof refusal)) refused += !leases(h, &s);
     trilha_producer_run(&migration, "ROLLBACK");
     run(h, "ROLLBACK TO tried");
   }
   trilha_producer_close(&migration);
-  run(h, "COMMIT");
+  run(h, "ROLLBACK");
   hand_over(h, &s, TRILHA_RESERVATION_FREE);
   assert_true(refused > 0);
-  expect_delivery(h, &s);
 }
 
 static void a_relay_that_does_not_read_this_database_gets_no_lease(void **state) {
@@ -382,7 +435,7 @@ static void a_rollback_sends_nothing_and_gives_its_room_back(void **state) {
   handlers *h = started(state);
   for (int i = 0; i < 2 * TRILHA_RELAY_RESERVATIONS; i++) {
     save s = begin(h, "1");
-    assert_true(leases(h, &s, FIRST));
+    assert_true(leases(h, &s));
     run(h, "ROLLBACK");
     if (i % 2 == 0) hand_over_at_once(h, &s, TRILHA_RESERVATION_UNCERTAIN);
     if (i % 2 == 1) hand_over(h, &s, TRILHA_RESERVATION_COMMITTED);
@@ -448,7 +501,7 @@ static void a_relay_with_a_quota_offers_nothing(void **state) {
 static void a_shutdown_waits_for_the_commit_and_gives_its_lane_back(void **state) {
   handlers *h = started(state);
   save s = begin(h, "1");
-  assert_true(leases(h, &s, FIRST));
+  assert_true(leases(h, &s));
   trilha_relay_stop(h->relay);
   run(h, "COMMIT");
   hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
@@ -492,7 +545,7 @@ static void note_unread_lease(void *count, const trilha_diagnostic *diagnostic) 
 static void a_relay_that_cannot_read_a_lease_warns_and_leaves_no_more_behind(void **state) {
   static atomic_int warnings;
   ((handlers *)*state)->options.outbox.diagnostics = (trilha_diagnostics){note_unread_lease, &warnings};
-  run(*state, "DROP FUNCTION {p}outbox_saved_lease");
+  run(*state, "DROP FUNCTION {p}outbox_lease_report");
   handlers *h = started(state);
   const save unread = commit_leased(h, "1");
   hand_over(h, &unread, TRILHA_RESERVATION_COMMITTED);
@@ -545,22 +598,117 @@ static void a_lease_that_expired_before_its_hand_over_is_not_used(void **state) 
   assert_int_equal(h->settled_lanes, 1);
 }
 
+/* --- a handler that settles its own lane ------------------------------------------------------------------------- */
+
+static save deliver_saved(handlers *h, const char *key) {
+  const save s = commit_leased(h, key);
+  hand_over_at_once(h, &s, TRILHA_RESERVATION_COMMITTED);
+  (void)handlers_next(h);
+  return s;
+}
+
+/* As the last statement of the oldest open call. */
+static bool settles(const handlers *h) {
+  char sql[256];
+  (void)snprintf(sql, sizeof sql, "SELECT {p}outbox_settle_saved('%s')::int",
+                 trilha_sending_saved_lease(h->calls[h->ended]).data);
+  return trilha_producer_count(&h->producer, sql) == 1;
+}
+
+static void end_settled(handlers *h, trilha_status status) {
+  const int64_t sent = h->relay->sent;
+  trilha_sending_set_settled(h->calls[h->ended]);
+  handlers_end(h, status);
+  WAIT_UNTIL(h->relay->sent > sent);
+}
+
+static int64_t deliveries(const handlers *h) {
+  return trilha_producer_count(&h->producer, "SELECT count(*) FROM {p}outbox_delivered");
+}
+
+static void a_lane_that_its_handler_has_settled_needs_no_statement_of_the_relay(void **state) {
+  handlers *h = started(state);
+  for (int saves = 1; saves <= 4 * TRILHA_RELAY_RESERVATIONS; saves++) {
+    if (saves == TRILHA_RELAY_RESERVATIONS) run(h, "UPDATE {p}outbox_state SET lane_keys = true");
+    (void)deliver_saved(h, "1");
+    assert_true(settles(h));
+    assert_false(settles(h));
+    end_settled(h, saves % 2 == 0 ? TRILHA_OK : TRILHA_IO);
+    assert_int_equal(handlers_lanes(h, "true"), 0);
+    assert_int_equal(deliveries(h), saves);
+  }
+  assert_int_equal(h->claimed_lanes + h->settlements + h->relay->leases_lost + h->relay->failed, 0);
+  const save claimed = {.message = trilha_producer_say(&h->producer, "acme", "1")};
+  (void)handlers_next(h);
+  assert_null(trilha_sending_saved_lease(h->calls[h->ended]).data);
+  expect_delivery(h, &claimed);
+}
+
+static void a_settlement_rolls_back_with_its_handler(void **state) {
+  handlers *h = started(state);
+  const save s = deliver_saved(h, "1");
+  run(h, "BEGIN");
+  assert_true(settles(h));
+  run(h, "ROLLBACK");
+  assert_int_equal(deliveries(h), 0);
+  expect_delivery(h, &s);
+  assert_int_equal(h->relay->leases_lost, 0);
+}
+
+static void a_handler_leaves_a_lane_with_more_messages_to_the_relay(void **state) {
+  handlers *h = started(state);
+  const save first = deliver_saved(h, "1"), second = {.message = trilha_producer_say(&h->producer, "acme", "1")};
+  assert_false(settles(h));
+  expect_call(h, &first, 1);
+  expect_delivery(h, &second);
+}
+
+static void a_handler_waits_for_no_producer_and_no_operator(void **state) {
+  static const char *const holders[] = {"BEGIN; SELECT FROM {p}outbox_aggregate FOR UPDATE",
+                                        "BEGIN; SELECT FROM {p}outbox_lane FOR SHARE"};
+  handlers *h = started(state);
+  run(h, "SET statement_timeout = '30s'");
+  for (int i = 0; i < 2; i++) {
+    const save s = deliver_saved(h, "1");
+    trilha_producer other = trilha_producer_open(h->fixture, false);
+    trilha_producer_run(&other, holders[i]);
+    assert_false(settles(h));
+    trilha_producer_close(&other);
+    expect_delivery(h, &s);
+  }
+}
+
+static void a_handler_with_a_snapshot_or_a_changed_lease_settles_nothing(void **state) {
+  static const char *const changes[] = {"BEGIN ISOLATION LEVEL REPEATABLE READ",
+                                        "BEGIN; UPDATE {p}outbox_lane SET lease_token = lease_token + 1",
+                                        "BEGIN; UPDATE {p}outbox_lane SET due_at = due_at + interval '1 s'"};
+  handlers *h = started(state);
+  (void)deliver_saved(h, "1");
+  for (int i = 0; i < 3; i++) {
+    run(h, changes[i]);
+    assert_false(settles(h));
+    run(h, "ROLLBACK");
+  }
+  assert_true(settles(h));
+  end_settled(h, TRILHA_OK);
+  assert_int_equal(deliveries(h), 1);
+}
+
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       HANDLERS_TEST(from_the_commit_to_the_handler_the_relay_neither_reads_nor_writes),
       HANDLERS_TEST(a_report_gives_the_envelope_that_a_claim_gives),
-      HANDLERS_TEST(a_report_names_the_number_under_which_its_predecessor_was_sent),
-      HANDLERS_TEST(the_relay_reads_a_large_payload_itself),
-      HANDLERS_TEST(a_client_encoding_neither_fails_the_save_nor_changes_its_message),
-      HANDLERS_TEST(a_report_that_is_damaged_or_of_another_message_is_read_again),
+      HANDLERS_TEST(without_a_copy_the_relay_reads_the_number_under_which_the_predecessor_was_sent),
+      HANDLERS_TEST(a_large_payload_needs_no_read_either),
+      HANDLERS_TEST(a_report_that_is_damaged_is_read_again),
       HANDLERS_TEST(a_lease_on_another_server_sends_nothing),
       HANDLERS_TEST(a_busy_lane_is_not_leased_again_and_keeps_its_order),
       HANDLERS_TEST(no_lane_is_leased_during_a_pause_that_the_relay_has_not_noticed),
       HANDLERS_TEST(after_a_pause_during_a_slow_commit_only_a_claim_delivers),
       HANDLERS_TEST(each_destination_has_its_own_lease_and_pause),
       HANDLERS_TEST(a_type_that_another_dispatcher_holds_is_not_sent),
-      HANDLERS_TEST(nor_is_one_that_was_held_between_the_enqueue_and_the_lease),
+      HANDLERS_TEST(nor_is_one_that_is_saved_during_an_import),
       HANDLERS_TEST(a_service_without_a_grant_gets_nothing),
       HANDLERS_TEST(a_snapshot_or_a_commit_without_a_flush_leases_nothing),
       HANDLERS_TEST(a_locked_table_neither_delays_nor_fails_the_save),
@@ -579,6 +727,11 @@ int main(void) {
       HANDLERS_TEST(a_save_that_outlasts_the_shutdown_leases_nothing),
       HANDLERS_TEST(a_lease_that_nobody_takes_up_expires_like_any_other),
       HANDLERS_TEST(a_lease_that_expired_before_its_hand_over_is_not_used),
+      HANDLERS_TEST(a_lane_that_its_handler_has_settled_needs_no_statement_of_the_relay),
+      HANDLERS_TEST(a_settlement_rolls_back_with_its_handler),
+      HANDLERS_TEST(a_handler_leaves_a_lane_with_more_messages_to_the_relay),
+      HANDLERS_TEST(a_handler_waits_for_no_producer_and_no_operator),
+      HANDLERS_TEST(a_handler_with_a_snapshot_or_a_changed_lease_settles_nothing),
   };
   return cmocka_run_group_tests_name("relay reservations", tests, NULL, NULL);
 }

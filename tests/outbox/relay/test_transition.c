@@ -476,17 +476,19 @@ static void a_lane_that_a_save_has_leased_waits_like_any_other(void **state) {
   world *w = *state;
   const build *b = rename_with_backlog(w, NULL);
   const process p = start(w, b, "b");
-  char owner[64], sql[256], report[2048];
+  static const char id[] = "0b767a61-82e6-4978-b826-563ee88b6727";
+  char owner[64], sql[512], report[512];
   int64_t lease_ms = 0;
   trilha_producer_run(&w->producer, "BEGIN");
-  const trilha_enqueued saved = enqueue_in(&w->producer, PLACED, "k");
-  WAIT_UNTIL((lease_ms = trilha_relay_reserve(p.relay, "b", saved.message_id, owner, sizeof owner)) > 0);
-  (void)snprintf(sql, sizeof sql, "SELECT {p}outbox_try_lease('b', '%s', '%s', %lld)", saved.message_id, owner,
-                 (long long)lease_ms);
+  WAIT_UNTIL((lease_ms = trilha_relay_reserve(p.relay, "b", id, owner, sizeof owner)) > 0);
+  (void)snprintf(sql, sizeof sql,
+                 "SELECT split_part({p}outbox_save('acme', 'nota', 'k', '%s', '1.0.0', '{}', 'faturamento', '%s', "
+                 "'%s', NULL, NULL, NULL, NULL, '{b}', 1, '%s', %lld), chr(10), 2)",
+                 PLACED, id, id, owner, (long long)lease_ms);
   trilha_producer_text(&w->producer, sql, report, sizeof report);
-  assert_string_not_equal(report, "");
+  assert_non_null(strstr(report, "\"is_plain\":false"));
   trilha_producer_run(&w->producer, "COMMIT");
-  trilha_relay_end_reservation(p.relay, "b", saved.message_id, TRILHA_RESERVATION_COMMITTED, report);
+  trilha_relay_end_reservation(p.relay, "b", id, TRILHA_RESERVATION_COMMITTED, report, NULL);
   WAIT_UNTIL(count(w, "outbox_lane WHERE error_code = 'HANDLER_MOVING'") == 1);
   stop(p);
   assert_int_equal(w->calls.size, 0);

@@ -91,6 +91,11 @@ internal sealed class Dispatcher(
     {
         var destination = receiver.Destination;
         Failure? failure = null;
+        // A middleware or a guest may fail after the commit, and then gets a retry.
+        message
+            .Lease
+            ?.EndsWithCommit =
+                destination.Module.Middleware.Count == 0 && !receiver.Guests.Exists(guest => guest.Takes(message));
         try
         {
             await slot.EnterAsync().ConfigureAwait(false);
@@ -122,6 +127,8 @@ internal sealed class Dispatcher(
             if (failure.Code == "HANDLER_TIMED_OUT" && !stopping.IsCancellationRequested)
                 host.Logger.HandlerTimedOut(destination.Name, message.Name, message.MessageId, message.Origin);
         }
+        if (message.Lease is { IsSettled: true })
+            handle.NoteSettled(id);
         handle.Acknowledge(id, failure);
     }
 

@@ -138,12 +138,24 @@ internal sealed class RelayService(
         string destination,
         Guid messageId
     ) =>
-        RelaysOf(module, connection) is [{ Id: > 0 and var id }]
-            ? started!.Handle.Reserve(id, destination, messageId.ToString())
+        RelaysOf(module, connection) is [{ Id: > 0 and var id } outbox]
+        && outbox.Receivers.TryGetValue(destination, out var receiver)
+        && started!.Handle.Reserve(id, destination, messageId.ToString()) is { } lane
+            ? lane with
+            {
+                NeedsPrevious = receiver
+                    .Guests.Append(receiver.Destination)
+                    .Any(each => each.IsOrdered || each.Transport is not null),
+            }
             : null;
 
-    public void EndReservation(LaneReservation lane, string? report, bool mayBeLeased, bool isCommitted) =>
-        started!.Handle.EndReservation(lane, report, mayBeLeased, isCommitted);
+    public void EndReservation(
+        LaneReservation lane,
+        string? report,
+        string? message,
+        bool mayBeLeased,
+        bool isCommitted
+    ) => started!.Handle.EndReservation(lane, report, message, mayBeLeased, isCommitted);
 
     public bool HasWebhook(string destination) => options.Value.Webhooks.ContainsKey(destination);
 

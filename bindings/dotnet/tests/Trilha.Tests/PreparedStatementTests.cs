@@ -14,7 +14,7 @@ public sealed class PreparedStatementTests : IDisposable
     {
         await using var app = NewApp();
         await SaveManyAsync(app, async);
-        Assert.Contains(Prepared(app.Db()), statement => statement.Contains("outbox_enqueue"));
+        Assert.Contains(Prepared(app.Db()), statement => statement.Contains("outbox_save"));
         Assert.Equal(2, await proxy.CountAsync(() => app.Db().Save(Order.Approved("a"), async)));
         proxy.CutNext(Cut.AfterCommit);
         await app.Db().Save(Order.Approved("b"), async);

@@ -1,3 +1,4 @@
+using System.Reflection;
 using Dapper;
 using Npgsql;
 
@@ -11,10 +12,10 @@ public sealed class SaveLeaseTests : IDisposable
     internal const string RecordLeases = """
         CREATE TABLE saved_leases (id serial, key text);
         CREATE FUNCTION record_lease() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
-            IF current_query() LIKE '%outbox_try_lease%' THEN INSERT INTO public.saved_leases (key) VALUES (NEW.aggregate_key); END IF;
+            IF NEW.state = 'L' THEN INSERT INTO public.saved_leases (key) VALUES (NEW.aggregate_key); END IF;
             RETURN NULL;
         END $$;
-        CREATE TRIGGER recorded AFTER UPDATE ON outbox_purchasing.outbox_lane FOR EACH ROW EXECUTE FUNCTION record_lease()
+        CREATE TRIGGER recorded AFTER INSERT ON outbox_purchasing.outbox_lane FOR EACH ROW EXECUTE FUNCTION record_lease()
         """;
 
     private readonly PostgresProxy proxy = new(TestDatabase.Server);
@@ -58,6 +59,74 @@ public sealed class SaveLeaseTests : IDisposable
             return app.Calls.Last().Context.CompanyId is null;
         });
         AssertHandledOnce(app);
+    }
+
+    [Fact]
+    public async Task The_handler_of_a_lone_message_settles_its_lane_with_its_own_commit()
+    {
+        await using var app = await StartAsync(new(Store.Postgres));
+        await UntilSettledByHandlerAsync(app);
+        AssertHandledOnce(app);
+        Assert.Empty(app.Database.Query("SELECT 1 FROM outbox_purchasing.outbox_lane"));
+        Assert.DoesNotContain(app.Log, line => line.Contains("lease_lost"));
+    }
+
+    [Fact]
+    public async Task A_middleware_that_fails_after_the_commit_still_gets_its_retry()
+    {
+        await using var app = await StartAsync(new(Store.Postgres) { Budget = t => t.Use<FailsAfterCommit>() });
+        for (var saves = 0; saves < 3; saves++)
+            await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved($"fails {note}")));
+        Assert.Equal(app.Orders.Count(note => note.StartsWith("fails")), app.Events.Count(each => each == "retried"));
+        AssertHandledOnce(app);
+    }
+
+    [Fact]
+    public async Task A_deferred_check_of_a_handler_does_not_deadlock_with_a_producer()
+    {
+        await using var app = await StartAsync(new(Store.Postgres));
+        await UntilSettledByHandlerAsync(app);
+        app.Database.Query(
+            """
+            CREATE FUNCTION await_producer() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END $$;
+            CREATE CONSTRAINT TRIGGER late AFTER INSERT ON reservations INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION await_producer()
+            """
+        );
+        using NpgsqlConnection producer = new(app.Database.ConnectionString);
+        producer.Open();
+        await UntilLeasedAsync(app, 1, async note =>
+        {
+            using var open = producer.BeginTransaction();
+            producer.Execute("SELECT pg_advisory_xact_lock(1)");
+            await app.Db().Save(Order.Approved(note));
+            await app.UntilAsync(() =>
+                producer.ExecuteScalar<bool>(
+                    "SELECT count(*) > 0 FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))"
+                )
+            );
+            producer.Execute("SELECT FROM outbox_purchasing.outbox_aggregate FOR UPDATE NOWAIT");
+        });
+        AssertHandledOnce(app);
+    }
+
+    [Fact]
+    public async Task An_ordered_inbox_gets_each_leased_message_with_its_predecessor()
+    {
+        await using var app = await StartAsync(new(Store.Postgres) { Budget = t => t.UseOrderedInbox() });
+        for (var saves = 0; saves < 3; saves++)
+        {
+            await UntilLeasedAsync(app, 1, note =>
+            {
+                var db = app.Db();
+                db.Enqueue(new Approved(note), new AggregateKey("order", "same"));
+                return db.Save(new Order { Name = note });
+            });
+        }
+        var previous = typeof(MessageContext).GetProperty(
+            "PreviousSequence",
+            BindingFlags.Instance | BindingFlags.NonPublic
+        )!;
+        Assert.All(app.Calls, call => Assert.Equal(call.Context.Sequence - 1, previous.GetValue(call.Context)));
     }
 
     [Fact]
@@ -120,9 +189,17 @@ public sealed class SaveLeaseTests : IDisposable
 
         // As if the duty had ended between the save's two round trips.
         using NpgsqlConnection saver = new(app.Database.ConnectionString + app.Settings);
-        Assert.Null(
+        saver.Open();
+        using var undone = saver.BeginTransaction();
+        var owner = app.Database.Query("SELECT worker FROM outbox_purchasing.outbox_worker")[0];
+        Assert.EndsWith(
+            "\nInstalled",
             saver.ExecuteScalar<string>(
-                "SELECT outbox_purchasing.outbox_try_lease('budget', gen_random_uuid(), 'any', 1000)"
+                """
+                SELECT outbox_purchasing.outbox_save('default', 'order', 'new', @type, '1.0.0', '{}', 'purchasing',
+                    gen_random_uuid(), gen_random_uuid(), NULL, NULL, NULL, NULL, '{budget}', 1, @owner, 1000)
+                """,
+                new { type = app.Calls.Last().Context.Name, owner }
             )
         );
     }
@@ -154,6 +231,17 @@ public sealed class SaveLeaseTests : IDisposable
             return LeasesOf(app) == before + leases;
         });
 
+    // A connection's first delivery, and a handler's, write the inbox's row first.
+    private static Task UntilSettledByHandlerAsync(App app) =>
+        app.UntilAsync(async () =>
+        {
+            await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved(note)));
+            return app.Database.Query(
+                "SELECT 1 FROM outbox_purchasing.outbox_delivery d JOIN outbox_budget.inbox_message i ON i.xmin = d.xmin"
+            )
+                is [_, ..];
+        });
+
     private static void AssertHandledOnce(App app)
     {
         Assert.Equal(app.Orders, app.Reservations);
@@ -162,5 +250,17 @@ public sealed class SaveLeaseTests : IDisposable
             app.Calls.Where(call => call.Context.Destination == "budget").Select(call => call.Note)
         );
         Assert.All(app.Calls, call => Assert.Equal(1, call.Context.Attempt));
+    }
+
+    private sealed class FailsAfterCommit(App app) : IMessageMiddleware
+    {
+        public async Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken)
+        {
+            await next();
+            if (context.Attempt > 1)
+                app.Events.Enqueue("retried");
+            else if (context.Read<Approved>().Note.StartsWith("fails"))
+                throw new InvalidOperationException("after the commit");
+        }
     }
 }

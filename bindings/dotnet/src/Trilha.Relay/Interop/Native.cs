@@ -84,7 +84,8 @@ internal static unsafe partial class Native
         public nint traceparent;
         public ulong publish_token;
         public byte failed_before;
-        public nint elsewhere;
+        public nint elsewhere,
+            lease;
     }
 
     [StructLayout(LayoutKind.Sequential)]
@@ -148,6 +149,9 @@ internal static unsafe partial class Native
     [LibraryImport(Library)]
     public static partial void trilha_async_wake_relay(RelayHandle handle, long id);
 
+    [LibraryImport(Library)]
+    public static partial void trilha_async_note_settled(RelayHandle handle, ulong delivery);
+
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
     public static partial long trilha_async_reserve_lane(
         RelayHandle handle,
@@ -165,6 +169,7 @@ internal static unsafe partial class Native
         string destination,
         string messageId,
         string? report,
+        string? message,
         [MarshalAs(UnmanagedType.U1)] bool mayBeLeased,
         [MarshalAs(UnmanagedType.U1)] bool committed
     );

@@ -169,7 +169,13 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         return lane;
     }
 
-    public void EndReservation(LaneReservation lane, string? report, bool mayBeLeased, bool isCommitted) =>
+    public void EndReservation(
+        LaneReservation lane,
+        string? report,
+        string? message,
+        bool mayBeLeased,
+        bool isCommitted
+    ) =>
         IfOpen(() =>
             Native.trilha_async_end_reservation(
                 this,
@@ -177,6 +183,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
                 lane.Destination,
                 lane.MessageId,
                 report,
+                message,
                 mayBeLeased,
                 isCommitted
             )
@@ -186,6 +193,8 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         IfOpen(() => Native.trilha_async_shutdown(this, (uint)drain.TotalMilliseconds));
 
     public void NoteCrash() => IfOpen(() => Native.trilha_async_note_crash(this));
+
+    public void NoteSettled(ulong delivery) => IfOpen(() => Native.trilha_async_note_settled(this, delivery));
 
     public void Withdraw(ulong delivery) => IfOpen(() => _ = Native.trilha_async_withdraw(this, delivery, null));
 
@@ -320,6 +329,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
             Credential = envelope->credential.OrNull,
             Payload = envelope->payload.Bytes.ToArray(),
             Source = schema,
+            Lease = Marshal.PtrToStringUTF8(item->lease) is { } lease ? new(schema, lease) : null,
             Elsewhere = Marshal.PtrToStringUTF8(item->elsewhere)?.Split('\n') ?? [],
         };
     }

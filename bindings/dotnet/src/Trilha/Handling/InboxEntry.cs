@@ -26,7 +26,7 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
 
     /// <summary>Whether the inbox should be asked about it before its turn.</summary>
     public static bool IsWorthAsking(Destination destination, MessageContext message) =>
-        !message.IsJustSaved && MayBeLate(destination, message, ifUnknown: true);
+        message.Lease is null && MayBeLate(destination, message, ifUnknown: true);
 
     /// <summary>A retry could repeat the effect, so the message becomes a dead letter.</summary>
     public static MessageRejectedException EndedWithoutRow(Exception cause) =>
@@ -64,7 +64,7 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
         var database = session.Connection.ConnectionString;
         if (
             isOffered
-            && (message.IsJustSaved || message.LackingIn == database)
+            && (message.Lease is not null || message.LackingIn == database)
             && MayBeLate(destination, message, ifUnknown: false)
         )
         {

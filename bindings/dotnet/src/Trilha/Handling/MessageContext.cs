@@ -104,8 +104,8 @@ public sealed class MessageContext
     /// <summary>Whether it was due later than its enqueue.</summary>
     internal bool IsDelayed { get; init; }
 
-    /// <summary>Whether this process has just saved it, so that no inbox has it. The relay sets it before the delivery starts.</summary>
-    internal bool IsJustSaved { get; set; }
+    /// <summary>Its lane's lease, if this process has just saved it. No inbox has it then.</summary>
+    internal SavedLease? Lease { get; init; }
 
     /// <summary>The connection string of the database whose inbox lacked it when an earlier delivery asked.</summary>
     internal string? LackingIn { get; set; }

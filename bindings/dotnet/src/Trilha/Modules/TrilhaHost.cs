@@ -18,7 +18,7 @@ internal interface IRelay
     /// <summary>Returns null unless the save may lease this lane.</summary>
     LaneReservation? Reserve(ModuleDefinition module, DbConnection connection, string destination, Guid messageId);
 
-    void EndReservation(LaneReservation lane, string? report, bool mayBeLeased, bool isCommitted);
+    void EndReservation(LaneReservation lane, string? report, string? message, bool mayBeLeased, bool isCommitted);
 
     bool HasWebhook(string destination);
 

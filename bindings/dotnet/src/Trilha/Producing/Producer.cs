@@ -36,15 +36,31 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
             .SharedOutboxes.Former.RequireDeliveredAsync(session, Module, outgoing.Messages)
             .ConfigureAwait(false);
         var needsMark = record is not null && events.Count > 0 && end != WriteEnd.Commit;
-        var request = RequestFor(session, outgoing) with
+        var (database, rights) = (
+            session.Connection.ConnectionString,
+            SaveRoutines.RightsOf(session.Connection, Module.Schema)
+        );
+        var request = RequestFor(session, outgoing, rights) with
         {
             Mark = needsMark ? TransactionRecord.NewMark() : null,
             ReleasesSavepoint = end == WriteEnd.ReleaseSavepoint,
             ProbesReport = end == WriteEnd.Commit && !TransactionReport.IsOffered(session.Connection, Module.Schema),
         };
         record?.Involve(this, enqueues: outgoing.Messages.Count > 0);
-        var result = await session.Dialect.WriteAsync(session, request).ConfigureAwait(false);
-        Module.Checks.NoteRoutes(Host.Logger, session.Connection, request.Routes.Zip(result.Routes));
+        WriteResult result;
+        try
+        {
+            result = await session.Dialect.WriteAsync(session, request).ConfigureAwait(false);
+        }
+        catch (TrilhaException error) when (error.Code is "OUTBOX_NOT_INSTALLED" or "DATABASE_ERROR")
+        {
+            // An older backup may have been restored, or the role has changed.
+            SaveRoutines.Note(database, Module.Schema, SaveRights.None);
+            throw;
+        }
+        Module.Checks.NoteRoutes(Host.Logger, session.Connection, request.CheckedRoutes.Zip(result.Routes));
+        if (result.FoundSave)
+            SaveRoutines.Note(database, Module.Schema, SaveRights.Save);
         if (result.FoundReport)
             TransactionReport.NoteOffer(session.Connection, Module.Schema, isOffered: true);
         Host.Recorder?.Add(Module, outgoing.Messages);
@@ -65,22 +81,25 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         await Host
             .SharedOutboxes.Former.RequireDeliveredAsync(session, Module, outgoing.Messages)
             .ConfigureAwait(false);
-        var request = RequestFor(session, outgoing);
+        SaveRoutines.Note(session.Connection.ConnectionString, Module.Schema, report.Rights);
+        var request = RequestFor(session, outgoing, report.Rights);
         FinalWrite write = new(new(request, selectsState: false), Module.Schema, report, session.CancellationToken)
         {
             Leases =
-                report.MayLease && request is { Immediate: [var only], Delayed: [] } && Host.Relay is { } relay
-                    ? new(relay, Module, only)
+                report.Rights == SaveRights.Lease
+                && request is { Immediate: [var only], Delayed: [], SavedRoutes: { } routes }
+                && Host.Relay is { } relay
+                    ? new(relay, Module, only, routes)
                     : null,
             RoutesChecked = states =>
-                Module.Checks.NoteRoutes(Host.Logger, session.Connection, request.Routes.Zip(states)),
+                Module.Checks.NoteRoutes(Host.Logger, session.Connection, request.CheckedRoutes.Zip(states)),
         };
         record.Involve(this, enqueues: outgoing.Messages.Count > 0);
         record.WriteAtCommit(write, events);
         await PlanCache.KeepAsync(session, report.BackendId).ConfigureAwait(false);
     }
 
-    private WriteRequest RequestFor(Session session, Outgoing outgoing)
+    private WriteRequest RequestFor(Session session, Outgoing outgoing, SaveRights rights)
     {
         var messages = outgoing.Messages;
         var immediate = messages.FindAll(message => message.Headers.DueAt is null);
@@ -96,7 +115,12 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
                     .ThenBy(message => message.Aggregate.Key, StringComparer.Ordinal),
             ];
         }
-        var routes = Module.Checks.RoutesToCheck(session.Connection, messages);
-        return new(Module, routes, immediate, delayed, outgoing.Audit) { RootRows = outgoing.RootRows };
+        var saves = rights != SaveRights.None && immediate.Count > 0;
+        var routes = Module.Checks.RoutesToCheck(session.Connection, saves ? delayed : messages);
+        return new(Module, routes, immediate, delayed, outgoing.Audit)
+        {
+            RootRows = outgoing.RootRows,
+            SavedRoutes = saves ? Module.Checks.RoutesOf(immediate) : null,
+        };
     }
 }

@@ -48,21 +48,12 @@ internal sealed class ProducerChecks(ModuleDefinition module)
         }
     }
 
-    /// <summary>The routes of these messages that have not been seen lately in this database.</summary>
-    public List<Route> RoutesToCheck(DbConnection connection, List<OutgoingMessage> messages)
-    {
-        var (database, now) = (DatabaseOf(connection), Environment.TickCount64);
-        List<Route> due = [];
-        foreach (var route in module.Routes)
-        {
-            if (
-                messages.Exists(message => message.Definition.Name == route.Message)
-                && TakeCheck((database, route), now)
-            )
-                due.Add(route);
-        }
-        return due;
-    }
+    public List<Route> RoutesOf(List<OutgoingMessage> messages) =>
+        [.. module.Routes.Where(route => messages.Exists(message => message.Definition.Name == route.Message))];
+
+    /// <summary>For an enqueue that does not check its routes itself: those that have not been seen lately in this database.</summary>
+    public List<Route> RoutesToCheck(DbConnection connection, List<OutgoingMessage> messages) =>
+        RoutesOf(messages).FindAll(route => TakeCheck((DatabaseOf(connection), route), Environment.TickCount64));
 
     /// <summary>Remembers the routes that permit a save, and warns of each that has stopped being installed.</summary>
     public void NoteRoutes(ILogger logger, DbConnection connection, IEnumerable<(Route Route, RouteState State)> found)

@@ -90,7 +90,7 @@ internal sealed class PostgresDialect : Dialect
             .QueryAsync(string.Join(";\n", write.Statements), write.Parameters)
             .ConfigureAwait(false);
         await PlanCache.KeepAsync(session, backendId: (int)rows[0][3]).ConfigureAwait(false);
-        return new(StateOf(rows[0]), write.RouteStatesIn(rows), write.FindsReportIn(rows));
+        return new(StateOf(rows[0]), write.RouteStatesIn(rows), write.FindsReportIn(rows), write.FindsSaveIn(rows));
     }
 
     public override async Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key) =>

@@ -4,13 +4,14 @@ namespace Trilha;
 /// <remarks>The server parses and plans them for each save, so they select and cast no more than is needed.</remarks>
 internal sealed class PostgresWrite
 {
-    // outbox_enqueue takes the message columns in their order, with the origin after the payload.
+    // Each routine takes the message columns in their order, with the origin after the payload.
     private const int OriginPosition = 6;
 
     private readonly WriteRequest request;
     private readonly string prefix;
     private readonly bool selectsState;
     private readonly int routesRow;
+    private int leasesParameter;
 
     /// <param name="request">What to write.</param>
     /// <param name="selectsState">Whether the first row must begin with the transaction's state.</param>
@@ -20,7 +21,10 @@ internal sealed class PostgresWrite
         this.selectsState = selectsState;
         prefix = Dialect.Postgres.Prefix(request.Module.Schema);
 
-        AddEnqueue(request.Immediate, Dialect.MessageColumns, ImmediateCall);
+        if (request.SavedRoutes is { } routes)
+            AddSave(routes);
+        else
+            AddEnqueue(request.Immediate, Dialect.MessageColumns, ImmediateCall);
         AddEnqueue(request.Delayed, Dialect.DelayedColumns, DelayedCall);
         if (request.Audit.Count > 0)
         {
@@ -43,6 +47,8 @@ internal sealed class PostgresWrite
             Statements.Insert(0, Dialect.Postgres.CheckRoutesSql(request.Module.Schema, request.Routes, refuse: true));
             Statements.Add(PostgresDialect.Answer);
         }
+        if (ProbesSave)
+            Statements.Add(SaveRoutines.ProbeSql(request.Module.Schema));
         if (request.ProbesReport)
             Statements.Add(TransactionReport.ProbeSql(request.Module.Schema));
         if (request.ReleasesSavepoint)
@@ -52,19 +58,40 @@ internal sealed class PostgresWrite
     public List<string> Statements { get; } = [];
     public List<object> Parameters { get; } = [];
 
+    // A write that is sent with COMMIT has its transaction's report instead.
+    private bool ProbesSave => selectsState && request is { SavedRoutes: null, Immediate.Count: > 0 };
+
     public RouteState[] RouteStatesIn(List<object[]> rows) =>
-        request.Routes.Count > 0 ? PostgresDialect.RouteStatesOf(rows[routesRow]) : [];
+        [
+            .. request.Routes.Count > 0 ? PostgresDialect.RouteStatesOf(rows[routesRow]) : [],
+            .. AnswersIn(rows).Select(line => IsLease(line) ? RouteState.Installed : Enum.Parse<RouteState>(line)),
+        ];
 
     public bool FindsReportIn(List<object[]> rows) => request.ProbesReport && rows[^1] is [true];
 
-    /// <summary>Only for a write that is sent with COMMIT.</summary>
-    public void AddLease(LaneReservation lane) =>
-        Statements.Add(
-            $"SELECT {prefix}outbox_try_lease({Parameter(lane.Destination)}, {Parameter(lane.MessageId)}::uuid, {Parameter(lane.Owner)}, {Parameter(lane.LeaseMs)})"
-        );
+    public bool FindsSaveIn(List<object[]> rows) => ProbesSave && rows[request.ProbesReport ? ^2 : ^1] is [true];
 
-    public string?[] LeasesIn(List<object[]> rows, int count) =>
-        [.. rows.GetRange(routesRow + (request.Routes.Count > 0 ? 1 : 0), count).Select(row => row[0] as string)];
+    /// <summary>Asks for leases, in a save of one message that is sent with COMMIT.</summary>
+    /// <param name="lanes">One entry for each of the request's saved routes. All are of one relay.</param>
+    public void AskForLeases(LaneReservation?[] lanes)
+    {
+        for (var index = 0; index < lanes.Length; index++)
+        {
+            if (lanes[index] is not { } lane)
+                continue;
+            Parameters[leasesParameter] = (long)Parameters[leasesParameter] | (1L << index);
+            Parameters[leasesParameter + 1] = lane.Owner;
+            Parameters[leasesParameter + 2] = lane.LeaseMs;
+        }
+    }
+
+    /// <summary>For each of the request's saved routes, the report of its lease or null.</summary>
+    public string?[] LeasesIn(List<object[]> rows) => [.. AnswersIn(rows).Select(line => IsLease(line) ? line : null)];
+
+    private static bool IsLease(string answer) => answer.StartsWith('{');
+
+    private static string ArrayOf(IEnumerable<string> names) =>
+        $"'{{{string.Join(',', names.Select(name => $"\"{name}\""))}}}'";
 
     private static string Cast(string text, Dialect.Column column) =>
         column.Type == "text" ? text : $"{text}::{column.Type}";
@@ -73,6 +100,32 @@ internal sealed class PostgresWrite
     {
         Parameters.Add(value ?? DBNull.Value);
         return $"@p{Parameters.Count - 1}";
+    }
+
+    private string[] AnswersIn(List<object[]> rows) =>
+        request.SavedRoutes is null ? [] : ((string)rows[0][^1]).Split('\n')[1..];
+
+    private void AddSave(List<Route> routes)
+    {
+        List<string> values =
+        [
+            .. Dialect.MessageColumns.Select(column =>
+                request.Immediate is [var only]
+                    ? Cast(Parameter(column.Value(only)), column)
+                    : $"{Parameter(request.Immediate.Select(column.Value).ToArray())}::{column.Type}[]"
+            ),
+        ];
+        values.Insert(OriginPosition, $"'{request.Module.StoredName}'");
+        var destinations = ArrayOf(routes.Select(route => route.Destination));
+        var isSingle = request.Immediate.Count == 1;
+        leasesParameter = Parameters.Count;
+        values.AddRange(
+            isSingle
+                ? ["NULL", destinations, Parameter(0L), Parameter(""), Parameter(0L)]
+                : [ArrayOf(routes.Select(route => route.Message)), destinations]
+        );
+        var call = $"{prefix}{(isSingle ? "outbox_save" : "outbox_save_all")}({string.Join(", ", values)})";
+        Statements.Add(selectsState ? $"{PostgresDialect.State}, answer FROM {call} answer" : $"SELECT {call}");
     }
 
     private void AddEnqueue(

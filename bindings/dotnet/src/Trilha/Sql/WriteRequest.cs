@@ -12,6 +12,12 @@ internal sealed record WriteRequest(
     /// <summary>The rows to lock first, as <see cref="RootLock"/> takes them.</summary>
     public string? RootRows { get; init; }
 
+    /// <summary>The routes of the immediate messages, if outbox_save may be called. It checks them itself.</summary>
+    public List<Route>? SavedRoutes { get; init; }
+
+    /// <summary>The routes whose states the result has, in that order.</summary>
+    public IEnumerable<Route> CheckedRoutes => Routes.Concat(SavedRoutes ?? []);
+
     /// <summary>The transaction's new mark, if it gets one.</summary>
     public long? Mark { get; init; }
 
@@ -22,4 +28,9 @@ internal sealed record WriteRequest(
 }
 
 /// <summary>The state has the mark from before the write.</summary>
-internal sealed record WriteResult(TransactionState State, RouteState[] Routes, bool FoundReport = false);
+internal sealed record WriteResult(
+    TransactionState State,
+    RouteState[] Routes,
+    bool FoundReport = false,
+    bool FoundSave = false
+);

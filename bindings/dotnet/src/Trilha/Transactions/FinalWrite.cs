@@ -1,3 +1,6 @@
+using System.Data;
+using System.Data.Common;
+
 namespace Trilha;
 
 /// <summary>A write that is sent together with COMMIT. If one of its statements fails, the server skips the rest.</summary>
@@ -41,6 +44,12 @@ internal sealed class FinalWrite(
         statements.Add(report.State.MayHaveStandby || statements.Count == 0 ? commitSql : "COMMIT");
 
         using var command = session.CreateCommand(string.Join(";\n", statements), write.Parameters);
+        // A prepared statement is used only with the types of its first parameters, and a null has none.
+        foreach (DbParameter parameter in command.Parameters)
+        {
+            if (parameter.Value is DBNull)
+                parameter.DbType = DbType.String;
+        }
         using CancellationTokenSource grace = new();
         using var graceEnd = grace.Token.Register(CancelUnlessCommitting);
         using var graceStart = cancellationToken.Register(() => grace.CancelAfter(CancelGrace));

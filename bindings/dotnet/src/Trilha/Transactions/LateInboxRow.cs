@@ -16,7 +16,7 @@ internal enum LateRowStatus
     Refused,
 }
 
-/// <summary>A handler's last statement, which writes the inbox's row and is sent with COMMIT. If it fails, the server skips the COMMIT.</summary>
+/// <summary>A handler's last statement, which writes the inbox's row, may settle its lane, and is sent with COMMIT. If it fails, the server skips the COMMIT.</summary>
 /// <param name="schema">The inbox's schema.</param>
 /// <param name="consumer">The destination's name in the inbox.</param>
 /// <param name="message">The message.</param>
@@ -44,12 +44,20 @@ internal sealed class LateInboxRow(string schema, string consumer, MessageContex
         Status = LateRowStatus.Sent;
         try
         {
-            await (session with { Prepares = true })
-                .QueryAsync(
-                    $"SELECT {prefix}inbox_take(@p0, @p1, @p2::uuid, @p3);\nCOMMIT",
-                    Dialect.InboxArguments(consumer, message, ordered: false)
-                )
+            var sql = $"SELECT {prefix}inbox_take(@p0, @p1, @p2::uuid, @p3)";
+            var arguments = Dialect.InboxArguments(consumer, message, ordered: false);
+            var lease = message.Lease?.MaySettleOn(session.Connection) == true ? message.Lease : null;
+            if (lease is not null)
+            {
+                // Settling locks the aggregate. A deferred check that then waited for a producer would be a deadlock.
+                sql =
+                    $"SET CONSTRAINTS ALL IMMEDIATE;\n{sql}, {Dialect.Postgres.Prefix(lease.Schema)}outbox_settle_saved(@p4::bigint[])";
+                arguments = [.. arguments, lease.Text];
+            }
+            var rows = await (session with { Prepares = true })
+                .QueryAsync($"{sql};\nCOMMIT", arguments)
                 .ConfigureAwait(false);
+            lease?.IsSettled = rows is [[_, true]];
         }
         catch (Exception error)
         {

@@ -5,7 +5,7 @@ using System.Globalization;
 namespace Trilha;
 
 /// <summary>What outbox_report_transaction says of a transaction. With it, a lost answer to COMMIT can be resolved.</summary>
-internal sealed record TransactionReport(TransactionState State, int BackendId, bool MayLease)
+internal sealed record TransactionReport(TransactionState State, int BackendId, SaveRights Rights)
 {
     public const string SqlState = "TL900";
 
@@ -37,8 +37,13 @@ internal sealed record TransactionReport(TransactionState State, int BackendId, 
             ? new(
                 new(Mark: 0, id, serverStart) { MayHaveStandby = hasStandby == "t" },
                 int.Parse(backendId, CultureInfo.InvariantCulture),
-                MayLease: later is ["t", ..]
-            ) // Expression has only four words
+                later switch
+                {
+                    ["t", "t", ..] => SaveRights.Lease,
+                    [_, "t", ..] => SaveRights.Save,
+                    _ => SaveRights.None,
+                }
+            )
             : null;
 
     /// <summary>Whether the procedure or its schema was missing or forbidden.</summary>
