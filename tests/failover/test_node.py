@@ -19,7 +19,7 @@ const { PACKAGE, STORE, CORRELATION } = process.env;
 const { openBus } = require(PACKAGE), { Inbox, Outbox, transaction } = require(`${PACKAGE}/dist/src/outbox`);
 const pool = new (require('pg').Pool)({ connectionString: STORE });
 const insert = (key) => `INSERT INTO effect VALUES ('${key}') ON CONFLICT DO NOTHING`;
-let bus, typeorm;
+let bus, typeorm, third;
 const commands = {
   publish: async (event_id) => void await (bus ??= await openBus({ store: STORE }))
     .publicar({ event_id, tipo: 'pedido.criado', origem: 'loja', correlacao_id: CORRELATION, payload: { pedido: 'P' } }),
@@ -32,6 +32,30 @@ const commands = {
   // The effect turns the wait off, and ends as a role that may call nothing of Trilha's.
   careless: async (message_id) => void await new Inbox(pool, { schema: 'billing', consumer: 'c' }).process({ message_id, body: '{}' },
     async (tx) => void await tx.query('SET LOCAL synchronous_commit = off; SET LOCAL ROLE pg_monitor')),
+  // Returns how many calls wrote their row last, and how many statements the server's sessions have prepared.
+  async backlog(count) {
+    const ids = Array.from({ length: count }, () => require('node:crypto').randomUUID());
+    let late = 0, prepared = 0;
+    const handler = new Inbox(pool, { schema: 'billing', consumer: 'c' }).handler(async (tx, { message_id }) => {
+      const { rows: [row] } = await tx.query('SELECT pg_current_xact_id_if_assigned() AS xid, (SELECT count(*) FROM pg_prepared_statements) AS n');
+      late += row.xid === null, prepared += Number(row.n);
+      await tx.query(insert(message_id));
+    });
+    await Promise.all(ids.map((id) => handler({ message_id: id, body: '{}' }, { event_id: id, mayOverlap: false })));
+    return `${late} ${prepared}`;
+  },
+  // Its third message is the first to write its row last. The others commit while the standby is there.
+  async third(step) {
+    if (step === 'end') return (third.go(), void await third.done);
+    const single = new (require('pg').Pool)({ connectionString: STORE, max: 1 }), ids = [1, 2, 3].map(() => require('node:crypto').randomUUID());
+    const goes = new Promise((go) => { third = { go }; });
+    const handler = new Inbox(single, { schema: 'billing', consumer: 'c' }).handler(async (tx, { message_id }) => {
+      if (message_id === ids[2]) await goes.then(() => tx.query('SET LOCAL synchronous_commit = off'));
+    });
+    const calls = ids.map((id) => handler({ message_id: id, body: '{}' }, { event_id: id, mayOverlap: false }));
+    third.done = calls[2];
+    await calls[1];
+  },
   unwritten: (role) => transaction(pool, async (tx) => {
     await new Outbox({ schema: 'billing' }).cancelDelayed(tx, 'absent');
     await tx.query(`SET LOCAL ROLE ${role}`);
@@ -104,6 +128,20 @@ def test_a_commit_waits_through_a_pooler_with_the_standby_function_and_without_i
         for line in (f"careless {uuid.uuid4()}", "unwritten pg_monitor"):  # without the privilege, and without pg_logical_emit_message()
             assert node.ask_cancelled(primary, line) == "COMMIT_UNKNOWN", line
     assert node.ask(f"careless {uuid.uuid4()}") == "ok"
+
+
+def test_a_backlog_writes_its_rows_last_through_a_pooler_and_waits_for_the_standby() -> None:
+    compile_package()
+    primary = Primary()
+    store = CLEANUP.enter_context(PostgresStore(primary.url))
+    assert store.run("outbox", "install", "-S", "billing").status == 0
+    node = start(primary.pooled)
+    late, prepared = map(int, node.ask("backlog 100").split())
+    assert late > 50 and prepared == 0, (late, prepared)
+    assert primary.sql("SELECT count(*) FROM effect JOIN billing.inbox_message ON message_id::text = key") == [("100",)]
+    assert node.ask("third begin") == "ok"
+    with primary.standby_away():
+        assert node.ask_cancelled(primary, "third end") == "COMMIT_UNKNOWN"
 
 
 def test_a_role_with_a_statement_timeout_and_local_commits_loses_nothing_in_a_failover():

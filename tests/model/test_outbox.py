@@ -1,4 +1,4 @@
-"""Walks every interleaving of outbox.pml with spin, within bounds; then each mutant, which must fail: README.md."""
+"""Walks every interleaving of outbox.pml and inbox.pml with spin, within bounds; then each mutant, which must fail: README.md."""
 import os
 import re
 import shutil
@@ -8,6 +8,7 @@ import tempfile
 from support import tap
 
 MODEL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "outbox.pml")
+INBOX = os.path.join(os.path.dirname(MODEL), "inbox.pml")
 
 # Bounds that together have every feature beside every other one, and end within a minute.
 HOLDS = {
@@ -34,14 +35,20 @@ MUTANTS = {
     "TRUST_UNCONFIRMED": BROKEN,     # the relay sends from the report of a save that may have rolled back
     "FORGET_UNCERTAIN": STUCK,       # the lease of an unconfirmed commit is not given back
 }
+INBOX_MUTANTS = (
+    "TAKE_UNASKED",         # a resend calls the handler
+    "TAKE_IGNORES_REPEAT",  # ON CONFLICT DO NOTHING lets the second effect commit
+    "TAKE_AFTER_COMMIT",    # the row is not in the effect's transaction
+    "TRUST_LOST_ANSWER",    # a COMMIT without an answer counts as done
+)
 OF_SAVES = ("LEASE_BUSY_LANE", "ADOPT_UNREAD", "TRUST_UNCONFIRMED", "FORGET_UNCERTAIN")
 
 
-def walk(bounds, mutant=None):
+def walk(bounds, mutant=None, model=MODEL):
     """(whether all held, what spin said, the number of states)"""
     with tempfile.TemporaryDirectory(prefix="trilha-model-") as folder:
         defines = [f"-D{name}={value}" for name, value in bounds.items()] + ([f"-DMUTANT_{mutant}"] if mutant else [])
-        subprocess.run(["spin", *defines, "-a", MODEL], cwd=folder, check=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        subprocess.run(["spin", *defines, "-a", model], cwd=folder, check=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         subprocess.run([os.environ.get("CC", "cc").split()[-1], "-O2", "-w", "-DSAFETY", "-DCOLLAPSE", "-DMEMLIM=2048", "-o", "walk", "pan.c"],
                        cwd=folder, check=True)
         said = subprocess.run(["./walk", "-m1000000", "-w22"], cwd=folder, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -69,6 +76,17 @@ def fails(mutant, kind):
     right, said, _ = walk(SMALL | dict(SAVES=int(mutant in OF_SAVES), ROLLBACKS=int(mutant == "TRUST_UNCONFIRMED")), mutant)
     assert not right, f"the mutant {mutant} was not found out:\n{said}"
     assert kind in said, f"the mutant {mutant} failed in another way than it should:\n{said}"
+
+
+def test_of_overlapping_calls_only_one_commits_and_each_mutant_of_the_inbox_is_found_out() -> None:
+    if not shutil.which("spin"):
+        tap.skip("spin is not installed")
+    right, said, states = walk({}, model=INBOX)
+    assert right and states > 10_000, said
+    print(f"# {states} states")
+    for mutant in INBOX_MUTANTS:
+        right, said, _ = walk({}, mutant, INBOX)
+        assert not right and BROKEN in said, f"the mutant {mutant} was not found out:\n{said}"
 
 
 for _name, _bounds in HOLDS.items():

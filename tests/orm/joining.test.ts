@@ -289,7 +289,37 @@ describe('joining on PostgreSQL', () => {
         });
         const deliver = async (): Promise<unknown> =>
           await handler({ message_id: randomUUID(), body: '' } as never, {} as never);
-        assert.equal(await proxy.count(deliver), name === 'pg' ? 4 : 6);
+        assert.equal(await proxy.count(deliver), 4);
+      });
+
+      test('in a backlog, the inbox adds one round trip, and a call that was overtaken is a duplicate', async (t) => {
+        const proxy = await countingProxy();
+        const counted = await open(proxy.url);
+        t.after(() => counted.close().then(proxy.close));
+        const [key, names] = [randomUUID(), { schema: 'shop', consumer: 'backlog' }];
+        let [overtakes, late, hooks] = [false, 0, 0];
+        const handler = new Inbox(counted.db, names).handler(async (tx, envelope) => {
+          const own = 'SELECT pg_current_xact_id_if_assigned()::text AS value';
+          if (overtakes && (await counted.value(tx, own)) === null) {
+            late++;
+            await new Inbox(pool, names).process(envelope, async (other) => {
+              await other.query('INSERT INTO effect VALUES ($1, 1)', [key]);
+            });
+            if (name === 'sequelize') (tx as { afterCommit(hook: () => void): void }).afterCommit(() => hooks++);
+          }
+          await counted.insert(tx, key);
+        });
+        const count = 60;
+        const deliver = (id: string): unknown =>
+          handler({ message_id: id, body: '' } as never, { event_id: id, mayOverlap: false } as never);
+        const drain = () => Promise.all(Array.from({ length: count }, () => deliver(randomUUID())));
+        // Only the calls that find a free connection, ten at most, accept their message first.
+        const trips = await proxy.count(drain);
+        assert.ok(trips > 2 * count && trips <= 2 * count + 10, `${trips} round trips`);
+        overtakes = true;
+        t.mock.method(console, 'warn', ignore); // Sequelize reports a failed COMMIT there
+        await drain();
+        assert.deepEqual([await stored(key), late >= count - 10, hooks], [[3 * count, 0], true, 0]);
       });
     });
 

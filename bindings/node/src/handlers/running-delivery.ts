@@ -66,6 +66,7 @@ export class RunningDelivery implements Delivery {
   readonly #outboxKey: string | undefined;
   readonly #declaredName: string | undefined;
   readonly #elsewhere: readonly string[] | undefined;
+  readonly #failedBefore: boolean;
   readonly #message: MessageNames | undefined;
   readonly #mixedTenants: boolean;
   #controller: AbortController | undefined;
@@ -103,6 +104,7 @@ export class RunningDelivery implements Delivery {
     this.#outboxKey = subject.outboxKey;
     this.#declaredName = subject.declaredName;
     this.#elsewhere = subject.elsewhere;
+    this.#failedBefore = subject.failedBefore === true;
     this.#message = subject.outboxKey === undefined ? undefined : (subject.value as MessageNames);
     this.#handler = this.#firstHandler = subject.handler;
   }
@@ -139,6 +141,11 @@ export class RunningDelivery implements Delivery {
   /** @internal Whether the handler of this move gets the message at another destination. */
   runsElsewhere(move: string | null): boolean {
     return move !== null && this.#elsewhere?.includes(move) === true;
+  }
+
+  /** @internal Whether an earlier call of this message, or one at another destination, may be running. */
+  get mayOverlap(): boolean {
+    return this.attempt > 1 || this.#failedBefore || this.#elsewhere !== undefined;
   }
 
   /** The tenant of a publish or enqueue that names none. An outbox writes 'default' for no tenant. */

@@ -4,7 +4,6 @@ import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import type { Row, Shapes, TransactionOptions, Values, Work } from './database.js';
 import { guardPool } from './pg-guard.js';
 import type { PgPool } from './pg-join.js';
-import type { PgPipeline } from './pg-pipeline.js';
 import type { Scope } from './scope.js';
 import type { SqliteDriver } from './sqlite-lease.js';
 
@@ -28,7 +27,6 @@ export type AdaptedClient<Client, Tx> = Client & {
 
 /** @internal */
 export interface BeginOptions extends TransactionOptions {
-  pipeline?: PgPipeline;
   /** The work may be repeated, so it must not see what earlier work has left in memory. */
   fresh?: boolean;
 }

@@ -7,7 +7,6 @@ import { databaseError } from './database-errors.js';
 import { isKnex, knexAdapter } from './knex.js';
 import { hasSamePlugins, isKysely, kyselyAdapter } from './kysely.js';
 import { isMikroOrm, mikroOrmAdapter } from './mikro-orm.js';
-import type { PgPipeline } from './pg-pipeline.js';
 import { type Prisma8, prisma8Queries } from './prisma8.js';
 import { isSequelize, sequelizeAdapter } from './sequelize.js';
 import { markOwn } from './sql-text.js';
@@ -452,12 +451,7 @@ export async function refuseUnlessOneConnection(client: Shapes): Promise<void> {
   singleConnections.add(client);
 }
 
-async function pgTransaction(
-  db: Required<Shapes>,
-  work: Work,
-  level: string | undefined,
-  pipeline?: PgPipeline,
-): Promise<unknown> {
+async function pgTransaction(db: Required<Shapes>, work: Work, level: string | undefined): Promise<unknown> {
   const pooled = db.totalCount !== undefined;
   if (!pooled && (busyClients.has(db) || ['T', 'E'].includes(db.getTransactionStatus?.() ?? ''))) {
     throw invalidArgument('this pg Client is already in a transaction: use a Pool for concurrent transactions');
@@ -469,10 +463,9 @@ async function pgTransaction(
   busyClients.add(client);
   client.on('error', onError);
   try {
-    const opening = level === undefined ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${level}`;
-    if (!pipeline?.deferBegin(client, opening)) await client.query(opening);
+    await client.query(level === undefined ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${level}`);
     const result = await work(client);
-    if (!pipeline?.committed) await client.query('COMMIT');
+    await client.query('COMMIT');
     return result;
   } catch (error) {
     await client.query('ROLLBACK').catch(onError);
@@ -556,7 +549,7 @@ type Db = Required<Shapes>;
 
 const PG: Adapter = {
   pool: (db) => db,
-  begin: (db: Db, work, { isolationLevel, pipeline } = {}) => pgTransaction(db, work, isolationLevel, pipeline),
+  begin: (db: Db, work, { isolationLevel } = {}) => pgTransaction(db, work, isolationLevel),
   query: (db: Db, sql, values) => db.query(sql, values),
   execute: (db: Db, sql) => db.query(sql),
 };

@@ -39,7 +39,7 @@ const ADD_CALLBACK = `WITH earlier AS MATERIALIZED (${LAST_CALLBACK}) SELECT mar
 export const LAST_STATEMENT = `${LAST_CALLBACK}, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid`;
 
 /** @internal After an effect's own ROLLBACK, a COMMIT succeeds with nothing to commit. `last` is LAST_STATEMENT's row. */
-export async function refuseRolledBack(connection: Connection, last: Row, xid?: string): Promise<void> {
+export async function refuseRolledBack(connection: Pick<Queries, 'query'>, last: Row, xid?: string): Promise<void> {
   if (!xid || xid === last.xid) return;
   const [{ status }] = await connection.query('SELECT pg_catalog.pg_xact_status($1::text::xid8) AS status', [xid]);
   if (status === 'committed') return;

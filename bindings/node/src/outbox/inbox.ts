@@ -9,15 +9,18 @@ import type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { noRows } from './adapter.js';
 import type { QueryFunction, TransactionOf, Values } from './database.js';
+import { sqlStateOf } from './database-errors.js';
 import type { HandlerLevel } from './handler-level.js';
 import { HandlerTransactions, withoutData } from './handler-transaction.js';
 import { UUID, textValue } from './outbox.js';
 import { PgPipeline } from './pg-pipeline.js';
 import { withinPoolShare } from './pool-share.js';
 import { noteInboxHandler, refuseSharedConsumer } from './shared-consumers.js';
-import { inboxStatements } from './statements.js';
+import { STANDBY_SETTINGS } from './standby.js';
+import { askingAccept, inboxStatements, lateRowColumns } from './statements.js';
 import { preventCommit, statement } from './run-statement.js';
 import { type WatchedTransactionOptions, runTransaction, runWork } from './transaction.js';
+import { type WaitingCall, WaitingCalls, noteAnswer, questionAbout } from './waiting-calls.js';
 import { expectCommit } from './watch.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
@@ -131,6 +134,39 @@ function digestOf(message: InboxMessage): string {
   return digest;
 }
 
+/** One call of process() or of a handler. */
+interface Call {
+  transactions: HandlerTransactions;
+  delivery?: RunningDelivery;
+  /** Only of a handler whose calls may write their row last. */
+  waiting?: WaitingCalls;
+  /** The message's. */
+  type?: string;
+}
+
+/** One transaction of a call. */
+interface Try {
+  pipeline: PgPipeline;
+  level?: HandlerLevel;
+  /** 'asks': its accept asks about other messages too, and the effect has not begun. */
+  shortcut?: 'asks' | 'writes last';
+}
+
+const DUPLICATE_KEY = '23505';
+const ABORTED = '25P02';
+/** A routine is denied, or missing. */
+const UNAVAILABLE = ['42501', '42883'];
+/** The effect has called inbox_finish, which needs the row. */
+const NOT_ACCEPTED = 'TL007';
+
+/** Returns the SQLSTATE of a failure that a plain accept would have avoided. */
+function failureOfShortcut({ shortcut, pipeline: { endingFailure } }: Try, error: unknown): string | undefined {
+  const sqlstate = sqlStateOf(error);
+  if (shortcut === 'asks') return UNAVAILABLE.find((each) => each === sqlstate);
+  if (shortcut === undefined || endingFailure === ABORTED) return undefined;
+  return sqlstate === NOT_ACCEPTED ? sqlstate : endingFailure;
+}
+
 /** By client, and then by schema and consumer. An application may create an Inbox for each request. */
 const processing = new WeakMap<object, Map<string, HandlerTransactions>>();
 
@@ -150,6 +186,7 @@ export class Inbox<D extends object> {
   readonly #sharedConsumer: boolean;
   readonly #transaction: WatchedTransactionOptions;
   readonly #sql: ReturnType<typeof inboxStatements>;
+  readonly #lateRow: ReturnType<typeof lateRowColumns>;
 
   static {
     acceptProxies(this);
@@ -168,6 +205,7 @@ export class Inbox<D extends object> {
     this.#sharedConsumer = sharedConsumer;
     this.#transaction = rest;
     this.#sql = inboxStatements(schema, ordered);
+    this.#lateRow = lateRowColumns(schema);
   }
 
   /**
@@ -179,25 +217,69 @@ export class Inbox<D extends object> {
     effect: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   ): Promise<InboxResult<R>> {
     const transactions = transactionsOf(this.#db, `${this.#schema}.${this.#consumer}`);
-    return await transactions.run(this.#db, this.#transaction, {}, (level) =>
-      this.#processOnce(message, effect, level),
-    );
+    return await this.#process(message, effect, { transactions });
   }
 
-  #processOnce<R>(
+  /** Repeats at once what only a shortcut has failed. Each cause rules its shortcut out, so the repeats end. */
+  async #process<R>(
     message: InboxMessage,
     effect: (tx: TransactionOf<D>) => R | PromiseLike<R>,
-    level: HandlerLevel | undefined,
+    call: Call,
   ): Promise<InboxResult<R>> {
-    const pipeline = new PgPipeline(level);
-    const work = (tx: TransactionOf<D>): Promise<InboxResult<R>> => {
+    const { transactions, delivery, waiting } = call;
+    let last = undefined as Try | undefined;
+    try {
+      return await transactions.run(this.#db, this.#transaction, call, (level) => {
+        // Reading the signal of a running delivery would discard its late result.
+        if (delivery?.aborted) delivery.signal.throwIfAborted();
+        return this.#processOnce(message, effect, call, (last = { level, pipeline: new PgPipeline() }));
+      });
+    } catch (error) {
+      if (last?.pipeline.lostStatement) return await this.#process(message, effect, call);
+      const shortcut = last && failureOfShortcut(last, error);
+      if (shortcut !== undefined) {
+        if (shortcut !== DUPLICATE_KEY) waiting?.allow(false);
+        return await this.#process(message, effect, call);
+      }
+      if (last?.shortcut !== 'writes last') throw error;
+      // The effect may have failed because another call has done it, or the answer to the COMMIT was lost.
+      const stillNew = (): Promise<never> => Promise.reject(new Error('the message is new'));
+      return await this.#process(message, stillNew, call).catch(() => Promise.reject(error));
+    }
+  }
+
+  async #processOnce<R>(
+    message: InboxMessage,
+    effect: (tx: TransactionOf<D>) => R | PromiseLike<R>,
+    call: Call,
+    attempt: Try,
+  ): Promise<InboxResult<R>> {
+    const { pipeline, level } = attempt;
+    const { waiting } = call;
+    let probes = false;
+    const work = async (tx: TransactionOf<D>): Promise<InboxResult<R>> => {
+      const isLacking = waiting?.leave(call) === true;
+      const run = (): R | PromiseLike<R> => completed(effect(tx));
+      if (isLacking && pipeline.isOpen && !level?.keepsLanes) {
+        attempt.shortcut = 'writes last';
+        pipeline.endWith({ columns: this.#lateRow.take, values: this.#checked(message), writesRow: true });
+        level?.start();
+        return { outcome: 'new', result: await runWork(this.#db, tx as object, run) };
+      }
+      // A handler that keeps lanes has no use for the answer.
+      const others = pipeline.isOpen && !level?.keepsLanes ? (waiting?.takeUnasked() ?? []) : [];
+      if (others.length > 0) attempt.shortcut = 'asks';
       const written = (): R | PromiseLike<R> => {
-        pipeline.noteWrite(); // the new message's row
-        return completed(effect(tx));
+        attempt.shortcut = undefined;
+        probes = waiting?.needsProbe === true;
+        pipeline.endWith({ columns: probes ? this.#lateRow.probe : STANDBY_SETTINGS });
+        return run();
       };
-      return this.#accept(tx as object, message, written, level);
+      return await this.#accept(tx as object, message, written, level, others);
     };
-    return runTransaction(this.#db, work, this.#transaction, { pipeline, level });
+    const result = await runTransaction(this.#db, work, this.#transaction, attempt);
+    if (probes && pipeline.outcome) waiting?.allow(pipeline.outcome.column === 't');
+    return result;
   }
 
   /**
@@ -225,12 +307,18 @@ export class Inbox<D extends object> {
     message: InboxMessage,
     effect: () => R | PromiseLike<R>,
     level?: HandlerLevel,
+    others: WaitingCall[] = [],
   ): Promise<InboxResult<R>> {
-    const values = this.#values(message);
-    if (!this.#sharedConsumer) refuseSharedConsumer(this.#db, this.#schema, this.#consumer, message.message_id);
+    const values = this.#checked(message);
     const accept = level?.keepsLanes ? this.#sql.acceptKeepingLanes : this.#sql.accept;
-    const { outcome, result: stored, xid, level: defaultLevel } = await statement('the inbox', tx, accept, { values });
+    const row = await (others.length === 0
+      ? statement('the inbox', tx, accept, { values })
+      : statement('the inbox', tx, askingAccept(this.#schema, accept), {
+          values: [...questionAbout(others, this.#consumer), ...values],
+        }));
+    const { outcome, result: stored, xid, level: defaultLevel, lacking } = row;
     if (!outcome) throw noRows();
+    if (lacking) noteAnswer(others, lacking);
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     if (xid) expectCommit(tx, xid);
@@ -250,25 +338,25 @@ export class Inbox<D extends object> {
   /**
    * Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried.
    * If it loses a race for a row, it runs again at once: up to 50 times, or five times if those took over 5 s together.
-   * The inbox adds two round trips with `pg` itself, and four with an ORM.
+   * The inbox adds two round trips, or one for a message that has waited for a connection. Under a tracer that wraps
+   * the query() of `pg`, it adds four.
    *
    * Together, such handlers leave one connection of a `pg` pool to the rest of the application. Further calls wait
    * within their time limit, and the tenant with the fewest running calls goes first.
    */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
     const transactions = new HandlerTransactions();
+    const waiting = this.#ordered || this.#sharedConsumer ? undefined : new WaitingCalls();
     const handler: OutboxHandler = async (envelope, delivery) => {
-      const tryOnce = (level?: HandlerLevel): Promise<InboxResult<void>> => {
-        // Reading the signal of a running delivery would discard its late result.
-        if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
-        return this.#processOnce(
-          envelope,
-          async (tx) => void (await completionOf(effect(tx, envelope, delivery), delivery)),
-          level,
-        );
-      };
+      const call: Call = { transactions, waiting, type: envelope?.message_type, delivery: delivery as RunningDelivery };
+      if (call.delivery?.mayOverlap === false && delivery.event_id === envelope?.message_id) {
+        const [tenant, , id] = this.#values(envelope) as string[];
+        waiting?.add(call, tenant, id);
+      }
+      const run = async (tx: TransactionOf<D>): Promise<void> =>
+        void (await completionOf(effect(tx, envelope, delivery), delivery));
       const { outcome } = await withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () =>
-        withoutData(transactions.run(this.#db, this.#transaction, { delivery, type: envelope?.message_type }, tryOnce)),
+        withoutData(this.#process(envelope, run, call).finally(() => waiting?.leave(call))),
       );
       if (outcome === 'held') {
         throw new TrilhaError({
@@ -287,6 +375,12 @@ export class Inbox<D extends object> {
     };
     if (!this.#sharedConsumer) noteInboxHandler(handler, this.#db, this.#schema, this.#consumer);
     return Object.defineProperty(handler, 'name', { value: effect?.name ?? '' });
+  }
+
+  #checked(message: InboxMessage): Values {
+    const values = this.#values(message);
+    if (!this.#sharedConsumer) refuseSharedConsumer(this.#db, this.#schema, this.#consumer, message.message_id);
+    return values;
   }
 
   #values(message: InboxMessage): Values {

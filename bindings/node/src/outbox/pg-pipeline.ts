@@ -1,106 +1,204 @@
-// Saves two round trips of an inbox transaction on `pg`: BEGIN travels with the first statement, and COMMIT with the last.
-import type { Connection, Row, Values } from './database.js';
-import type { HandlerLevel } from './handler-level.js';
-import { withoutGuard } from './pg-guard.js';
-import { realConnection } from './pg-lease.js';
-import { markOwn } from './sql-text.js';
+// Saves two round trips of an inbox's transaction, below whichever library sends its statements through `pg`.
+//
+// 'unused' until the library's BEGIN, and for good on a connection that takes no steps.
+// 'open': BEGIN was answered here, and travels with the next statement. Trilha's last statement travels with COMMIT.
+// 'ended' from COMMIT, ROLLBACK or the connection's release on. Statements pass unchanged.
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import type { Row, Values } from './database.js';
+import { databaseError, sqlStateOf } from './database-errors.js';
+import { LAST_STATEMENT, refuseRolledBack } from './dialects.js';
+import { type Send, type Step, canFollowSteps, sendAfter, takesSteps } from './pg-exchange.js';
+import { noteWrapper } from './pg-guard.js';
+import { type PgConnection, replaceQuery, textOf } from './pg-lease.js';
+import { type Prepared, noteBackend, preparedOn, stopPreparing } from './pg-prepared.js';
+import type { Scope } from './scope.js';
+import { resultOf } from './shared-transaction.js';
+import { controlsIn, markOwn } from './sql-text.js';
+import { isAccept } from './statements.js';
 
-type Results = { rows: Row[] }[];
-
-/** What `pg` gives to a query's submit(), the interface that pg-cursor uses too. */
-interface Protocol {
-  stream: { cork?(): void; uncork?(): void };
-  parse(message: { text: string }): void;
-  bind(message: object): void;
-  execute(message: object): void;
+/** @internal The end of the transaction's last statement. */
+export interface Ending {
+  /** They make the commit wait for a standby. */
+  columns: string;
+  values?: Values;
+  /** It writes the inbox's row, so the work must not end the transaction in any other way. */
+  writesRow?: boolean;
 }
 
-interface Submittable {
-  submit(protocol: Protocol): unknown;
-}
+const STATEMENT_LOST = '26000';
+const ignore = (): void => undefined;
 
-interface PgClient {
-  constructor: {
-    Query: new (sql: string, values: Values, done: (error: Error | null, results: Results) => void) => Submittable;
-  };
-  connection?: Partial<Protocol>;
-  query(query: string | Submittable): unknown;
-}
-
-/**
- * Whether `query` is the method of `pg` itself, which uses this private name. A wrapper, such as a tracer's, may copy a
- * query object or pass on only its text and values. The statement would then run without BEGIN, and commit on its own.
- */
-function isUnwrapped(query: PgClient['query']): boolean {
-  return Function.prototype.toString.call(withoutGuard(query)).includes('this._pulseQueryQueue(');
-}
-
-/** The values stay parameters, because logs and traces record a statement's text. */
-function queryAfter(client: PgClient, begin: string, sql: string, values: Values): Promise<Row[]> {
-  return new Promise((resolve, reject) => {
-    const query = new client.constructor.Query(sql, values, (error, results) =>
-      error ? reject(error) : resolve(results[1].rows),
-    );
-    const submit = query.submit.bind(query);
-    query.submit = (protocol) => {
-      protocol.stream.cork?.();
-      try {
-        // No Sync lies between the two, so the server skips the statement if BEGIN fails.
-        protocol.parse({ text: begin });
-        protocol.bind({});
-        protocol.execute({});
-        return submit(protocol);
-      } finally {
-        protocol.stream.uncork?.();
-      }
-    };
-    client.query(query);
-  });
-}
-
-/** @internal For one transaction whose first statement is Trilha's and has parameters. */
+/** @internal For one transaction. */
 export class PgPipeline {
-  #state: 'unused' | 'deferred' | 'open' | 'written' | 'committed' = 'unused';
-  #client!: PgClient;
-  #begin = '';
+  /** The transaction that has the inbox's new row. */
+  xid: string | undefined;
+  /** After the commit: the last callback that was not rolled back, and the first column of the ending. */
+  outcome: { lastCallback: number; column: string | null } | undefined;
+  /** Why the last statement or the COMMIT failed, as the driver reported it. */
+  commitError: unknown;
+  /** Its SQLSTATE, if the last statement failed, and so the server skipped the COMMIT. */
+  endingFailure: string | undefined;
+  /** A prepared statement was gone. Nothing was stored, and a repeat runs unprepared. */
+  lostStatement = false;
+  #state: 'unused' | 'open' | 'ended' = 'unused';
+  #scope!: Scope;
+  #connection!: PgConnection;
+  #query!: Send;
+  /** BEGIN and SET TRANSACTION, until they are sent. */
+  #held: Step[] = [];
+  /** Why they may not have run. A later statement would commit on its own. */
+  #beginError: Error | undefined;
+  #ending: Ending | undefined;
+  #lastFailed = false;
+  #sending = false;
+  #restoreQuery = ignore;
+  #rollback: Promise<unknown> | undefined;
 
-  constructor(private readonly level?: HandlerLevel) {}
-
-  /** False if the client is instrumented, or only resembles that of `pg`, as pg-native's does: the caller sends BEGIN itself. */
-  deferBegin(client: object, begin: string): boolean {
-    const { constructor, connection, query } = realConnection(client) as PgClient;
-    if (typeof constructor?.Query !== 'function' || typeof connection?.parse !== 'function') return false;
-    if (!isUnwrapped(query)) return false;
-    this.#client = client as PgClient;
-    this.#begin = this.level?.begin(begin) ?? begin;
-    this.#state = 'deferred';
-    return true;
+  /** `query` is the connection's own method. */
+  attach(scope: Scope, connection: PgConnection, query: Send): void {
+    [this.#scope, this.#connection, this.#query, this.#state] = [scope, connection, query, 'unused'];
   }
 
-  /** Returns the connection for the next statement. */
-  next(connection: Connection): Connection {
-    if (this.#state !== 'deferred') return connection;
+  /** Call it before the connection is released. */
+  detach(): void {
+    this.#state = 'ended';
+    this.#restoreQuery();
+  }
+
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
+  /**
+   * Call it if the transaction has written outside any savepoint, or if `ending` will. Only such a commit waits for a
+   * standby unaided. It has no effect unless the pipeline is open.
+   */
+  endWith(ending: Ending): void {
+    if (this.isOpen) this.#ending = ending;
+  }
+
+  /** False after a failed statement too: a library takes a failed COMMIT harder than failed work. */
+  get checksAtCommit(): boolean {
+    return this.isOpen && this.#ending !== undefined && !this.#lastFailed;
+  }
+
+  /** Takes the place of the connection's query(), for one statement at a time. Call flush() before a Submittable. */
+  readonly query: Send = async (...given) => {
+    const text = textOf(given[0]);
+    const controls = controlsIn(text).map(({ control }) => control);
+    const only = controls.length === 1 && !/\bchain\b/i.test(text) ? controls[0] : undefined;
+    const begins = this.#scope.state === 'beginning';
+    if (begins && only?.verb === 'begin' && this.#state === 'unused' && takesSteps(this.#connection)) this.#open();
+    else if (!this.isOpen) return await ((only?.verb === 'rollback' && this.#rollback) || this.#send(...given));
+    if (begins && (only?.verb === 'begin' || (only?.verb === 'set transaction' && this.#held.length > 0))) {
+      this.#held.push({ text });
+      return resultOf(only);
+    }
+    if (only?.verb === 'rollback') {
+      this.detach();
+      return this.#held.splice(0).length > 0 ? resultOf(only) : await this.#send(...given);
+    }
+    if (this.#beginError && !controls.some((control) => control?.verb === 'rollback')) throw this.#beginError;
+    if (this.#ending && controls.some((control) => control?.verb === 'commit'))
+      return await this.#commit(this.#ending, given);
+    this.#lastFailed = true;
+    const result = await this.#run([], given, isAccept(text) ? this.#prepared(text) : undefined);
+    this.#lastFailed = false;
+    return result;
+  };
+
+  /** Sends BEGIN by itself, if it is still held. It is queued at once. */
+  async flush(): Promise<void> {
+    if (this.#beginError) throw this.#beginError;
+    const texts = this.#held.splice(0).map(({ text }) => text);
+    if (texts.length > 0) await this.#send(texts.join('\n;')).catch((error) => Promise.reject(this.#failBegin(error)));
+  }
+
+  readonly #send: Send = (...given) => {
+    this.#sending = true;
+    try {
+      return this.#query(...given);
+    } finally {
+      this.#sending = false;
+    }
+  };
+
+  /** Code that has the real connection, such as a method that the application added, must find the transaction begun. */
+  #open(): void {
+    const connection = this.#connection;
+    const { query } = connection;
+    const watching: Send = (...given) => {
+      if (this.isOpen && !this.#sending) this.#beforeOtherStatement(textOf(given[0]));
+      return query.apply(connection, given);
+    };
+    noteWrapper(watching, query);
+    this.#restoreQuery = replaceQuery(connection, watching);
     this.#state = 'open';
-    return { ...connection, query: (sql, values) => queryAfter(this.#client, this.#begin, markOwn(sql), values) };
   }
 
-  /** Call it once the transaction has written outside any savepoint. Only such a commit waits for a standby unaided. */
-  noteWrite(): void {
-    if (this.#state === 'open') this.#state = 'written';
+  #beforeOtherStatement(text: string): void {
+    const ends = controlsIn(text).some(({ control }) => control?.verb === 'commit' || control?.verb === 'rollback');
+    if (ends && this.#ending?.writesRow)
+      throw (this.#scope.doom ??= invalidArgument(
+        'a handler must not end its transaction, so nothing was stored: use a savepoint, or throw',
+      ));
+    this.flush().catch(ignore);
   }
 
-  get canCommit(): boolean {
-    return this.#state === 'written';
+  #failBegin(error: Error): Error {
+    this.#scope.doom ??= error;
+    return (this.#beginError = error);
   }
 
-  get committed(): boolean {
-    return this.#state === 'committed';
+  #prepared(text: string): Prepared | undefined {
+    return preparedOn(this.#scope.root as object, this.#connection, text);
   }
 
-  /** Returns the row of `sql`. If that statement fails, the server skips the COMMIT. */
-  async commitAfter(sql: string): Promise<Row> {
-    const [{ rows }] = (await this.#client.query(`${markOwn(sql)}; COMMIT`)) as Results;
-    this.#state = 'committed';
-    return rows[0];
+  async #run(steps: Step[], given: unknown[], prepared?: Prepared): Promise<unknown> {
+    if (this.#held.length + steps.length === 0 && prepared === undefined) return await this.#send(...given);
+    if (!canFollowSteps(this.#connection, given)) {
+      await (steps.length > 0 ? this.#run(steps, ['SELECT']) : this.flush());
+      return await this.#send(...given);
+    }
+    const held = this.#held.splice(0);
+    try {
+      return await sendAfter(this.#connection, this.#send, [...held, ...steps], given, prepared);
+    } catch (error) {
+      if (held.some(({ row }) => row === undefined)) this.#failBegin(error as Error);
+      if (sqlStateOf(error) === STATEMENT_LOST && (prepared ?? steps[0]?.prepared)?.exists) {
+        this.lostStatement = true;
+        stopPreparing(this.#scope.root as object);
+      }
+      throw error;
+    }
+  }
+
+  async #commit({ columns, values }: Ending, given: unknown[]): Promise<unknown> {
+    this.detach();
+    const text = markOwn(`${LAST_STATEMENT}, pg_catalog.pg_backend_pid() AS pid, ${columns}`);
+    const last: Step = { text, values, prepared: this.#prepared(text) };
+    try {
+      const result = await this.#run([last], given);
+      const [mark, xid, pid, column] = last.row as Values;
+      noteBackend(this.#connection, pid);
+      const query = async (...call: unknown[]): Promise<Row[]> => ((await this.#send(...call)) as { rows: Row[] }).rows;
+      await refuseRolledBack({ query }, { xid }, this.xid);
+      this.outcome = { lastCallback: Number(mark), column };
+      return result;
+    } catch (error) {
+      this.commitError = error;
+      if (last.row === undefined) this.endingFailure = sqlStateOf(error);
+      // If the server has skipped the COMMIT, the transaction is still open. Not every library would roll it back.
+      await (this.#rollback = this.#send('ROLLBACK')).catch(ignore);
+      throw error;
+    }
+  }
+
+  /** The error that takes the place of the library's, if the transaction was aborted or rolled back before its COMMIT. */
+  get refusal(): TrilhaError | undefined {
+    const error = this.commitError;
+    if (error === undefined || error instanceof TrilhaError) return error;
+    const failure = databaseError('the commit', error);
+    return failure.code === 'TRANSACTION_ABORTED' ? failure : undefined;
   }
 }

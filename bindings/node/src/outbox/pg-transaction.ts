@@ -2,6 +2,7 @@
 import type { Row, Values } from './database.js';
 import type { PgStatement } from './handler-level.js';
 import { type PgCall, type PgConnection, isSubmittable } from './pg-lease.js';
+import type { PgPipeline } from './pg-pipeline.js';
 import type { Channel } from './savepoints.js';
 import type { Scope } from './scope.js';
 import { SharedTransaction } from './shared-transaction.js';
@@ -25,22 +26,30 @@ function channelOf(query: (text: string, values?: Values) => Promise<unknown>): 
 
 /** @internal */
 export class PgTransaction extends SharedTransaction<PgCall> {
+  readonly #pipeline: PgPipeline | undefined;
+
   /** `query` is the connection's own method. */
   constructor(
     scope: Scope,
     readonly connection: PgConnection,
     query: (...given: unknown[]) => Promise<unknown>,
   ) {
-    const direct = channelOf((text, values) => query(text, values));
+    const { pipeline } = scope;
+    pipeline?.attach(scope, connection, query);
+    const run = pipeline?.query ?? query;
+    const direct = channelOf((text, values) => run(text, values));
     function sendStatement({ text, values, given, done }: PgCall, sender: PgStatement['sender']): Promise<unknown> {
       const send = async (otherText?: string, otherValues = values): Promise<unknown> => {
         const other =
           typeof given[0] === 'string'
             ? [otherText, otherValues]
             : [{ ...(given[0] as object), name: undefined, text: otherText, values: otherValues }];
-        const result = query(...(otherText === undefined ? given : other));
+        const sent = otherText === undefined ? given : other;
+        if (!isSubmittable(given[0])) return run(...sent);
+        if (pipeline?.isOpen) await pipeline.flush();
         // `pg` itself keeps later statements behind a Submittable.
-        return isSubmittable(given[0]) ? done : result;
+        void query(...sent);
+        return done;
       };
       if (scope.level === undefined) return send();
       const statement = { text: text.replace(SEARCH_PATH, ''), values, sender, ofCursor: done !== undefined };
@@ -54,5 +63,11 @@ export class PgTransaction extends SharedTransaction<PgCall> {
       send: (call, inWork) => sendStatement(call, isOwn(call.text) ? 'trilha' : inWork ? 'application' : 'client'),
     });
     scope.owners.add(connection);
+    this.#pipeline = pipeline;
+  }
+
+  override release(): void {
+    this.#pipeline?.detach();
+    super.release();
   }
 }

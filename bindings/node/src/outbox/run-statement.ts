@@ -59,7 +59,7 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
     inDialect(what, current, async (dialect) => {
       if (current.extensions !== undefined && watch === undefined && !scope) await refuseSplitting(tx, current);
       const open = current.knownOpen || watch !== undefined;
-      const row = await dialect.run(watch?.pipeline?.next(current) ?? current, open, sql, ready);
+      const row = await dialect.run(current, open, sql, ready);
       return sql.complete ? await sql.complete(row, current, ready.values) : row;
     }).catch((error: TrilhaError) => {
       const failure =

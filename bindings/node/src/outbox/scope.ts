@@ -4,6 +4,7 @@ import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import { TrilhaError } from '../foundation/errors.js';
 import { now, setImmediate } from '../foundation/timers.js';
 import type { HandlerLevel } from './handler-level.js';
+import type { PgPipeline } from './pg-pipeline.js';
 import type { Part, Savepoints } from './savepoints.js';
 
 /** A timer or socket keeps the context of its creator for ever, so the refusals after a rollback must end. */
@@ -37,6 +38,8 @@ export class Scope {
   savepoints: Savepoints | undefined;
   /** Only in a handler's transaction whose level the application has not chosen. */
   level: HandlerLevel | undefined;
+  /** Only in an inbox's transaction. */
+  pipeline: PgPipeline | undefined;
   /** After the work, a turn of the event loop in which an ORM's call that was not awaited reaches the pool. */
   lastTurn: Promise<void> | undefined;
   /** The client, and the objects below it through which its statements pass. */

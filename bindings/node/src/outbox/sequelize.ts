@@ -151,6 +151,8 @@ function deferCommitHooks(transactions: object): void {
     const deferred = (tx: Transaction): unknown => {
       const run = (): unknown => Reflect.apply(hook, tx, [tx]);
       const { scope, inWork } = frameOn(tx.sequelize) ?? {};
+      // Sequelize also calls its hooks after a failed COMMIT, which an inbox's last statement can cause.
+      if (scope?.pipeline?.commitError !== undefined) return undefined;
       return inWork && scope?.state === 'open' && scopeWatches.has(scope) ? afterCommit(scope.tx, run) : run();
     };
     return call([deferred]);

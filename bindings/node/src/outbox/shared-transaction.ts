@@ -33,7 +33,13 @@ export interface GuestConnection<C> {
   guest: Guest;
 }
 
-const resultOf = ({ verb }: Control): object => ({ command: verb.toUpperCase(), rowCount: null, rows: [], fields: [] });
+/** @internal What `pg` would return for the statement. */
+export const resultOf = ({ verb }: Control): object => ({
+  command: verb.toUpperCase(),
+  rowCount: null,
+  rows: [],
+  fields: [],
+});
 
 /** After a COMMIT by the work, its later messages and the rest of a unit of work would be missing. */
 function noteEarlyEnd(scope: Scope, commits: boolean): void {

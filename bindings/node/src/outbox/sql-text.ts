@@ -50,6 +50,9 @@ export const markOwn = (sql: string): string => `${sql} ${OWN_MARK}`;
 /** @internal An ORM may add to the text. */
 export const isOwn = (text: string): boolean => text.includes(OWN_MARK);
 
+/** @internal */
+export const endsWithMark = (text: string): boolean => text.endsWith(OWN_MARK);
+
 /** @internal In lower case, with comments as spaces, and literals and quoted names as zeros. Positions stay. */
 export function codeOf(text: string): string {
   return text

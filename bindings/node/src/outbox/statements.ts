@@ -4,7 +4,8 @@
 // SQLite evaluates RETURNING after a view's trigger, so one statement makes the call and reads its result.
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import type { Queries, Row, Values } from './database.js';
-import type { StandbyFunction } from './standby.js';
+import { endsWithMark } from './sql-text.js';
+import { STANDBY_SETTINGS, type StandbyFunction } from './standby.js';
 
 /** @internal */
 export interface Statement {
@@ -77,24 +78,54 @@ export function outboxStatements(
   };
 }
 
+const INBOX_KEY = '$1::text, $2::text, $3::text::uuid, $4::text';
+const ACCEPT = 'SELECT a.outcome, a.result, ';
+
+/** @internal Whether it is an inbox's accept, to which no library has added values or comments that differ between calls. */
+export const isAccept = (text: string): boolean => text.startsWith(ACCEPT) && text.includes('$4') && endsWithMark(text);
+
+/**
+ * @internal The accept that also asks which of some other messages the inbox lacks. Its values are the tenants, the
+ * consumer and the ids of those, and then the accept's own.
+ */
+export function askingAccept(schema: string, accept: Statement): Statement {
+  const lacking = `"${schema}".inbox_lacks($1::text::text[], $2::text, $3::text::uuid[])::text AS lacking, `;
+  const rest = accept.postgres.slice(ACCEPT.length).replace(/\$(\d)/g, (_, number) => `$${Number(number) + 3}`);
+  return { ...accept, postgres: ACCEPT + lacking + rest };
+}
+
+/**
+ * @internal Columns for a transaction's last statement. `take` writes the inbox's row. `probe` tells whether that would
+ * work, with the role that the handler has left. At SERIALIZABLE, the question's predicate locks would fail other handlers.
+ */
+export function lateRowColumns(schema: string): Record<'take' | 'probe', string> {
+  const mayCall = (routine: string): string =>
+    `pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('"${schema}".${routine}'), 'EXECUTE')`;
+  return {
+    take: `"${schema}".inbox_take(${INBOX_KEY})`,
+    probe: `CASE WHEN pg_catalog.has_schema_privilege('${schema}', 'USAGE')
+      THEN ${mayCall('inbox_take(text, text, uuid, text)')} AND ${mayCall('inbox_lacks(text[], text, uuid[])')}
+        AND pg_catalog.current_setting('transaction_isolation') <> 'serializable' END, ${STANDBY_SETTINGS}`,
+  };
+}
+
 /** @internal */
 export function inboxStatements(
   schema: string,
   ordered: boolean,
 ): Record<'accept' | 'acceptKeepingLanes' | 'finish', Statement> {
   checkSchema(schema);
-  const key = '$1::text, $2::text, $3::text::uuid, $4::text';
   const [postgres, sqlite] = ordered
     ? [
-        `inbox_accept_ordered(${key}, $5::text, $6::text, $7::text::bigint, $8::text::bigint)`,
+        `inbox_accept_ordered(${INBOX_KEY}, $5::text, $6::text, $7::text::bigint, $8::text::bigint)`,
         // Unlike a CAST, json_extract() does not turn other text into a number.
         "inbox_accept_ordered VALUES (?, ?, ?, ?, ?, ?, json_extract(?, '$'), json_extract(?, '$'))",
       ]
-    : [`inbox_accept(${key})`, 'inbox_accept VALUES (?, ?, ?, ?)'];
+    : [`inbox_accept(${INBOX_KEY})`, 'inbox_accept VALUES (?, ?, ?, ?)'];
   const answer = `${schema}_inbox_answer`;
   const accept = (call: string): Statement => ({
     standby: standbyOf(schema),
-    postgres: `SELECT a.outcome, a.result, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid, ${DEFAULT_LEVEL} FROM "${schema}".${call} a`,
+    postgres: `${ACCEPT}pg_catalog.pg_current_xact_id_if_assigned()::text AS xid, ${DEFAULT_LEVEL} FROM "${schema}".${call} a`,
     sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,
     sqliteCleanup: `DELETE FROM ${answer} RETURNING outcome`,
   });
@@ -106,7 +137,7 @@ export function inboxStatements(
     finish: {
       standby: standbyOf(schema),
       // Prisma cannot read a column of type void.
-      postgres: `SELECT 'done' AS done FROM "${schema}".inbox_finish(${key})`,
+      postgres: `SELECT 'done' AS done FROM "${schema}".inbox_finish(${INBOX_KEY})`,
       sqlite: `INSERT INTO ${schema}_inbox_finish VALUES (?, ?, ?, ?) RETURNING 'done' AS done`,
     },
   };

@@ -41,7 +41,6 @@ import { Scope, endedError, enter, frameOn } from './scope.js';
 import { beginOnSqlite } from './sqlite-transaction.js';
 import { StandbyWait } from './standby.js';
 import {
-  checkAndCommit,
   checkBeforeCommit,
   newWatch,
   scopeWatches,
@@ -65,7 +64,6 @@ const OPTIONS: OptionNames<WatchedTransactionOptions> = {
 
 /** @internal What the transaction of a handler or an inbox has. Its work may be repeated. */
 export interface Attempt {
-  /** With it, the work must begin with statement(). */
   pipeline?: PgPipeline;
   level?: HandlerLevel;
 }
@@ -228,12 +226,13 @@ export async function runOutermost<R>(
   attempt?: Attempt,
 ): Promise<R> {
   const { pipeline, level } = attempt ?? {};
-  const beginOptions = { ...options, pipeline, fresh: attempt !== undefined };
+  const beginOptions = { ...options, fresh: attempt !== undefined };
   const client = isRunner(db) ? db.tx : db;
   guardClient(client);
   if (hasOneConnection(client)) await awaitEndOfLeft(rootOf(client));
   const scope = new Scope(rootOf(client));
   scope.level = level;
+  scope.pipeline = pipeline;
   const standby = new StandbyWait();
   const watch: Watch = { ...newWatch(), standby, pipeline };
   scopeWatches.set(scope, watch);
@@ -253,9 +252,8 @@ export async function runOutermost<R>(
       while (watch.pending !== undefined) await watch.pending;
       watches.delete(connection.key);
     }
-    lastCallback = await (pipeline?.canCommit
-      ? checkAndCommit(connection, watch, pipeline)
-      : checkBeforeCommit(connection, watch));
+    if (pipeline?.checksAtCommit) standby.listen(connection);
+    else lastCallback = await checkBeforeCommit(connection, watch);
     return result;
   };
   const committed = await scope
@@ -267,10 +265,14 @@ export async function runOutermost<R>(
           : begin(isRunner(db) ? db : joined, given, beginOptions);
       return options.timeoutMs === undefined ? withHandlerLimit(client, watchedWork, start) : start(watchedWork);
     })
+    .catch((error: unknown) => {
+      const refusal = pipeline?.refusal;
+      throw refusal ? withCause(refusal, watch) : error;
+    })
     .finally(() => standby.stop());
   standby.check();
   for (const wake of watch.wakes) wake();
-  for (const callback of survivingCallbacks(watch, lastCallback)) {
+  for (const callback of survivingCallbacks(watch, pipeline?.outcome?.lastCallback ?? lastCallback)) {
     try {
       await completionOf(callback(), undefined);
     } catch (error) {

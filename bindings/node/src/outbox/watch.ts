@@ -1,12 +1,11 @@
 // What Trilha records of a transaction: its running statements, its failure, and the callbacks for after its commit.
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { databaseError } from './database-errors.js';
 import { type Connection, connectionOf } from './database.js';
-import { LAST_STATEMENT, inDialect, refuseRolledBack } from './dialects.js';
+import { inDialect } from './dialects.js';
 import { currentMockTransaction } from './mock-transaction.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { Scope, openScope } from './scope.js';
-import { STANDBY_SETTINGS, StandbyWait } from './standby.js';
+import type { StandbyWait } from './standby.js';
 
 /** @internal */
 export interface Watch {
@@ -20,8 +19,6 @@ export interface Watch {
   /** Only in a transaction that Trilha began. */
   standby?: StandbyWait;
   pipeline?: PgPipeline;
-  /** On PostgreSQL, the transaction that has an inbox's new row. */
-  xid?: string;
 }
 
 /** @internal By the transaction's key. */
@@ -82,8 +79,8 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
 
 /** @internal Makes a transaction of inbox.process() fail if `xid` is rolled back before its end. It may replace another. */
 export function expectCommit(tx: object, xid: string, replaces = false): void {
-  const watch = watches.get(connectionOf(tx).key);
-  if (watch?.pipeline && (replaces || watch.xid === undefined)) watch.xid = xid;
+  const pipeline = watches.get(connectionOf(tx).key)?.pipeline;
+  if (pipeline && (replaces || pipeline.xid === undefined)) pipeline.xid = xid;
 }
 
 /** @internal Adds the failure that aborted the transaction. */
@@ -101,24 +98,10 @@ export async function checkBeforeCommit(connection: Connection, watch: Watch): P
   const marked = watch.callbacks.length > 0 || watch.failure !== undefined;
   try {
     return await inDialect('the commit', connection, (dialect) =>
-      dialect.beforeCommit(connection, marked, watch.standby, watch.xid),
+      dialect.beforeCommit(connection, marked, watch.standby, watch.pipeline?.xid),
     );
   } catch (error) {
     throw withCause(error as TrilhaError, watch);
-  }
-}
-
-/** @internal The same in the COMMIT's round trip. Any other error may be the COMMIT's, and is passed on unchanged. */
-export async function checkAndCommit(connection: Connection, watch: Watch, pipeline: PgPipeline): Promise<number> {
-  watch.standby?.listen(connection);
-  try {
-    const last = await pipeline.commitAfter(`${LAST_STATEMENT}, ${STANDBY_SETTINGS}`);
-    await refuseRolledBack(connection, last, watch.xid);
-    return Number(last.mark);
-  } catch (error) {
-    if (error instanceof TrilhaError) throw error;
-    const failure = databaseError('the commit', error);
-    throw failure.code === 'TRANSACTION_ABORTED' ? withCause(failure, watch) : error;
   }
 }
 
