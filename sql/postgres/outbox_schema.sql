@@ -318,7 +318,7 @@ CREATE FUNCTION billing.outbox_crashes_allowed(p_worker text) RETURNS integer
 CREATE FUNCTION billing.outbox_debts_follow() RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_declarations(p_settled_ms bigint) RETURNS TABLE(kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean, is_shared boolean, has_work boolean, lineage text, inbox text)
+CREATE FUNCTION billing.outbox_declarations(p_settled_ms bigint) RETURNS TABLE(kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean, is_shared boolean, has_work boolean, lineage text, inbox text, digests text, is_newest boolean)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
@@ -2412,6 +2412,8 @@ CREATE TABLE billing.outbox_known_handler (
     lineage text NOT NULL,
     inbox text DEFAULT ''::text NOT NULL,
     is_retired boolean DEFAULT false NOT NULL,
+    is_newest boolean DEFAULT false NOT NULL,
+    digests text DEFAULT ''::text NOT NULL,
     ended_at timestamp with time zone
 );
 CREATE VIEW billing.outbox_known_as AS

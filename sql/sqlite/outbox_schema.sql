@@ -965,6 +965,8 @@ CREATE TABLE billing_outbox_known_handler (
     lineage      TEXT NOT NULL, -- a listener's first place, which its renamed classes keep
     inbox        TEXT NOT NULL DEFAULT '', -- the module with whose inbox it commits, if that is known
     is_retired   INTEGER NOT NULL DEFAULT 0,
+    is_newest    INTEGER NOT NULL DEFAULT 0, -- like is_latest, among the builds' first starts
+    digests      TEXT NOT NULL DEFAULT '', -- of its latest builds, as in src/outbox/outbox/handler_digests.c
     ended_us     INTEGER, -- since then its destination has been served without it, or with it retired
     CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place)
 ) STRICT, WITHOUT ROWID;

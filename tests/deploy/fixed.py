@@ -7,6 +7,8 @@ LEDGER = (Handler("ledger", PLACED, MODULE), Handler("ledger", PAID, MODULE))
 STOCK = Handler("stock", PLACED, "stock")
 DEPOT = Handler("stock", PLACED, "depot", formerly="stock")
 MAIL = Handler("mail", PLACED, MODULE)
+TAX = Handler("tax", PLACED, MODULE)
+STOCK_LIKE_MAIL = dataclasses.replace(STOCK, like="mail")
 RENAMED_LEDGER = (Handler("ledger", PLACED, MODULE, refactored=True, names_class=True), Handler("ledger", PAID, MODULE, refactored=True))
 
 FIXED: dict[str, tuple[str, History]] = {
@@ -44,8 +46,14 @@ FIXED: dict[str, tuple[str, History]] = {
         (LEDGER, tuple(dataclasses.replace(each, names_class=False) for each in RENAMED_LEDGER), (MAIL, *RENAMED_LEDGER)),
         "start a1; start b2; stop a1; start c3; stop b2; jam order.placed; send 20; start d1; stop c3; unjam; drain; start e3; stop d1")),
     "a_handler_and_the_retired_one_that_it_replaces_both_get_their_messages": ("dotnet", History(
-        ((*LEDGER, MAIL), (*LEDGER, dataclasses.replace(MAIL, retired=True), Handler("tax", PLACED, MODULE))),
+        ((*LEDGER, MAIL), (*LEDGER, dataclasses.replace(MAIL, retired=True), TAX)),
         "start a1; jam order.placed; start b2; send 20; stop a1; settle")),
+    "a_class_that_takes_the_name_of_the_handler_that_it_replaced_repeats_nothing": ("dotnet", History(
+        ((*LEDGER, MAIL), (*LEDGER, dataclasses.replace(MAIL, retired=True), TAX), (*LEDGER, dataclasses.replace(TAX, like="mail", names_class=True))),
+        "start a1; start b2; stop a1; settle; drain; forget 3; start c3; jam order.placed; send 20; stop b2; unjam; drain; start d2; stop c3")),
+    "a_class_that_is_renamed_at_one_of_its_two_destinations_repeats_nothing": ("dotnet", History(
+        ((*LEDGER, MAIL, STOCK_LIKE_MAIL), (*LEDGER, dataclasses.replace(MAIL, refactored=True), STOCK_LIKE_MAIL)),
+        "start a1; start b2; jam order.placed; send 20; stop a1; unjam; drain; start c1; stop b2")),
 }
 
 # The share of `make test`: each fault that a host once had, on one store, and a generated history. Starts of Node and .NET take most of its time.

@@ -19,6 +19,7 @@ class Handler:
     from_start: bool = False
     refactored: bool = False  # its class, or its webhook's URL, has another name
     names_class: bool = False  # it names its former class
+    like: str | None = None  # the feature whose class it has
 
     @property
     def key(self) -> tuple[str, str]:
@@ -26,7 +27,8 @@ class Handler:
 
     def __str__(self) -> str:
         flags = [flag for flag in ("retired", "from_start", "refactored", "names_class") if getattr(self, flag)]
-        return " ".join([f"{self.feature}({self.type}) at {self.name}", *([f"formerly {self.formerly}"] if self.formerly else []), *flags])
+        return " ".join([f"{self.feature}({self.type}) at {self.name}", *([f"formerly {self.formerly}"] if self.formerly else []), *flags,
+                         *([f"like {self.like}"] if self.like else [])])
 
 
 Build = tuple[Handler, ...]
@@ -124,14 +126,35 @@ class Generator:
         following = self.add_beside(build, old)
         return following and self.refactor(following, [each for each in old if each.name == following[-1].name]) or following
 
+    def add_with_used_class(self, build: Build, old: list[Handler]) -> Build | None:
+        """The class then has two destinations. This release or a later one may rename it at one of them."""
+        one = self.random.choice(old)
+        if one.retired or one.like or any(each.like == one.feature for each in build):
+            return None
+        feature = self.unused.pop(0)
+        return (*build, Handler(feature, one.type, feature, refactored=one.refactored, like=one.feature))
+
+    def take_class_of_retired(self, build: Build, old: list[Handler]) -> Build | None:
+        plain = [each for each in old if not (each.refactored or each.like or any(other.like == each.feature for other in build))]
+        pairs = [(gone, heir) for gone in plain for heir in plain if gone.retired and not heir.retired and (gone.type, gone.name) == (heir.type, heir.name)]
+        if not pairs:
+            return None
+        gone, heir = self.random.choice(pairs)
+        return changed(tuple(each for each in build if each != gone), [heir], like=gone.feature, names_class=True)
+
+    def replace(self, build: Build, old: list[Handler]) -> Build | None:
+        following = self.add_beside(build, old)
+        return following and changed(following, [each for each in old if (each.type, each.name) == (following[-1].type, following[-1].name)][:1], retired=True)
+
     def with_class_lines(self, build: Build) -> Build:
-        """A renamed class needs its line if the builds differ in its neighbours, or one of them is renamed too."""
+        """A renamed class needs its line if the builds differ in its neighbours, one of them is renamed too, or its former class gets a new destination."""
         def neighbours(one: Handler, of: Build) -> frozenset[str]:
             return frozenset(each.feature for each in of if each.type == one.type and each.name in (one.name, one.formerly))
 
         renamed = tuple(each for each in build if each.refactored)
+        reused = {each.like for each in build if each not in self.builds[-1]}
         unclear = [each for each in renamed
-                   if len({neighbours(each, other) for other in (*self.builds, build)}) > 1 or len(neighbours(each, renamed)) > 1]
+                   if each.feature in reused or len({neighbours(each, other) for other in (*self.builds, build)}) > 1 or len(neighbours(each, renamed)) > 1]
         return changed(build, unclear, names_class=True) if self.host == "dotnet" else build
 
     def is_valid(self, build: Build | None) -> bool:
@@ -141,7 +164,7 @@ class Generator:
 
     def next_build(self, base: Build) -> Build:
         changes = [self.add, self.add_from_start, self.add_type, self.add_beside, self.refactor, *[self.retire, self.move] * 2, *[self.rename] * 3]
-        changes += [self.add_beside_refactored] * 3 if self.host == "dotnet" else []
+        changes += [self.add_beside_refactored, self.add_with_used_class, self.replace, *[self.take_class_of_retired] * 3] * 3 if self.host == "dotnet" else []
         build = base
         for _ in range(self.random.choice([1, 1, 2])):
             while (old := [each for each in build if each in base]) and not self.is_valid(following := self.random.choice(changes)(build, old)):

@@ -31,7 +31,7 @@ PREPARING = {host: threading.Lock() for host in HOSTS}
 def prepared(host: str) -> Host:
     if host == "nestjs":
         return Nest(sys.argv[5] if sys.argv[5:] else None, pathlib.Path(SCRATCH.name))
-    return Dotnet(BUILD) if host == "dotnet" else Serve(BUILD / "trilha")
+    return Dotnet(BUILD, pathlib.Path(SCRATCH.name)) if host == "dotnet" else Serve(BUILD / "trilha")
 
 
 def check(name: str, host: str, store: str, history: History) -> None:

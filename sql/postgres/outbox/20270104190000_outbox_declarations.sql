@@ -56,12 +56,14 @@ CREATE TABLE {{p}}outbox_known_handler (
     lineage      text NOT NULL, -- a listener's first place, which its renamed classes keep
     inbox        text NOT NULL DEFAULT '', -- the module with whose inbox it commits, if that is known
     is_retired   boolean NOT NULL DEFAULT false,
+    is_newest    boolean NOT NULL DEFAULT false, -- like is_latest, among the builds' first starts
+    digests      text NOT NULL DEFAULT '', -- of its latest builds, as in src/outbox/outbox/handler_digests.c
     ended_at     timestamptz, -- since then its destination has been served without it, or with it retired
     CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place)
 );
 
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, lineage, is_latest, inbox)
-SELECT p.message_type, coalesce(nullif(p.moving_from, ''), p.destination), p.handler, p.handler, true,
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, lineage, is_latest, is_newest, inbox)
+SELECT p.message_type, coalesce(nullif(p.moving_from, ''), p.destination), p.handler, p.handler, true, true,
     CASE WHEN count(*) = 1 THEN min(p.module) ELSE '' END
 FROM {{p}}outbox_handler_place p
 GROUP BY 1, 2, 3;

@@ -1865,7 +1865,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_declare_build f137cd715dcede4c656f4fd73ca2e3605a9f08b92124d7e95919cdeb5e6ec899
+-- source: outbox/outbox_declare_build daaa1b45d1f4bd7ce5a951f5fcd4c907df7e5ccd7427db923ab1c3d0ac6467b5
 
 -- The part of outbox_declare that changes no route. Locks outbox_destination, like every change of routes.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declare_build(p_build text, p_declaration jsonb, p_steps bigint,
@@ -1908,6 +1908,16 @@ BEGIN
         s (type text, move text, step bigint, name text, places text, shared boolean, begun boolean)
     ON CONFLICT (type_pattern, move, step, destination_name) DO UPDATE
     SET shared = m.shared OR excluded.shared, places = excluded.places;
+    -- A handler whose place goes to another keeps a row, and so its end.
+    INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, inbox, is_retired, ended_at)
+    SELECT k.type_pattern, k.name, k.lineage || '''', false, k.lineage, k.inbox, k.is_retired, k.ended_at
+    FROM jsonb_to_recordset(p_declaration -> 'known') n (type text, name text, place text, lineage text)
+    JOIN {{p}}outbox_known_handler k ON (k.type_pattern, k.name, k.place) = (n.type, n.name, n.place)
+    WHERE k.lineage <> n.lineage AND NOT EXISTS (
+        SELECT
+        FROM {{p}}outbox_known_handler o
+        WHERE (o.type_pattern, o.name, o.lineage) = (k.type_pattern, k.name, k.lineage) AND o.place <> k.place)
+    ON CONFLICT DO NOTHING;
     WITH latest AS (
         SELECT DISTINCT ON (k.type, k.name, k.place) k.*
         FROM jsonb_to_recordset(p_declaration -> 'known')
@@ -1933,6 +1943,22 @@ BEGIN
     SELECT k.type, k.name, k.place, false, k.lineage
     FROM jsonb_to_recordset(p_declaration -> 'former') k (type text, name text, place text, lineage text)
     ON CONFLICT DO NOTHING;
+    -- Only a build's first start has a digest that is not stored.
+    WITH given AS (
+        SELECT g.*, g.digest || coalesce(nullif(g.lineage, g.place), '') || chr(10) AS line,
+            strpos(k.digests, g.digest) = 0 AS is_new
+        FROM jsonb_to_recordset(p_declaration -> 'digests')
+            g (type text, name text, place text, lineage text, digest text)
+        JOIN {{p}}outbox_known_handler k ON (k.type_pattern, k.name, k.place) = (g.type, g.name, g.place)
+    )
+    UPDATE {{p}}outbox_known_handler k
+    SET is_newest = (k.type_pattern, k.name, k.place, k.lineage) IN (
+            SELECT g.type, g.name, g.place, g.lineage FROM given g),
+        digests = left(concat((
+            SELECT min(g.line)
+            FROM given g
+            WHERE g.is_new AND (g.type, g.name, g.place) = (k.type_pattern, k.name, k.place)), k.digests), 4096)
+    WHERE (k.type_pattern, k.name) IN (SELECT g.type, g.name FROM given g WHERE g.is_new);
     RETURN true;
 END
 $$;
@@ -5713,14 +5739,14 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_states(p_tenant text, p_limit bigi
     ORDER BY x.paused_at, x.opened_at, x.tenant_id, x.destination
 $$;
 
--- source: outbox/outbox_declarations 8d6d3149e7a22104342d360942934b62fae60d930da68c52e115949d516fa49c
+-- source: outbox/outbox_declarations 23a7a8d4af729dedc6d46240f5ed8516f781fef87488094bf82e802e06ac0c5e
 
 -- What a starting process compares its handlers with; declarations.sql in sql/postgres/queries describes the rows.
 -- No locks. Reads the lanes of a move's destinations, until one is older than the move, and then a former one's
 -- backlog.
 CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
     RETURNS TABLE (kind text, type_pattern text, name text, place text, move text, step bigint, is_active boolean,
-        is_shared boolean, has_work boolean, lineage text, inbox text)
+        is_shared boolean, has_work boolean, lineage text, inbox text, digests text, is_newest boolean)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
     SELECT 'route', coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination_name, h.destination_name), '',
         '', 0, r.type_pattern IS NOT NULL,
@@ -5730,19 +5756,19 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
             FROM {{p}}outbox_lane l
             WHERE l.destination = (
                 SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = h.destination_name)),
-        '', ''
+        '', '', '', false
     FROM {{p}}outbox_route_named r
     FULL JOIN {{p}}outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination_name
     UNION ALL
     SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, k.is_retired, k.ended_at IS NULL,
-        k.lineage, k.inbox
+        k.lineage, k.inbox, k.digests, k.is_newest
     FROM {{p}}outbox_known_handler k
     UNION ALL
-    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false, b.lineage, ''
+    SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, false, false, false, b.lineage, '', '', false
     FROM {{p}}outbox_debt b
     UNION ALL
     SELECT 'schedule', s.message_type, s.name, s.destinations, '', 0,
-        s.build NOT IN (SELECT {{p}}outbox_builds_gone(true)), false, false, '', ''
+        s.build NOT IN (SELECT {{p}}outbox_builds_gone(true)), false, false, '', '', '', false
     FROM {{p}}outbox_declared_schedule s
     UNION ALL
     SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.since IS NOT NULL, m.shared,
@@ -5764,7 +5790,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_declarations(p_settled_ms bigint)
                 LIMIT 1) g
             WHERE l.destination = (
                 SELECT t.destination FROM {{p}}outbox_destination t WHERE t.name = m.destination_name))),
-        '', ''
+        '', '', '', false
     FROM {{p}}outbox_move m
     CROSS JOIN LATERAL (
         SELECT max(n.since) + p_settled_ms * interval '1 ms' AS settled_at,

@@ -4,7 +4,7 @@
 -- statement: reads
 -- params: settled_ms int
 -- row: kind text, type_pattern text, name text, place text, move text, step int,
--- row: is_active bool, is_shared bool, has_work bool, lineage text, inbox text
+-- row: is_active bool, is_shared bool, has_work bool, lineage text, inbox text, digests text, is_newest bool
 -- A route that the outbox has had: is_active if it is installed, and else has_work if its destination has lanes.
 -- Here is_shared means that a relay has run for its destination.
 -- A known handler: is_active if it is the latest of its type and name, is_shared if it is retired, and has_work
@@ -15,7 +15,7 @@
 -- the move. A destination that the handler has left also has_work while a message of its type waits there.
 -- Its place lists the handler's lineages.
 SELECT f.kind, f.type_pattern, f.name, f.place, f.move, f.step, f.is_active::int::int8, f.is_shared::int::int8,
-    f.has_work::int::int8, f.lineage, f.inbox
+    f.has_work::int::int8, f.lineage, f.inbox, f.digests, f.is_newest::int::int8
 FROM {{p}}outbox_declarations($1::int8) f
 ORDER BY f.type_pattern, f.move, f.step, f.name, f.place;
 

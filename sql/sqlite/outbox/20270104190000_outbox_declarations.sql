@@ -56,12 +56,14 @@ CREATE TABLE {{p}}outbox_known_handler (
     lineage      TEXT NOT NULL, -- a listener's first place, which its renamed classes keep
     inbox        TEXT NOT NULL DEFAULT '', -- the module with whose inbox it commits, if that is known
     is_retired   INTEGER NOT NULL DEFAULT 0,
+    is_newest    INTEGER NOT NULL DEFAULT 0, -- like is_latest, among the builds' first starts
+    digests      TEXT NOT NULL DEFAULT '', -- of its latest builds, as in src/outbox/outbox/handler_digests.c
     ended_us     INTEGER, -- since then its destination has been served without it, or with it retired
     CONSTRAINT outbox_known_handler_pkey PRIMARY KEY (type_pattern, name, place)
 ) STRICT, WITHOUT ROWID;
 
-INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, lineage, is_latest, inbox)
-SELECT p.message_type, coalesce(nullif(p.moving_from, ''), p.destination), p.handler, p.handler, true,
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, lineage, is_latest, is_newest, inbox)
+SELECT p.message_type, coalesce(nullif(p.moving_from, ''), p.destination), p.handler, p.handler, true, true,
     CASE WHEN count(*) = 1 THEN min(p.module) ELSE '' END
 FROM {{p}}outbox_handler_place p
 GROUP BY 1, 2, 3;

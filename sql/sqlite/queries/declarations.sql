@@ -9,21 +9,21 @@ SELECT 'route', h.type_pattern, h.destination_name, '', '', 0, r.type_pattern IS
         FROM {{p}}outbox_destination t
         JOIN {{p}}outbox_lane l ON l.destination = t.destination
         WHERE t.name = h.destination_name),
-    '', ''
+    '', '', '', 0
 FROM {{p}}outbox_route_history h
 LEFT JOIN {{p}}outbox_route_named r ON r.type_pattern = h.type_pattern AND r.destination_name = h.destination_name
 UNION ALL
 SELECT 'known', k.type_pattern, k.name, k.place, '', 0, k.is_latest, k.is_retired, k.ended_us IS NULL,
-    k.lineage, k.inbox
+    k.lineage, k.inbox, k.digests, k.is_newest
 FROM {{p}}outbox_known_handler k
 UNION ALL
-SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, 0, 0, 0, b.lineage, ''
+SELECT 'debt', b.type_pattern, b.shared_name, b.place, b.move, 0, 0, 0, 0, b.lineage, '', '', 0
 FROM {{p}}outbox_debt b
 UNION ALL
 SELECT 'schedule', s.message_type, s.name, s.destinations, '', 0,
     coalesce(b.starts_us, 0) > ?20
         OR EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND w.expected_us > ?20),
-    0, 0, '', ''
+    0, 0, '', '', '', 0
 FROM {{p}}outbox_declared_schedule s
 JOIN {{p}}outbox_build b ON b.build = s.build
 UNION ALL
@@ -49,7 +49,7 @@ SELECT 'step', m.type_pattern, m.destination_name, m.places, m.move, m.step, m.s
                     AND (g.destinations >> l.destination) & 1 = 1
                     AND (m.type_pattern = g.message_type OR (substr(m.type_pattern, -1) = '*'
                         AND substr(g.message_type, 1, length(m.type_pattern) - 1) || '*' = m.type_pattern))))),
-    '', ''
+    '', '', '', 0
 FROM {{p}}outbox_move m
 JOIN (
     SELECT n.type_pattern, n.move, max(n.since_us) + ?1 * 1000 AS settled_us
@@ -97,6 +97,16 @@ FROM json_each(?2, '$.steps') s
 WHERE true
 ON CONFLICT (type_pattern, move, step, destination_name) DO UPDATE
 SET shared = shared OR excluded.shared, places = excluded.places;
+INSERT INTO {{p}}outbox_known_handler (type_pattern, name, place, is_latest, lineage, inbox, is_retired, ended_us)
+SELECT k.type_pattern, k.name, k.lineage || '''', 0, k.lineage, k.inbox, k.is_retired, k.ended_us
+FROM json_each(?2, '$.known') n
+CROSS JOIN {{p}}outbox_known_handler k ON k.type_pattern = json_extract(n.value, '$.type')
+    AND k.name = json_extract(n.value, '$.name') AND k.place = json_extract(n.value, '$.place')
+WHERE k.lineage <> json_extract(n.value, '$.lineage') AND NOT EXISTS (
+    SELECT 1
+    FROM {{p}}outbox_known_handler o
+    WHERE (o.type_pattern, o.name, o.lineage) = (k.type_pattern, k.name, k.lineage) AND o.place <> k.place)
+ON CONFLICT DO NOTHING;
 UPDATE {{p}}outbox_known_handler
 SET is_latest = 0
 WHERE (type_pattern, name) IN (
@@ -120,6 +130,22 @@ SELECT json_extract(k.value, '$.type'), json_extract(k.value, '$.name'), json_ex
 FROM json_each(?2, '$.former') k
 WHERE true
 ON CONFLICT DO NOTHING;
+WITH given AS MATERIALIZED (
+    SELECT k.type_pattern, k.name, k.place, json_extract(g.value, '$.lineage') AS lineage,
+        json_extract(g.value, '$.digest') AS digest, instr(k.digests, json_extract(g.value, '$.digest')) = 0 AS is_new
+    FROM json_each(?2, '$.digests') g
+    CROSS JOIN {{p}}outbox_known_handler k ON k.type_pattern = json_extract(g.value, '$.type')
+        AND k.name = json_extract(g.value, '$.name') AND k.place = json_extract(g.value, '$.place')
+)
+UPDATE {{p}}outbox_known_handler AS k
+SET is_newest = (k.type_pattern, k.name, k.place, k.lineage) IN (
+        SELECT g.type_pattern, g.name, g.place, g.lineage FROM given g),
+    digests = substr(coalesce((
+        SELECT min(g.digest || coalesce(nullif(g.lineage, g.place), '') || char(10))
+        FROM given g
+        WHERE g.is_new AND (g.type_pattern, g.name, g.place) = (k.type_pattern, k.name, k.place)), '')
+        || k.digests, 1, 4096)
+WHERE (k.type_pattern, k.name) IN (SELECT g.type_pattern, g.name FROM given g WHERE g.is_new);
 -- A restored route stays unwanted, so it does not go through the view.
 INSERT INTO {{p}}outbox_route (type_pattern, destination)
 SELECT w.type_pattern, t.destination

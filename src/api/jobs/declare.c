@@ -24,7 +24,8 @@ static trilha_status read_declaration(trilha_job *job, trilha_declaration *ret, 
         .formerly = trilha_job_text(&given[i], "handlers.formerly"),
         .from = trilha_job_text(&given[i], "handlers.from"),
         .former_place = trilha_job_text(&given[i], "handlers.formerPlace"),
-        .inbox = trilha_job_text(&given[i], "handlers.inbox")};
+        .inbox = trilha_job_text(&given[i], "handlers.inbox"),
+        .fingerprint = trilha_job_text(&given[i], "handlers.fingerprint")};
     (void)trilha_error_copy(&job->invalid, &given[i].invalid);
   }
   *ret = (trilha_declaration){
@@ -100,7 +101,7 @@ const trilha_job_kind trilha_declare_jobs[] = {
     {"declareHandlers", declare_handlers,
      .arguments = TRILHA_JOB_OUTBOX "handlers handlers.role handlers.type handlers.name handlers.place "
                                     "handlers.formerly handlers.from handlers.formerPlace handlers.inbox "
-                                    "routes onlyEnqueues dryRun formerLine "
+                                    "handlers.fingerprint routes onlyEnqueues dryRun formerLine "
                                     "schedules schedules.name schedules.cron schedules.timeZone schedules.type",
      .without_log = true},
     {0},

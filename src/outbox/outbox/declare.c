@@ -111,6 +111,7 @@ static trilha_status place(plan *p, size_t index, trilha_error *err) {
 static trilha_status make_plan(trilha_outbox *outbox, trilha_arena *arena, plan *p, trilha_error *err) {
   trilha_status status = trilha_handler_history_read(outbox, arena, &p->history, err);
   if (status == TRILHA_OK) status = trilha_declared_schedules_check(p->declaration, &p->history, &p->namesakes, err);
+  if (status == TRILHA_OK) status = trilha_handler_digests_find(p->items, p->declaration->count, &p->history, err);
   if (status == TRILHA_OK) status = trilha_handler_lineages_find(p->items, p->declaration->count, &p->history, err);
   if (status == TRILHA_OK) status = trilha_handler_moves_find(p->declaration, &p->history, p->moves, err);
   for (size_t i = 0; status == TRILHA_OK && i < p->declaration->count; i++)
@@ -213,6 +214,11 @@ static bool has_arrived(const plan *p, size_t index) {
   return p->moves[index] == NULL || trilha_move_step_named(p->moves[index], p->items[index].name)->has_begun;
 }
 
+/* Where the handler gets its messages now. */
+static trilha_text current_name(const plan *p, size_t index) {
+  return has_arrived(p, index) ? p->items[index].name : trilha_move_current(p->moves[index])->name;
+}
+
 /* A name becomes known once its step has begun. So a deployment that is given up leaves no name behind. */
 static void write_known(const plan *p, trilha_buffer *out) {
   trilha_json_open_array(out, "known");
@@ -229,7 +235,7 @@ static void write_known(const plan *p, trilha_buffer *out) {
 static void write_places(const plan *p, size_t index, trilha_buffer *out) {
   trilha_declared item = p->items[index];
   if (!trilha_declared_is_listener(&item) || item.place.size == 0) return;
-  const trilha_text name = has_arrived(p, index) ? item.name : trilha_move_current(p->moves[index])->name;
+  const trilha_text name = current_name(p, index);
   if (!has_arrived(p, index)) TRILHA_JSON_PUT_OBJECT(out, handler_members, &item, name);
   item.place = item.former_place;
   if (item.place.size > 0) TRILHA_JSON_PUT_OBJECT(out, handler_members, &item, name);
@@ -245,6 +251,19 @@ static void write_former(const plan *p, trilha_buffer *out) {
       TRILHA_JSON_PUT_OBJECT(out, handler_members, item, item->formerly);
     write_places(p, i, out);
   }
+  trilha_json_close_array(out);
+}
+
+static void digest_members(trilha_buffer *out, const trilha_declared *item, trilha_text name) {
+  handler_members(out, item, name);
+  trilha_json_put_text(out, "digest", item->digest);
+}
+
+static void write_digests(const plan *p, trilha_buffer *out) {
+  trilha_json_open_array(out, "digests");
+  for (size_t i = 0; i < p->declaration->count; i++)
+    if (trilha_declared_is_listener(&p->items[i]) && p->items[i].place.size > 0)
+      TRILHA_JSON_PUT_OBJECT(out, digest_members, &p->items[i], current_name(p, i));
   trilha_json_close_array(out);
 }
 
@@ -268,6 +287,7 @@ static trilha_status store_build(trilha_outbox *outbox, const plan *p, bool *ret
   write_steps(p, &out);
   write_known(p, &out);
   write_former(p, &out);
+  write_digests(p, &out);
   trilha_json_close(&out);
   const char *kept = out.failed == TRILHA_OK ? trilha_arena_copy(p->history.arena, trilha_buffer_text(&out)) : NULL;
   if (kept == NULL) return trilha_error_no_memory(err);

@@ -34,6 +34,7 @@ extern const char *const trilha_route_policy_names[TRILHA_ROUTES_COUNT];
 
 typedef struct trilha_declared {
   trilha_role role;
+  bool is_retiring; /* set by the declaration: a retired handler beside listeners, which counts as one of them */
   trilha_text type_pattern, name;
   trilha_text place;    /* in the code, such as Class.method; only a hint, and may be absent */
   trilha_text formerly; /* the handler's previous name; may be absent */
@@ -41,9 +42,11 @@ typedef struct trilha_declared {
   /* Of a listener; each may be absent. */
   trilha_text former_place; /* its previous place, if that cannot be told from the others' */
   trilha_text inbox;        /* the module with whose inbox it commits */
+  trilha_text fingerprint;  /* differs whenever its code was compiled from other sources */
   /* The declaration sets these in its own copy. */
-  trilha_text lineage; /* the first place of a listener, and the place of any other item */
-  bool is_retiring;    /* a retired handler beside listeners, which counts as one of them */
+  trilha_text lineage;      /* the first place of a listener, and the place of any other item */
+  trilha_text digest;       /* of a listener, as in handler_digests.c */
+  trilha_text past_lineage; /* what it had when the same code ran here; absent in a new build */
 } trilha_declared;
 
 typedef struct trilha_declaration {

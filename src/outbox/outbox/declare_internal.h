@@ -16,8 +16,9 @@ typedef struct trilha_past_route {
 
 typedef struct trilha_known_handler {
   struct trilha_known_handler *next;
-  trilha_text type_pattern, name, place, lineage, inbox;
+  trilha_text type_pattern, name, place, lineage, inbox, digests;
   bool is_latest, is_retired;
+  bool is_newest;  /* the last new build had it, whatever a rollback has started since */
   bool is_running; /* no build has yet served its destination without it */
 } trilha_known_handler;
 
@@ -71,6 +72,10 @@ bool trilha_pattern_covers(trilha_text outer, trilha_text inner);
 trilha_move_step *trilha_move_current(const trilha_move *move);
 /* The last step of that name, or NULL. */
 trilha_move_step *trilha_move_step_named(const trilha_move *move, trilha_text name);
+
+/* handler_digests.c: sets each listener's digest and past lineage, and completes the known handlers. */
+trilha_status trilha_handler_digests_find(trilha_declared *items, size_t count, trilha_handler_history *history,
+                                          trilha_error *err) TRILHA_MUST_USE;
 
 /* handler_lineage.c: sets each item's lineage, or refuses the declaration. */
 trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count, const trilha_handler_history *history,

@@ -50,6 +50,8 @@ static trilha_status add_row(void *user, const trilha_sql_declarations_row *borr
                                     .place = row.place,
                                     .lineage = row.lineage,
                                     .inbox = row.inbox,
+                                    .digests = row.digests,
+                                    .is_newest = row.is_newest,
                                     .is_latest = row.is_active,
                                     .is_retired = row.is_shared,
                                     .is_running = row.has_work};

@@ -3,7 +3,10 @@
  * A listener's *lineage* is its first place in the code, and the outbox stores every place that a build has had or
  * named. So a rollback has no new place. A new place succeeds one that the build lacks if the listener names it, or if
  * the two are the only pair: first among the places that end alike, as after a change of namespace, and then among all.
- * If a new and a missing place are left over, the declaration is refused. */
+ * If a new and a missing place are left over, the declaration is refused.
+ *
+ * A stored place that has ended is its handler's return in a build that has run here (handler_digests.c). In a new
+ * build it may be a renamed class with a reused name, so there it needs a line if another place is missing. */
 #include "base/error.h"
 #include "outbox/declare_internal.h"
 
@@ -28,16 +31,16 @@ static bool is_new(const trilha_declared *item) {
 
 /* --- stored places ------------------------------------------------------------------------------------------------ */
 
-static int closeness(const trilha_known_handler *known, const trilha_declared *item) {
-  return 4 * trilha_text_equal(known->name, item->name) + 2 * trilha_text_equal(known->name, item->formerly) +
-         trilha_text_equal(known->place, item->place);
+static int closeness(const trilha_known_handler *known, const trilha_declared *item, trilha_text place) {
+  return 8 * trilha_text_equal(known->name, item->name) + 4 * trilha_text_equal(known->name, item->formerly) +
+         2 * trilha_text_equal(known->place, place) + known->is_newest;
 }
 
 static const trilha_known_handler *stored(const tracing *t, const trilha_declared *item, trilha_text place) {
   const trilha_known_handler *found = NULL;
   for (const trilha_known_handler *k = t->history->known; place.size > 0 && k != NULL; k = k->next)
     if (has_type(k, item) && (trilha_text_equal(k->place, place) || trilha_text_equal(k->lineage, place)) &&
-        (found == NULL || closeness(k, item) > closeness(found, item)))
+        (found == NULL || closeness(k, item, place) > closeness(found, item, place)))
       found = k;
   return found;
 }
@@ -48,11 +51,37 @@ static bool is_taken(const tracing *t, const trilha_declared *item, trilha_text 
   return false;
 }
 
-/* If two places of one lineage meet in a build, the latest keeps it. */
-static void recall(const tracing *t, trilha_declared *item, trilha_text place, bool only_latest) {
+static bool is_at(const trilha_known_handler *known, const trilha_declared *item) {
+  return trilha_text_equal(known->name, item->name) || trilha_text_equal(known->name, item->formerly);
+}
+
+static bool is_owed(const tracing *t, trilha_text type_pattern, trilha_text lineage) {
+  for (const trilha_debt *debt = t->history->debts; debt != NULL; debt = debt->next)
+    if (trilha_text_equal(debt->type_pattern, type_pattern) && trilha_text_equal(debt->lineage, lineage)) return true;
+  return false;
+}
+
+/* Whether the place has returned beside the class that replaced it, and so has begun a second lineage. */
+static bool has_split_off(const trilha_known_handler *known) {
+  return known->lineage.size > known->place.size && known->lineage.data[known->place.size] == '\'' &&
+         memcmp(known->lineage.data, known->place.data, known->place.size) == 0;
+}
+
+/* A build that has run here keeps its lineages. */
+static void recall_past(const tracing *t, trilha_declared *item) {
+  const trilha_known_handler *own = item->past_lineage.size > 0 ? stored(t, item, item->place) : NULL;
+  if (own == NULL) return;
+  const trilha_text lineage = has_split_off(own) ? own->lineage : item->past_lineage;
+  if (!is_taken(t, item, lineage)) item->lineage = lineage;
+}
+
+/* If two places of one lineage meet in a build, the first in this order keeps it. */
+typedef enum recency { NEWEST, LATEST, ANY } recency;
+
+static void recall(const tracing *t, trilha_declared *item, trilha_text place, recency least) {
   const trilha_known_handler *known = item->lineage.size == 0 ? stored(t, item, place) : NULL;
-  if (known != NULL && (known->is_latest || !only_latest) && !is_taken(t, item, known->lineage))
-    item->lineage = known->lineage;
+  if (known == NULL || is_taken(t, item, known->lineage)) return;
+  if ((known->is_newest ? NEWEST : known->is_latest ? LATEST : ANY) <= least) item->lineage = known->lineage;
 }
 
 /* --- renamed classes ---------------------------------------------------------------------------------------------- */
@@ -64,14 +93,33 @@ static bool is_retired(const trilha_declared *item) {
   return item->is_retiring || item->role == TRILHA_ROLE_RETIRED;
 }
 
-/* A class may handle a type at several destinations, and is renamed at all of them. */
+/* A class may handle a type at several destinations, and be renamed at all of them at once. */
 static bool is_same_class(const trilha_declared *item, const trilha_declared *other) {
   return trilha_text_equal(item->place, other->place);
 }
 
-static bool is_owed(const tracing *t, const trilha_known_handler *known) {
-  for (const trilha_debt *debt = t->history->debts; debt != NULL; debt = debt->next)
-    if (trilha_text_equal(debt->type_pattern, known->type_pattern) && trilha_text_equal(debt->lineage, known->lineage))
+static bool is_recent(const trilha_known_handler *known) {
+  return known->is_latest || known->is_newest;
+}
+
+/* Whether the item is that lineage's handler at a second destination, and so does not stand for the known one. */
+static bool runs_apart(const tracing *t, const trilha_declared *item, const trilha_known_handler *known) {
+  if (is_at(known, item) || !is_recent(known)) return false;
+  for (const trilha_move *move = t->history->moves; move != NULL; move = move->next)
+    if (trilha_text_equal(move->type_pattern, known->type_pattern) && trilha_move_has(move, known->lineage) &&
+        trilha_move_step_named(move, known->name) != NULL && trilha_move_step_named(move, item->name) != NULL)
+      return false;
+  for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next)
+    if (has_type(k, item) && is_at(k, item) && is_recent(k) && trilha_text_equal(k->lineage, known->lineage))
+      return true;
+  return false;
+}
+
+/* Whether one of the build's handlers is the known one. */
+static bool is_present(const tracing *t, const trilha_declared *item, const trilha_known_handler *known) {
+  for (const trilha_declared *other = t->items; other < t->end; other++)
+    if (has_type(known, other) && trilha_text_equal(other->lineage, known->lineage) &&
+        (are_neighbours(item, other) || !(is_same_class(item, other) || runs_apart(t, other, known))))
       return true;
   return false;
 }
@@ -91,30 +139,29 @@ static bool has_left(const tracing *t, const trilha_declared *item, const trilha
 typedef enum standing {
   UNRELATED, /* it is in the build or at another destination, or no message depends on it any more */
   ABSENT,    /* it is owed messages or has moved on, so only a line makes the class its successor */
-  REPLACED   /* it was there until this build */
+  REPLACED   /* it was there until this build, or until the newest one was rolled back */
 } standing;
 
 /* Only one of a lineage's rows counts: the latest, and at the item's own name if there is any. */
 static standing standing_of(const tracing *t, const trilha_declared *item, const trilha_known_handler *known) {
   const bool is_here = trilha_text_equal(known->name, item->name);
-  if (!has_type(known, item) || !(is_here || trilha_text_equal(known->name, item->formerly))) return UNRELATED;
-  for (const trilha_declared *other = t->items; other < t->end; other++)
-    if (has_type(known, other) && trilha_text_equal(other->lineage, known->lineage) && !is_same_class(item, other))
-      return UNRELATED;
-  bool is_running = false, has_retired = false, is_earlier = true;
+  if (!has_type(known, item) || !is_at(known, item) || is_present(t, item, known)) return UNRELATED;
+  bool is_running = false, is_newest = false, has_retired = false, is_earlier = true;
   for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next) {
     if (!has_type(k, item) || !trilha_text_equal(k->lineage, known->lineage)) continue;
     if (!is_here && trilha_text_equal(k->name, item->name)) return UNRELATED;
     if (!trilha_text_equal(k->name, known->name)) continue;
     is_earlier &= k != known;
     if (k->is_latest != known->is_latest ? k->is_latest : is_earlier) return UNRELATED;
-    is_running |= k->is_running;
+    is_running |= k->is_running || (k->is_newest && !k->is_retired);
+    is_newest |= k->is_newest;
     has_retired |= k->is_retired;
   }
-  if (is_running) return is_owed(t, known) || has_left(t, item, known) ? ABSENT : REPLACED;
+  const bool has_debt = is_owed(t, known->type_pattern, known->lineage);
+  if (is_running) return has_debt || has_left(t, item, known) ? ABSENT : REPLACED;
   if (has_retired && !is_retired(item)) return UNRELATED;
-  if (has_retired && known->is_latest) return REPLACED;
-  return is_owed(t, known) ? ABSENT : UNRELATED;
+  if (has_retired && (known->is_latest || is_newest)) return REPLACED;
+  return has_debt ? ABSENT : UNRELATED;
 }
 
 /* How much of two places must be equal: the last parts of the class's dotted name, and perhaps of its type arguments.
@@ -187,13 +234,67 @@ static trilha_status refuse_ambiguous(const tracing *t, const trilha_declared *i
                           SHOWN(trilha_buffer_text(&come)));
 }
 
-/* A class that takes the name of a handler that has ended looks like its return, unless it names its former place. */
-static void recall_if_name_is_reused(const tracing *t, trilha_declared *item) {
-  const trilha_known_handler *own = stored(t, item, item->place), *former = stored(t, item, item->former_place);
-  if (own == NULL || former == NULL || own->is_running || !former->is_running || is_owed(t, own)) return;
+/* --- reused names ------------------------------------------------------------------------------------------------- */
+
+/* In a new build, the stored handler with the item's place, unless the newest build had it in the same way. */
+static const trilha_known_handler *namesake_of(const tracing *t, const trilha_declared *item) {
+  const trilha_known_handler *own = item->past_lineage.size == 0 ? stored(t, item, item->place) : NULL;
+  return own != NULL && is_at(own, item) && own->is_newest && (!own->is_retired || is_retired(item)) ? NULL : own;
+}
+
+static void recall_line_before_namesake(const tracing *t, trilha_declared *item) {
+  if (item->former_place.size == 0 || namesake_of(t, item) == NULL) return;
   for (const trilha_declared *other = t->items; other < t->end; other++)
     if (are_neighbours(item, other) && trilha_text_equal(other->place, item->former_place)) return;
-  recall(t, item, item->former_place, false);
+  recall(t, item, item->former_place, ANY);
+}
+
+static bool has_new_neighbour(const tracing *t, const trilha_declared *item) {
+  for (const trilha_declared *other = t->items; other < t->end; other++)
+    if (are_neighbours(item, other) && is_new(other)) return true;
+  return false;
+}
+
+/* A running handler's former class reverts its rename, unless a new class may be that handler instead.
+ * A handler that is owed messages is expected back, whichever others are absent. */
+static trilha_status refuse_unclear_return(const tracing *t, const trilha_declared *item, trilha_error *err) {
+  const trilha_known_handler *own = trilha_declared_is_listener(item) ? namesake_of(t, item) : NULL;
+  if (own == NULL || !trilha_text_equal(own->lineage, item->lineage) || stored(t, item, item->former_place) != NULL)
+    return TRILHA_OK;
+  if (own->is_running && is_at(own, item) && !has_new_neighbour(t, item)) return TRILHA_OK;
+  const bool is_expected = is_owed(t, item->type_pattern, item->lineage);
+  TRILHA_BUFFER_SCOPED gone = {0};
+  for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next) {
+    const standing found = standing_of(t, item, k);
+    if (found == REPLACED || (found == ABSENT && !is_expected))
+      trilha_buffer_add_format(&gone, "%s\"%.*s\"", gone.size > 0 ? " or " : "", SHOWN(k->place));
+  }
+  if (gone.size == 0) return trilha_buffer_check(&gone, err);
+  return trilha_error_set(err, TRILHA_CONFLICT, "HANDLER_AMBIGUOUS",
+                          "the handlers of %.*s at '%.*s' have lost a class and gained %.*s, a name that this outbox "
+                          "already knows. If you renamed the lost class, write renamedFrom: %.*s. If this is the "
+                          "handler that had the name before, write renamedFrom: \"%.*s\". To roll back without a "
+                          "line, deploy the binaries that ran here",
+                          SHOWN(item->type_pattern), SHOWN(item->name), SHOWN(item->place),
+                          SHOWN(trilha_buffer_text(&gone)), SHOWN(item->place));
+}
+
+/* A class that was replaced at one of its two destinations shares its lineage with the replacement. */
+static trilha_status refuse_meeting(const tracing *t, const trilha_declared *item, trilha_error *err) {
+  const trilha_known_handler *own = item->past_lineage.size == 0 ? stored(t, item, item->place) : NULL;
+  if (own == NULL || !trilha_declared_is_listener(item) || !trilha_text_equal(own->name, item->formerly))
+    return TRILHA_OK;
+  for (const trilha_declared *other = t->items; other < t->end; other++) {
+    const trilha_known_handler *its = stored(t, other, other->place);
+    if (its != NULL && are_neighbours(item, other) && trilha_text_equal(its->lineage, own->lineage) &&
+        runs_apart(t, other, own))
+      return trilha_error_set(err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
+                              "%.*s and %.*s were once the same class, so they cannot both handle %.*s at '%.*s': "
+                              "move %.*s to another destination",
+                              SHOWN(item->place), SHOWN(other->place), SHOWN(item->type_pattern), SHOWN(item->name),
+                              SHOWN(item->place));
+  }
+  return TRILHA_OK;
 }
 
 /* An outbox that is newer than a rename takes the former place, which a rollback will have. */
@@ -257,13 +358,17 @@ trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count,
     item->lineage =
         trilha_declared_is_listener(item) || item->role == TRILHA_ROLE_OTHER ? (trilha_text){0} : item->place;
     if (status == TRILHA_OK) status = refuse_reused_place(&t, item, err);
+    if (status == TRILHA_OK) status = refuse_meeting(&t, item, err);
     if (status == TRILHA_OK) status = refuse_other_inbox(&t, item, item->name, err);
     if (status == TRILHA_OK && is_arriving(&t, item)) status = refuse_other_inbox(&t, item, item->formerly, err);
   }
-  for (trilha_declared *item = items; item < t.end; item++) recall_if_name_is_reused(&t, item);
-  for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, true);
-  for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, false);
-  for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->former_place, false);
+  for (trilha_declared *item = items; item < t.end; item++) recall_past(&t, item);
+  for (trilha_declared *item = items; item < t.end; item++) recall_line_before_namesake(&t, item);
+  for (recency least = NEWEST; least <= ANY; least++)
+    for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->place, least);
+  for (trilha_declared *item = items; item < t.end; item++) recall(&t, item, item->former_place, ANY);
+  for (trilha_declared *item = items; status == TRILHA_OK && item < t.end; item++)
+    status = refuse_unclear_return(&t, item, err);
   for (int parts = NAME_PARTS_MAX; parts >= 0; parts--) {
     for (trilha_declared *item = items; item < t.end; item++) succeed_if_only_pair(&t, item, (likeness){parts, true});
     for (trilha_declared *item = items; item < t.end; item++) succeed_if_only_pair(&t, item, (likeness){parts, false});

@@ -11,6 +11,7 @@ using Trilha;
 
 JsonSerializerOptions json = new() { PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower };
 var settings = JsonSerializer.Deserialize<Settings>(args[0], json)!;
+Declared.OfThisBuild = settings.Handlers;
 try
 {
     if (settings.MigratesFrom is { } previous)

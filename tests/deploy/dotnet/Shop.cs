@@ -34,22 +34,39 @@ sealed record Declared(
     bool Retired,
     bool FromStart,
     bool Refactored,
-    bool NamesClass
+    bool NamesClass,
+    string? Like
 )
 {
+    public static Declared[] OfThisBuild { get; set; } = [];
+
+    /// <summary>If two features have the class, the one that borrows it has destinations that begin with its name.</summary>
+    public static string FeatureOf(Type handler, string destination) =>
+        OfThisBuild
+            .Where(each => each.Class == handler)
+            .OrderBy(each =>
+                each.Like is null ? 1
+                : destination.StartsWith(each.Feature) ? 0
+                : 2
+            )
+            .First()
+            .Feature;
+
+    private Type Message => Type == "order.placed" ? typeof(OrderPlaced) : typeof(OrderPaid);
+    private Type Class => ClassOf(Like ?? Feature, Refactored);
+
     public void AddTo(TrilhaBuilder<ShopDb> trilha)
     {
-        var message = Type == "order.placed" ? typeof(OrderPlaced) : typeof(OrderPaid);
         typeof(Declared)
             .GetMethod(nameof(Add))!
-            .MakeGenericMethod(message, ClassOf(message, Refactored))
+            .MakeGenericMethod(Message, Class)
             .Invoke(this, BindingFlags.DoNotWrapExceptions, null, [trilha], null);
     }
 
-    private Type ClassOf(Type message, bool refactored) =>
+    private Type ClassOf(string feature, bool refactored) =>
         System
-            .Type.GetType($"{Feature}{(refactored ? "Handler" : "")}`1", true, ignoreCase: true)!
-            .MakeGenericType(message);
+            .Type.GetType($"{feature}{(refactored ? "Handler" : "")}`1", true, ignoreCase: true)!
+            .MakeGenericType(Message);
 
     // A retired handler has no route, and so names its message itself.
     public void Add<TMessage, THandler>(TrilhaBuilder<ShopDb> trilha)
@@ -64,12 +81,12 @@ sealed record Declared(
             movingFrom: Formerly,
             from: FromStart && !Retired ? DateTimeOffset.MinValue : null,
             retired: Retired,
-            renamedFrom: NamesClass ? $"{ClassOf(typeof(TMessage), false)}" : null
+            renamedFrom: NamesClass ? $"{ClassOf(Refactored ? Like ?? Feature : Feature, false)}" : null
         );
     }
 }
 
-abstract class Feature<T>(ShopDb db, string name) : IMessageHandler<T>
+abstract class Feature<T>(ShopDb db) : IMessageHandler<T>
     where T : OrderMessage
 {
     public async Task HandleAsync(T message, MessageContext context, CancellationToken cancellationToken)
@@ -77,42 +94,43 @@ abstract class Feature<T>(ShopDb db, string name) : IMessageHandler<T>
         if (File.Exists(message.Work.Jam))
             throw new InvalidOperationException("jammed");
         await Task.Delay(Random.Shared.Next(message.Work.WorkMs), cancellationToken);
-        db.Add(new Effect(0, name, message.Work.Number, $"{context.MessageId}"));
+        var feature = Declared.FeatureOf(GetType(), context.Destination);
+        db.Add(new Effect(0, feature, message.Work.Number, $"{context.MessageId}"));
     }
 }
 
-sealed class Ledger<T>(ShopDb db) : Feature<T>(db, "ledger")
+sealed class Ledger<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class LedgerHandler<T>(ShopDb db) : Feature<T>(db, "ledger")
+sealed class LedgerHandler<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class Stock<T>(ShopDb db) : Feature<T>(db, "stock")
+sealed class Stock<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class StockHandler<T>(ShopDb db) : Feature<T>(db, "stock")
+sealed class StockHandler<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class Mail<T>(ShopDb db) : Feature<T>(db, "mail")
+sealed class Mail<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class MailHandler<T>(ShopDb db) : Feature<T>(db, "mail")
+sealed class MailHandler<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class Points<T>(ShopDb db) : Feature<T>(db, "points")
+sealed class Points<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class PointsHandler<T>(ShopDb db) : Feature<T>(db, "points")
+sealed class PointsHandler<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class Search<T>(ShopDb db) : Feature<T>(db, "search")
+sealed class Search<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class SearchHandler<T>(ShopDb db) : Feature<T>(db, "search")
+sealed class SearchHandler<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class Tax<T>(ShopDb db) : Feature<T>(db, "tax")
+sealed class Tax<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;
 
-sealed class TaxHandler<T>(ShopDb db) : Feature<T>(db, "tax")
+sealed class TaxHandler<T>(ShopDb db) : Feature<T>(db)
     where T : OrderMessage;

@@ -7,7 +7,7 @@ foreach store : stores_of_tests
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
 endforeach
 # inbox counts pages, and other tests' DDL would make its session read the catalogs again.
-foreach name : ['operator', 'clauses', 'inbox', 'inbox_doors', 'hostile', 'routing', 'declare', 'recurring']
+foreach name : ['operator', 'clauses', 'inbox', 'inbox_doors', 'hostile', 'routing', 'declare', 'lineages', 'recurring']
   built = executable('test_outbox_' + name, 'test_' + name + '.c', dependencies : dep_outbox_producer)
   foreach store : stores_of_tests
     test('outbox-' + name + '-' + store, built, protocol : 'tap', suite : 'outbox', timeout : 300,

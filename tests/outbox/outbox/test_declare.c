@@ -1,89 +1,5 @@
 /* outbox: routes and moves follow the builds that are alive. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <string.h>
-
-#include <cmocka.h>
-
-#include "outbox/declare.h"
-#include "outbox/outbox.h"
-#include "outbox/producer.h"
-#include "store/operator.h"
-#include "support/cases.h"
-
-#define ITEM(role_, name_, place_, ...)                                                           \
-  {                                                                                               \
-    .role = TRILHA_ROLE_##role_, .type_pattern = TRILHA_TEXT("paid"), .name = TRILHA_TEXT(name_), \
-    .place = TRILHA_TEXT(place_), __VA_ARGS__                                                     \
-  }
-#define FORMERLY(name) .formerly = TRILHA_TEXT(name)
-#define WAS(place)     .former_place = TRILHA_TEXT(place)
-#define INBOX(module)  .inbox = TRILHA_TEXT(module)
-#define ITEMS(...) \
-  .items = (trilha_declared[]){__VA_ARGS__}, .count = sizeof((trilha_declared[]){__VA_ARGS__}) / sizeof(trilha_declared)
-#define BUILD(...) (&(trilha_declaration){ITEMS(__VA_ARGS__), .former_line = "formerly: '{}'"})
-
-typedef struct world {
-  trilha_producer p;
-  trilha_outbox *outbox;
-  trilha_arena arena;
-} world;
-
-static world begin(void **state) {
-  world w = {.p = trilha_producer_open(*state, true), .outbox = trilha_producer_outbox(*state)};
-  trilha_producer_run(&w.p, "DELETE FROM {p}outbox_route");
-  return w;
-}
-
-static void end(world *w) {
-  trilha_arena_done(&w->arena);
-  trilha_outbox_close(w->outbox);
-  trilha_producer_close(&w->p);
-}
-
-#define CHECK(call)                                                  \
-  do {                                                               \
-    trilha_error err = {0};                                          \
-    if ((call) != TRILHA_OK) fail_msg("%s: %s", err.code, err.text); \
-  } while (0)
-
-static trilha_declared_result declare(world *w, const trilha_declaration *declaration) {
-  trilha_declared_result result;
-  CHECK(trilha_outbox_declare(w->outbox, declaration, &w->arena, &result, &err));
-  return result;
-}
-
-/* One heartbeat, and what a relay does after it. */
-static trilha_builds_work beat(world *w, const char *worker, const trilha_declared_result *of, bool steady) {
-  trilha_outbox_store *store = w->outbox->store;
-  const trilha_worker_beat said = {.worker = trilha_text_of(worker),
-                                   .destinations = TRILHA_TEXT("a, b"),
-                                   .threads = 1,
-                                   .expected_ms = 600000,
-                                   .holds = TRILHA_TEXT("{}"),
-                                   .build = {strstr(of->build.data, "\"build\":\"") + 9, 64},
-                                   .steady = steady};
-  const trilha_sql_follow_builds_params follow = {.steady = steady};
-  trilha_beat_answer answer = {0};
-  CHECK(store->op->worker_beat(store, &said, &answer, &err));
-  if (answer.builds == TRILHA_BUILDS_FOLLOW)
-    CHECK(trilha_statement_on_outbox(store, trilha_sql_follow_builds(&follow), &err));
-  return answer.builds;
-}
-
-static trilha_declared_result start(world *w, const char *worker, const trilha_declaration *declaration) {
-  const trilha_declared_result result = declare(w, declaration);
-  beat(w, worker, &result, false);
-  return result;
-}
-
-static void stop(world *w, const char *worker) {
-  const trilha_worker_beat said = {.worker = trilha_text_of(worker)};
-  CHECK(w->outbox->store->op->worker_end(w->outbox->store, &said, &err));
-}
+#include "outbox/declaring.h"
 
 static void let_starts_expire(world *w) {
   trilha_producer_run(&w->p, w->p.pg != NULL ? "UPDATE {p}outbox_build SET starts_until = 'epoch'"
@@ -537,6 +453,25 @@ static void a_class_at_two_destinations_is_renamed_at_both(void **state) {
   end(&w);
 }
 
+static void a_class_that_was_replaced_at_one_destination_cannot_be_joined_by_its_replacement(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "Audit", ), ITEM(LISTENER, "b", "Audit", ), ITEM(ROUTE, "a", "", )));
+  start(&w, "2", BUILD(ITEM(LISTENER, "a", "Log", ), ITEM(LISTENER, "b", "Audit", )));
+  assert_true(refuses(&w, BUILD(ITEM(LISTENER, "b", "Log", FORMERLY("a")), ITEM(LISTENER, "b", "Audit", )),
+                      "HANDLER_NAME_TAKEN", "another destination"));
+  start(&w, "3", BUILD(ITEM(LISTENER, "c", "Log", FORMERLY("a")), ITEM(LISTENER, "b", "Audit", )));
+  end(&w);
+}
+
+static void a_new_class_at_the_former_destination_does_not_hide_a_move_without_its_line(void **state) {
+  world w = begin(state);
+  start(&w, "1", BUILD(ITEM(LISTENER, "a", "Audit", ), ITEM(ROUTE, "a", "", )));
+  assert_true(
+      refuses(&w, BUILD(ITEM(LISTENER, "a", "Log", ), ITEM(LISTENER, "b", "Audit", )), "HANDLER_RENAMED", "'a'"));
+  start(&w, "2", BUILD(ITEM(LISTENER, "a", "Log", WAS("Audit")), ITEM(LISTENER, "b", "Audit", )));
+  end(&w);
+}
+
 static void a_build_whose_class_never_ran_here_starts_once_either_build_has_the_line(void **state) {
   world w = begin(state);
   const trilha_declaration *older = BUILD(ITEM(LISTENER, "a", "A", ));
@@ -715,8 +650,6 @@ static void a_former_name_is_served_while_a_route_that_went_late_has_left_messag
   end(&w);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
-
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
@@ -745,6 +678,8 @@ int main(void) {
       TEST(classes_in_another_namespace_need_no_line_in_any_order),
       TEST(generic_classes_in_another_namespace_are_told_by_their_arguments_and_nested_names),
       TEST(a_class_at_two_destinations_is_renamed_at_both),
+      TEST(a_class_that_was_replaced_at_one_destination_cannot_be_joined_by_its_replacement),
+      TEST(a_new_class_at_the_former_destination_does_not_hide_a_move_without_its_line),
       TEST(a_build_whose_class_never_ran_here_starts_once_either_build_has_the_line),
       TEST(a_build_that_renamed_and_moved_a_class_and_started_once_can_return),
       TEST(a_class_that_is_renamed_right_after_its_move_is_the_same_handler),

@@ -26,7 +26,7 @@
   declare(w, (const trilha_declared[]){__VA_ARGS__}, \
           sizeof((const trilha_declared[]){__VA_ARGS__}) / sizeof(trilha_declared))
 
-enum { BUILDS_MAX = 8, ITEMS_MAX = 4, DESTINATIONS_MAX = 4, KEYS = 12 };
+enum { BUILDS_MAX = 12, ITEMS_MAX = 4, DESTINATIONS_MAX = 4, KEYS = 12 };
 
 typedef struct build {
   trilha_declared items[ITEMS_MAX];

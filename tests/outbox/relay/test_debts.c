@@ -8,6 +8,10 @@
 #define MAIL         LISTENER("a", "Shop.SendMail")
 #define RETIRED_MAIL ITEM(RETIRED, PLACED, "a", "Shop.SendMail", )
 #define LETTERS      ITEM(LISTENER, PLACED, "a", "Letters", .former_place = TRILHA_TEXT("Shop.SendMail"))
+#define SECOND_MAIL  LISTENER("a", "Shop.SendMailV2")
+/* Billing in a build that was compiled later. */
+#define LATER_BILLING    ITEM(LISTENER, PLACED, "a", "Billing", .fingerprint = TRILHA_TEXT("later"))
+#define MAIL_WAS(former) ITEM(LISTENER, PLACED, "a", "Shop.SendMail", .former_place = TRILHA_TEXT(former))
 /* The module "a" is now "b". */
 #define RENAMED_MODULE \
   MOVED_LISTENER("b", "Billing", "a"), ITEM(RETIRED, PLACED, "b", "Shop.SendMail", .formerly = TRILHA_TEXT("a"))
@@ -114,12 +118,16 @@ static void a_debt_follows_a_renamed_class_and_never_a_renamed_neighbour(void **
   assert_string_equal(deliver(w, again, "o"), "o:k1 o:k2 ");
 }
 
-static void assert_needs_line_or_retired_mail(world *w, trilha_declared billing, trilha_declared added) {
+static void assert_needs_line(world *w, trilha_declared billing, trilha_declared added, const char *line) {
   const trilha_declaration declaration = {.items = (const trilha_declared[]){billing, added}, .count = 2};
   trilha_declared_result result;
   trilha_error error = {0};
   assert_int_equal(trilha_outbox_declare(w->outbox, &declaration, &w->arena, &result, &error), TRILHA_CONFLICT);
-  assert_non_null(strstr(error.text, "renamedFrom: \"Shop.SendMail\""));
+  assert_non_null(strstr(error.text, line));
+}
+
+static void assert_needs_line_or_retired_mail(world *w, trilha_declared billing, trilha_declared added) {
+  assert_needs_line(w, billing, added, "renamedFrom: \"Shop.SendMail\"");
 }
 
 static void a_new_class_does_not_take_what_an_absent_handler_is_owed(void **state) {
@@ -152,7 +160,7 @@ static void a_handler_that_is_added_after_a_deletion_is_owed_its_own_backlog(voi
   world *w = *state;
   end_build(w, start_without_mail(w), NULL);
   end_build(w, DECLARE(w, BILLING, LISTENER("a", "Deleted")), NULL);
-  end_build(w, DECLARE(w, BILLING), NULL);
+  end_build(w, DECLARE(w, LATER_BILLING), NULL);
   build *added = DECLARE(w, BILLING, MAIL);
   enqueue(w, PLACED, "k");
   const build *first = DECLARE(w, BILLING, LISTENER("a", "Deleted"));
@@ -176,6 +184,106 @@ static void a_class_that_takes_a_deleted_handlers_name_with_its_line_leaves_no_d
   run_and_end(w, after, back);
   assert_string_equal(deliver(w, restarted, "a"), "a:k2 ");
   assert_int_equal(count(w, "outbox_debt"), 0);
+}
+
+/* Shop.SendMailV2 has replaced Shop.SendMail, which is deleted. */
+static build *replace_mail(world *w) {
+  end_build(w, start_without_mail(w), NULL);
+  end_build(w, DECLARE(w, BILLING, MAIL), NULL);
+  end_build(w, DECLARE(w, BILLING, RETIRED_MAIL, SECOND_MAIL), NULL);
+  return DECLARE(w, BILLING, SECOND_MAIL);
+}
+
+static void a_new_build_with_a_deleted_handlers_name_needs_a_line_and_a_rollback_does_not(void **state) {
+  world *w = *state;
+  build *second = replace_mail(w);
+  assert_needs_line(w, (trilha_declared)LATER_BILLING, (trilha_declared)MAIL, "renamedFrom: \"Shop.SendMailV2\"");
+  const build *back = DECLARE(w, BILLING, MAIL);
+  enqueue(w, PLACED, "k");
+  run_and_end(w, second, back);
+  assert_int_equal(count(w, "outbox_debt WHERE place = 'Shop.SendMailV2'"), 1);
+}
+
+static void a_deleted_handler_that_names_itself_returns_in_a_new_build(void **state) {
+  world *w = *state;
+  build *second = replace_mail(w);
+  assert_needs_line_or_retired_mail(w, (trilha_declared)LATER_BILLING, (trilha_declared)MAIL);
+  const build *reverted = DECLARE(w, LATER_BILLING, MAIL_WAS("Shop.SendMail"));
+  enqueue(w, PLACED, "k");
+  run_and_end(w, second, reverted);
+  assert_int_equal(count(w, "outbox_debt WHERE place = 'Shop.SendMailV2'"), 1);
+}
+
+static void a_class_that_takes_the_name_of_an_owed_handler_leaves_it_its_debt(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  build *both = DECLARE(w, BILLING, MAIL, SECOND_MAIL), *second = DECLARE(w, BILLING, SECOND_MAIL);
+  enqueue(w, PLACED, "m");
+  run_and_end(w, both, second);
+  assert_string_equal(deliver(w, second, "a"), "a:m1[owed] ");
+  assert_needs_line(w, (trilha_declared)LATER_BILLING, (trilha_declared)MAIL, "renamedFrom: \"Shop.SendMailV2\"");
+  build *renamed = DECLARE(w, LATER_BILLING, MAIL_WAS("Shop.SendMailV2"));
+  assert_null(strstr(renamed->text.data, OWN_NAME));
+  enqueue(w, PLACED, "k");
+  run_and_end(w, second, renamed);
+  assert_string_equal(deliver(w, renamed, "a"), "a:k1 ");
+  assert_string_equal(deliver(w, DECLARE(w, BILLING, MAIL, SECOND_MAIL), "o"), "o:m1 ");
+}
+
+static void a_retired_handler_keeps_its_end_when_its_successor_takes_its_name(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  end_build(w, DECLARE(w, BILLING, MAIL), NULL);
+  for (int round = 0; round < 2; round++) {
+    build *retiring = DECLARE(w, BILLING, RETIRED_MAIL, SECOND_MAIL);
+    if (round > 0) end_build(w, retiring - 1, retiring);
+    const build *renamed = DECLARE(w, LATER_BILLING, MAIL_WAS("Shop.SendMailV2"));
+    enqueue(w, PLACED, round == 0 ? "k" : "m");
+    assert_string_equal(deliver(w, retiring, "a"), round == 0 ? "a:k1[Shop.SendMail>] " : "a:m1[Shop.SendMail>] ");
+    enqueue(w, PLACED, "n");
+    run_and_end(w, retiring, renamed);
+    assert_string_equal(deliver(w, renamed, "a"), round == 0 ? "a:n1 " : "a:n2 ");
+  }
+  assert_int_equal(count(w, "outbox_debt"), 0);
+}
+
+/* The builds hand a waiting message to each other, and only Mail's or its successor's class runs for it. */
+static void assert_have_the_same_handlers(world *w, build *ending, const build *next) {
+  enqueue(w, PLACED, "k");
+  run_and_end(w, ending, next);
+  assert_int_equal(count(w, "outbox_debt"), 0);
+  assert_string_equal(deliver(w, next, "a"), "a:k1 ");
+}
+
+static void a_class_that_is_renamed_at_one_of_its_destinations_is_the_same_handler_there(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  build *before = DECLARE(w, BILLING, MAIL, LISTENER("z", "Shop.SendMail"));
+  assert_have_the_same_handlers(w, before, DECLARE(w, BILLING, SECOND_MAIL, LISTENER("z", "Shop.SendMail")));
+}
+
+static void a_class_of_another_destination_needs_a_line_to_replace_a_handler(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  build *before = DECLARE(w, MAIL, LISTENER("z", "Letters"));
+  assert_needs_line_or_retired_mail(w, (trilha_declared)LISTENER("z", "Letters"),
+                                    (trilha_declared)LISTENER("a", "Letters"));
+  assert_have_the_same_handlers(w, before, DECLARE(w, LETTERS, LISTENER("z", "Letters")));
+}
+
+static void a_rolled_back_handler_that_returns_under_another_class_name_is_the_same_handler(void **state) {
+  world *w = *state;
+  const build *old = start_without_mail(w);
+  run_and_end(w, DECLARE(w, BILLING, MAIL), old);
+  build *renamed = DECLARE(w, BILLING, SECOND_MAIL);
+  assert_have_the_same_handlers(w, renamed, DECLARE(w, BILLING, MAIL));
+}
+
+static void a_rolled_back_handler_returns_in_a_new_build_beside_a_renamed_class(void **state) {
+  world *w = *state;
+  const build *old = roll_back_with_backlog(w);
+  assert_string_equal(deliver(w, old, "a"), "a:k1[owed] a:k2[owed] ");
+  assert_string_equal(deliver(w, DECLARE(w, LISTENER("a", "Invoices"), MAIL), "o"), "o:k1 o:k2 ");
 }
 
 /* The build adds Shop.SendMail, or has it under another class name, and is rolled back to Billing alone. */
@@ -425,6 +533,7 @@ static void nothing_is_owed_for_later_messages_a_failed_start_or_a_rename(void *
   enqueue(w, PLACED, "k");
   end_build(w, b, old);
   end_build(w, DECLARE(w, BILLING, LISTENER("a", "Failed")), old);
+  end_build(w, DECLARE(w, LATER_BILLING), old);
   run_and_end(w, DECLARE(w, LISTENER("a", "Invoices")), old);
   assert_int_equal(count(w, "outbox_debt") + count(w, "outbox_move") + count(w, "outbox_transition"), 0);
   assert_int_equal(count(w, "outbox_destination WHERE name LIKE 'a-%'"), 0);
@@ -565,6 +674,14 @@ int main(void) {
       TEST(a_new_class_does_not_take_the_debt_of_a_handler_in_a_renamed_module),
       TEST(a_handler_that_is_added_after_a_deletion_is_owed_its_own_backlog),
       TEST(a_class_that_takes_a_deleted_handlers_name_with_its_line_leaves_no_debt),
+      TEST(a_new_build_with_a_deleted_handlers_name_needs_a_line_and_a_rollback_does_not),
+      TEST(a_deleted_handler_that_names_itself_returns_in_a_new_build),
+      TEST(a_class_that_takes_the_name_of_an_owed_handler_leaves_it_its_debt),
+      TEST(a_retired_handler_keeps_its_end_when_its_successor_takes_its_name),
+      TEST(a_class_that_is_renamed_at_one_of_its_destinations_is_the_same_handler_there),
+      TEST(a_class_of_another_destination_needs_a_line_to_replace_a_handler),
+      TEST(a_rolled_back_handler_that_returns_under_another_class_name_is_the_same_handler),
+      TEST(a_rolled_back_handler_returns_in_a_new_build_beside_a_renamed_class),
       TEST(a_handler_that_is_added_beside_a_renamed_class_is_owed_its_backlog),
       TEST(a_rollback_over_a_rename_and_an_addition_owes_the_added_handler),
       TEST(of_two_classes_that_are_renamed_and_reordered_the_added_one_is_owed),

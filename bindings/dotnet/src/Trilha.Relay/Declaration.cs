@@ -95,8 +95,13 @@ internal sealed class Declaration
                 var time => OutboxTarget.TimeText(time),
             },
             same.Select(each => each.Handler.RenamedFrom).OfType<string>().FirstOrDefault(),
-            HomeOf(same[0]).Module.StoredName
+            HomeOf(same[0]).Module.StoredName,
+            FingerprintOf(same[0].Handler.Handler)
         );
+
+    /// <summary>The compiler gives an assembly another id whenever its sources have changed.</summary>
+    private static string FingerprintOf(Type type) =>
+        $"{type.Module.ModuleVersionId:N}{string.Concat(type.GenericTypeArguments.Select(FingerprintOf))}";
 
     // A type that a module of this process produces is in that module's outbox alone.
     private bool MayCarry(HashSet<Route> routes, string message) =>

@@ -58,7 +58,8 @@ internal sealed record DeclaredHandler(
     string? Formerly = null,
     string? From = null,
     string? FormerPlace = null,
-    string? Inbox = null
+    string? Inbox = null,
+    string? Fingerprint = null
 );
 
 internal sealed record DeclareArguments(

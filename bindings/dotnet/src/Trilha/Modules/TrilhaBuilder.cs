@@ -108,7 +108,7 @@ public sealed class TrilhaBuilder<TContext>
     /// <param name="movingFrom">The destination of this module at which the handler ran until now. It gets each message once and in order, also beside older replicas and after a rollback.</param>
     /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
     /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
-    /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the same deployment adds, deletes or renames another handler of the message at this destination, or if messages have waited for this one since a rollback.</param>
+    /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the outbox cannot tell which class was renamed, or if messages have waited for this one since a rollback. A deleted handler that returns names its own class.</param>
     public TrilhaBuilder<TContext> Handle<TMessage, THandler>(
         string? name = null,
         string version = "1.0.0",
@@ -128,7 +128,7 @@ public sealed class TrilhaBuilder<TContext>
     /// <param name="movingFrom">The destination of this module at which the handler ran until now. It gets each message once and in order, also beside older replicas and after a rollback.</param>
     /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
     /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
-    /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the same deployment adds, deletes or renames another handler of the message at this destination, or if messages have waited for this one since a rollback.</param>
+    /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the outbox cannot tell which class was renamed, or if messages have waited for this one since a rollback. A deleted handler that returns names its own class.</param>
     public TrilhaBuilder<TContext> HandleAt<TMessage, THandler>(
         string destination,
         string? name = null,
