@@ -84,5 +84,5 @@ test('a typed message and its method send the statements of an enqueue and an in
     return { imports: [EventBusModule.forRoot({ store, eventLog: false }), OutboxModule.register(options)] };
   });
   assert.deepEqual(typed, untyped);
-  assert.equal(typed.length, 9); // two transactions with a check before each commit, an enqueue, the inbox and the effect
+  assert.equal(typed.length, 8); // two transactions, an enqueue and its check, the inbox and the effect
 });
