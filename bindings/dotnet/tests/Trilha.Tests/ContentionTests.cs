@@ -34,7 +34,8 @@ public class ContentionTests(Xunit.Abstractions.ITestOutputHelper output)
             )
                 is []
         );
-        Assert.DoesNotContain(apps.SelectMany(app => app.Log), line => line.Contains("failed to handle"));
+        var failure = apps.SelectMany(app => app.Log).FirstOrDefault(line => line.Contains("failed to handle"));
+        Assert.True(failure is null, failure);
         Assert.Equal(Messages, db.Budgets.AsNoTracking().Single().Reserved);
         output.WriteLine(
             $"repeats: {string.Join(", ", apps.Select(app => app.Log.Count(line => line.Contains("lost a race"))))}"
