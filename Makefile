@@ -188,7 +188,7 @@ bench-large: ## run the benchmarks on up to ten million rows (up to two hours)
 
 # Set up anew, since what was installed now may not have been there before.
 bench-peers: ## run the benchmarks against other programs, which npm installs into bench/peers
-	@tools/install-deps build test bench
+	@tools/install-deps build test bench valgrind
 	@command -v npm >/dev/null || { echo "node and npm are needed" >&2; exit 1; }
 	@tools/install-tools node
 	@cd bench/peers && npm ci --ignore-scripts --no-audit --no-fund

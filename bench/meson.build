@@ -61,7 +61,7 @@ benchmark('footprint', record, timeout : 300, depends : exe_trilha,
   args : [results / 'footprint.json', files('against-postgres'), files('footprint'), exe_trilha])
 if host_machine.system() == 'linux'
   bench_hosted = [executable('hosted_proxy', 'hosted/proxy.c', dependencies : dep_threads), shared_module('slow_flush', 'hosted/slow_flush.c', name_prefix : '')]
-  benchmark('dotnet', record, timeout : 1800, depends : [bench_hosted, exe_trilha, libs_trilha.get_shared_lib()], suite : 'peers',
+  benchmark('dotnet', record, timeout : 3600, depends : [bench_hosted, exe_trilha, libs_trilha.get_shared_lib()], suite : 'peers',
     args : [results / 'dotnet.json', files('dotnet/run'), meson.project_build_root()])
   if fs.is_dir(node_headers)
     benchmark('sqlite_bindings', record, timeout : 900, depends : [exe_trilha, libs_trilha.get_shared_lib(), node_addon], suite : 'peers',

@@ -19,10 +19,11 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests"))
 from support import postgres
 
-ROUND_TRIP_US, COMMIT_US, ACCOUNTS, TIMEOUT_S, ANSWER_TIMEOUT_S = 1500, 3000, 10_000, 180, 60
+ROUND_TRIP_US, COMMIT_US, ACCOUNTS, TIMEOUT_S = 1500, 3000, 10_000, 180
 PROJECTS = {"plain EF": "Plain", "Trilha": "WithTrilha", "Wolverine": "WithWolverine", "CAP": "WithCap"}
 # A short run must not measure the JIT compiler, so hot methods are optimised at once.
 QUICK_JIT = {"DOTNET_TieredPGO": "0", "DOTNET_TC_CallCountingDelayMs": "0"}
+TUNING = ";Max Auto Prepare=64;Auto Prepare Min Usages=2;No Reset On Close=true"
 TABLES = f"""
     CREATE TABLE "Orders" ("Id" uuid PRIMARY KEY, "Messages" int NOT NULL);
     CREATE TABLE "Accounts" ("Id" int PRIMARY KEY, "Charges" int NOT NULL);
@@ -39,7 +40,7 @@ def happens(condition: Callable[[], bool], pause_s: float = 0.005) -> bool:
 
 
 def read_number(process: subprocess.Popen[bytes]) -> float:
-    assert process.stdout and select.select([process.stdout], [], [], ANSWER_TIMEOUT_S)[0], f"no answer from {process.args!r}"
+    assert process.stdout and select.select([process.stdout], [], [], TIMEOUT_S)[0], f"no answer from {process.args!r}"
     return float(process.stdout.readline())
 
 
@@ -86,6 +87,7 @@ class Side(contextlib.ExitStack):
         if server.hosted:
             port = int(read_number(self.spawn([server.build / "bench/hosted_proxy", str(port), server.folder / name], {})))
         self.login = f"Host=127.0.0.1;Port={port};Username={server.url.username};Password={server.url.password};Database={name}"
+        self.login += TUNING if mode == "tuned" else ""
         self.start(QUICK_JIT | {"BENCH_INSTALLS": "True"})
 
     def spawn(self, command: list[str | pathlib.Path], variables: dict[str, str]) -> subprocess.Popen[bytes]:

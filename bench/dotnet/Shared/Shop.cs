@@ -28,8 +28,17 @@ public sealed class Account
 
 public sealed record Effect(long Id, int Account, int Number, DateTime At);
 
-public sealed class Shop(DbContextOptions<Shop> options) : DbContext(options)
+public sealed class Shop : DbContext
 {
+    private static readonly bool IsTuned = Side.Mode == "tuned";
+
+    public Shop(DbContextOptions<Shop> options)
+        : base(options)
+    {
+        if (IsTuned)
+            Database.AutoSavepointsEnabled = false;
+    }
+
     public DbSet<Order> Orders => Set<Order>();
     public DbSet<Account> Accounts => Set<Account>();
     public DbSet<Effect> Effects => Set<Effect>();

@@ -7,14 +7,14 @@ namespace Bench;
 /// <summary>One library under test. It answers each command on standard input with a number.</summary>
 public abstract class Side
 {
-    private static readonly string Text = new('x', 250);
+    private static string text = new('x', 250);
     private IServiceProvider services = null!;
     private int lastAccount;
 
     protected static string Database => Environment.GetEnvironmentVariable("BENCH_DATABASE")!;
 
-    /// <summary>"producer" runs no handler. Wolverine also knows "16" and "partitioned".</summary>
-    protected static string Mode => Environment.GetEnvironmentVariable("BENCH_MODE")!;
+    /// <summary>"producer" runs no handler. Trilha also knows "five", and Wolverine "16", "tuned" and "partitioned".</summary>
+    public static string Mode => Environment.GetEnvironmentVariable("BENCH_MODE")!;
 
     /// <summary>False when the database has the library's tables already.</summary>
     protected static bool Installs => Environment.GetEnvironmentVariable("BENCH_INSTALLS") == "True";
@@ -52,6 +52,9 @@ public abstract class Side
                         ),
                         ["charges", var count] => HoldAsync(Charges(1, int.Parse(count))),
                         ["steps", var accounts, var each] => HoldAsync(Steps(int.Parse(accounts), int.Parse(each))),
+                        ["rows", var count] => SaveRowsAsync(int.Parse(count)),
+                        ["text", var bytes] => Task.FromResult(SetText(int.Parse(bytes))),
+                        ["spread", var count, var accounts] => SpreadAsync(int.Parse(count), int.Parse(accounts)),
                         ["release"] => Task.FromResult(Release()),
                         ["drain"] => DrainAsync(),
                         ["latency"] => LatencyAsync(),
@@ -93,7 +96,7 @@ public abstract class Side
     }
 
     private static IAccountMessage[] Charges(int first, int count) =>
-        [.. Enumerable.Range(first, count).Select(account => new Charge(account, Text))];
+        [.. Enumerable.Range(first, count).Select(account => new Charge(account, text))];
 
     private static IAccountMessage[] Steps(int accounts, int each) =>
         [
@@ -106,6 +109,34 @@ public abstract class Side
     {
         Batch.Current.Release();
         return 0;
+    }
+
+    // Words, which compress as a real text would.
+    private static double SetText(int bytes)
+    {
+        Random random = new(1);
+        text = string.Concat(Enumerable.Range(0, bytes / 8).Select(_ => $"{random.Next(4096):x3} abc "));
+        return text.Length;
+    }
+
+    private async Task<double> SaveRowsAsync(int count)
+    {
+        await using var scope = services.CreateAsyncScope();
+        var db = scope.ServiceProvider.GetRequiredService<Shop>();
+        db.AddRange(Enumerable.Range(0, count).Select(_ => new Order()));
+        return await db.SaveChangesAsync();
+    }
+
+    // Saves single steps from 16 callers, while handlers run.
+    private async Task<double> SpreadAsync(int count, int accounts)
+    {
+        Batch.Current = new(0);
+        Release();
+        ParallelOptions options = new() { MaxDegreeOfParallelism = 16 };
+        await Parallel.ForAsync(0, count, options, async (number, _) =>
+            await SaveAsync([new Step(1 + (number % accounts), number)])
+        );
+        return count;
     }
 
     private async Task SaveAsync(IAccountMessage[] messages, bool inTransaction = false)

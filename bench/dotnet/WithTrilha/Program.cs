@@ -15,6 +15,13 @@ internal sealed class TrilhaSide : Side
                 .Message<Step>("shop.step", to: "shop")
                 .Handle<Step, Handler>()
         );
+        for (var n = 1; n < 5 && Mode == "five"; n++)
+        {
+            var destination = $"step-{n}";
+            builder.Services.AddTrilha<Shop>("shop", t =>
+                t.Message<Step>("shop.step", to: destination).HandleAt<Step, Handler>(destination)
+            );
+        }
         ((IIdleModules)new IdleModules(builder.Services)).AddAll();
         if (Mode != "producer")
             builder.Services.AddTrilhaRelay();

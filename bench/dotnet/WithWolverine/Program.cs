@@ -27,7 +27,7 @@ internal sealed class WolverineSide(TypeLoadMode code) : Side
             options.Policies.UseDurableLocalQueues();
             if (!Installs)
                 options.AutoBuildMessageStorageOnStartup = AutoCreate.None;
-            if (Mode == "16")
+            if (Mode is "16" or "tuned")
                 options.LocalQueueFor<Charge>().MaximumParallelMessages(16);
             if (Mode != "partitioned")
                 return;
