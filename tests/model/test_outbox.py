@@ -34,6 +34,7 @@ MUTANTS = {
     "ADOPT_UNREAD": BROKEN,          # without a report, the relay takes any lease of the lane for its own
     "TRUST_UNCONFIRMED": BROKEN,     # the relay sends from the report of a save that may have rolled back
     "FORGET_UNCERTAIN": STUCK,       # the lease of an unconfirmed commit is not given back
+    "HANDLER_PARKS_ANY": STUCK,      # a handler parks its lane although the aggregate has a later message
 }
 INBOX_MUTANTS = (
     "TAKE_UNASKED",         # a resend calls the handler
@@ -41,7 +42,7 @@ INBOX_MUTANTS = (
     "TAKE_AFTER_COMMIT",    # the row is not in the effect's transaction
     "TRUST_LOST_ANSWER",    # a COMMIT without an answer counts as done
 )
-OF_SAVES = ("LEASE_BUSY_LANE", "ADOPT_UNREAD", "TRUST_UNCONFIRMED", "FORGET_UNCERTAIN")
+OF_SAVES = ("LEASE_BUSY_LANE", "ADOPT_UNREAD", "TRUST_UNCONFIRMED", "FORGET_UNCERTAIN", "HANDLER_PARKS_ANY")
 
 
 def walk(bounds, mutant=None, model=MODEL):
