@@ -19,6 +19,7 @@ while (await Task.Factory.StartNew(Console.ReadLine, TaskCreationOptions.LongRun
             "without-trilha" => round.CommitWithoutTrilhaAsync(count),
             "saves" => round.SaveAsync(count, backlog: 0),
             "saves-in-backlog" => round.SaveAsync(count, backlog: count * 60),
+            "plain-in-backlog" => round.WriteOnPlainConnectionAsync(count, backlog: count * 200),
             var other => throw new ArgumentException($"unknown work: {other}"),
         }
     );
@@ -28,6 +29,8 @@ while (await Task.Factory.StartNew(Console.ReadLine, TaskCreationOptions.LongRun
 /// <summary>An application with default settings on a new file.</summary>
 internal sealed class Round : IDisposable
 {
+    private const int PlainIntervalMsMax = 160;
+
     private static readonly TimeSpan SaveInterval = TimeSpan.FromMilliseconds(40);
     private static readonly string Text = new('x', 250);
 
@@ -95,6 +98,22 @@ internal sealed class Round : IDisposable
         return times;
     }
 
+    /// <summary>Returns the durations of inserts on a connection that Trilha does not know, at random times.</summary>
+    public async Task<double[]> WriteOnPlainConnectionAsync(int count, int backlog)
+    {
+        await EnqueueAsync(backlog);
+        await host.StartAsync();
+        List<Task<double>> writes = [];
+        while (writes.Count < count)
+        {
+            await Task.Delay(Random.Shared.Next(PlainIntervalMsMax));
+            writes.Add(Task.Factory.StartNew(WriteOnPlainConnection, TaskCreationOptions.LongRunning));
+        }
+        var times = await Task.WhenAll(writes);
+        await host.StopAsync();
+        return handled < backlog ? times : throw new InvalidOperationException("the backlog ended before the writes");
+    }
+
     public void NoteHandler()
     {
         if (++handled == 1)
@@ -107,6 +126,17 @@ internal sealed class Round : IDisposable
     {
         host.Dispose();
         SqliteConnection.ClearAllPools();
+    }
+
+    private double WriteOnPlainConnection()
+    {
+        var clock = Stopwatch.StartNew();
+        // Its own string gives it its own pool. The context's connections keep their busy timeout.
+        using SqliteConnection connection = new($"{connectionString};Pooling=True");
+        connection.Open();
+        using SqliteCommand insert = new("INSERT INTO Effects (Account) VALUES (0)", connection);
+        insert.ExecuteNonQuery();
+        return clock.Elapsed.TotalMilliseconds;
     }
 
     private async Task<double> EnqueueAsync(int messages)

@@ -10,7 +10,7 @@ import { Inbox, Outbox, transaction } from '../../bindings/node/dist/src/outbox/
 import { median, report } from '../hosted/report.mjs';
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3), MESSAGES = Number(process.env.BENCH_MESSAGES ?? 1500);
-const SAVES = Math.ceil(MESSAGES / 3), LONG_WAIT_MS = 140;
+const SAVES = Math.ceil(MESSAGES / 3), PLAIN_WRITES = Math.ceil(MESSAGES / 10), LONG_WAIT_MS = 140;
 const TEXT = 'x'.repeat(250);
 
 const folder = mkdtempSync(join(tmpdir(), 'trilha-bench-'));
@@ -74,11 +74,18 @@ async function countLongWaits(measure, work) {
   report(measure, [percent], ['<=', 1], `% over ${LONG_WAIT_MS} ms; median ${median(times).toFixed(1)} ms, longest ${Math.max(...times).toFixed(0)}`);
 }
 
+async function timePlainWrites() {
+  const times = await inDotnet('plain-in-backlog', PLAIN_WRITES);
+  const mean = times.reduce((sum, ms) => sum + ms) / PLAIN_WRITES;
+  report('writes of a plain connection during a backlog', [mean], undefined, `ms on average, longest ${Math.max(...times).toFixed(0)}`);
+}
+
 try {
   await compareBacklogs();
   await inDotnet('saves', 25); // the warm-up
   await countLongWaits('long waits of saves', 'saves');
   await countLongWaits('long waits of saves during a backlog', 'saves-in-backlog');
+  await timePlainWrites();
 } finally {
   child.stdin.end();
   rmSync(folder, { recursive: true });

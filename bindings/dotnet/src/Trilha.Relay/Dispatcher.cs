@@ -71,7 +71,7 @@ internal sealed class Dispatcher(
     {
         try
         {
-            Slot slot = new(handle, id, slots[receiver.SlotsOf], message.TenantId, stopping, call.Cancellation.Token);
+            Slot slot = new(handle, id, slots[receiver.SlotsOf], message, stopping, call.Cancellation.Token);
             // A handler that hangs for good gives up its slot when the library gives up on it.
             var handler = Task.Run(() => HandleAsync(id, receiver, message, call, slot), CancellationToken.None);
             await handler.WaitAsync(call.Abandoned.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -167,7 +167,7 @@ internal sealed class Dispatcher(
         RelayHandle handle,
         ulong id,
         HandlerSlots slots,
-        string tenant,
+        MessageContext message,
         CancellationToken stopping,
         CancellationToken cancellation
     ) : IHandlerSlot
@@ -181,7 +181,8 @@ internal sealed class Dispatcher(
         {
             using var waiting = CancellationTokenSource.CreateLinkedTokenSource(stopping, cancellation);
             var entered =
-                !waiting.IsCancellationRequested && await slots.EnterAsync(tenant, waiting.Token).ConfigureAwait(false);
+                !waiting.IsCancellationRequested
+                && await slots.EnterAsync(message.TenantId, message.Destination, waiting.Token).ConfigureAwait(false);
             Volatile.Write(ref isHeld, entered);
             IsRefused = !entered || !handle.Begin(id, unlimited: Debugger.IsAttached);
             if (IsRefused)
@@ -195,7 +196,7 @@ internal sealed class Dispatcher(
         }
 
         public Task ReleaseAsync() =>
-            Interlocked.Exchange(ref isHeld, false) ? slots.LeaveAsync(tenant) : Task.CompletedTask;
+            Interlocked.Exchange(ref isHeld, false) ? slots.LeaveAsync(message.TenantId) : Task.CompletedTask;
     }
 
     private sealed record Call(

@@ -260,10 +260,6 @@ internal sealed class RelayPlan
             );
         }
         var own = options.Of(host, source.Schema);
-        var lanes = destinations
-            .Select(name => Slots.TryGetValue(name, out var slots) ? (long)slots.Count * LanesPerHandler : 0)
-            .DefaultIfEmpty()
-            .Max();
         return new(
             UrlOf(source),
             source.Schema,
@@ -273,8 +269,7 @@ internal sealed class RelayPlan
                     .Where(options.Webhooks.ContainsKey)
                     .Select(name => options.Webhooks[name].ToArguments(name)),
             ],
-            RelayOptions.Positive(own.MaxLanes ?? options.MaxLanes, nameof(own.MaxLanes))
-                ?? Math.Clamp(lanes, LanesMin, LanesMax),
+            RelayOptions.Positive(own.MaxLanes ?? options.MaxLanes, nameof(own.MaxLanes)) ?? DefaultLanes(destinations),
             RelayOptions.Positive(own.MaxLanesPerTenant ?? options.MaxLanesPerTenant, nameof(own.MaxLanesPerTenant)),
             RelayOptions.Milliseconds(own.HandlerTimeout ?? options.HandlerTimeout, nameof(own.HandlerTimeout)),
             RelayOptions.Milliseconds(own.LeaseDuration ?? options.LeaseDuration, nameof(own.LeaseDuration)),
@@ -286,6 +281,15 @@ internal sealed class RelayPlan
             RetentionOf(source.Schema)?.ToArguments(),
             AppliesErasures ? DescribeErasures() : null
         );
+    }
+
+    // Null lets the library enlarge its batches while handlers are quick. On SQLite each claim and settlement stops the handlers.
+    private long? DefaultLanes(List<string> destinations)
+    {
+        var all = destinations.ConvertAll(name => Slots.GetValueOrDefault(name));
+        if (all.TrueForAll(slots => slots is { HoldsWriteLock: true }))
+            return null;
+        return Math.Clamp(all.Max(slots => slots?.Count ?? 0) * (long)LanesPerHandler, LanesMin, LanesMax);
     }
 
     private ErasureArguments DescribeErasures() =>
@@ -306,7 +310,7 @@ internal sealed class RelayPlan
         {
             var oneWriter =
                 sharers.Key is not null && FileOf(sharers.Key) is not null
-                    ? new HandlerSlots(1, holdsWriteLock: true)
+                    ? new HandlerSlots(1, holdsWriteLock: true) { KeepsThread = true }
                     : null;
             var pool = Setting(sharers.Key ?? "", "Maximum Pool Size", "MaxPoolSize") is { } size
                 ? int.Parse(size, CultureInfo.InvariantCulture)

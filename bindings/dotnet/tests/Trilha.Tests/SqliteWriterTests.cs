@@ -140,6 +140,51 @@ public class SqliteWriterTests
         static long Now() => (long)Stopwatch.GetElapsedTime(0).TotalMilliseconds;
     }
 
+    [Theory, EveryCase]
+    public async Task Another_tenant_or_destination_does_not_wait_for_the_end_of_a_backlog(bool ofTenant)
+    {
+        await using App app = new(Store.Sqlite) { Register = services => services.AddTrilhaRelay() };
+        List<string> notes = [];
+        // The backlog is slow, so that the other message has been offered before half of it is handled.
+        app.Handle = call =>
+        {
+            notes.Add(call.Note);
+            Thread.Sleep(notes.Contains("other") ? 0 : 200);
+            return Task.CompletedTask;
+        };
+        var db = app.Db();
+        for (var key = 0; key < Backlog; key++)
+            db.Enqueue(new Approved("backlog"), new AggregateKey("backlog", $"{key}"), new() { TenantId = "a" });
+        await db.SaveChangesAsync();
+        if (ofTenant)
+            await app.SendAsync(new Approved("other"), tenant: "b");
+        else
+            await app.SendAsync(new Announced("other"), tenant: "a");
+        await app.Host.StartAsync();
+        await app.DeliveredAsync();
+
+        Assert.InRange(notes.IndexOf("other"), 0, Backlog / 2);
+    }
+
+    [Theory, EveryCase]
+    public async Task The_handlers_of_a_backlog_reuse_threads_and_see_nothing_of_each_other(bool blocks)
+    {
+        await using App app = new(Store.Sqlite) { Budget = t => _ = blocks ? t.Use<Blocking>() : t };
+        AsyncLocal<bool> marked = new();
+        List<(Thread Thread, bool IsClean)> runs = [];
+        app.Handle = _ =>
+        {
+            runs.Add((Thread.CurrentThread, !marked.Value && TaskScheduler.Current == TaskScheduler.Default));
+            marked.Value = true;
+            return Task.CompletedTask;
+        };
+        await app.StartRelayAsync();
+        await DrainAsync(app);
+
+        Assert.All(runs, run => Assert.True(run.IsClean));
+        Assert.InRange(runs.DistinctBy(run => run.Thread).Count(), 1, Backlog - 1);
+    }
+
     [Fact]
     public async Task A_request_polls_the_file_for_longer_than_a_handler_on_the_same_connections()
     {
@@ -203,6 +248,15 @@ public class SqliteWriterTests
                     TaskCreationOptions.LongRunning
                 )
                 .Unwrap();
+        }
+    }
+
+    private sealed class Blocking : IMessageMiddleware
+    {
+        public Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken)
+        {
+            next().Wait(cancellationToken);
+            return Task.CompletedTask;
         }
     }
 

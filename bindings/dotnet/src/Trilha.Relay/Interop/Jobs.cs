@@ -31,7 +31,7 @@ internal sealed record RelayArguments(
     string Schema,
     IReadOnlyList<string> Destinations,
     IReadOnlyList<WebhookArguments> Webhooks,
-    long MaxLanes,
+    long? MaxLanes,
     long? MaxLanesPerTenant,
     long? TimeoutMs,
     long? LeaseMs,

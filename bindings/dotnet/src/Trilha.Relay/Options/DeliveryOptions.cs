@@ -9,7 +9,7 @@ public class DeliveryOptions
     /// <summary>How long a killed process keeps its messages from others. It must exceed <see cref="HandlerTimeout"/> by more than 5 seconds, and by default does so by 20.</summary>
     public TimeSpan? LeaseDuration { get; set; }
 
-    /// <summary>The most aggregates that this process has claimed for one destination, up to 256. The default is eight for each handler that may run.</summary>
+    /// <summary>The most aggregates that this process has claimed for one destination, up to 256. The default is eight for each handler that may run. If all destinations are handlers on SQLite, it grows from 16 while they are quick.</summary>
     public int? MaxLanes { get; set; }
 
     /// <summary>The most aggregates of one tenant that all processes have claimed for one destination. By default a tenant gets half of each process's.</summary>

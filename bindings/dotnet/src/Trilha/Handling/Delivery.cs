@@ -445,14 +445,14 @@ internal sealed class Delivery(
         var due = await ClaimHandlersAsync(record).ConfigureAwait(false);
         transaction = record;
         context.OpenTransaction = record?.Transaction;
-        // Requests that wait for SQLite's write lock block the pool's threads, so the holder of the lock must not queue behind them.
-        var thread = record?.Dialect == Dialect.Sqlite ? TaskCreationOptions.LongRunning : TaskCreationOptions.None;
+        // Middleware may block its thread until the handlers have ended.
+        var ownThread = Module.Middleware.Count == 0 ? HandlerThreads.Same : HandlerThreads.Other;
         var handlers = Task
             .Factory.StartNew(
                 () => InvokeHandlersAsync(due),
                 CancellationToken.None,
-                thread | TaskCreationOptions.DenyChildAttach,
-                TaskScheduler.Default
+                TaskCreationOptions.HideScheduler | TaskCreationOptions.DenyChildAttach,
+                record?.Dialect == Dialect.Sqlite ? ownThread : TaskScheduler.Default
             )
             .Unwrap();
         await handlers.WaitAsync(Abandoned).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

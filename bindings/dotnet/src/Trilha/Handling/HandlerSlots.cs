@@ -9,23 +9,19 @@ namespace Trilha;
 /// <param name="share">The part of a pool that it shares with other destinations. Add it to that share's members.</param>
 internal sealed class HandlerSlots(int count, bool holdsWriteLock = false, PoolShare? share = null)
 {
-    // Another process, or ADO.NET's own connection, takes no place as a SqliteWriter. Handlers that follow each other without such a gap would keep it out.
-    private static readonly TimeSpan Slice = TimeSpan.FromMilliseconds(300),
-        Gap = SqliteWriter.RetryGap;
-
-    // A gap helps only if the handlers of all processes leave it together, so gaps move to the multiples of this on the machine's clock.
-    // It is less than a slice and a gap, which makes a late gap come earlier in each round.
-    private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(450);
-
-    private readonly Stopwatch idle = Stopwatch.StartNew();
+    private readonly HandlerPauses? pauses = holdsWriteLock ? new() : null;
     private readonly List<string> running = [];
-    private readonly List<(string Tenant, TaskCompletionSource<bool> Admitted)> waiting = [];
+    private readonly List<Waiter> waiting = [];
     private readonly Lock guard = share?.Guard ?? new();
-    private TimeSpan gapAt = Now + Slice;
 
     private static TimeSpan Now => Stopwatch.GetElapsedTime(0);
 
     public int Count => count;
+
+    public bool HoldsWriteLock => holdsWriteLock;
+
+    /// <summary>Whether a handler's thread goes on with the next one. No code of the application may then follow <see cref="LeaveAsync"/> on that thread.</summary>
+    public bool KeepsThread { get; init; }
 
     /// <summary>The tenant of each running handler.</summary>
     public IReadOnlyList<string> Running => running;
@@ -33,36 +29,41 @@ internal sealed class HandlerSlots(int count, bool holdsWriteLock = false, PoolS
     public int RunningOf(string tenant) => CollectionsMarshal.AsSpan(running).Count(tenant);
 
     /// <summary>Returns false if it was cancelled first. After true, call <see cref="LeaveAsync"/>.</summary>
-    public async Task<bool> EnterAsync(string tenant, CancellationToken cancellationToken)
+    public async Task<bool> EnterAsync(string tenant, string destination, CancellationToken cancellationToken)
     {
         TaskCompletionSource<bool> admitted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Waiter waiter = new(tenant, destination, admitted);
         lock (guard)
         {
-            waiting.Add((tenant, admitted));
+            waiting.Add(waiter);
             Admit();
         }
         using var cancelling = cancellationToken.Register(() =>
         {
             lock (guard)
             {
-                if (waiting.Remove((tenant, admitted)))
+                if (waiting.Remove(waiter))
                     admitted.SetResult(false);
             }
         });
-        return await admitted.Task.ConfigureAwait(false);
+        var admission =
+            KeepsThread && !admitted.Task.IsCompleted
+                ? admitted.Task.ContinueWith(
+                    static ended => ended.Result,
+                    CancellationToken.None,
+                    TaskContinuationOptions.HideScheduler,
+                    HandlerThreads.SameOrPool
+                )
+                : admitted.Task;
+        return await admission.ConfigureAwait(false);
     }
 
     public async Task LeaveAsync(string tenant)
     {
-        if (holdsWriteLock && Now >= gapAt)
-        {
-            await Task.Delay(Gap).ConfigureAwait(false);
-            var now = Now.Ticks;
-            gapAt = new(now + Math.Min(Slice.Ticks, Period.Ticks - (now % Period.Ticks)));
-        }
+        if (pauses?.NoteEnd(Now) is { Ticks: > 0 } pause)
+            await Task.Delay(pause).ConfigureAwait(false);
         lock (guard)
         {
-            idle.Restart();
             running.Remove(tenant);
             Admit();
         }
@@ -102,11 +103,27 @@ internal sealed class HandlerSlots(int count, bool holdsWriteLock = false, PoolS
         }
         if (next < 0)
             return false;
-        if (idle.Elapsed > Gap)
-            gapAt = Now + Slice;
-        running.Add(waiting[next].Tenant);
-        waiting[next].Admitted.SetResult(true);
+        var chosen = waiting[next];
+        pauses?.NoteStart(Now);
+        running.Add(chosen.Tenant);
         waiting.RemoveAt(next);
+        if (holdsWriteLock)
+            MoveToEnd(chosen);
+        chosen.Admitted.SetResult(true);
         return true;
     }
+
+    // With one slot nobody has more running than another, so tenants and destinations take turns.
+    private void MoveToEnd(Waiter served)
+    {
+        if (waiting.TrueForAll(IsAlike))
+            return;
+        var alike = waiting.FindAll(IsAlike);
+        waiting.RemoveAll(IsAlike);
+        waiting.AddRange(alike);
+
+        bool IsAlike(Waiter other) => other.Tenant == served.Tenant && other.Destination == served.Destination;
+    }
+
+    private sealed record Waiter(string Tenant, string Destination, TaskCompletionSource<bool> Admitted);
 }

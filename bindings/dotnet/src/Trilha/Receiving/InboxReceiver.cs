@@ -33,7 +33,7 @@ internal sealed class InboxReceiver(TrilhaHost host, Destination destination, st
         var slot = await slots.Value.ConfigureAwait(false);
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         waiting.CancelAfter(SlotTimeout);
-        if (!await slot.EnterAsync(message.TenantId, waiting.Token).ConfigureAwait(false))
+        if (!await slot.EnterAsync(message.TenantId, destination.Name, waiting.Token).ConfigureAwait(false))
             return false;
         try
         {

@@ -11,9 +11,6 @@ namespace Trilha;
 /// </remarks>
 internal sealed partial class SqliteWriter : IDisposable
 {
-    /// <summary>Longer than the 150 ms after which Microsoft.Data.Sqlite tries a locked file again.</summary>
-    public static readonly TimeSpan RetryGap = TimeSpan.FromMilliseconds(170);
-
     // The driver checks its command timeout, which is at least a second, only between these waits.
     private const long RequestTimeoutMs = 500;
 
@@ -64,7 +61,7 @@ internal sealed partial class SqliteWriter : IDisposable
         lock (Queue)
             earlier = Queue.GetRange(0, Math.Max(0, Queue.IndexOf(this))).FindAll(each => each.database == database);
         await Task.WhenAll(earlier.Select(each => each.left.Task))
-            .WaitAsync(RetryGap, cancellationToken)
+            .WaitAsync(HandlerPauses.RetryGap, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();
         // A writer that is still there waits for something else, as a save inside a query does. It must not delay every handler.
