@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Reflection;
 using Dapper;
 using Npgsql;
@@ -69,6 +70,30 @@ public sealed class SaveLeaseTests : IDisposable
         AssertHandledOnce(app);
         Assert.Empty(app.Database.Query("SELECT 1 FROM outbox_purchasing.outbox_lane"));
         Assert.DoesNotContain(app.Log, line => line.Contains("lease_lost"));
+    }
+
+    [Fact]
+    public async Task A_lane_stays_leased_while_its_handlers_events_run()
+    {
+        ConcurrentQueue<string> lanes = [];
+        App app = new(Store.Postgres);
+        app.Budget = t =>
+            t.AfterCommit<Unrouted>((_, _) =>
+            {
+                lanes.Enqueue(app.Database.Query("SELECT count(*) FROM outbox_purchasing.outbox_lane")[0]);
+                return Task.CompletedTask;
+            });
+        await using var started = await StartAsync(app);
+        await UntilSettledByHandlerAsync(app);
+        app.Handle = call =>
+        {
+            call.Reserve().Raise(new Unrouted("event"));
+            return Task.CompletedTask;
+        };
+        for (var saves = 0; saves < 3; saves++)
+            await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved(note)));
+        await app.UntilAsync(() => lanes.Count >= 3);
+        Assert.All(lanes, count => Assert.Equal("1", count));
     }
 
     [Fact]

@@ -39,14 +39,15 @@ internal sealed class LateInboxRow(string schema, string consumer, MessageContex
         $"{MayCall(schema, "inbox_take(text,text,uuid,text)")} AND {MayCall(schema, "inbox_lacks(text[],text,uuid[])")}";
 
     /// <summary>The routine also does the work of outbox_require_standby, and fails in an aborted transaction.</summary>
-    public async Task CommitAsync(Session session)
+    public async Task CommitAsync(Session session, bool hasEvents)
     {
         Status = LateRowStatus.Sent;
         try
         {
             var sql = $"SELECT {prefix}inbox_take(@p0, @p1, @p2::uuid, @p3)";
             var arguments = Dialect.InboxArguments(consumer, message, ordered: false);
-            var lease = message.Lease?.MaySettleOn(session.Connection) == true ? message.Lease : null;
+            // Events run after the commit, and the aggregate's next message must wait for them.
+            var lease = !hasEvents && message.Lease?.MaySettleOn(session.Connection) == true ? message.Lease : null;
             if (lease is not null)
             {
                 // Settling locks the aggregate. A deferred check that then waited for a producer would be a deadlock.

@@ -88,7 +88,7 @@ internal static class PostgresCommit
         var recoveryTime = state.Id is null
             ? null
             : await ReadRecoveryTimeAsync(session, state.ServerStart!).ConfigureAwait(false);
-        await RunAsync(session, state, _ => row.CommitAsync(session), AskOtherAsync).ConfigureAwait(false);
+        await RunAsync(session, state, _ => row.CommitAsync(session, hasEvents), AskOtherAsync).ConfigureAwait(false);
 
         async Task<Outcome> AskOtherAsync(Session other)
         {
