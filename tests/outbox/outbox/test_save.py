@@ -114,6 +114,8 @@ def test_a_usual_batch_calls_no_routine_for_each_message():
         site.execute("DROP FUNCTION {p}outbox_save_each")
         site.execute(save_all([message(key, name=name, trace=TRACE) for key in ("old", "new") for name in ("order.paid", "note.made")]))
         assert len(site.query(CONTENTS[3])) == 5
+        times = "SELECT occurred_at > lag(occurred_at) OVER (PARTITION BY aggregate_id ORDER BY aggregate_sequence) AS rises FROM {p}outbox_message"
+        assert site.query(f"SELECT count(*) AS n FROM ({times}) t WHERE rises") == [{"n": 3}]
 
 
 def test_a_batch_is_refused_as_its_wrong_message_would_be():

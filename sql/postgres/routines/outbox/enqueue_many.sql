@@ -109,15 +109,16 @@ BEGIN
     ), counted AS (
         INSERT INTO {{p}}outbox_aggregate AS k
             (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
-        SELECT g.tenant COLLATE "C", g.type COLLATE "C", g.key COLLATE "C", first + max(g.later), clock_timestamp(),
-            bit_or(g.bits), bit_or(g.bits)
+        SELECT g.tenant COLLATE "C", g.type COLLATE "C", g.key COLLATE "C", first + max(g.later),
+            clock_timestamp() + max(g.later) * interval '1 us', bit_or(g.bits), bit_or(g.bits)
         FROM given g
         GROUP BY 1, 2, 3
         ORDER BY 1, 2, 3
         ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE
         SET last_sequence = greatest(k.last_sequence + 1, minimum) + (EXCLUDED.last_sequence - first),
-            last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = EXCLUDED.awake & ~k.awake,
-            awake = k.awake | EXCLUDED.awake
+            last_created_at = greatest(k.last_created_at, clock_timestamp())
+                + (EXCLUDED.last_sequence - first) * interval '1 us',
+            woken = EXCLUDED.awake & ~k.awake, awake = k.awake | EXCLUDED.awake
         WHERE NOT k.deferred AND NOT k.lane_keys AND k.last_created_at < transaction_timestamp()
         RETURNING k.tenant_id, k.aggregate_type, k.aggregate_key, k.aggregate_id, k.last_sequence, k.last_created_at,
             k.woken,
@@ -125,7 +126,8 @@ BEGIN
             greatest(0, CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('{{p}}outbox_highest_purged') + 1 - first END)
                 AS shift
     ), numbered AS MATERIALIZED (
-        SELECT g.*, c.aggregate_id, c.last_sequence + c.shift - g.later AS sequence, c.last_created_at AS at,
+        SELECT g.*, c.aggregate_id, c.last_sequence + c.shift - g.later AS sequence,
+            c.last_created_at - g.later * interval '1 us' AS at, -- a receiver may order by the time
             c.woken & g.bits AS wakes, c.shift
         FROM given g
         LEFT JOIN counted c ON (c.tenant_id, c.aggregate_type, c.aggregate_key)
