@@ -2802,7 +2802,7 @@ EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
 END
 $$;
 
--- source: outbox/outbox_may_lease 8654284324aba4e5a11122b655c97f3c6110565c206901091c9fac2a3b29b3eb
+-- source: outbox/outbox_may_lease 0875401083b74449ce349d453a99d3f167ce734b3668049876a749ee4d0cf8a0
 
 -- Whether outbox_save may lease the lane of a message that it creates at p_at (docs/adr/0144). NULL: it may not, or a
 -- table is locked. False: it may, but the relay must read the message as a claim would. True: the relay can send the
@@ -2823,7 +2823,7 @@ BEGIN
             AND current_setting('transaction_isolation') = 'read committed'
             AND current_setting('synchronous_commit') <> 'off'
             AND has_function_privilege(coalesce(nullif(current_setting('role'), 'none'), session_user),
-                '{{p}}outbox_saved_lease'::regproc, 'EXECUTE')
+                '{{p}}outbox_saved_lease(text, uuid, text, bigint)'::regprocedure, 'EXECUTE')
             AND EXISTS (
                 SELECT FROM {{p}}outbox_worker w
                 WHERE w.worker = p_owner AND w.drain_at IS NULL AND w.expected_by > p_at));
@@ -3203,7 +3203,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_report_transaction 76954048bdae379fe8cbe1dc102e871a87f327b2845e6c50ee3531d192e9b8f1
+-- source: outbox/outbox_report_transaction 65f9880e19715e7dee56b8b2a78ec5ef98151612a540305a20f85fa10b53e4c0
 
 -- Reports the caller's transaction in an INFO notice, for a client that cannot read a further result set.
 -- The notice has SQLSTATE TL900 and six words: the transaction's id, the server's start time, the backend's process
@@ -3215,9 +3215,11 @@ BEGIN
     RAISE INFO SQLSTATE 'TL900'
         USING MESSAGE = concat_ws(' ', pg_current_xact_id(), extract(epoch FROM pg_postmaster_start_time()),
             pg_backend_pid(), current_setting('synchronous_standby_names') <> '',
-            has_function_privilege('{{p}}outbox_try_lease'::regproc, 'EXECUTE')
-                AND has_function_privilege('{{p}}outbox_saved_lease'::regproc, 'EXECUTE'),
-            has_function_privilege('{{p}}outbox_save'::regproc, 'EXECUTE'));
+            has_function_privilege('{{p}}outbox_try_lease(text, uuid, text, bigint)'::regprocedure, 'EXECUTE')
+                AND has_function_privilege('{{p}}outbox_saved_lease(text, uuid, text, bigint)'::regprocedure,
+                    'EXECUTE'),
+            has_function_privilege('{{p}}outbox_save(text, text, text, text, text, text, text, uuid, uuid, text, '
+                'uuid, text, timestamptz, text[], bigint, text, bigint)'::regprocedure, 'EXECUTE'));
 END
 $$;
 

@@ -160,6 +160,14 @@ def test_an_aggregate_that_is_purged_during_a_save_goes_on_above_its_last_sequen
         assert sorted(row["aggregate_sequence"] for row in messages) == [8, 8, 9, 10, 11]
 
 
+def test_an_applications_routine_of_the_same_name_does_not_fail_the_report():
+    with installed() as site:
+        site.execute(";".join(f"CREATE FUNCTION {{p}}outbox_{name}(int) RETURNS int RETURN 1" for name in ("save", "try_lease", "saved_lease")))
+        reporter = session(site, "report", "CALL {p}outbox_report_transaction()")
+        end(site, "report", reporter)
+        assert site.read("report.err").split()[-2:] == ["t", "t"]
+
+
 def test_batches_in_opposite_orders_do_not_deadlock():
     keys = [str(n) for n in range(9)]
     with installed() as site:

@@ -270,9 +270,11 @@ BEGIN
     RAISE INFO SQLSTATE 'TL900'
         USING MESSAGE = concat_ws(' ', pg_current_xact_id(), extract(epoch FROM pg_postmaster_start_time()),
             pg_backend_pid(), current_setting('synchronous_standby_names') <> '',
-            has_function_privilege('{{p}}outbox_try_lease'::regproc, 'EXECUTE')
-                AND has_function_privilege('{{p}}outbox_saved_lease'::regproc, 'EXECUTE'),
-            has_function_privilege('{{p}}outbox_save'::regproc, 'EXECUTE'));
+            has_function_privilege('{{p}}outbox_try_lease(text, uuid, text, bigint)'::regprocedure, 'EXECUTE')
+                AND has_function_privilege('{{p}}outbox_saved_lease(text, uuid, text, bigint)'::regprocedure,
+                    'EXECUTE'),
+            has_function_privilege('{{p}}outbox_save(text, text, text, text, text, text, text, uuid, uuid, text, '
+                'uuid, text, timestamptz, text[], bigint, text, bigint)'::regprocedure, 'EXECUTE'));
 END
 $$;
 

@@ -289,7 +289,7 @@ BEGIN
             AND current_setting('transaction_isolation') = 'read committed'
             AND current_setting('synchronous_commit') <> 'off'
             AND has_function_privilege(coalesce(nullif(current_setting('role'), 'none'), session_user),
-                '{{p}}outbox_saved_lease'::regproc, 'EXECUTE')
+                '{{p}}outbox_saved_lease(text, uuid, text, bigint)'::regprocedure, 'EXECUTE')
             AND EXISTS (
                 SELECT FROM {{p}}outbox_worker w
                 WHERE w.worker = p_owner AND w.drain_at IS NULL AND w.expected_by > p_at));
