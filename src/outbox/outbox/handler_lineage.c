@@ -102,17 +102,20 @@ static bool is_recent(const trilha_known_handler *known) {
   return known->is_latest || known->is_newest;
 }
 
-/* Whether the item is that lineage's handler at a second destination, and so does not stand for the known one. */
+static bool has_run_at(const tracing *t, const trilha_declared *item, trilha_text lineage) {
+  for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next)
+    if (has_type(k, item) && is_at(k, item) && is_recent(k) && trilha_text_equal(k->lineage, lineage)) return true;
+  return false;
+}
+
+/* Whether the item may be that lineage's handler at a second destination, and so does not stand for the known one. */
 static bool runs_apart(const tracing *t, const trilha_declared *item, const trilha_known_handler *known) {
   if (is_at(known, item) || !is_recent(known)) return false;
   for (const trilha_move *move = t->history->moves; move != NULL; move = move->next)
     if (trilha_text_equal(move->type_pattern, known->type_pattern) && trilha_move_has(move, known->lineage) &&
         trilha_move_step_named(move, known->name) != NULL && trilha_move_step_named(move, item->name) != NULL)
       return false;
-  for (const trilha_known_handler *k = t->history->known; k != NULL; k = k->next)
-    if (has_type(k, item) && is_at(k, item) && is_recent(k) && trilha_text_equal(k->lineage, known->lineage))
-      return true;
-  return false;
+  return item->role == TRILHA_ROLE_OTHER || has_run_at(t, item, known->lineage);
 }
 
 /* Whether one of the build's handlers is the known one. */
@@ -124,8 +127,12 @@ static bool is_present(const tracing *t, const trilha_declared *item, const tril
   return false;
 }
 
-/* Whether it has moved on, and the item is not where it went. */
+/* Whether it has moved on, perhaps to a process that has not declared it yet, and the item is not where it went. */
 static bool has_left(const tracing *t, const trilha_declared *item, const trilha_known_handler *known) {
+  for (const trilha_declared *other = t->items; other < t->end; other++)
+    if (has_type(known, other) && trilha_text_equal(other->lineage, known->lineage) && !is_same_class(item, other) &&
+        !has_run_at(t, other, known->lineage))
+      return true;
   for (const trilha_move *move = t->history->moves; !known->is_latest && move != NULL; move = move->next) {
     const trilha_text current = trilha_move_current(move)->name;
     if (trilha_text_equal(move->type_pattern, known->type_pattern) && trilha_move_has(move, known->lineage) &&
@@ -242,8 +249,15 @@ static const trilha_known_handler *namesake_of(const tracing *t, const trilha_de
   return own != NULL && is_at(own, item) && own->is_newest && (!own->is_retired || is_retired(item)) ? NULL : own;
 }
 
+/* Whether the line names a class of the newest build. A place with another lineage may be younger than the line. */
+static bool has_fresh_line(const tracing *t, const trilha_declared *item) {
+  const trilha_known_handler *former = stored(t, item, item->former_place);
+  return former != NULL && is_at(former, item) && former->is_newest &&
+         trilha_text_equal(former->lineage, former->place);
+}
+
 static void recall_line_before_namesake(const tracing *t, trilha_declared *item) {
-  if (item->former_place.size == 0 || namesake_of(t, item) == NULL) return;
+  if (item->former_place.size == 0 || (namesake_of(t, item) == NULL && !has_fresh_line(t, item))) return;
   for (const trilha_declared *other = t->items; other < t->end; other++)
     if (are_neighbours(item, other) && trilha_text_equal(other->place, item->former_place)) return;
   recall(t, item, item->former_place, ANY);
@@ -311,12 +325,14 @@ static trilha_status begin_lineage(const tracing *t, trilha_declared *item, tril
   return TRILHA_OK;
 }
 
-/* A rollback could not tell the former class from the new one with its name. */
+/* A rollback could not tell the former class from the new one with its name. The lines of two classes that swap their
+ * names would swap them back in the next build. */
 static trilha_status refuse_reused_place(const tracing *t, const trilha_declared *item, trilha_error *err) {
-  if (item->former_place.size == 0 || stored(t, item, item->place) != NULL) return TRILHA_OK;
+  if (item->former_place.size == 0 || item->past_lineage.size > 0) return TRILHA_OK;
   for (const trilha_declared *other = t->items; other < t->end; other++)
     if (other != item && are_neighbours(item, other) && trilha_text_equal(other->place, item->former_place) &&
-        stored(t, item, other->place) != NULL)
+        stored(t, item, other->place) != NULL &&
+        (stored(t, item, item->place) == NULL || (has_fresh_line(t, item) && has_fresh_line(t, other))))
       return trilha_error_set(err, TRILHA_CONFLICT, "HANDLER_NAME_TAKEN",
                               "%.*s is the former class of %.*s, so a new handler of %.*s needs another class name",
                               SHOWN(other->place), SHOWN(item->place), SHOWN(item->type_pattern));
@@ -375,6 +391,8 @@ trilha_status trilha_handler_lineages_find(trilha_declared *items, size_t count,
   }
   for (trilha_declared *item = items; status == TRILHA_OK && item < t.end; item++)
     status = refuse_ambiguous(&t, item, err);
+  for (trilha_declared *item = items; status == TRILHA_OK && item < t.end; item++)
+    if (is_new(item) && item->former_place.size > 0) status = begin_lineage(&t, item, err);
   for (trilha_declared *item = items; status == TRILHA_OK && item < t.end; item++) {
     if (is_new(item)) status = begin_lineage(&t, item, err);
     if (item->lineage.size == 0) item->lineage = item->place;

@@ -355,8 +355,9 @@ static trilha_status refuse_unnamed_rename(const matching *m, const trilha_decla
     expected += k->is_latest && known_at(k, type, former) && !has_moved_from(m, item, former, k->lineage);
   for (const trilha_declared *other = m->items; other < m->end; other++)
     if (handles_at(other, type, former) &&
-        (other->role == TRILHA_ROLE_OTHER || (is_alone(item) ? count_declared(m, type, former) >= expected
-                                                             : trilha_text_equal(other->lineage, item->lineage))))
+        (is_alone(item)
+             ? other->role == TRILHA_ROLE_OTHER || count_declared(m, type, former) >= expected
+             : trilha_text_equal(other->lineage, item->lineage) || trilha_text_equal(other->place, item->place)))
       return TRILHA_OK;
   const char *line = m->declaration->former_line != NULL ? m->declaration->former_line : "formerly: {}";
   const char *gap = strstr(line, "{}");

@@ -271,6 +271,73 @@ static void a_class_of_another_destination_needs_a_line_to_replace_a_handler(voi
   assert_have_the_same_handlers(w, before, DECLARE(w, LETTERS, LISTENER("z", "Letters")));
 }
 
+static void a_class_that_takes_a_running_neighbours_name_with_its_line_stays_the_same_handler(void **state) {
+  world *w = *state;
+  end_build(w, start_without_mail(w), NULL);
+  build *both = DECLARE(w, BILLING, MAIL, SECOND_MAIL), *renamed = DECLARE(w, BILLING, MAIL_WAS("Shop.SendMailV2"));
+  enqueue(w, PLACED, "k");
+  run_and_end(w, both, renamed);
+  assert_int_equal(count(w, "outbox_debt WHERE lineage = 'Shop.SendMail'"), 1);
+  assert_int_equal(count(w, "outbox_debt"), 1);
+}
+
+static void a_line_that_has_served_does_not_name_a_later_handler(void **state) {
+  world *w = *state;
+  trilha_declared rebuilt = LETTERS;
+  rebuilt.fingerprint = TRILHA_TEXT("later");
+  end_build(w, DECLARE(w, MAIL), NULL);
+  end_build(w, DECLARE(w, LETTERS), NULL);
+  end_build(w, DECLARE(w, LETTERS, MAIL), NULL);
+  assert_non_null(strstr(DECLARE(w, rebuilt)->text.data, "\"Letters\",\"lineage\":\"Shop.SendMail\""));
+}
+
+static void a_line_that_is_older_than_the_outbox_does_not_name_a_later_handler(void **state) {
+  world *w = *state;
+  end_build(w, DECLARE(w, MAIL, LETTERS), NULL);
+  DECLARE(w, LETTERS);
+  DECLARE(w, MAIL, LETTERS);
+  assert_int_equal(count(w, "outbox_declared WHERE place = 'Letters' AND lineage = 'Shop.SendMail'"), 2);
+}
+
+static void a_line_that_has_served_does_not_name_a_neighbour_that_took_the_name(void **state) {
+  world *w = *state;
+  end_build(w, DECLARE(w, BILLING, MAIL), NULL);
+  end_build(w, DECLARE(w, BILLING, LETTERS), NULL);
+  end_build(w, DECLARE(w, MAIL_WAS("Billing"), LETTERS), NULL);
+  const build *reverted = DECLARE(w, LATER_BILLING, LETTERS);
+  assert_non_null(strstr(reverted->text.data, "\"Letters\",\"lineage\":\"Shop.SendMail\""));
+}
+
+static void two_classes_cannot_swap_their_names(void **state) {
+  world *w = *state;
+  DECLARE(w, BILLING, MAIL);
+  assert_needs_line(
+      w, (trilha_declared)ITEM(LISTENER, PLACED, "a", "Billing", .former_place = TRILHA_TEXT("Shop.SendMail")),
+      (trilha_declared)MAIL_WAS("Billing"), "needs another class name");
+}
+
+static void a_class_needs_a_line_if_its_former_name_is_at_a_destination_that_never_declared(void **state) {
+  world *w = *state;
+  const trilha_declared elsewhere = ITEM(OTHER, PLACED, "z", "Shop.SendMail", );
+  end_build(w, start_without_mail(w), NULL);
+  build *before = DECLARE(w, BILLING, MAIL, elsewhere);
+  const trilha_declaration renamed = {.items = (const trilha_declared[]){BILLING, SECOND_MAIL, elsewhere}, .count = 3};
+  trilha_declared_result result;
+  trilha_error error = {0};
+  assert_int_equal(trilha_outbox_declare(w->outbox, &renamed, &w->arena, &result, &error), TRILHA_CONFLICT);
+  assert_non_null(strstr(error.text, "renamedFrom: \"Shop.SendMail\""));
+  assert_have_the_same_handlers(w, before, DECLARE(w, BILLING, LETTERS, elsewhere));
+}
+
+static void a_move_needs_its_line_also_if_another_process_runs_the_former_destination(void **state) {
+  world *w = *state;
+  const trilha_declared billing = ITEM(OTHER, PLACED, "a", "Billing", );
+  end_build(w, start_without_mail(w), NULL);
+  DECLARE(w, BILLING, MAIL);
+  assert_needs_line(w, billing, (trilha_declared)LISTENER("z", "Shop.SendMail"), "name its former name");
+  DECLARE(w, billing, ITEM(OTHER, PLACED, "a", "Shop.SendMail", ), LISTENER("z", "Shop.SendMail"));
+}
+
 static void a_rolled_back_handler_that_returns_under_another_class_name_is_the_same_handler(void **state) {
   world *w = *state;
   const build *old = start_without_mail(w);
@@ -680,6 +747,13 @@ int main(void) {
       TEST(a_retired_handler_keeps_its_end_when_its_successor_takes_its_name),
       TEST(a_class_that_is_renamed_at_one_of_its_destinations_is_the_same_handler_there),
       TEST(a_class_of_another_destination_needs_a_line_to_replace_a_handler),
+      TEST(a_class_that_takes_a_running_neighbours_name_with_its_line_stays_the_same_handler),
+      TEST(a_line_that_has_served_does_not_name_a_later_handler),
+      TEST(a_line_that_is_older_than_the_outbox_does_not_name_a_later_handler),
+      TEST(a_line_that_has_served_does_not_name_a_neighbour_that_took_the_name),
+      TEST(two_classes_cannot_swap_their_names),
+      TEST(a_class_needs_a_line_if_its_former_name_is_at_a_destination_that_never_declared),
+      TEST(a_move_needs_its_line_also_if_another_process_runs_the_former_destination),
       TEST(a_rolled_back_handler_that_returns_under_another_class_name_is_the_same_handler),
       TEST(a_rolled_back_handler_returns_in_a_new_build_beside_a_renamed_class),
       TEST(a_handler_that_is_added_beside_a_renamed_class_is_owed_its_backlog),
