@@ -78,11 +78,13 @@ public sealed class SaveLeaseTests : IDisposable
         ConcurrentQueue<string> lanes = [];
         App app = new(Store.Postgres);
         app.Budget = t =>
-            t.AfterCommit<Unrouted>((_, _) =>
-            {
-                lanes.Enqueue(app.Database.Query("SELECT count(*) FROM outbox_purchasing.outbox_lane")[0]);
-                return Task.CompletedTask;
-            });
+            t.AfterCommit<Unrouted>(
+                (_, _) =>
+                {
+                    lanes.Enqueue(app.Database.Query("SELECT count(*) FROM outbox_purchasing.outbox_lane")[0]);
+                    return Task.CompletedTask;
+                }
+            );
         await using var started = await StartAsync(app);
         await UntilSettledByHandlerAsync(app);
         app.Handle = call =>
