@@ -194,7 +194,7 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 	@cd bench/peers && npm ci --ignore-scripts --no-audit --no-fund
 	@meson setup $$(test -f build-bench/build.ninja && echo --reconfigure) build-bench -Dtests=false --buildtype=release >/dev/null
 	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--suite peers); \
-	  $(call SHOWN,$(if $(T),$(T),peers consumers webhooks dotnet sqlite_bindings))
+	  $(call SHOWN,$(if $(T),$(T),peers consumers webhooks dotnet dotnet_instructions sqlite_bindings))
 
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)

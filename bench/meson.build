@@ -63,6 +63,8 @@ if host_machine.system() == 'linux'
   bench_hosted = [executable('hosted_proxy', 'hosted/proxy.c', dependencies : dep_threads), shared_module('slow_flush', 'hosted/slow_flush.c', name_prefix : '')]
   benchmark('dotnet', record, timeout : 3600, depends : [bench_hosted, exe_trilha, libs_trilha.get_shared_lib()], suite : 'peers',
     args : [results / 'dotnet.json', files('dotnet/run'), meson.project_build_root()])
+  benchmark('dotnet_instructions', record, timeout : 1800, depends : [exe_trilha, libs_trilha.get_shared_lib()], suite : 'peers',
+    args : [results / 'dotnet_instructions.json', files('dotnet/run'), meson.project_build_root(), '--parts', 'instructions'])
   if fs.is_dir(node_headers)
     benchmark('sqlite_bindings', record, timeout : 900, depends : [exe_trilha, libs_trilha.get_shared_lib(), node_addon], suite : 'peers',
       args : [results / 'sqlite_bindings.json', files('sqlite/run'), meson.project_build_root()])
