@@ -43,6 +43,19 @@ public sealed class FinalWriteTests : IDisposable
         Assert.Equal("only an event", app.Events.Last());
     }
 
+    [Fact]
+    public async Task A_commit_that_is_lost_at_another_address_adds_no_round_trip()
+    {
+        using PostgresProxy elsewhere = new(TestDatabase.Server);
+        await using App app = new(Store.Postgres) { Settings = proxy.Settings },
+            other = new(Store.Postgres) { Settings = elsewhere.Settings };
+        var (db, _) = await SaveFirstAsync(app);
+        var (otherDb, _) = await SaveFirstAsync(other);
+        elsewhere.CutNext(Cut.BeforeCommit);
+        await otherDb.Save(Order.Approved("lost")).IsRefused("transient");
+        Assert.Equal(2, await proxy.CountAsync(() => db.Save(Order.Approved("a"))));
+    }
+
     [Theory]
     [InlineData(";Multiplexing=true")]
     [InlineData(";Pooling=false")]

@@ -17,8 +17,8 @@ internal static class PostgresCommit
     private static readonly TimeSpan ResolveTimeout = TimeSpan.FromSeconds(10),
         ResolvePause = TimeSpan.FromMilliseconds(50);
 
-    // By the server's start time. The value is null if the server refuses the function.
-    private static readonly ConcurrentDictionary<string, string?> RecoveryTimes = new();
+    // A lost connection makes only its own address read the time again. The value is null if the server refuses the function.
+    private static readonly ConcurrentDictionary<(string Address, string ServerStart), string?> RecoveryTimes = new();
 
     private enum Outcome
     {
@@ -114,6 +114,7 @@ internal static class PostgresCommit
     )
     {
         using var notices = state.MayHaveStandby ? new ServerNotices(session.Connection) : null;
+        var address = session.Connection.DataSource; // a closed connection may not know which of several hosts it had
         try
         {
             await send(notices).ConfigureAwait(false);
@@ -125,7 +126,7 @@ internal static class PostgresCommit
                 : await ResolveAsync(session, ask).ConfigureAwait(false);
             if (outcome == Outcome.Committed)
                 return;
-            RecoveryTimes.TryRemove(state.ServerStart!, out _);
+            RecoveryTimes.TryRemove((address, state.ServerStart!), out _);
             if (outcome == Outcome.Aborted)
                 throw;
             throw new TrilhaException(
@@ -153,14 +154,15 @@ internal static class PostgresCommit
 
     private static async Task<string?> ReadRecoveryTimeAsync(Session session, string serverStart)
     {
-        if (RecoveryTimes.TryGetValue(serverStart, out var known))
+        var server = (session.Connection.DataSource, serverStart);
+        if (RecoveryTimes.TryGetValue(server, out var known))
             return known;
         try
         {
             var rows = await session
                 .QueryAsync($"SAVEPOINT trilha_probe;\nSELECT {RecoveryTime};\nRELEASE SAVEPOINT trilha_probe")
                 .ConfigureAwait(false);
-            return RecoveryTimes[serverStart] = rows[0][0] as string;
+            return RecoveryTimes[server] = rows[0][0] as string;
         }
         catch (Exception error)
             when (error
@@ -169,7 +171,7 @@ internal static class PostgresCommit
             )
         {
             await session.QueryAsync("ROLLBACK TO SAVEPOINT trilha_probe").ConfigureAwait(false);
-            return RecoveryTimes[serverStart] = null;
+            return RecoveryTimes[server] = null;
         }
     }
 
