@@ -4461,13 +4461,13 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_settle_saved e2a1305775c6a67e60446c666cd914baa5fbb822dc2a75a458a618ddbb084e6b
+-- source: outbox/outbox_settle_saved b6299cd68781297092b43ec21ea4926f2770ea848c2e3adf60f8ed3ad7a24f19
 
 -- Settles a lease that outbox_save took, in the transaction of its head's handler: the message is delivered, and the
 -- lane is parked as by outbox_settle_lanes. p_lease is the `lease` of a trilha_async_item: the aggregate's id, the
 -- token, the row's address and the lease's end. False: nothing has changed, and the relay settles. That is so if the
 -- lease has changed, the aggregate has more messages, or either row is locked.
--- Locks: the lane and its aggregate, without waiting. Index: outbox_aggregate_pkey.
+-- Locks: the lane and its aggregate, without waiting. Index: the one on the aggregate's id.
 CREATE OR REPLACE FUNCTION {{p}}outbox_settle_saved(p_lease bigint[]) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
     SET plan_cache_mode = force_generic_plan SET jit = off AS $$
@@ -4478,18 +4478,21 @@ DECLARE
     number smallint;
     head bigint;
 BEGIN
-    SELECT a.ctid, a.lane_keys, l.destination, l.head_sequence
-    INTO aggregate_at, has_keys, number, head
+    -- Starting a join costs more than a second statement.
+    SELECT l.destination, l.head_sequence
+    INTO number, head
     FROM {{p}}outbox_lane l
-    JOIN {{p}}outbox_aggregate a USING (tenant_id, aggregate_type, aggregate_key)
     WHERE l.ctid = lane_at
         AND l.aggregate_id = p_lease[1]
         AND l.lease_token = p_lease[2]
         AND l.lease_owner IS NOT NULL
         AND extract(epoch FROM l.due_at) * 1000000 = p_lease[4]
-        AND a.last_sequence = l.head_sequence
-        AND NOT a.deferred
         AND current_setting('transaction_isolation') = 'read committed'
+    FOR UPDATE SKIP LOCKED;
+    SELECT a.ctid, a.lane_keys
+    INTO aggregate_at, has_keys
+    FROM {{p}}outbox_aggregate a
+    WHERE a.aggregate_id = p_lease[1] AND a.last_sequence = head AND NOT a.deferred
     FOR UPDATE SKIP LOCKED;
     IF NOT FOUND THEN RETURN false; END IF;
     IF has_keys THEN
