@@ -2168,6 +2168,7 @@ CREATE TABLE billing.outbox_message (
     written_at timestamp with time zone
 );
 ALTER TABLE ONLY billing.outbox_message ALTER COLUMN payload SET STATISTICS 0;
+ALTER TABLE ONLY billing.outbox_message ALTER COLUMN payload SET COMPRESSION lz4;
 CREATE VIEW billing.outbox_debt_due AS
  WITH absent AS MATERIALIZED (
          SELECT e.type_pattern,

@@ -118,6 +118,14 @@ def test_a_usual_batch_calls_no_routine_for_each_message():
         assert site.query(f"SELECT count(*) AS n FROM ({times}) t WHERE rises") == [{"n": 3}]
 
 
+def test_a_large_payload_is_compressed_with_lz4():
+    payload = '{"text":"%s"}' % " ".join(f"word{n % 500}" for n in range(10_000))
+    with installed() as site:
+        site.execute(save(message("1", payload=payload), "erp") + ";" + save_all([message(key, payload=payload) for key in "2345"]))
+        assert site.query("SELECT DISTINCT pg_column_compression(payload) AS method, payload FROM {p}outbox_message") == [
+            {"method": "lz4", "payload": payload}]
+
+
 def test_a_batch_is_refused_as_its_wrong_message_would_be():
     with installed() as site:
         for wrong in ({"payload": "{secret"}, {"payload": "[]"}, {"key": ""}, {"tenant": None}, {"trace": "00"}, {"name": "unknown"}):
