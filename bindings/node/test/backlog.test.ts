@@ -1,7 +1,7 @@
 // An inbox's handler with a backlog on `pg`: rows that are written with COMMIT, and prepared statements.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { type Client, Pool, Query } from 'pg';
+import { type Client, Pool, Query, type QueryConfig } from 'pg';
 import { Inbox, type InboxOptions, Outbox, type OutboxEnvelope, afterCommit, transaction } from 'trilha/outbox';
 import { freshBus, gate, range, sql, until, withClient } from './fixture.js';
 
@@ -34,7 +34,7 @@ interface Drain extends Partial<InboxOptions> {
 /** An installation takes longer than a test, so those that leave the schema alone share one. */
 let sharedStore: string | undefined;
 
-async function scene(t: TestContext, changesSchema = false) {
+async function scene(t: TestContext, changesSchema = false, config: object = {}) {
   const existing = changesSchema ? undefined : sharedStore;
   const { bus, store } = await freshBus(t, { store: existing });
   if (existing) {
@@ -44,7 +44,7 @@ async function scene(t: TestContext, changesSchema = false) {
     await sql(store, 'CREATE TABLE effect (n int PRIMARY KEY); GRANT INSERT ON effect TO PUBLIC');
   }
   if (!changesSchema) sharedStore = store;
-  const pool = new Pool({ connectionString: store, max: 1 }).on('error', ignore);
+  const pool = new Pool({ connectionString: store, max: 1, ...config }).on('error', ignore);
   t.after(() => pool.end());
   let roundTrips = 0;
   pool.on('connect', (client) => (client as unknown as Client).connection.on('readyForQuery', () => roundTrips++));
@@ -243,6 +243,42 @@ for (const [what, write] of Object.entries(FIRST_STATEMENTS))
     };
     assert.deepEqual(outcomeOf(await drain(exceptLast(undone))), { ...WITHOUT_LAST, errors: [`wrote ${LAST}`] });
   });
+
+test('a first statement through a query() that was bound earlier is part of the transaction', async (t) => {
+  const { drain, pool } = await scene(t);
+  const client = await pool.connect();
+  const query = client.query.bind(client);
+  client.release();
+  const undone: Effect = async () => {
+    await query(WRITE);
+    throw new Error('undone');
+  };
+  assert.deepEqual(outcomeOf(await drain(exceptLast(undone))), { ...WITHOUT_LAST, errors: ['undone'] });
+});
+
+/** The driver fails these by itself, and the transaction goes on. */
+const DRIVER_FAILURES: Record<string, object> = {
+  'times out': { text: 'SELECT FROM effect', query_timeout: 1 },
+  'has no text': { values: [1] },
+};
+
+for (const [what, statement] of Object.entries(DRIVER_FAILURES))
+  test(`a handler goes on after a first statement that ${what}`, async (t) => {
+    const { drain, store } = await scene(t);
+    const goesOn: Effect = async (tx, n, envelope) => {
+      await withClient(store, async (other) => {
+        await other.query('BEGIN; LOCK effect');
+        await assert.rejects(tx.query(statement as QueryConfig));
+      });
+      await insert(tx, n, envelope);
+    };
+    assert.deepEqual(outcomeOf(await drain(exceptLast(goesOn))), CLEAN);
+  });
+
+test('a pool that asks for binary results handles its messages', async (t) => {
+  const { drain } = await scene(t, false, { binary: true });
+  assert.deepEqual(outcomeOf(await drain(insert)), CLEAN);
+});
 
 const SURPRISES: Record<string, (envelope: OutboxEnvelope) => string> = {
   'changes its role': () => 'SET LOCAL ROLE pg_monitor',

@@ -35,6 +35,9 @@ interface PgClient {
   connection?: Partial<Protocol>;
   binary?: boolean;
   query: object;
+  _queryQueue?: unknown[];
+  /** Its name in earlier versions. */
+  queryQueue?: unknown[];
 }
 
 /** @internal The connection's own query(). */
@@ -66,8 +69,22 @@ export function takesSteps(connection: PgConnection): boolean {
 export function canFollowSteps(connection: PgConnection, [statement, ownValues]: unknown[]): boolean {
   const config = Object(statement) as Config;
   const values = ownValues ?? config.values ?? [];
-  if (isSubmittable(statement) || config.name || !Array.isArray(values)) return false;
+  if (isSubmittable(statement) || config.name || !textOf(statement) || !Array.isArray(values)) return false;
   return values.length > 0 || (!(connection as unknown as PgClient).binary && PLAIN.test(textOf(statement)));
+}
+
+/**
+ * @internal Calls `step` before `pg` queues a statement, until the returned function is called. Unlike a wrapper of
+ * query(), it sees the calls of a subclass, and of a method that was bound earlier.
+ */
+export function beforeQueuing(connection: PgConnection, step: () => void): () => void {
+  const client = connection as unknown as PgClient;
+  const queue = client._queryQueue ?? client.queryQueue ?? [];
+  queue.push = (query) => {
+    step();
+    return Array.prototype.push.call(queue, query);
+  };
+  return () => void Reflect.deleteProperty(queue, 'push');
 }
 
 function parse(protocol: Protocol, text: string, prepared: Prepared | undefined, types?: unknown): void {

@@ -7,7 +7,7 @@ import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import type { Row, Values } from './database.js';
 import { databaseError, sqlStateOf } from './database-errors.js';
 import { LAST_STATEMENT, refuseRolledBack } from './dialects.js';
-import { type Send, type Step, canFollowSteps, sendAfter, takesSteps } from './pg-exchange.js';
+import { type Send, type Step, beforeQueuing, canFollowSteps, sendAfter, takesSteps } from './pg-exchange.js';
 import { noteWrapper } from './pg-guard.js';
 import { type PgConnection, replaceQuery, textOf } from './pg-lease.js';
 import { type Prepared, noteBackend, preparedOn, stopPreparing } from './pg-prepared.js';
@@ -25,8 +25,17 @@ export interface Ending {
   writesRow?: boolean;
 }
 
+/** The statement that took BEGIN along has failed without an answer to that, as after a timeout of the driver. */
+interface Unanswered {
+  held: Step[];
+  error: Error;
+}
+
 const STATEMENT_LOST = '26000';
+/** Steps can precede it on any connection, because it has a value. */
+const CARRIER = ['SELECT $1::text', [null]];
 const ignore = (): void => undefined;
+const lacksAnswer = (steps: Step[]): boolean => steps.some(({ row }) => row === undefined);
 
 /** @internal For one transaction. */
 export class PgPipeline {
@@ -48,10 +57,12 @@ export class PgPipeline {
   #held: Step[] = [];
   /** Why they may not have run. A later statement would commit on its own. */
   #beginError: Error | undefined;
+  #unanswered: Unanswered | undefined;
   #ending: Ending | undefined;
   #lastFailed = false;
   #sending = false;
   #restoreQuery = ignore;
+  #restoreQueue = ignore;
   #rollback: Promise<unknown> | undefined;
 
   /** `query` is the connection's own method. */
@@ -63,6 +74,8 @@ export class PgPipeline {
   detach(): void {
     this.#state = 'ended';
     this.#restoreQuery();
+    this.#restoreQueue();
+    this.#restoreQueue = ignore;
   }
 
   get isOpen(): boolean {
@@ -74,7 +87,10 @@ export class PgPipeline {
    * standby unaided. It has no effect unless the pipeline is open.
    */
   endWith(ending: Ending): void {
-    if (this.isOpen) this.#ending = ending;
+    if (!this.isOpen) return;
+    this.#ending = ending;
+    if (this.#held.length > 0)
+      this.#restoreQueue = beforeQueuing(this.#connection, () => void (this.#sending || this.flush().catch(ignore)));
   }
 
   /** False after a failed statement too: a library takes a failed COMMIT harder than failed work. */
@@ -98,6 +114,7 @@ export class PgPipeline {
       this.detach();
       return this.#held.splice(0).length > 0 ? resultOf(only) : await this.#send(...given);
     }
+    if (this.#unanswered) await this.#awaitBegin(this.#unanswered);
     if (this.#beginError && !controls.some((control) => control?.verb === 'rollback')) throw this.#beginError;
     if (this.#ending && controls.some((control) => control?.verb === 'commit'))
       return await this.#commit(this.#ending, given);
@@ -109,6 +126,7 @@ export class PgPipeline {
 
   /** Sends BEGIN by itself, if it is still held. It is queued at once. */
   async flush(): Promise<void> {
+    if (this.#unanswered) await this.#awaitBegin(this.#unanswered);
     if (this.#beginError) throw this.#beginError;
     const texts = this.#held.splice(0).map(({ text }) => text);
     if (texts.length > 0) await this.#send(texts.join('\n;')).catch((error) => Promise.reject(this.#failBegin(error)));
@@ -145,6 +163,13 @@ export class PgPipeline {
     this.flush().catch(ignore);
   }
 
+  /** The server answers in order, so another statement shows whether BEGIN has run. */
+  async #awaitBegin({ held, error }: Unanswered): Promise<void> {
+    if (lacksAnswer(held)) await this.#send('SELECT').catch(ignore);
+    this.#unanswered = undefined;
+    if (lacksAnswer(held)) this.#failBegin(error);
+  }
+
   #failBegin(error: Error): Error {
     this.#scope.doom ??= error;
     return (this.#beginError = error);
@@ -157,14 +182,14 @@ export class PgPipeline {
   async #run(steps: Step[], given: unknown[], prepared?: Prepared): Promise<unknown> {
     if (this.#held.length + steps.length === 0 && prepared === undefined) return await this.#send(...given);
     if (!canFollowSteps(this.#connection, given)) {
-      await (steps.length > 0 ? this.#run(steps, ['SELECT']) : this.flush());
+      await (steps.length > 0 ? this.#run(steps, CARRIER) : this.flush());
       return await this.#send(...given);
     }
     const held = this.#held.splice(0);
     try {
       return await sendAfter(this.#connection, this.#send, [...held, ...steps], given, prepared);
     } catch (error) {
-      if (held.some(({ row }) => row === undefined)) this.#failBegin(error as Error);
+      if (lacksAnswer(held)) this.#unanswered = { held, error: error as Error };
       if (sqlStateOf(error) === STATEMENT_LOST && (prepared ?? steps[0]?.prepared)?.exists) {
         this.lostStatement = true;
         stopPreparing(this.#scope.root as object);
