@@ -1,5 +1,6 @@
 // An inbox's handler with a backlog on `pg`: rows that are written with COMMIT, and prepared statements.
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { type Client, Pool, Query, type QueryConfig } from 'pg';
 import { Inbox, type InboxOptions, Outbox, type OutboxEnvelope, afterCommit, transaction } from 'trilha/outbox';
@@ -161,6 +162,30 @@ for (const [ending, collides] of [
     const onAfterCommitError = (error: unknown): never => assert.ifError(error) as never;
     assert.deepEqual(outcomeOf(await drain(exceptLast(overtaken), { onAfterCommitError })), CLEAN);
     assert.deepEqual(await sql(store, 'SELECT outcome FROM shop.inbox_repeat'), [{ outcome: 'duplicate' }]);
+  });
+
+for (const [ending, effect] of [
+  ['at its row', -1],
+  ['in its effect', LAST],
+] as const)
+  test(`a call past its time limit that its retry overtakes fails ${ending}, and counts as a duplicate`, async (t) => {
+    const { pool, store } = await scene(t);
+    const ids: string[] = ALL.map(() => randomUUID());
+    const handle = new Inbox(pool, NAMES).handler(async (tx, envelope, delivery) => {
+      if (envelope.message_id !== ids[LAST]) return;
+      Object.assign(delivery, { aborted: true, signal: AbortSignal.abort() });
+      await withClient(store, (client) =>
+        new Inbox(client, NAMES).process(
+          envelope,
+          async (other) => void (await insert(other as Client, LAST, envelope)),
+        ),
+      );
+      await insert(tx as Client, effect, envelope);
+    });
+    await Promise.all(
+      ids.map((id) => handle({ message_id: id, body: '' } as never, { event_id: id, mayOverlap: false } as never)),
+    );
+    assert.deepEqual(await sql(store, 'SELECT n FROM effect'), [{ n: LAST }]);
   });
 
 test('a call that hangs does not block the next one, and cannot commit after it', async (t) => {

@@ -235,16 +235,20 @@ export class Inbox<D extends object> {
         return this.#processOnce(message, effect, call, (last = { level, pipeline: new PgPipeline() }));
       });
     } catch (error) {
-      if (last?.pipeline.lostStatement) return await this.#process(message, effect, call);
+      const wroteLast = last?.shortcut === 'writes last';
+      // Past its time limit a call repeats no effect, but its retry may have made it a duplicate.
+      const repeats = !(wroteLast && delivery?.aborted);
+      if (repeats && last?.pipeline.lostStatement) return await this.#process(message, effect, call);
       const shortcut = last && failureOfShortcut(last, error);
-      if (shortcut !== undefined) {
+      if (repeats && shortcut !== undefined) {
         if (shortcut !== DUPLICATE_KEY) waiting?.allow(false);
         return await this.#process(message, effect, call);
       }
-      if (last?.shortcut !== 'writes last') throw error;
+      if (!wroteLast) throw error;
       // The effect may have failed because another call has done it, or the answer to the COMMIT was lost.
       const stillNew = (): Promise<never> => Promise.reject(new Error('the message is new'));
-      return await this.#process(message, stillNew, call).catch(() => Promise.reject(error));
+      const asking = { ...call, delivery: undefined };
+      return await this.#process(message, stillNew, asking).catch(() => Promise.reject(error));
     }
   }
 
