@@ -55,6 +55,11 @@ export interface Step {
 /** One statement, which means the same in both of PostgreSQL's protocols. */
 const PLAIN = /^\s*(?:select|insert|update|delete|merge|with|savepoint|set|commit)\b[^;]*(?:;\s*)?$/i;
 
+function queueOf(connection: PgConnection): unknown[] | undefined {
+  const client = connection as unknown as PgClient;
+  return client._queryQueue ?? client.queryQueue;
+}
+
 /**
  * @internal False if the client only resembles that of `pg`, as pg-native's does, or if its query() lacks this private
  * name. A wrapper, such as a tracer's, may copy a query object or pass on only its text and values. The steps would be lost.
@@ -62,6 +67,7 @@ const PLAIN = /^\s*(?:select|insert|update|delete|merge|with|savepoint|set|commi
 export function takesSteps(connection: PgConnection): boolean {
   const client = connection as unknown as PgClient;
   if (typeof client.constructor?.Query !== 'function' || typeof client.connection?.parse !== 'function') return false;
+  if (!Array.isArray(queueOf(connection))) return false;
   return Function.prototype.toString.call(withoutGuard(client.query)).includes('this._pulseQueryQueue(');
 }
 
@@ -78,8 +84,7 @@ export function canFollowSteps(connection: PgConnection, [statement, ownValues]:
  * query(), it sees the calls of a subclass, and of a method that was bound earlier.
  */
 export function beforeQueuing(connection: PgConnection, step: () => void): () => void {
-  const client = connection as unknown as PgClient;
-  const queue = client._queryQueue ?? client.queryQueue ?? [];
+  const queue = queueOf(connection) ?? [];
   queue.push = (query) => {
     step();
     return Array.prototype.push.call(queue, query);
