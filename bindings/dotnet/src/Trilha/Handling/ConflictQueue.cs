@@ -20,6 +20,7 @@ internal sealed class ConflictQueue
     private const int UnexplainedMax = 3;
 
     // A handler that loses every time must fail in the end. The limit on its calls' time applies after RepeatsMin.
+    // Both count from the last win of another repeat, which shows that this one may only have been unlucky.
     private const int RepeatsMin = 5;
     private const int RepeatsMax = 50;
     private const int HandoverMsMax = 10;
@@ -95,7 +96,9 @@ internal sealed class ConflictQueue
         private readonly long recently =
             Stopwatch.GetTimestamp() - (long)(ContentionMemory.TotalSeconds * Stopwatch.Frequency);
         private int? expectedBefore;
+        private long seenWinAt = long.MinValue;
         private int repeats;
+        private int repeatsBeforeWin;
         private int unexplained;
 
         public Stopwatch RepeatTime => field ??= new();
@@ -116,7 +119,14 @@ internal sealed class ConflictQueue
                 : conflict.IsProven || HasRaces;
             expectedBefore = conflict.ExpectedVersion;
             unexplained = isExplained ? 0 : unexplained + 1;
-            var isSpent = repeats == RepeatsMax || (repeats >= RepeatsMin && RepeatTime.Elapsed > RepeatTimeMax);
+            if (Volatile.Read(ref queue.lastWinAt) is var winAt && winAt != seenWinAt)
+            {
+                (seenWinAt, repeatsBeforeWin) = (winAt, repeats);
+                RepeatTime.Reset();
+            }
+            var isSpent =
+                repeats == RepeatsMax
+                || (repeats - repeatsBeforeWin >= RepeatsMin && RepeatTime.Elapsed > RepeatTimeMax);
             repeats++;
             return unexplained < UnexplainedMax && !isSpent;
         }
