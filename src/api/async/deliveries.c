@@ -359,11 +359,11 @@ trilha_status trilha_async_withdraw(trilha_async *async, uint64_t delivery, tril
   return found ? TRILHA_OK : trilha_async_no_delivery(error);
 }
 
-void trilha_async_note_settled(trilha_async *async, uint64_t delivery) {
+void trilha_async_note_settled(trilha_async *async, uint64_t delivery, bool is_confirmed) {
   if (trilha_async_check(async, true, "", NULL) != TRILHA_OK) return;
   pthread_mutex_lock(&async->mutex);
   const trilha_async_delivery *d = trilha_async_find(async, delivery);
-  if (d != NULL && d->sending != NULL) trilha_sending_set_settled(d->sending);
+  if (d != NULL && d->sending != NULL) trilha_sending_set_settled(d->sending, is_confirmed);
   pthread_mutex_unlock(&async->mutex);
 }
 

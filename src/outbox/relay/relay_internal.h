@@ -123,6 +123,7 @@ struct trilha_sending {
   bool lease_lost;               /* a renewal during its call was refused */
   bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
   bool of_handler, settled_by_handler;            /* likewise */
+  bool may_be_settled;                            /* likewise */
   atomic_bool queued;                             /* likewise */
   int64_t overdue_since_ns; /* the start of a call that has passed its limit; 0: it has not. In in_flight.c's lock */
 };

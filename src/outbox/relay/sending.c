@@ -29,8 +29,9 @@ trilha_text trilha_sending_saved_lease(const trilha_sending *sending) {
   return sending->saved_lease;
 }
 
-void trilha_sending_set_settled(trilha_sending *sending) {
-  sending->settled_by_handler = sending->saved_lease.data != NULL;
+void trilha_sending_set_settled(trilha_sending *sending, bool is_confirmed) {
+  sending->may_be_settled = sending->saved_lease.data != NULL;
+  sending->settled_by_handler = sending->may_be_settled && is_confirmed;
 }
 
 int64_t trilha_sending_id_revision(const trilha_sending *sending) {

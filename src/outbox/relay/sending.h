@@ -46,8 +46,8 @@ void trilha_sending_set_crashed(trilha_sending *sending);
 void trilha_sending_set_unreachable(trilha_sending *sending);
 /* The failure that follows is that of a handler in the application. */
 void trilha_sending_set_handler_failed(trilha_sending *sending);
-/* A transaction in which outbox_settle_saved returned true has committed. */
-void trilha_sending_set_settled(trilha_sending *sending);
+/* A transaction in which outbox_settle_saved returned true has committed. Unconfirmed: it may have. */
+void trilha_sending_set_settled(trilha_sending *sending, bool is_confirmed);
 /* Copies the cause of the failure that follows, which may be NULL. */
 void trilha_sending_set_cause(trilha_sending *sending, const trilha_cause *cause);
 /* Whether the message waits for a free handler. */

@@ -127,7 +127,7 @@ static void log_dead(trilha_relay_round *round, const trilha_sending *lane, cons
 static void count_outcome(trilha_relay_round *round, const trilha_sending *lane, const trilha_lane_outcome *o) {
   trilha_relay *relay = round->worker->relay;
   if (!o->settled) {
-    count_lost_outcome(round, o);
+    if (!lane->may_be_settled) count_lost_outcome(round, o);
     return;
   }
   if (!trilha_outcome_is_failure(o->kind)) return;

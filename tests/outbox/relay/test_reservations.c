@@ -617,7 +617,7 @@ static bool settles(const handlers *h) {
 
 static void end_settled(handlers *h, trilha_status status) {
   const int64_t sent = h->relay->sent;
-  trilha_sending_set_settled(h->calls[h->ended]);
+  trilha_sending_set_settled(h->calls[h->ended], true);
   handlers_end(h, status);
   WAIT_UNTIL(h->relay->sent > sent);
 }

@@ -127,8 +127,8 @@ internal sealed class Dispatcher(
             if (failure.Code == "HANDLER_TIMED_OUT" && !stopping.IsCancellationRequested)
                 host.Logger.HandlerTimedOut(destination.Name, message.Name, message.MessageId, message.Origin);
         }
-        if (message.Lease is { IsSettled: true })
-            handle.NoteSettled(id);
+        if (message.Lease is { Settlement: not Settlement.None } lease)
+            handle.NoteSettled(id, isConfirmed: lease.Settlement == Settlement.Confirmed);
         handle.Acknowledge(id, failure);
     }
 

@@ -72,6 +72,26 @@ public sealed class SaveLeaseTests : IDisposable
         Assert.DoesNotContain(app.Log, line => line.Contains("lease_lost"));
     }
 
+    [Theory, EveryCase]
+    public async Task A_handler_that_loses_its_settling_COMMIT_or_the_answer_reports_no_lost_lease(Cut cut)
+    {
+        await using var app = await StartAsync(new(Store.Postgres) { Settings = proxy.Settings });
+        await UntilSettledByHandlerAsync(app);
+        app.Handle = call =>
+        {
+            call.Reserve();
+            if (!proxy.HasCut)
+                proxy.CutNext(cut);
+            return Task.CompletedTask;
+        };
+        await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved(note)));
+        await app.Host.StopAsync();
+        Assert.True(proxy.HasCut);
+        Assert.Equal(app.Orders, app.Reservations);
+        Assert.Empty(app.Failures);
+        Assert.DoesNotContain(app.Log, line => line.Contains("lease_lost"));
+    }
+
     [Fact]
     public async Task A_lane_stays_leased_while_its_handlers_events_run()
     {

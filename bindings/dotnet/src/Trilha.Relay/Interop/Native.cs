@@ -150,7 +150,11 @@ internal static unsafe partial class Native
     public static partial void trilha_async_wake_relay(RelayHandle handle, long id);
 
     [LibraryImport(Library)]
-    public static partial void trilha_async_note_settled(RelayHandle handle, ulong delivery);
+    public static partial void trilha_async_note_settled(
+        RelayHandle handle,
+        ulong delivery,
+        [MarshalAs(UnmanagedType.U1)] bool isConfirmed
+    );
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
     public static partial long trilha_async_reserve_lane(

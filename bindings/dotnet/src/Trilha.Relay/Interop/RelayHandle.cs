@@ -194,7 +194,8 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
 
     public void NoteCrash() => IfOpen(() => Native.trilha_async_note_crash(this));
 
-    public void NoteSettled(ulong delivery) => IfOpen(() => Native.trilha_async_note_settled(this, delivery));
+    public void NoteSettled(ulong delivery, bool isConfirmed) =>
+        IfOpen(() => Native.trilha_async_note_settled(this, delivery, isConfirmed));
 
     public void Withdraw(ulong delivery) => IfOpen(() => _ = Native.trilha_async_withdraw(this, delivery, null));
 

@@ -1,3 +1,4 @@
+using System.Data;
 using System.Data.Common;
 
 namespace Trilha;
@@ -42,12 +43,12 @@ internal sealed class LateInboxRow(string schema, string consumer, MessageContex
     public async Task CommitAsync(Session session, bool hasEvents)
     {
         Status = LateRowStatus.Sent;
+        // Events run after the commit, and the aggregate's next message must wait for them.
+        var lease = !hasEvents && message.Lease?.MaySettleOn(session.Connection) == true ? message.Lease : null;
         try
         {
             var sql = $"SELECT {prefix}inbox_take(@p0, @p1, @p2::uuid, @p3)";
             var arguments = Dialect.InboxArguments(consumer, message, ordered: false);
-            // Events run after the commit, and the aggregate's next message must wait for them.
-            var lease = !hasEvents && message.Lease?.MaySettleOn(session.Connection) == true ? message.Lease : null;
             if (lease is not null)
             {
                 // Settling locks the aggregate. A deferred check that then waited for a producer would be a deadlock.
@@ -58,10 +59,12 @@ internal sealed class LateInboxRow(string schema, string consumer, MessageContex
             var rows = await (session with { Prepares = true })
                 .QueryAsync($"{sql};\nCOMMIT", arguments)
                 .ConfigureAwait(false);
-            lease?.IsSettled = rows is [[_, true]];
+            lease?.Settlement = rows is [[_, true]] ? Settlement.Confirmed : Settlement.None;
         }
         catch (Exception error)
         {
+            if (session.Connection.State != ConnectionState.Open)
+                lease?.Settlement = Settlement.Unknown;
             if (IsRefusal(error))
                 Status = LateRowStatus.Refused;
             else if (IsRepeat(error) || PlanCache.IsLost(error) || DatabaseErrors.IsUnavailable(error))

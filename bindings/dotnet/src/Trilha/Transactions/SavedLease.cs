@@ -2,6 +2,17 @@ using System.Data.Common;
 
 namespace Trilha;
 
+/// <summary>Whether a handler's commit has settled its lane.</summary>
+internal enum Settlement
+{
+    None,
+
+    /// <summary>The answer was lost.</summary>
+    Unknown,
+
+    Confirmed,
+}
+
 /// <summary>A lease that a save in this process has taken. Its handler may settle it with its own commit, and otherwise the relay does.</summary>
 /// <param name="Schema">The outbox's schema.</param>
 /// <param name="Text">The relay's description of it, which only the outbox reads.</param>
@@ -10,7 +21,7 @@ internal sealed record SavedLease(string Schema, string Text)
     /// <summary>Whether the handler's commit is the delivery's last step that can fail.</summary>
     public bool EndsWithCommit { get; set; }
 
-    public bool IsSettled { get; set; }
+    public Settlement Settlement { get; set; }
 
     /// <summary>Whether a save has shown that this login reaches the outbox, with the duty relay.</summary>
     public bool MaySettleOn(DbConnection connection) =>
