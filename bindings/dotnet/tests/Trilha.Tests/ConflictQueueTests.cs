@@ -14,20 +14,20 @@ public class ConflictQueueTests
 
     private static async Task<int> CountCallsAsync(bool othersWin)
     {
-        ConflictQueue queue = new();
+        Clock clock = new();
+        ConflictQueue queue = new(clock);
         List<Task> others = [];
         var calls = 0;
         await queue.RunAsync(CallAsync, null, CancellationToken.None);
         await Task.WhenAll(others);
         return calls;
 
-        async Task<bool> CallAsync(Predicate<Conflict> mayRepeat)
+        Task<bool> CallAsync(Predicate<Conflict> mayRepeat)
         {
-            if (++calls == 2)
-                await Task.Delay(TimeSpan.FromSeconds(5.1));
+            clock.Advance(++calls == 2 ? 5100 : 1);
             if (othersWin)
                 others.Add(LoseOnceAsync(queue));
-            return calls == WinningCall || !mayRepeat(Race);
+            return Task.FromResult(calls == WinningCall || !mayRepeat(Race));
         }
     }
 
@@ -39,5 +39,16 @@ public class ConflictQueueTests
             null,
             CancellationToken.None
         );
+    }
+
+    private sealed class Clock : TimeProvider
+    {
+        private long nowMs;
+
+        public override long TimestampFrequency => 1000;
+
+        public override long GetTimestamp() => Volatile.Read(ref nowMs);
+
+        public void Advance(int ms) => Interlocked.Add(ref nowMs, ms);
     }
 }

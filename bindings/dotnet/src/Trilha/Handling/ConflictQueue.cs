@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 
 namespace Trilha;
@@ -14,7 +13,7 @@ internal readonly record struct Conflict(bool IsProven, int? ExpectedVersion);
 /// A missing row or an outdated version fails in the same way as a lost race, but does so for ever.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "A semaphore needs no disposal unless its wait handle is used.")]
-internal sealed class ConflictQueue
+internal sealed class ConflictQueue(TimeProvider clock)
 {
     // More than two, because a concurrency token can return to an earlier value.
     private const int UnexplainedMax = 3;
@@ -44,7 +43,7 @@ internal sealed class ConflictQueue
         CancellationToken cancellationToken
     )
     {
-        Losses losses = new(this);
+        Losses losses = new(this, clock);
         var won = await tryOnce(losses.MayRepeat).ConfigureAwait(false);
         while (!won)
         {
@@ -59,7 +58,7 @@ internal sealed class ConflictQueue
                     await Task.Delay(Random.Shared.Next(HandoverMsMax), CancellationToken.None).ConfigureAwait(false);
                 if (slot is not null)
                     await slot.EnterAsync().ConfigureAwait(false);
-                losses.RepeatTime.Start();
+                losses.BeginRepeat();
                 repeat = tryOnce(losses.MayRepeat);
                 // A handler that hangs must not stop the queue.
                 await ((Task)repeat)
@@ -67,7 +66,7 @@ internal sealed class ConflictQueue
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 lastRepeatWon = repeat is { IsCompletedSuccessfully: true, Result: true };
                 if (lastRepeatWon)
-                    Volatile.Write(ref lastWinAt, Stopwatch.GetTimestamp());
+                    Volatile.Write(ref lastWinAt, clock.GetTimestamp());
             }
             finally
             {
@@ -91,17 +90,17 @@ internal sealed class ConflictQueue
     }
 
     /// <summary>The conflicts of one attempt.</summary>
-    private sealed class Losses(ConflictQueue queue)
+    private sealed class Losses(ConflictQueue queue, TimeProvider clock)
     {
         private readonly long recently =
-            Stopwatch.GetTimestamp() - (long)(ContentionMemory.TotalSeconds * Stopwatch.Frequency);
+            clock.GetTimestamp() - (long)(ContentionMemory.TotalSeconds * clock.TimestampFrequency);
         private int? expectedBefore;
         private long seenWinAt = long.MinValue;
         private int repeats;
         private int repeatsBeforeWin;
         private int unexplained;
-
-        public Stopwatch RepeatTime => field ??= new();
+        private long? repeatStart;
+        private TimeSpan repeatTime;
 
         // Without a version, only repeats that take turns can show a race.
         public TimeSpan WaitMax =>
@@ -110,9 +109,12 @@ internal sealed class ConflictQueue
         // A repeat that succeeds shows that this destination's handlers do race.
         private bool HasRaces => Volatile.Read(ref queue.lastWinAt) > recently;
 
+        public void BeginRepeat() => repeatStart = clock.GetTimestamp();
+
         public bool MayRepeat(Conflict conflict)
         {
-            RepeatTime.Stop();
+            if (repeatStart is { } start)
+                (repeatTime, repeatStart) = (repeatTime + clock.GetElapsedTime(start), null);
             // After a real race the next call reads what the winner wrote, and so expects another version.
             var isExplained = conflict.ExpectedVersion is { } expected
                 ? expectedBefore is not null && expectedBefore != expected
@@ -120,13 +122,9 @@ internal sealed class ConflictQueue
             expectedBefore = conflict.ExpectedVersion;
             unexplained = isExplained ? 0 : unexplained + 1;
             if (Volatile.Read(ref queue.lastWinAt) is var winAt && winAt != seenWinAt)
-            {
-                (seenWinAt, repeatsBeforeWin) = (winAt, repeats);
-                RepeatTime.Reset();
-            }
+                (seenWinAt, repeatsBeforeWin, repeatTime) = (winAt, repeats, TimeSpan.Zero);
             var isSpent =
-                repeats == RepeatsMax
-                || (repeats - repeatsBeforeWin >= RepeatsMin && RepeatTime.Elapsed > RepeatTimeMax);
+                repeats == RepeatsMax || (repeats - repeatsBeforeWin >= RepeatsMin && repeatTime > RepeatTimeMax);
             repeats++;
             return unexplained < UnexplainedMax && !isSpent;
         }

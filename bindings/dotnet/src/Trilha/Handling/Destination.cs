@@ -26,7 +26,7 @@ internal sealed record Destination(
 
     public bool IsOrdered { get; init; } = Module.OrderedInbox;
 
-    public ConflictQueue Conflicts { get; } = new();
+    public ConflictQueue Conflicts { get; } = new(TimeProvider.System);
 
     /// <summary>By message name.</summary>
     public ConcurrentDictionary<string, HandlerHabit> Habits { get; } = new();
