@@ -128,7 +128,7 @@ export async function inbox({ stretch, rounds, seconds }) {
     return turn;
   }));
   compare('inbox, beside graphile-worker', results, ['graphile-worker'], ['>=', 1.5]);
-  compare('inbox, beside batched graphile-worker', results, ['batched graphile-worker']);
+  compare('inbox, beside batched graphile-worker', results, ['batched graphile-worker'], ['>=', 1]);
 }
 
 /** @type {import('./report.mjs').Part} */
