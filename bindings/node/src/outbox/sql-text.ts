@@ -28,6 +28,9 @@ export const HARMLESS_CALLS = new Set(
 );
 const WRITES_OR_LOCKS = /\b(?:insert|update|delete|merge|into|share)\b|;\s*\S/;
 
+const REMEMBERED_TEXTS_MAX = 256;
+const REMEMBERED_LENGTH_MAX = 4096;
+
 const LEVELS = ['read uncommitted', 'read committed', 'repeatable read', 'serializable'];
 const SETTING_ALIASES: Record<string, string | undefined> = {
   time: 'timezone',
@@ -42,6 +45,20 @@ export interface Control {
   /** The last word, which names a savepoint. */
   name: string;
   level: string | undefined;
+}
+
+/** @internal An application sends the same texts again and again. Callers share each result, and must not change it. */
+export function remembering<T extends object>(read: (text: string) => T): (text: string) => T {
+  const known = new Map<string, T>();
+  return (text) => {
+    if (text.length > REMEMBERED_LENGTH_MAX) return read(text);
+    let result = known.get(text);
+    if (result === undefined) {
+      if (known.size === REMEMBERED_TEXTS_MAX) known.clear();
+      known.set(text, (result = read(text)));
+    }
+    return result;
+  };
 }
 
 /** @internal */
@@ -70,7 +87,7 @@ export function onlyReads(text: string): boolean {
 }
 
 /** @internal The statements of a text, if one of them is a Control; otherwise none. */
-export function controlsIn(text: string): { text: string; control: Control | undefined }[] {
+export const controlsIn = remembering((text): readonly { text: string; control: Control | undefined }[] => {
   if (!MAY_CONTROL.test(text)) return [];
   const code = codeOf(text);
   // The body of a trigger or a routine has semicolons, and ends with END.
@@ -83,7 +100,7 @@ export function controlsIn(text: string): { text: string; control: Control | und
     return { text: own, control: verb && { verb, name, level } };
   });
   return statements.some(({ control }) => control !== undefined) ? statements : [];
-}
+});
 
 /** @internal */
 export const isStricter = (level: string, than: string): boolean => LEVELS.indexOf(level) > LEVELS.indexOf(than);

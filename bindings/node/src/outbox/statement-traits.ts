@@ -1,7 +1,7 @@
 // Reads from a PostgreSQL statement's text, and from the routines that it calls, what decides a handler's isolation level.
 import { now } from '../foundation/timers.js';
 import type { Queries } from './database.js';
-import { COMMENT_OR_LITERAL, HARMLESS_CALLS } from './sql-text.js';
+import { COMMENT_OR_LITERAL, HARMLESS_CALLS, remembering } from './sql-text.js';
 
 /** @internal */
 export interface Traits {
@@ -70,10 +70,10 @@ function traitsOfCode(code: string): Traits {
 const traitsOfBody = (source: string): Traits => traitsOfCode(source.replace(/--[^\n]*|\/\*[^]*?\*\//g, ' '));
 
 /** @internal Without those of the routines that it calls. */
-export function traitsOf(text: string): Traits {
+export const traitsOf = remembering((text): Readonly<Traits> => {
   const code = text.replace(COMMENT_OR_LITERAL, (found) => (found.startsWith('"') ? found : ' '));
   return RUNS_ITS_BODY.test(code) ? traitsOfBody(text) : traitsOfCode(code);
-}
+});
 
 function merged(all: Traits[]): Traits {
   return {
