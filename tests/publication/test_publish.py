@@ -181,8 +181,10 @@ def test_the_published_packages_install_by_name_and_run() -> None:
         assert "problems: 0" in output and (app / "a.db").exists(), output
         assert json.loads((app / "node_modules/trilha/package.json").read_bytes())["repository"]["url"] == f"git+{METADATA['RELEASE_REPOSITORY']}.git"
         check_links((app / "node_modules/trilha/README.md").read_text())
-    # ASP.NET Core has the dependencies of these packages, so the feed is the only source.
+    # ASP.NET Core has the other dependencies of these packages. With this one in the cache, the feed can be the only source.
     app, home = new_folder(), new_folder()
+    (cronos,) = re.findall(r'"Cronos" Version="(.+?)"', (ROOT / "bindings/dotnet/Directory.Packages.props").read_text())
+    shell(f"dotnet new classlib --name Cache --output .; dotnet add package Cronos --version {cronos}", new_folder(), NUGET_PACKAGES=f"{home}/packages")
     (app / "nuget.config").write_text(f'<configuration><packageSources><clear/><add key="feed" value="{site.folder}/feed"/></packageSources></configuration>')
     output = shell("""dotnet new web --name Shop --output .; dotnet add package Trilha.Relay; dotnet add package Trilha.AspNetCore
                       dotnet new tool-manifest; dotnet tool install Trilha.Tool; dotnet trilha doctor --self-test""",
