@@ -2885,13 +2885,16 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_minimum_sequence 481aa38eedf34e2acda92e04a560a4e8a6695df258a930756347050cf6a03ac4
+-- source: outbox/outbox_minimum_sequence 0c96eed8837a8743f67b1125d8901240bdbe7430bf0f5bb6531c5769221d2e53
 
 -- The lowest sequence that this session may give a message, from outbox_routing's minimum. It notices a restore. The
 -- planner inlines it. The caller has set the search path.
-CREATE OR REPLACE FUNCTION {{p}}outbox_minimum_sequence(p_minimum bigint) RETURNS bigint LANGUAGE sql AS $$
+-- p_steps is outbox_restore_step, as a constant in the caller's own text. Only there does it make a change to that
+-- table discard the plan, which outbox_identity_planned needs.
+CREATE OR REPLACE FUNCTION {{p}}outbox_minimum_sequence(p_minimum bigint, p_steps regclass) RETURNS bigint
+    LANGUAGE sql AS $$
     SELECT greatest(p_minimum, coalesce({{p}}outbox_identity_planned(),
-        nullif(current_setting('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, true), '')::bigint,
+        nullif(current_setting('trilha.outbox_' || p_steps::oid::text, true), '')::bigint,
         {{p}}outbox_identity_notice()))
 $$;
 
@@ -3683,7 +3686,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_save e411bcbbea19750d5b4162bea1113f2ce48ec4bb182e57c23e41c2a4d9b534b6
+-- source: outbox/outbox_save c1ccb5a0f07310b13519c6bdf8b59b6891cd7391b41484dc495c5398dbe38c49
 
 -- Enqueues a message under an id that its caller has just made.
 -- Runs in the caller's transaction and locks the aggregate's row until its commit, so sequences follow the order of
@@ -3737,7 +3740,7 @@ BEGIN
         targets := {{p}}outbox_route_search(p_name COLLATE "C");
         p_leases := NULL;
     END IF;
-    minimum := {{p}}outbox_minimum_sequence(minimum);
+    minimum := {{p}}outbox_minimum_sequence(minimum, '{{p}}outbox_restore_step'::regclass);
 
     -- A purge may have deleted an earlier row of this aggregate, also while this statement waited.
     INSERT INTO {{p}}outbox_aggregate AS k
@@ -3874,7 +3877,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_save_usual 25c2d1a74272a52006b760ac3b36f33015f3769337e4b35a3dd71ef88da5dbc7
+-- source: outbox/outbox_save_usual d8ff343fcfadeccb5f6e4f44be28dd318396cc0edcf856e75fc83499bc1927ef
 
 -- The usual case of outbox_save for many messages, with one statement for each table. It needs READ COMMITTED.
 -- Returns the places of the messages that it leaves to outbox_save, whose aggregates it has locked: those with lane
@@ -3917,7 +3920,7 @@ BEGIN
         IF route.destinations IS NULL OR route.lane_keys THEN RETURN NULL; END IF;
         targets := targets || route.destinations;
     END LOOP;
-    minimum := {{p}}outbox_minimum_sequence(route.minimum_sequence);
+    minimum := {{p}}outbox_minimum_sequence(route.minimum_sequence, '{{p}}outbox_restore_step'::regclass);
     first := greatest(minimum, pg_sequence_last_value('{{p}}outbox_highest_purged') + 1);
 
     WITH given AS MATERIALIZED (

@@ -40,6 +40,14 @@ def enqueue(app: Database, *before: str, key: str = "1") -> int:
     return enqueued(app, key, *before, "RESET ALL")
 
 
+def enqueue_four(app: Database) -> int:
+    """Returns the lowest of their sequences. Fewer would take the path of a single message."""
+    texts = ", ".join(f"array_fill('{text}'::text, '{{4}}')" for text in ("acme", "order", "1", "pedido.criado", "1.0.0", "{}"))
+    ids, nulls = "ARRAY(SELECT gen_random_uuid() FROM generate_series(1, 4))", "'{NULL,NULL,NULL,NULL}'"
+    app.sql("RESET ALL", f"SELECT {{p}}outbox_save_all({texts}, 'billing', {ids}, {ids}, {nulls}, {nulls}, {nulls}, '{{}}', '{{}}')")
+    return app.number("SELECT last_sequence - 3 FROM {p}outbox_aggregate WHERE aggregate_key = '1'")
+
+
 def backend(app: Database) -> int:
     return app.number("SELECT pg_backend_pid()")
 
@@ -104,6 +112,14 @@ def test_a_session_notices_another_database_s_rows_in_the_same_tables() -> None:
         session = backend(app)
         replace_rows(operator, archive)
         assert enqueue(app) > CLOCK and backend(app) == session
+
+
+def test_a_session_that_saves_batches_notices_those_rows() -> None:
+    archive = dump(server().at(backup()), "--data-only")
+    for operator, app in outboxes():
+        assert [enqueue_four(app), enqueue_four(app)] == [1, 5]
+        replace_rows(operator, archive)
+        assert enqueue_four(app) > CLOCK
 
 
 def test_a_snapshot_from_before_those_rows_does_not_stay_in_the_plan() -> None:

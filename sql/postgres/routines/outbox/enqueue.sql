@@ -209,9 +209,12 @@ $$;
 
 -- The lowest sequence that this session may give a message, from outbox_routing's minimum. It notices a restore. The
 -- planner inlines it. The caller has set the search path.
-CREATE OR REPLACE FUNCTION {{p}}outbox_minimum_sequence(p_minimum bigint) RETURNS bigint LANGUAGE sql AS $$
+-- p_steps is outbox_restore_step, as a constant in the caller's own text. Only there does it make a change to that
+-- table discard the plan, which outbox_identity_planned needs.
+CREATE OR REPLACE FUNCTION {{p}}outbox_minimum_sequence(p_minimum bigint, p_steps regclass) RETURNS bigint
+    LANGUAGE sql AS $$
     SELECT greatest(p_minimum, coalesce({{p}}outbox_identity_planned(),
-        nullif(current_setting('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, true), '')::bigint,
+        nullif(current_setting('trilha.outbox_' || p_steps::oid::text, true), '')::bigint,
         {{p}}outbox_identity_notice()))
 $$;
 
@@ -330,7 +333,7 @@ BEGIN
         targets := {{p}}outbox_route_search(p_name COLLATE "C");
         p_leases := NULL;
     END IF;
-    minimum := {{p}}outbox_minimum_sequence(minimum);
+    minimum := {{p}}outbox_minimum_sequence(minimum, '{{p}}outbox_restore_step'::regclass);
 
     -- A purge may have deleted an earlier row of this aggregate, also while this statement waited.
     INSERT INTO {{p}}outbox_aggregate AS k

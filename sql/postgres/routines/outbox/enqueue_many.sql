@@ -94,7 +94,7 @@ BEGIN
         IF route.destinations IS NULL OR route.lane_keys THEN RETURN NULL; END IF;
         targets := targets || route.destinations;
     END LOOP;
-    minimum := {{p}}outbox_minimum_sequence(route.minimum_sequence);
+    minimum := {{p}}outbox_minimum_sequence(route.minimum_sequence, '{{p}}outbox_restore_step'::regclass);
     first := greatest(minimum, pg_sequence_last_value('{{p}}outbox_highest_purged') + 1);
 
     WITH given AS MATERIALIZED (
