@@ -1,5 +1,6 @@
 # tools: the gate chooses the tests of what changed, and a full run runs every program once.
 import contextlib
+import fnmatch
 import io
 import os
 import pathlib
@@ -101,6 +102,16 @@ def test_a_rule_that_names_no_test_is_an_error():
     with project(), contextlib.suppress(LookupError):
         write(".ci/affects", "sql/* : renamed\n")
         raise AssertionError(affected())
+
+
+def test_each_pattern_of_the_rules_matches_a_file():
+    """Otherwise the gate would not select the tests of a file that has moved."""
+    if not (ROOT / ".git").exists():
+        tap.skip("this copy has no git history")
+    with contextlib.chdir(ROOT):
+        files, lines = changes.files(), changes.AFFECTS.read_text(encoding="utf-8").splitlines()
+    patterns = [pattern for line in lines if not line.startswith("#") for pattern in line.partition(" : ")[0].split()]
+    assert not (unmatched := [pattern for pattern in patterns if not fnmatch.filter(files, pattern)]), unmatched
 
 
 def test_a_budget_charges_a_serial_program_in_full_and_passes_over_what_does_not_fit():
