@@ -701,7 +701,7 @@ CREATE FUNCTION billing.outbox_messages_in_state(p_status text, p_limit bigint) 
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_minimum_sequence(p_minimum bigint) RETURNS bigint
+CREATE FUNCTION billing.outbox_minimum_sequence(p_minimum bigint, p_steps regclass) RETURNS bigint
     LANGUAGE sql;
 CREATE FUNCTION billing.outbox_move_record() RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1234,7 +1234,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_message_check(text, text, text, text, text, text, text, uuid, text, text, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_is_usual(text, text, text, text, text, text, text, uuid)', '', 'EXECUTE', ''),
     ('function', 'outbox_is_usual(text, text, timestamptz)', '', 'EXECUTE', ''),
-    ('function', 'outbox_minimum_sequence(bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_minimum_sequence(bigint, regclass)', '', 'EXECUTE', ''),
     ('function', 'outbox_may_lease(smallint, text, text, text, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_save_each(text[], text[], text[], text[], text[], text[], text, uuid[], uuid[], text[], uuid[], text[], bigint[])', '', 'EXECUTE', ''),
     ('function', 'outbox_save_usual(text[], text[], text[], text[], text[], text[], text, uuid[], uuid[], text[], uuid[], text[])', '', 'EXECUTE', ''),
