@@ -13,7 +13,7 @@ DIST_FLAGS ?=
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all deps build test test-build test-all test-partitioned test-node demo demo-dotnet check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz soak requests restore-drill node-package dotnet-package dist test-dist test-production test-dotnet test-windows test-portable example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help help-all deps build test test-build test-all test-partitioned demo demo-dotnet check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz soak requests restore-drill node-package dotnet-package dist test-dist test-production test-dotnet test-windows test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
 DAILY = demo build test test-all check format reference dotnet-package node-package clean
 DESCRIBE = sed 's/:.*\#\# /\t/' | expand -t 18
@@ -201,7 +201,7 @@ fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 
 node-package: ## build the npm package for this machine and servers like it (build/trilha-node.tgz)
 	@tools/install-deps build pack
-	@command -v npm >/dev/null || { echo "Node 20 or later and npm are needed" >&2; exit 1; }
+	@command -v npm >/dev/null || { echo "Node 26 or later and npm are needed" >&2; exit 1; }
 	@tools/install-tools node
 	@bindings/node/scripts/prepare $(abspath $(BUILD))
 	@rm -rf $(BUILD)/prebuilds
@@ -255,9 +255,6 @@ test-windows: build ## build for Windows, and test the program and the npm and N
 
 test-portable: ## the tests of make test, waiting as on macOS (-Dos=portable)
 	@$(MAKE) --no-print-directory test TEST_BUILD=build-portable MESON_FLAGS='-Dos=portable $(MESON_FLAGS)'
-
-test-node: ## run the npm package's tests on those of Node 20, 22 and 24 that `make test` does not use (T=MAJOR: one); needs micromamba
-	@tools/test-on-node build-test $(T)
 
 example-nestjs: node-package ## build examples/nestjs and run it on a temporary PostgreSQL server
 	@tools/install-deps build test

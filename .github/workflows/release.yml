@@ -88,10 +88,10 @@ jobs:
           python-version: '3.13'
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
       - uses: actions/download-artifact@v7
         with:
           name: release
@@ -116,8 +116,8 @@ jobs:
           name: release
           path: build/dist
       - run: >-
-          docker run --rm --init --volume "$PWD:/trilha:ro" --workdir /trilha node:24-alpine3.23
-          sh -c 'apk add bash curl dotnet10-sdk python3 && tools/test-python tests/publication/first_use.py build/dist'
+          docker run --rm --init --volume "$PWD:/trilha:ro" --workdir /trilha node:26-alpine
+          sh -c 'apk add bash curl dotnet11-sdk python3 && tools/test-python tests/publication/first_use.py build/dist'
 
   rehearse:
     if: github.event_name == 'push'
@@ -139,10 +139,10 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: ^24.5.0 # the first whose npm has trusted publishing
+          node-version: 26
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
       - uses: actions/download-artifact@v7
         with:
           name: release

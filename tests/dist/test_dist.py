@@ -218,9 +218,9 @@ def test_the_npm_package_is_small():
 
 def test_the_nuget_packages_have_each_targets_library_and_program():
     if not nuget.has_sdk():
-        tap.skip("the .NET 10 SDK is not installed")
+        tap.skip("the .NET 11 SDK is not installed")
     runtimes = dict(zip(TARGETS, ("linux-x64", "linux-musl-x64", "linux-arm64", "linux-musl-arm64", "osx-arm64", "osx-x64", "win-x64"), strict=True))
-    for package, pattern in (("Relay", r"runtimes/(.+)/native/libtrilha\.(?:so|dylib|dll)"), ("Tool", r"tools/net10.0/any/(.+)/trilha(?:\.exe)?")):
+    for package, pattern in (("Relay", r"runtimes/(.+)/native/libtrilha\.(?:so|dylib|dll)"), ("Tool", r"tools/net11.0/any/(.+)/trilha(?:\.exe)?")):
         with zipfile.ZipFile(next(DIST.glob(f"Trilha.{package}.*.nupkg"))) as packed:
             assert {found[1] for name in packed.namelist() if (found := re.fullmatch(pattern, name))} >= {runtimes[name] for name in chosen}
 

@@ -15,7 +15,7 @@ import tempfile
 
 from dotnet.packed import REQUESTS, ROOT, SCRATCH, TIMEOUT_S, shell, shop_on
 from images import Image
-from support import postgres, tap, wait_until
+from support import node_folder, postgres, tap, wait_until
 
 STEPS = (ROOT / "README.md").read_text().split("## From NestJS")[1].split("\n## ")[0]
 BUS_STEPS = (ROOT / "docs/event-log/nestjs-bus.md").read_text().split("## First event")[1].split("\n## ")[0]
@@ -87,7 +87,7 @@ def test_dotnet_delivers_on_postgresql():
 @functools.cache
 def nestjs_image(steps):
     """Returns the event bus's keyring too, which is in neither the clone nor the image."""
-    os.environ.update(PATH=f"{ROOT}/build-tools/node-24/bin:{os.environ['PATH']}", npm_config_audit="false", npm_config_prefer_offline="true")
+    os.environ.update(PATH=f"{node_folder()}:{os.environ['PATH']}", npm_config_audit="false", npm_config_prefer_offline="true")
     name = "shop" if steps == STEPS else "bus"
     shell(f"'{ROOT}/tests/nest-new/node_modules/.bin/nest' new {name} --skip-install --skip-skills --no-observe --package-manager npm </dev/null", SCRATCH.name)
     app = pathlib.Path(SCRATCH.name, name)

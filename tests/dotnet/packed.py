@@ -21,7 +21,7 @@ README = (MANUAL / "bindings/dotnet/README.md").read_text()
 CREATE, MIGRATE, REQUESTS = re.findall(r"(?s)```sh\n(.*?)```", README)
 PROGRAM = re.search(r"(?s)```csharp\n(.*?)```", README)[1]
 SCRATCH = tempfile.TemporaryDirectory(prefix="João Silva ")
-START = "bin/Debug/net10.0/Shop --urls http://127.0.0.1:0"
+START = "bin/Debug/net11.0/Shop --urls http://127.0.0.1:0"
 TIMEOUT_S = 120
 
 
@@ -35,7 +35,7 @@ def shell(script, folder, status=0):
 def packages():
     sdk = subprocess.run([ROOT / "tools/install-dotnet", "--find"], stdout=subprocess.PIPE, text=True, check=False).stdout.strip()
     if not sdk:
-        tap.skip("the .NET 10 SDK is not installed")
+        tap.skip("the .NET 11 SDK is not installed")
     folder = pathlib.Path(sys.argv[2] if sys.argv[2:] else BUILD / "nuget").resolve()
     if not sys.argv[2:]:
         subprocess.run([ROOT / "bindings/dotnet/scripts/pack", BUILD, folder], stdout=sys.stderr, check=True)

@@ -22,8 +22,8 @@ def test_each_package_has_documentation_symbols_and_a_readme():
     folder, version = packages(), os.environ["TRILHA_VERSION"]
     for name in ("Trilha", "Trilha.AspNetCore", "Trilha.EntityFrameworkCore", "Trilha.Relay"):
         with zipfile.ZipFile(folder / f"{name}.{version}.nupkg") as package:
-            assert {"README.md", f"lib/net10.0/{name}.xml"} <= set(package.namelist())
-            assert b"MPDB" in package.read(f"lib/net10.0/{name}.dll")  # the signature of embedded symbols
+            assert {"README.md", f"lib/net11.0/{name}.xml"} <= set(package.namelist())
+            assert b"MPDB" in package.read(f"lib/net11.0/{name}.dll")  # the signature of embedded symbols
             assert any(path.endswith("/native/libtrilha.so") for path in package.namelist()) == (name == "Trilha.Relay")
             assert name == "Trilha" or f'id="Trilha" version="[{version}]"' in package.read(f"{name}.nuspec").decode()
 
@@ -87,7 +87,7 @@ def test_a_new_route_and_the_audit_trail_need_a_migration_which_needs_no_native_
     shop.empty()
     shop.edit("var app =", "builder.Services.AddOpenApi();\nvar app =")  # with the last package, each build starts the application
     for name in ("EFCore.NamingConventions", "Microsoft.AspNetCore.OpenApi", "Microsoft.Extensions.ApiDescription.Server"):
-        shop.run(f"dotnet add package {name} --version '10.*' --no-restore")
+        shop.run(f"dotnet add package {name} --version '11.*' --no-restore")
     shop.run("dotnet build")
     assert 'lack the route of shop.order.placed to "mail". Run `dotnet ef migrations add' in shop.run(f"ulimit -c 0; timeout 100 {START}", status=1)
     shop.run("dotnet ef migrations add Mail --no-build; dotnet build; find bin -name 'libtrilha*' -delete")

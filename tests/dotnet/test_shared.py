@@ -25,7 +25,7 @@ def migrate_and_build(application: Application, name: str, output: pathlib.Path)
         application.command(application.ef, "migrations", "add", name, "--no-build", "--context", f"{module}Db", "--output-dir", f"Migrations/{module}",
                             Database=f"Host={application.folder}")
     application.command("dotnet", "build", "--no-restore")
-    shutil.copytree(application.folder / "bin/Debug/net10.0", output)
+    shutil.copytree(application.output, output)
 
 
 @functools.cache
@@ -34,11 +34,9 @@ def updated() -> Application:
     use_sdk()
     application = Application(RECORDED[-1], previous.build_nuget(), SCRATCH.name, BUILD / "shared-nuget-cache", ROOT / "tests/dotnet/shared")
     migrate_and_build(application, "First", OLD)
-    version = next(pack(BUILD).glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
-    application.variables.update(TRILHA_PACKAGES=str(BUILD / "nuget"), TrilhaVersion=version)
     program, call = application.folder / "Program.cs", 't.UseSchema("outbox")'
     program.write_text(program.read_text().replace(call, f'builder.Configuration["Qualified"] is null ? {call} : t.UseSharedSchema("outbox")'))
-    application.command("dotnet", "build")
+    application.build_on(pack(BUILD))
     migrate_and_build(application, "Update", NEW)
     return application
 

@@ -30,16 +30,13 @@ def updated() -> Application:
     """Builds OLD, follows the steps of an update, and builds NEW."""
     use_sdk()
     application = Application(LAST, previous.build_nuget(), SCRATCH.name, BUILD / "update-nuget-cache")
-    output = application.folder / "bin/Debug/net10.0"
     shutil.copy(ROOT / "tests/dotnet/update/Program.cs", application.folder)
     application.command("dotnet", "build", "--no-restore")
-    shutil.move(output, OLD)
+    shutil.move(application.output, OLD)
 
-    version = next(pack(BUILD).glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
-    application.variables.update(TRILHA_PACKAGES=str(BUILD / "nuget"), TrilhaVersion=version)
-    application.command("dotnet", "build")
+    application.build_on(pack(BUILD))
     application.add_migrations("Update")
-    shutil.move(output, NEW)
+    shutil.move(application.output, NEW)
     return application
 
 
@@ -123,7 +120,7 @@ def test_the_build_refuses_packages_of_two_versions() -> None:
     variables, project = updated().variables, pathlib.Path(SCRATCH.name, "mixed/Mixed.csproj")
     project.parent.mkdir()
     project.write_text(f"""<Project Sdk="Microsoft.NET.Sdk">
-      <PropertyGroup><TargetFramework>net10.0</TargetFramework></PropertyGroup>
+      <PropertyGroup><TargetFramework>net11.0</TargetFramework></PropertyGroup>
       <ItemGroup>
         <PackageReference Include="Trilha" Version="$(TrilhaVersion)" />
         <PackageReference Include="Trilha.Relay" Version="{LAST}" />

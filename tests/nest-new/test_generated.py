@@ -16,12 +16,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from release.deployment import ROOT, TIMEOUT_S, Deployment
-from support import tap, wait_until
+from support import node_folder, tap, wait_until
 from support.manual import MANUAL
 
 HERE = Path(__file__).resolve().parent
 
-MODULES, NODE = HERE / "node_modules", ROOT / "build-tools/node-24/bin"
+MODULES, NODE = HERE / "node_modules", node_folder()
 SCRATCH = tempfile.TemporaryDirectory()
 STEPS = (MANUAL / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
 BUS_STEPS = (MANUAL / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]

@@ -1,4 +1,4 @@
-// The libraries on SQLite. better-sqlite3's prebuilt addon needs Node 22, so on Node 20 libsql provides its API.
+// The libraries on SQLite.
 import assert from 'node:assert/strict';
 import { existsSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -36,10 +36,7 @@ export interface SqliteLibrary<Tx = object> {
 }
 
 const load = createRequire(__filename);
-const isNewNode = Number.parseInt(process.versions.node) >= 22;
-const Driver = load(isNewNode ? 'better-sqlite3' : 'libsql') as typeof Libsql;
-// Knex and MikroORM load their driver by its name.
-if (!isNewNode) load.cache[load.resolve('better-sqlite3')] = { loaded: true, exports: Driver } as NodeJS.Module;
+const Driver = load('better-sqlite3') as typeof Libsql;
 const INSERT = 'INSERT INTO effect (note) VALUES (?)';
 const READ = 'SELECT count(*) FROM effect';
 const TABLE = sqliteTable('effect', { note: text() });
@@ -179,10 +176,8 @@ export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | 
     });
   },
   'a synchronous driver': (file) => driver(connect(file)),
-  ...(isNewNode && {
-    'Prisma with better-sqlite3': (file) => prisma(new PrismaBetterSqlite3({ url: `file:${file}` })),
-    'node:sqlite': (file) => driver(new (load('node:sqlite').DatabaseSync)(file)),
-  }),
+  'Prisma with better-sqlite3': (file) => prisma(new PrismaBetterSqlite3({ url: `file:${file}` })),
+  'node:sqlite': (file) => driver(new (load('node:sqlite').DatabaseSync)(file)),
 };
 
 /** tools/install-tools compiles its addon only where Node's headers are. */

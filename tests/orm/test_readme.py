@@ -66,10 +66,6 @@ def application(steps: str) -> Path:
     shell("npm install --no-audit --no-fund --cache=npm-cache ./trilha-node.tgz", app)
     for name in {each.split("/")[0] for each in printed("npm install").split()[3:]}:
         (app / "node_modules" / name).symlink_to(MODULES / name)
-    if shell("node --version", app).startswith("v20."):
-        # better-sqlite3 would have to be compiled for Node 20, so libsql provides its API.
-        (app / "driver.cjs").write_text(f"require.cache[require.resolve('better-sqlite3')] = {{ loaded: true, exports: require('{MODULES}/libsql') }};")
-        ENV["NODE_OPTIONS"] = f"--require={app}/driver.cjs"
     shell(printed("npx trilha init", steps) + " --dry-run", app)
     assert not (app / "trilha.keyring").exists() and not (app / "src").exists()
     to_paste = re.findall(r"^  (import.*)", shell(printed("npx trilha init", steps), app), re.M)

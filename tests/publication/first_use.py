@@ -1,6 +1,6 @@
 """first_use.py DIST [--images]: runs the self-test and the README's steps for .NET and NestJS on this machine, from the files of `make dist`.
 
-It needs bash, curl, Node 24 and the .NET 10 SDK, and downloads what a user would. With --images, Docker also builds and starts the images of packaging/."""
+It needs bash, curl, Node 26 and the .NET 11 SDK, and downloads what a user would. With --images, Docker also builds and starts the images of packaging/."""
 import functools
 import http.server
 import json
@@ -60,7 +60,7 @@ def wait_for_port(app: Program, port: int) -> None:
 
 @functools.cache
 def dotnet_application() -> Path:
-    shell("dotnet new globaljson --sdk-version 10.0.100 --roll-forward latestFeature", HOME)  # the machine may also have a newer SDK
+    shell("dotnet new globaljson --sdk-version 11.0.100 --roll-forward latestFeature", HOME)  # the machine may also have a newer SDK
     shell(printed(DOTNET, "dotnet new webapi"), HOME)
     (HOME / "Shop/Program.cs").write_text(printed(DOTNET, "CreateBuilder"), encoding="utf-8")
     shell(printed(DOTNET, "migrations add"), HOME / "Shop")

@@ -16,7 +16,7 @@ from pathlib import Path
 from dist_steps.toolchain import TARGETS
 from programs import running, shell
 from release_steps import files, settings, version
-from support import free_port, tap
+from support import free_port, node_folder, tap
 from trusted import trusting_registry
 
 HERE = Path(__file__).resolve().parent
@@ -55,7 +55,7 @@ def dist() -> Path:
     if len(sys.argv) == 3 or not (HERE / "node_modules/.installed").exists():
         tap.skip("the addon or Verdaccio is missing: run tools/install-tools node registry")
     sdk = shell("tools/install-dotnet", ROOT).splitlines()[-1]
-    os.environ.update(PATH=f"{ROOT}/build-tools/node-24/bin:{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk)
+    os.environ.update(PATH=f"{node_folder()}:{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk)
     paths = [Path(word).resolve() for word in sys.argv[1:]]
     return paths[0] if len(paths) == 1 else pack(*paths)
 

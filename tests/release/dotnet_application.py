@@ -7,6 +7,7 @@ import subprocess
 import sys
 import tempfile
 import urllib.parse
+import zipfile
 
 from release.deployment import HERE, RELEASES, ROOT, TIMEOUT_S, Deployment
 from support import tap
@@ -18,9 +19,10 @@ RECORDED = list(RELEASES)[4:]  # since 0.5.0
 def use_sdk():
     sdk = subprocess.run([ROOT / "tools/install-dotnet", "--find"], stdout=subprocess.PIPE, text=True, check=False).stdout.strip()
     if not sdk:
-        tap.skip("the .NET 10 SDK is not installed")
+        tap.skip("the .NET 11 SDK is not installed")
     os.environ.update(PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_NOLOGO="1",
-                      DOTNET_GENERATE_ASPNET_CERTIFICATE="false", MSBUILDDISABLENODEREUSE="1", UseSharedCompilation="false")
+                      DOTNET_GENERATE_ASPNET_CERTIFICATE="false", MSBUILDDISABLENODEREUSE="1", UseSharedCompilation="false",
+                      DOTNET_ROLL_FORWARD="Major")  # the last release's applications may target an older .NET
 
 
 def pack(build):
@@ -41,17 +43,24 @@ class Application:
 
     def __init__(self, release, packages, scratch, cache, source=None):
         """`source` is a folder with other code for the same project file."""
-        self.folder = pathlib.Path(scratch, "Depot")
+        self.folder, self.cache = pathlib.Path(scratch, "Depot"), cache
         for each in [source] if source else [HERE / each / "dotnet" for each in RECORDED[:RECORDED.index(release) + 1]]:
             shutil.copytree(each, self.folder, dirs_exist_ok=True)
-        shutil.copy(HERE / RECORDED[0] / "dotnet/Depot.csproj", self.folder)
-        version = next(packages.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
-        self.variables = {"TRILHA_PACKAGES": str(packages), "TrilhaVersion": version, "NUGET_PACKAGES": str(cache)}
         for stale in cache.glob("trilha*"):
             shutil.rmtree(stale)
-        self.ef = cache / ".ef/dotnet-ef"
+        self.build_on(packages)
+
+    def build_on(self, packages):
+        """Also moves the project to the major version of .NET and EF Core that these packages have."""
+        relay = next(packages.glob("Trilha.Relay.*.nupkg"))
+        framework = next(zipfile.Path(relay, "lib/").iterdir()).name
+        versions = framework.removeprefix("net").replace(".0", ".*")
+        project = (HERE / RECORDED[0] / "dotnet/Depot.csproj").read_text()
+        (self.folder / "Depot.csproj").write_text(project.replace("net10.0", framework).replace("10.*", versions))
+        self.output, self.ef = self.folder / "bin/Debug" / framework, self.cache / f".ef-{framework}/dotnet-ef"
+        self.variables = {"TRILHA_PACKAGES": str(packages), "TrilhaVersion": relay.stem.removeprefix("Trilha.Relay."), "NUGET_PACKAGES": str(self.cache)}
         if not self.ef.exists():
-            self.command("dotnet", "tool", "install", "dotnet-ef", "--version", "10.*", "--tool-path", self.ef.parent)
+            self.command("dotnet", "tool", "install", "dotnet-ef", "--version", versions, "--tool-path", self.ef.parent)
         self.command("dotnet", "build")
 
     def command(self, *words, timeout=None, **variables):
@@ -69,7 +78,7 @@ class Application:
         self.command(self.ef, "database", "update", "--no-build", "--context", CONTEXTS[site.store], timeout=TIMEOUT_S, Database=connection_string(site))
 
     def run(self, site, action):
-        return self.command("bin/Debug/net10.0/Depot", action, timeout=TIMEOUT_S, Database=connection_string(site), Logging__LogLevel__Default="Warning")
+        return self.command(self.output / "Depot", action, timeout=TIMEOUT_S, Database=connection_string(site), Logging__LogLevel__Default="Warning")
 
 
 def record(release, build):

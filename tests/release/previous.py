@@ -82,14 +82,13 @@ def build():
 
 
 def build_package():
-    """Like build(), and also builds the release's npm package, with a copy of this repository's Node modules."""
+    """Like build(), and also builds the release's npm package, with its own pinned modules."""
     built, modules = build(), ROOT / "bindings/node/node_modules"
     with LockedTree() as tree:
         package, has_modules = tree.path / "bindings/node", tree.path / ".has-modules"
         if modules.is_dir():
             if not has_modules.exists():
-                shutil.rmtree(package / "node_modules", ignore_errors=True)
-                shutil.copytree(modules, package / "node_modules", symlinks=True)
+                tree.run("npm", "ci", "--include=dev", "--ignore-scripts", "--no-audit", "--no-fund", cwd=package)
                 tree.run("meson", "setup", "--reconfigure", built, tree.path)
                 has_modules.touch()
             tree.make("bindings/node/trilha.node")
@@ -98,11 +97,12 @@ def build_package():
 
 
 def build_nuget():
-    """Like build(), and returns a folder with the release's NuGet packages. It needs the SDK on PATH."""
+    """Like build(), and returns a folder with the release's NuGet packages. It needs the SDK in DOTNET_ROOT."""
     built = build()
     with LockedTree() as tree:
         if not (built / "nuget/.complete").exists():
             tree.make_library()
+            (tree.path / "tools/install-dotnet").write_text('#!/bin/sh\necho "$DOTNET_ROOT"\n')  # instead of downloading the release's own SDK
             tree.run("env", "TRILHA_RELEASE=1", tree.path / "bindings/dotnet/scripts/pack", built, built / "nuget")
             (built / "nuget/.complete").touch()
     return built / "nuget"

@@ -57,14 +57,14 @@ def test_a_misspelt_name_fails_also_beside_a_right_one():
 
 
 def test_tests_get_the_installed_node_only_if_the_systems_is_too_old():
-    for system, expected in (("v18.20.4", "v20.20.2"), ("v22.1.0", "v22.1.0")):
+    for system, expected in (("v24.9.0", "v26.10.0"), ("v26.0.0", "v26.0.0")):
         with tempfile.TemporaryDirectory() as scratch:
             root = pathlib.Path(scratch)
-            for name, version in (("system/node", system), ("build-tools/node-20.20/bin/node", "v20.20.2")):
+            for name, version in (("system/node", system), ("build-tools/node-26/bin/node", "v26.10.0")):
                 (root / name).parent.mkdir(parents=True)
                 (root / name).write_text(f"#!/bin/sh\necho {version}\n", encoding="utf-8")
                 (root / name).chmod(0o755)
-            (root / "build-tools/node-20.20/installed").touch()
+            (root / "build-tools/node-26/installed").touch()
             (root / "tools").mkdir()
             for name in ("run-tests", "install-node", "private-postgres"):
                 shutil.copy(ROOT / "tools" / name, root / "tools")

@@ -10,7 +10,7 @@ import urllib.parse
 
 import servers
 from machine import DRIVE, HOME, NPM, NPX, ROOT, Program, check_out_with_crlf, edit, link_tree, new_folder, on_linux, run, windows_path
-from support import tap
+from support import node_folder, tap
 
 TARBALL = pathlib.Path(shutil.copy(pathlib.Path(sys.argv[1], "trilha-node.tgz"), HOME))
 STEPS = (ROOT / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
@@ -127,7 +127,7 @@ def test_on_linux_the_command_of_this_package_becomes_the_program() -> None:
     package = shutil.copytree(project() / "node_modules/trilha", new_folder("linux") / "trilha", ignore=shutil.ignore_patterns("*.dll", "linux-*"))
     (package / "prebuilds/linux-x64").mkdir()
     (package / "prebuilds/linux-x64/trilha").symlink_to("/bin/sh")
-    output = on_linux(ROOT / "build-tools/node-24/bin/node", package / "bin/trilha", "-c", "echo $PPID $WORD", WORD="kept")
+    output = on_linux(node_folder() / "node", package / "bin/trilha", "-c", "echo $PPID $WORD", WORD="kept")
     assert output == f"{os.getpid()} kept\n", output
 
 
@@ -148,11 +148,11 @@ def test_a_removed_file_is_explained() -> None:
 
 @functools.cache
 def nest_application() -> pathlib.Path:
-    """The steps of the event bus's guide. Nest's generator needs Node 24, so it runs on Linux. The pinned packages are in the parent folder."""
+    """The steps of the event bus's guide. Nest's generator runs on Linux. The pinned packages are in the parent folder."""
     modules, app = ROOT / "tests/nest-new/node_modules", new_folder("projetos") / "shop"
     link_tree(modules, app.parent / "node_modules")
     on_linux(modules / ".bin/nest", "new", app.name, "--skip-install", "--skip-git", "--skip-skills", "--package-manager", "npm", cwd=app.parent,
-             PATH=f"{ROOT}/build-tools/node-24/bin:{os.environ['PATH']}", HOME=str(app.parent), npm_config_offline="true")
+             PATH=f"{node_folder()}:{os.environ['PATH']}", HOME=str(app.parent), npm_config_offline="true")
     (install() / "node_modules").rename(app / "node_modules")
     import_line = re.findall(r"(?m)^  (import .*)", run(*NPX, *printed("npx trilha init").split()[1:], cwd=app))[0]
     edit(app / "src/app.module.ts", "import ", f"{import_line}\nimport ")

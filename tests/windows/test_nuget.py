@@ -16,8 +16,8 @@ README = (ROOT / "bindings/dotnet/README.md").read_text()
 CREATE, MIGRATE, REQUESTS = re.findall(r"(?s)```sh\n(.*?)```", README)[:3]
 PROGRAM = re.findall(r"(?s)```csharp\n(.*?)```", README)[0]
 VERSION = next(DIST.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
-MORE_PACKAGES = f"dotnet add package Npgsql.EntityFrameworkCore.PostgreSQL --version '10.*'; dotnet add package Trilha.AspNetCore --version {VERSION}"
-OUTPUT = "bin/Debug/net10.0"
+MORE_PACKAGES = f"dotnet add package Npgsql.EntityFrameworkCore.PostgreSQL --version '11.*'; dotnet add package Trilha.AspNetCore --version {VERSION}"
+OUTPUT = "bin/Debug/net11.0"
 
 
 @functools.cache

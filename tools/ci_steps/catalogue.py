@@ -38,7 +38,6 @@ RELEASE_STEPS = {
     "install": f"tools/install-deps deb && {BUILT} && tools/try-install",
     "portability": f"{BUILT} && tools/check-portability {BUILD}",
     "portable": "make test-portable",
-    "other-nodes": f"{BUILT} && make test-node",
     "postgresql-18": f"{BUILT} && tools/test-on-postgres 18 {BUILD}",
     # The group kafka fails without Apache Kafka, and the tests use their mock only if that group fails.
     "real-kafka": "tools/install-deps test && tools/install-tools kafka orm && make test T='kafka kafka-first-start kafka-identity kafka-outages'",

@@ -7,12 +7,12 @@ import { afterEach, beforeEach, test } from 'node:test';
 import { SpanKind, SpanStatusCode, context, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import {
-  BasicTracerProvider,
   InMemorySpanExporter,
   type ReadableSpan,
   SimpleSpanProcessor,
   type SpanProcessor,
-} from '@opentelemetry/sdk-trace-base';
+  TracerProvider,
+} from '@opentelemetry/sdk-trace';
 import { Handle, Message, transaction } from 'trilha/outbox/nestjs';
 import { advanceOutboxTime, waitForOutbox } from 'trilha/testing';
 import { PATIENCE_MS, freshBus, gate, publish, settled, until } from './fixture.js';
@@ -23,9 +23,9 @@ class Placed extends Message<{ id: string }>('placed', { aggregate: 'order', key
 const exporter = new InMemorySpanExporter();
 context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
 
-function register(processor: SpanProcessor = new SimpleSpanProcessor(exporter)): void {
+function register(processor: SpanProcessor = new SimpleSpanProcessor({ exporter })): void {
   trace.disable();
-  trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors: [processor] }));
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [processor] }));
 }
 beforeEach(() => register());
 afterEach(() => exporter.reset());

@@ -19,9 +19,6 @@ public abstract class Transactions<TSetup>(Transactions<TSetup>.Data fixture)
     public override Task SaveChanges_can_be_used_with_AutoTransactionBehavior_Never(bool async) =>
         WithoutTransaction(() => base.SaveChanges_can_be_used_with_AutoTransactionBehavior_Never(async));
 
-    public override Task SaveChanges_can_be_used_with_AutoTransactionsEnabled_false(bool async) =>
-        WithoutTransaction(() => base.SaveChanges_can_be_used_with_AutoTransactionsEnabled_false(async));
-
     // SQLite cannot enlist, so with Never this save has no transaction.
     public override Task SaveChanges_uses_enlisted_transaction(
         bool async,

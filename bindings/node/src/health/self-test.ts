@@ -41,7 +41,7 @@ async function writeEvents(store: string, count: number): Promise<void> {
   } catch (error) {
     await tell({ problem: (error as Error).message });
   }
-  process.disconnect();
+  process.disconnect?.();
 }
 
 /** The writers and the bus of one check. */

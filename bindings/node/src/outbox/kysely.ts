@@ -150,8 +150,7 @@ function partsOf(db: Kysely): Parts {
     if (dialect.constructor.name === 'PostgresDialect' && config.pool === undefined) throw unsupported('pool');
     const kind = kindOf(root, config);
     const pool = typeof config.pool === 'object' ? config.pool : undefined;
-    let show!: Parts['show'];
-    const shown = new Promise<Connection>((resolve) => (show = resolve));
+    const { promise: shown, resolve: show } = Promise.withResolvers<Connection>();
     parts = { root, driver, dialect, config, kind, pool, shown, show };
     clients.set(root, parts);
     hookDriver(parts);

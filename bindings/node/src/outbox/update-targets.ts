@@ -30,7 +30,7 @@ export function targetsOf(text: string, given: readonly unknown[]): Targets | un
   const code = codeOf(text);
   const found = UPDATE.exec(outermost(code));
   if (found?.indices === undefined || /\bfrom\b|;/.test(found[3])) return undefined;
-  const [, target, table, assignments, [start, end] = [0, 0]] = found.indices;
+  const [, target, table, assignments, [start, end] = [0, 0]] = found.indices as [number, number][];
   const condition = code.slice(start, end);
   if (/\b(?:select|current\s+of)\b|;/.test(condition) || traitsOf(text.slice(start, end)).calls.length > 0)
     return undefined;
