@@ -58,7 +58,7 @@ def no_file_needs_more_than_the_oldest_c_library(root):
 
 
 def this_machines_node_has_all_of_openssl_that_is_used(root):
-    """The roots have Node 22, whose OpenSSL is newer than Node 20's."""
+    """Its OpenSSL may be older than that of the roots' Node."""
     def symbols(path, which):
         return {line.split()[-1].partition("@")[0] for line in run("nm", "--dynamic", which, path).splitlines()}
     folder, node = root.path / PACKAGE[1:] / "prebuilds" / root.target.name, shutil.which("node")

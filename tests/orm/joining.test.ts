@@ -6,6 +6,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { after, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { Client, Pool, type PoolClient } from 'pg';
 import QueryStream from 'pg-query-stream';
@@ -33,20 +34,26 @@ async function stored(key: string): Promise<number[]> {
 async function countingProxy(): Promise<{
   url: string;
   count(run: () => Promise<unknown>): Promise<number>;
+  /** Resolves once every request has its answer. */
+  answered(): Promise<void>;
   close(): void;
 }> {
   const target = new URL(url);
   let trips = 0;
+  const waiting = new Set<object>();
   const proxy = createServer((near) => {
     const far = connect(Number(target.port), target.hostname);
-    let answered = true;
-    near.on('data', () => ((trips += Number(answered)), (answered = false)));
-    far.on('data', () => (answered = true));
+    near.on('data', () => ((trips += Number(!waiting.has(near))), waiting.add(near)));
+    far.on('data', () => waiting.delete(near));
+    near.on('close', () => waiting.delete(near));
     near.on('error', ignore).pipe(far).on('error', ignore).pipe(near);
   }).listen(0, '127.0.0.1');
   await once(proxy, 'listening');
   return {
     url: Object.assign(new URL(url), { port: String((proxy.address() as AddressInfo).port) }).href,
+    async answered() {
+      while (waiting.size > 0) await sleep(1);
+    },
     async count(run) {
       await run(); // opens the connection
       trips = 0;
@@ -308,6 +315,8 @@ describe('joining on PostgreSQL', () => {
             if (name === 'sequelize') (tx as { afterCommit(hook: () => void): void }).afterCommit(() => hooks++);
           }
           await counted.insert(tx, key);
+          // Otherwise a connection could become free before the inbox has said which waiting messages it lacks.
+          await proxy.answered();
         });
         const count = 60;
         const deliver = (id: string): unknown =>

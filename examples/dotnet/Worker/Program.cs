@@ -15,15 +15,13 @@ await builder.Build().RunAsync();
 [DisallowConcurrentExecution]
 internal sealed class ReminderJob(IServiceScopeFactory scopes) : IJob
 {
-    public async Task Execute(IJobExecutionContext context)
+    public async ValueTask Execute(IJobExecutionContext context, CancellationToken cancellationToken)
     {
         foreach (var tenant in Caller.Tenants)
         {
             Caller.Current = new(tenant, "scheduler", "remind");
             await using var scope = scopes.CreateAsyncScope();
-            await scope
-                .ServiceProvider.GetRequiredService<ISender>()
-                .Send(new RemindVoters(), context.CancellationToken);
+            await scope.ServiceProvider.GetRequiredService<ISender>().Send(new RemindVoters(), cancellationToken);
         }
     }
 }

@@ -872,7 +872,7 @@ await report('the_console_is_small_and_its_library_is_unchanged', () => {
   assert.ok(files.includes('main.js') && bytes <= 300_000);
   assert.ok(
     readFileSync(new URL('vendor/preact.js', source)).equals(
-      readFileSync(new URL('../../../tools/node/node_modules/preact/dist/preact.module.js', import.meta.url)),
+      readFileSync(new URL('../../../tools/node/node_modules/preact/dist/preact.mjs', import.meta.url)),
     ),
   );
 });

@@ -22,7 +22,7 @@ public class ConfigurationTests
     [InlineData("{'Relay': {'Retention': true}}", "must be an object")]
     [InlineData("{'Relay': {'Retention': {}}}", "is empty")]
     [InlineData("{'Relay': {'Retention': {'Inbox': '43.00:00:00'}}}", "RestoreWindow")]
-    [InlineData("{'Relay': {'Sources': [{'Schema': 'a'}]}}", "ConnectionString")]
+    [InlineData("{'Relay': {'Sources': [{'Schema': 'a'}]}}", "Trilha:Relay:Sources:0 needs ConnectionString")]
     [InlineData("{'Relay': {'Webhooks': {'crm': {'Url': 'http://127.0.0.1:1'}}}}", "needs a Url and a Secret")]
     [InlineData("{'Relay': {'Webhooks': {'crm': {'Url': 'http://127.0.0.1:1', 'Secret': 'hunter2'}}}}", "whsec_")]
     [InlineData(

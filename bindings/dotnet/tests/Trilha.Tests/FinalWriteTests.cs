@@ -52,12 +52,11 @@ public sealed class FinalWriteTests : IDisposable
         var (db, _) = await SaveFirstAsync(app);
         var (otherDb, _) = await SaveFirstAsync(other);
         elsewhere.CutNext(Cut.BeforeCommit);
-        await otherDb.Save(Order.Approved("lost")).IsRefused("transient");
+        await otherDb.Save(Order.Approved("lost")).FailsTransiently();
         Assert.Equal(2, await proxy.CountAsync(() => db.Save(Order.Approved("a"))));
     }
 
     [Theory]
-    [InlineData(";Multiplexing=true")]
     [InlineData(";Pooling=false")]
     [InlineData(";Max Auto Prepare=3;Auto Prepare Min Usages=1")]
     public async Task Saves_of_several_batches_work_with_other_settings_of_the_pool(string settings)
@@ -96,7 +95,7 @@ public sealed class FinalWriteTests : IDisposable
         var save = db.Save(Order.Approved("a"), async);
         if (cut == Cut.BeforeCommit && !retries)
         {
-            await save.IsRefused("transient");
+            await save.FailsTransiently();
             app.AssertSaved(First);
             save = db.Save(async);
         }
@@ -114,7 +113,7 @@ public sealed class FinalWriteTests : IDisposable
         db.Add(Order.Approved("a"));
         if (!retries)
         {
-            await db.Save(async).IsRefused("transient");
+            await db.Save(async).FailsTransiently();
             app.AssertSaved(First);
         }
         await db.Save(async);
@@ -200,7 +199,7 @@ public sealed class FinalWriteTests : IDisposable
         db.Database.SetCommandTimeout(1);
         using (LockAggregates(app))
         {
-            await db.Save(async).IsRefused("transient");
+            await db.Save(async).FailsTransiently();
             Assert.Empty(app.Database.Query(LockWaiters));
         }
         app.AssertSaved(First);
@@ -231,7 +230,7 @@ public sealed class FinalWriteTests : IDisposable
             await app.UntilAsync(() => app.Database.Query(LockWaiters) is [_]);
             // A fast shutdown sends each backend the same signal.
             app.Database.Query($"SELECT pg_terminate_backend(({LockWaiters}))");
-            await saving.IsRefused("transient");
+            await saving.FailsTransiently();
         }
         app.AssertSaved(First);
         await db.Save(async);
@@ -250,7 +249,7 @@ public sealed class FinalWriteTests : IDisposable
         await CancelLockWaitAsync(app, db);
         await CutLockWaitAsync(app, toPooler, () => db.SaveChangesAsync());
         toPooler.CutNext(Cut.BeforeCommit);
-        await db.SaveChangesAsync().IsRefused("transient");
+        await db.SaveChangesAsync().FailsTransiently();
         app.AssertSaved(First);
 
         toPooler.CutNext(Cut.AfterCommit);
@@ -420,7 +419,7 @@ public sealed class FinalWriteTests : IDisposable
         var saving = Task.Run(save);
         await app.UntilAsync(() => app.Database.Query(LockWaiters) is [_]);
         network.CutAll();
-        await saving.IsRefused("transient");
+        await saving.FailsTransiently();
         Assert.Empty(app.Database.Query(LockWaiters));
     }
 

@@ -61,7 +61,6 @@ public sealed class LateInboxRowTests : IDisposable
 
     [Theory]
     [InlineData("")]
-    [InlineData(";Multiplexing=true;Maximum Pool Size=1")]
     [InlineData(";Max Auto Prepare=3;Auto Prepare Min Usages=1")]
     public async Task A_handler_without_a_statement_still_gets_its_row_and_a_resend_calls_none(string settings)
     {

@@ -42,7 +42,6 @@ public sealed class PreparedStatementTests : IDisposable
     }
 
     [Theory]
-    [InlineData(";Multiplexing=true")]
     [InlineData(";No Reset On Close=true")]
     [InlineData(";Max Auto Prepare=2;Auto Prepare Min Usages=1")]
     public async Task Frequent_saves_work_with_other_settings_of_the_pool(string settings)

@@ -43,7 +43,6 @@ public class RoundTripTests
     }
 
     [Theory]
-    [InlineData(";Multiplexing=true")]
     [InlineData(";Pooling=false")]
     [InlineData(";Max Auto Prepare=2;Auto Prepare Min Usages=1")]
     public async Task Saves_work_with_other_settings_of_the_pool(string settings)

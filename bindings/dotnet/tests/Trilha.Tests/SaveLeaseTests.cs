@@ -77,16 +77,23 @@ public sealed class SaveLeaseTests : IDisposable
     {
         await using var app = await StartAsync(new(Store.Postgres) { Settings = proxy.Settings });
         await UntilSettledByHandlerAsync(app);
+        const string Writers =
+            "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND backend_xid IS NOT NULL";
         app.Handle = call =>
         {
             call.Reserve();
-            if (!proxy.HasCut)
+            // A delivery that has written its inbox row first does not settle with its COMMIT.
+            if (!proxy.HasCut && app.Database.Query(Writers) is [])
                 proxy.CutNext(cut);
             return Task.CompletedTask;
         };
-        await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved(note)));
+        await app.UntilAsync(async () =>
+        {
+            await app.Db().Save(Order.Approved($"{Guid.NewGuid()}"));
+            await app.DeliveredAsync();
+            return proxy.HasCut;
+        });
         await app.Host.StopAsync();
-        Assert.True(proxy.HasCut);
         Assert.Equal(app.Orders, app.Reservations);
         Assert.Empty(app.Failures);
         Assert.DoesNotContain(app.Log, line => line.Contains("lease_lost"));

@@ -7,6 +7,7 @@ import { databaseError } from './database-errors.js';
 import { isKnex, knexAdapter } from './knex.js';
 import { hasSamePlugins, isKysely, kyselyAdapter } from './kysely.js';
 import { isMikroOrm, mikroOrmAdapter } from './mikro-orm.js';
+import { transactionStatusOf } from './pg-lease.js';
 import { type Prisma8, prisma8Queries } from './prisma8.js';
 import { isSequelize, sequelizeAdapter } from './sequelize.js';
 import { markOwn } from './sql-text.js';
@@ -387,7 +388,7 @@ function stateOf(tx: Required<Shapes>): State {
     case 'pg':
     case 'like pg':
       if (tx.totalCount !== undefined) throw notInTransaction('a Pool');
-      return { key: tx, knownOpen: tx.getTransactionStatus?.() === 'T', client: tx as object };
+      return { key: tx, knownOpen: transactionStatusOf(tx) === 'T', client: tx as object };
     case 'sqlite':
       return { key: tx, knownOpen: true };
   }
@@ -453,7 +454,7 @@ export async function refuseUnlessOneConnection(client: Shapes): Promise<void> {
 
 async function pgTransaction(db: Required<Shapes>, work: Work, level: string | undefined): Promise<unknown> {
   const pooled = db.totalCount !== undefined;
-  if (!pooled && (busyClients.has(db) || ['T', 'E'].includes(db.getTransactionStatus?.() ?? ''))) {
+  if (!pooled && (busyClients.has(db) || ['T', 'E'].includes(transactionStatusOf(db) ?? ''))) {
     throw invalidArgument('this pg Client is already in a transaction: use a Pool for concurrent transactions');
   }
   const client = (pooled ? await db.connect() : db) as Required<Shapes>;

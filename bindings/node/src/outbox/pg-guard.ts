@@ -9,7 +9,7 @@ import { TrilhaError } from '../foundation/errors.js';
 import { reportToAll } from '../health/host-faults.js';
 import { abortedError } from './database-errors.js';
 import { reportInlinedPg } from './inlined-pg.js';
-import { realConnection } from './pg-lease.js';
+import { lateRollbacks, realConnection } from './pg-lease.js';
 import { poolOf } from './pool-share.js';
 import { controlsIn } from './sql-text.js';
 
@@ -77,10 +77,10 @@ function guardTransactionEnds(client: PgClient): void {
     const ofKnex = client.__knexUid !== undefined;
     if (ofKnex) client.__knex__disposed = 'the end of its transaction timed out';
     if (ofKnex || client.release !== undefined) return client.end();
-    return query.call(client, {
-      text: /^\s*rollback/i.test(failed) ? failed : 'ROLLBACK',
-      query_timeout: UNLIMITED_MS,
-    });
+    const text = /^\s*rollback/i.test(failed) ? failed : 'ROLLBACK';
+    const rollback = query.call(client, { text, query_timeout: UNLIMITED_MS });
+    lateRollbacks.set(client, rollback);
+    return rollback?.finally(() => lateRollbacks.get(client) === rollback && lateRollbacks.delete(client));
   }
   function abortUnlessAnswered(text: string, error: { severity?: string }): void {
     if (error?.severity === undefined) abort(text)?.catch(ignore);

@@ -38,6 +38,14 @@ const connections = new WeakMap<object, object>();
 /** @internal Returns anything else unchanged. */
 export const realConnection = (client: object): object => connections.get(client) ?? client;
 
+/** @internal By connection: the ROLLBACK that was queued again after a timeout, until it has run. */
+export const lateRollbacks = new WeakMap<object, unknown>();
+
+/** @internal What the next statement will meet. Undefined in older versions of `pg`, and while a late rollback is queued. */
+export function transactionStatusOf(client: { getTransactionStatus?(): string | null }): string | undefined {
+  return lateRollbacks.has(realConnection(client)) ? undefined : (client.getTransactionStatus?.() ?? undefined);
+}
+
 /** @internal */
 export const isSubmittable = (query: unknown): query is Submittable =>
   typeof (query as Partial<Submittable> | undefined)?.submit === 'function';

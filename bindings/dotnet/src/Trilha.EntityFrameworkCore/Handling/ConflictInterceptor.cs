@@ -68,6 +68,12 @@ internal sealed class ConflictInterceptor(ContextLink link) : SaveChangesInterce
     {
         if (Delivery.Current is not { } delivery)
             return result;
+        // A serialization failure or a deadlock, which says nothing about the rows' versions.
+        if (eventData.Exception.InnerException is DbException)
+        {
+            HandlerStatements.Failed(link, eventData.Exception);
+            return result;
+        }
         HashCode version = new();
         var entries = eventData.Entries.Select(TrackedEntities.Unwrap).ToList();
         foreach (var entry in entries)

@@ -39,11 +39,18 @@ internal sealed partial class RelayConfiguration(IConfiguration? configuration =
         // Configuration cannot tell {} from null, so it would be unclear whether the feature is on.
         if (children.Count == 0 && type != typeof(RelayOptions))
             return [$"{section.Path} is empty. Remove it, or set one of: {names}"];
-        return children.SelectMany(child =>
-            settings.TryGetValue(child.Key, out var own)
-                ? FaultsOf(child, own)
-                : [$"{child.Path} is not a setting. {section.Path} has: {names}"]
-        );
+        // The binder passes null for a constructor's parameter that is missing.
+        var missing = type.GetConstructors()[0]
+            .GetParameters()
+            .Where(parameter => !section.GetSection(parameter.Name!).Exists())
+            .Select(parameter => $"{section.Path} needs {parameter.Name}");
+        return children
+            .SelectMany(child =>
+                settings.TryGetValue(child.Key, out var own)
+                    ? FaultsOf(child, own)
+                    : [$"{child.Path} is not a setting. {section.Path} has: {names}"]
+            )
+            .Concat(type == typeof(Root) ? [] : missing);
     }
 
     private static string[] ValueFaults(IConfigurationSection section, Type type)

@@ -121,7 +121,8 @@ internal static partial class DatabaseErrors
             // With these, the handler has decided what follows.
             null or MessageRejectedException or DestinationUnavailableException => null,
             DbException { SqlState: "40001" or "40P01" } or System.Data.DBConcurrencyException => error,
-            _ => IsConcurrencyException(error.GetType()) ? error : FindConflict(error.InnerException),
+            // Npgsql's provider wraps the server's errors in a concurrency exception.
+            _ => FindConflict(error.InnerException) ?? (IsConcurrencyException(error.GetType()) ? error : null),
         };
 
     /// <summary>Whether the server saw the other transaction of a conflict. A routine's RAISE can have the same code without one.</summary>

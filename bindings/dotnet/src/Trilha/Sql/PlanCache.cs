@@ -28,7 +28,7 @@ internal static class PlanCache
             return;
         using var command = session.Connection.CreateCommand();
         command.CommandText = "SELECT 'Trilha keeps its plans'";
-        await TryPrepareAsync(session, command).ConfigureAwait(false);
+        await SendPrepareAsync(session, command).ConfigureAwait(false);
     }
 
     /// <summary>Prepares a command that its physical connection sends often, and returns whether it is prepared.</summary>
@@ -43,7 +43,10 @@ internal static class PlanCache
         if (!physical.Uses.TryGetValue(command.CommandText, out var uses) && physical.Uses.Count == StatementsMax)
             return false;
         if (uses >= UsesBeforePreparing)
-            return await TryPrepareAsync(session, command).ConfigureAwait(false);
+        {
+            await SendPrepareAsync(session, command).ConfigureAwait(false);
+            return true;
+        }
         physical.Uses[command.CommandText] = uses + 1;
         return false;
     }
@@ -70,22 +73,12 @@ internal static class PlanCache
         return !isSet || max is "0";
     }
 
-    private static async Task<bool> TryPrepareAsync(Session session, DbCommand command)
+    private static async Task SendPrepareAsync(Session session, DbCommand command)
     {
-        try
-        {
-            // It is short, and the write before it may have succeeded, so it is not cancelled.
-            if (session.Async)
-                await command.PrepareAsync(CancellationToken.None).ConfigureAwait(false);
-            else
-                command.Prepare();
-            return true;
-        }
-        catch (NotSupportedException)
-        {
-            // With multiplexing, Npgsql neither prepares on request nor resets sessions.
-            PreparingPools[session.Connection.ConnectionString] = false;
-            return false;
-        }
+        // It is short, and the write before it may have succeeded, so it is not cancelled.
+        if (session.Async)
+            await command.PrepareAsync(CancellationToken.None).ConfigureAwait(false);
+        else
+            command.Prepare();
     }
 }

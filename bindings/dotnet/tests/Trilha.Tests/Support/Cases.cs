@@ -61,6 +61,10 @@ public static class Cases
     public static async Task IsRefused(this Task work, string advice) =>
         Assert.Contains(advice, (await Assert.ThrowsAsync<InvalidOperationException>(() => work)).Message);
 
+    /// <summary>With an error that EnableRetryOnFailure would repeat.</summary>
+    public static async Task FailsTransiently(this Task work) =>
+        Assert.True((await Assert.ThrowsAnyAsync<Npgsql.NpgsqlException>(() => work)).IsTransient);
+
     /// <summary>Makes the first insert into a table fail with a serialization failure. A sequence is not rolled back.</summary>
     public static void FailOnce(this TestDatabase database, string table) =>
         database.Query(
