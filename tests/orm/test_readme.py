@@ -26,7 +26,7 @@ ENV = {name: value for name, value in os.environ.items() if not name.startswith(
 STEPS = (MANUAL / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
 BUS_STEPS = (MANUAL / "docs/event-log/nestjs-bus.md").read_text(encoding="utf-8").split("## First event")[1].split("\n## ")[0]
 DEPLOY = (PACKAGE / "README.md").read_text(encoding="utf-8")
-COMPILER = {"module": "nodenext", "target": "es2023", "strict": True, "isolatedModules": True, "skipLibCheck": True, "outDir": "dist",
+COMPILER = {"module": "nodenext", "target": "es2023", "strict": True, "isolatedModules": True, "skipLibCheck": True, "rootDir": "src", "outDir": "dist",
             "emitDecoratorMetadata": True, "experimentalDecorators": True, "typeRoots": [str(MODULES / "@types")], "types": ["node"]}
 MAIN = """
 import { Injectable, Module } from '@nestjs/common';
