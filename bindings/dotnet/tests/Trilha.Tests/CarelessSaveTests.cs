@@ -192,12 +192,18 @@ public class CarelessSaveTests
     }
 
     [Theory, EveryCase]
-    public async Task An_override_that_clears_the_events_of_its_entries_is_refused(Store store)
+    public async Task An_override_that_clears_the_events_of_its_entries_is_refused(Store store, bool byState)
     {
         await using App app = new(store);
         var (db, order) = await StoredOrder(app);
         db.BeforeSave = self =>
-            self.ChangeTracker.Entries<Order>().ToList().ForEach(each => each.Entity.Events!.Clear());
+            (
+                byState
+                    ? self.ChangeTracker.GetEntriesForState<Order>(modified: true, unchanged: true)
+                    : self.ChangeTracker.Entries<Order>()
+            )
+                .ToList()
+                .ForEach(each => each.Entity.Events!.Clear());
         Approve(order);
         await db.SaveChangesAsync().IsRefused("Replace that dispatcher with AfterCommit");
         Assert.Equal([""], app.Orders);

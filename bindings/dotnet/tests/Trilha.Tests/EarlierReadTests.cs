@@ -49,6 +49,25 @@ public class EarlierReadTests
                 .Single()
                 .Count
         ),
+        ["a full join"] = OfCount(db =>
+            One(db)
+                .FullJoin(
+                    db.Accounts,
+                    stat => stat.Id,
+                    account => account.Id,
+                    (stat, _) => new { Id = (int?)stat!.Id, Count = (int?)stat.Count }
+                )
+                .AsEnumerable()
+                .First(each => each.Id == 1)
+                .Count!.Value
+        ),
+        ["an untracked entity of a full join"] = OfCount(db =>
+            db.Accounts.AsNoTracking()
+                .FullJoin(One(db), account => account.Id, stat => stat.Id, (_, stat) => stat)
+                .AsEnumerable()
+                .First(each => each?.Id == 1)!
+                .Count
+        ),
         ["a subquery"] = OfCount(db =>
             db.Accounts.Select(_ => new
                 {

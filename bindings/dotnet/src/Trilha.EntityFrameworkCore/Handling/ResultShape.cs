@@ -43,6 +43,7 @@ internal sealed class ResultShape
     // Those whose last function makes the results.
     private static readonly HashSet<string> Selections =
     [
+        "FullJoin",
         "GroupJoin",
         "Join",
         "LeftJoin",
@@ -72,7 +73,10 @@ internal sealed class ResultShape
         {
             if (Selections.Contains(call.Method.Name))
             {
-                if (QueryMembers.Unwrap(call.Arguments[^1]) is LambdaExpression selector)
+                if (
+                    FunctionsOf(call).LastOrDefault() is { } last
+                    && QueryMembers.Unwrap(last) is LambdaExpression selector
+                )
                     Describe(selector.Body, result => result);
                 return;
             }
@@ -105,6 +109,9 @@ internal sealed class ResultShape
             || (call is { Object: null, Arguments: [var source, ..] } && source.Type.IsAssignableTo(typeof(IQueryable)))
         );
 
+    private static IEnumerable<Expression> FunctionsOf(MethodCallExpression call) =>
+        call.Arguments.Where(each => QueryMembers.Unwrap(each) is LambdaExpression);
+
     private static ResultGetter? GetterOf(Type type, string? name, ResultGetter holder)
     {
         Func<object, object?>? get = type.GetMember(name ?? "", PublicMembers) switch
@@ -128,9 +135,7 @@ internal sealed class ResultShape
         var makesResults =
             Selections.Contains(call.Method.Name)
             || call is { Method.Name: nameof(Queryable.GroupBy), Arguments.Count: > 2 };
-        explained.UnionWith(
-            call.Arguments.SkipLast(makesResults ? 1 : 0).Where(each => QueryMembers.Unwrap(each) is LambdaExpression)
-        );
+        explained.UnionWith(FunctionsOf(call).SkipLast(makesResults ? 1 : 0));
         return false;
     }
 

@@ -31,6 +31,20 @@ internal sealed class OutboxChangeTracker(
 
     public override IEnumerable<EntityEntry<TEntity>> Entries<TEntity>() => Observed(base.Entries<TEntity>());
 
+    public override IEnumerable<EntityEntry> GetEntriesForState(
+        bool added = false,
+        bool modified = false,
+        bool deleted = false,
+        bool unchanged = false
+    ) => Observed(base.GetEntriesForState(added, modified, deleted, unchanged));
+
+    public override IEnumerable<EntityEntry<TEntity>> GetEntriesForState<TEntity>(
+        bool added = false,
+        bool modified = false,
+        bool deleted = false,
+        bool unchanged = false
+    ) => Observed(base.GetEntriesForState<TEntity>(added, modified, deleted, unchanged));
+
     public override void Clear()
     {
         link.UsedPending?.Clear();

@@ -14,7 +14,7 @@ internal static class SaveRefusals
         return action switch
         {
             SaveAction.RefuseCleared => new InvalidOperationException(
-                $"The event {name} was cleared after ChangeTracker.Entries() listed its entity, so the change would be stored without it. "
+                $"The event {name} was cleared after the ChangeTracker listed its entity, so the change would be stored without it. "
                     + "Replace that dispatcher with AfterCommit; or remove CollectFrom, and call Enqueue from the dispatcher's handlers. "
                     + "To drop an event on purpose, clear it before you list the entries."
             ),
