@@ -1853,7 +1853,8 @@ CREATE FUNCTION billing.outbox_watcher_answers(p_questions integer[], p_kinds te
     SET jit TO 'off';
 CREATE FUNCTION billing.outbox_withdrawal_check() RETURNS trigger
     LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp';
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET max_parallel_workers_per_gather TO '0';
 CREATE FUNCTION billing.outbox_worker_beat(p_worker text, p_destinations text, p_threads bigint, p_expected_ms bigint, p_sent bigint, p_failed bigint, p_dead_letters bigint, p_fenced bigint, p_holds text, p_quota bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';

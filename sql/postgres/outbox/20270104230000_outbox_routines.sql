@@ -333,7 +333,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RE
     END
 $$;
 
--- source: outbox/outbox_backfill_await 44194f0ac06b7be5921ac07d229c41febb63a41a1096fb4fb0c8de758e68dbce
+-- source: outbox/outbox_backfill_await 9a19b045d40396275cf3e834b66fb447c4c30c2125cf1805bd2d70eaf79d848c
 
 -- The transactions that may still commit a message by earlier routes, or a purge: those that have read the routes, and
 -- those that have a snapshot. With p_among it returns the ones of that list that are still open.
@@ -351,10 +351,11 @@ BEGIN
         SELECT a.pid
         FROM pg_stat_activity a
         WHERE a.datid = here AND a.usesysid IS NOT NULL AND a.backend_xmin IS NOT NULL);
+    -- A session's advisory lock is listed also between its transactions, under an id that never ends.
     RETURN ARRAY(
         SELECT DISTINCT k.virtualtransaction
         FROM pg_locks k
-        WHERE k.pid IS DISTINCT FROM pg_backend_pid() AND (k.pid = ANY (with_snapshot)
+        WHERE k.pid IS DISTINCT FROM pg_backend_pid() AND ((k.pid = ANY (with_snapshot) AND k.locktype = 'virtualxid')
             OR (k.database = here AND k.relation = '{{p}}outbox_routing'::regclass)));
 END
 $$;
@@ -5131,12 +5132,13 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_withdrawal_check d232cd49daaafc2c90808ec1cbe0b9aa8e222375c74597e6e2bf56db160fec60
+-- source: outbox/outbox_withdrawal_check 7c8b2ad01b710aaf8dbca63994e951f2349d0f24f01310e43faf348eeccad0e7
 
 -- Trigger that lets a message lose only the destinations for which it was discarded, or a step of a move, and gain only
--- that of a backfill or a debt.
+-- that of a backfill or a debt. Its small tables must be scanned. If a caller forbids that, the plan looks so costly
+-- that the server starts parallel workers for each row.
 CREATE OR REPLACE FUNCTION {{p}}outbox_withdrawal_check() RETURNS trigger
-    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET max_parallel_workers_per_gather = 0 AS $$
 BEGIN
     IF OLD.destinations & ~NEW.destinations = 0 AND EXISTS (
             SELECT

@@ -1,4 +1,5 @@
 /* relay: a new destination gets the stored messages of its types, once and before any newer one. */
+#include <libpq-fe.h>
 #include <stdatomic.h>
 
 #include "outbox/declare.h"
@@ -415,6 +416,44 @@ static void transactions_that_knew_the_earlier_routes_are_waited_for(void **stat
   end(&w);
 }
 
+static void a_session_lock_does_not_stand_for_a_transaction(void **state) {
+  world w = begin(state);
+  trilha_producer leader = trilha_producer_open(*state, false);
+  trilha_producer_run(&leader, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_advisory_lock(1)");
+  trilha_producer_run(&w.p, "BEGIN; SELECT FROM pg_stat_activity"); /* which then stays as it is */
+  trilha_producer_run(&leader, "COMMIT");
+  assert_int_equal(trilha_producer_count(&w.p, "SELECT cardinality({p}outbox_backfill_await(NULL))"), 0);
+  trilha_producer_run(&w.p, "COMMIT");
+  trilha_producer_close(&leader);
+  end(&w);
+}
+
+typedef struct plans {
+  int of_the_trigger, parallel;
+} plans;
+
+static void count_plans(void *user, const char *notice) {
+  plans *seen = user;
+  seen->of_the_trigger += strstr(notice, "OLD.destinations") != NULL;
+  seen->parallel += strstr(notice, "Gather") != NULL;
+}
+
+static void a_step_starts_no_parallel_workers(void **state) {
+  world w = begin(state);
+  plans seen = {0};
+  enqueue(&w.p, "a", "paid", 3);
+  route_from(&w, "paid", "start");
+  step_until(&w, TRILHA_BACKFILL_READING);
+  PQsetNoticeProcessor(w.p.pg, count_plans, &seen);
+  trilha_producer_run(&w.p, "LOAD 'auto_explain'; SET auto_explain.log_min_duration = 0; "
+                            "SET auto_explain.log_nested_statements = on; SET auto_explain.log_level = notice; "
+                            "SET client_min_messages = notice; SELECT FROM {p}outbox_backfill_step('test', 10, 0); "
+                            "RESET auto_explain.log_min_duration");
+  assert_int_equal(seen.of_the_trigger, 3);
+  assert_int_equal(seen.parallel, 0);
+  end(&w);
+}
+
 static void a_producer_ignores_it_and_the_duty_relay_is_enough_and_adds_no_route(void **state) {
   world w = begin(state), limited = w;
   trilha_fixture login = *w.f;
@@ -546,6 +585,8 @@ int main(void) {
       TEST(a_resume_does_not_end_the_hold_and_the_end_keeps_a_pause),
       TEST(outside_a_backfill_a_message_gains_no_destination),
       ON_POSTGRES(TEST(transactions_that_knew_the_earlier_routes_are_waited_for)),
+      ON_POSTGRES(TEST(a_session_lock_does_not_stand_for_a_transaction)),
+      ON_POSTGRES(TEST(a_step_starts_no_parallel_workers)),
       ON_POSTGRES(TEST(a_producer_ignores_it_and_the_duty_relay_is_enough_and_adds_no_route)),
       TEST(two_relays_do_it_once_under_traffic_and_log_both_ends),
       TEST(relays_send_nothing_until_they_have_taken_over_from_a_process_that_died),

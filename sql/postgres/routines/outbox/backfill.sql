@@ -16,10 +16,11 @@ BEGIN
         SELECT a.pid
         FROM pg_stat_activity a
         WHERE a.datid = here AND a.usesysid IS NOT NULL AND a.backend_xmin IS NOT NULL);
+    -- A session's advisory lock is listed also between its transactions, under an id that never ends.
     RETURN ARRAY(
         SELECT DISTINCT k.virtualtransaction
         FROM pg_locks k
-        WHERE k.pid IS DISTINCT FROM pg_backend_pid() AND (k.pid = ANY (with_snapshot)
+        WHERE k.pid IS DISTINCT FROM pg_backend_pid() AND ((k.pid = ANY (with_snapshot) AND k.locktype = 'virtualxid')
             OR (k.database = here AND k.relation = '{{p}}outbox_routing'::regclass)));
 END
 $$;

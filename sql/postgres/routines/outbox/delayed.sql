@@ -393,9 +393,10 @@ END
 $$;
 
 -- Trigger that lets a message lose only the destinations for which it was discarded, or a step of a move, and gain only
--- that of a backfill or a debt.
+-- that of a backfill or a debt. Its small tables must be scanned. If a caller forbids that, the plan looks so costly
+-- that the server starts parallel workers for each row.
 CREATE OR REPLACE FUNCTION {{p}}outbox_withdrawal_check() RETURNS trigger
-    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET max_parallel_workers_per_gather = 0 AS $$
 BEGIN
     IF OLD.destinations & ~NEW.destinations = 0 AND EXISTS (
             SELECT
