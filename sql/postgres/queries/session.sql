@@ -49,7 +49,7 @@ SELECT pg_catalog.set_config('default_transaction_isolation', 'read committed', 
     pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', false),
     pg_catalog.set_config('enable_seqscan', 'off', false), pg_catalog.set_config('enable_bitmapscan', 'off', false),
     pg_catalog.set_config('enable_hashjoin', 'off', false), pg_catalog.set_config('enable_mergejoin', 'off', false),
-    pg_catalog.set_config('jit', 'off', false),
+    pg_catalog.set_config('jit', 'off', false), pg_catalog.set_config('max_parallel_workers_per_gather', '0', false),
     pg_catalog.set_config('synchronous_commit', CASE WHEN pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.=) ANY ('{off,local}') THEN 'on'
         ELSE pg_catalog.current_setting('synchronous_commit') END, false);
 
@@ -57,7 +57,7 @@ SELECT pg_catalog.set_config('default_transaction_isolation', 'read committed', 
 -- No locks. Undoes session_of_relay and core.event_log_settle(), before a store with other needs gets the session. NULL restores a default.
 SELECT pg_catalog.set_config(name, NULL, false) FROM pg_catalog.unnest(ARRAY['default_transaction_isolation', 'default_transaction_read_only',
     'statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'plan_cache_mode', 'enable_seqscan', 'enable_bitmapscan',
-    'enable_hashjoin', 'enable_mergejoin', 'jit', 'synchronous_commit']) AS name;
+    'enable_hashjoin', 'enable_mergejoin', 'jit', 'max_parallel_workers_per_gather', 'synchronous_commit']) AS name;
 
 -- name: transaction_begin_read
 -- No locks. One snapshot for all that follows.
@@ -74,7 +74,8 @@ BEGIN ISOLATION LEVEL READ COMMITTED;
 -- name: transaction_settings
 -- $1 statement timeout, $2 lock timeout, both ms; $3 plan_cache_mode. For the transaction only: behind a pooler the session
 -- belongs to others too. No locks. The pins make every plan an index look-up: a plan made while the log was empty, or
--- without statistics, is otherwise a sequential scan, and stays it.
+-- without statistics, is otherwise a sequential scan, and stays it. They also make a needed scan of a small table look
+-- so costly that the server would compile it, or start parallel workers for it.
 -- The search path: what somebody made in public fits better than the server's own where that one converts its arguments
 -- (varchar = text) or takes any type, and would run with our rights. Where session_search_path made it, it costs nothing.
 SELECT CASE WHEN pg_catalog.current_setting('search_path') OPERATOR(pg_catalog.<>) 'pg_catalog, pg_temp'
@@ -84,7 +85,7 @@ SELECT CASE WHEN pg_catalog.current_setting('search_path') OPERATOR(pg_catalog.<
     pg_catalog.set_config('plan_cache_mode', $3::text, true),
     pg_catalog.set_config('enable_seqscan', 'off', true), pg_catalog.set_config('enable_bitmapscan', 'off', true),
     pg_catalog.set_config('enable_hashjoin', 'off', true), pg_catalog.set_config('enable_mergejoin', 'off', true),
-    pg_catalog.set_config('jit', 'off', true);
+    pg_catalog.set_config('jit', 'off', true), pg_catalog.set_config('max_parallel_workers_per_gather', '0', true);
 
 -- name: transaction_no_sorts
 -- For a page that an index gives in order. No locks. The log's end is younger than its statistics, which take it for a few rows that may as well be sorted.
@@ -93,7 +94,8 @@ SELECT pg_catalog.set_config('enable_sort', 'off', true), pg_catalog.set_config(
 -- name: transaction_free_plans
 -- Undoes the pins for a query that is planned anew each time with its values (events_count, events_page_filtered).
 SELECT pg_catalog.set_config('enable_seqscan', 'on', true), pg_catalog.set_config('enable_bitmapscan', 'on', true),
-    pg_catalog.set_config('enable_hashjoin', 'on', true), pg_catalog.set_config('enable_mergejoin', 'on', true);
+    pg_catalog.set_config('enable_hashjoin', 'on', true), pg_catalog.set_config('enable_mergejoin', 'on', true),
+    pg_catalog.set_config('max_parallel_workers_per_gather', NULL, true);
 
 -- name: transaction_durable
 -- $1: false only for the unsafe mode. A role's or database's settings must not weaken an acknowledgement, nor hide the warning about

@@ -445,10 +445,11 @@ static void a_step_starts_no_parallel_workers(void **state) {
   route_from(&w, "paid", "start");
   step_until(&w, TRILHA_BACKFILL_READING);
   PQsetNoticeProcessor(w.p.pg, count_plans, &seen);
-  trilha_producer_run(&w.p, "LOAD 'auto_explain'; SET auto_explain.log_min_duration = 0; "
-                            "SET auto_explain.log_nested_statements = on; SET auto_explain.log_level = notice; "
-                            "SET client_min_messages = notice; SELECT FROM {p}outbox_backfill_step('test', 10, 0); "
-                            "RESET auto_explain.log_min_duration");
+  trilha_producer_run(&w.p,
+                      "LOAD 'auto_explain'; SET auto_explain.log_min_duration = 0; "
+                      "SET auto_explain.log_nested_statements = on; SET auto_explain.log_level = notice; "
+                      "SET client_min_messages = notice; SELECT FROM {p}outbox_backfill_step('test', 10, 0); "
+                      "RESET auto_explain.log_min_duration");
   assert_int_equal(seen.of_the_trigger, 3);
   assert_int_equal(seen.parallel, 0);
   end(&w);

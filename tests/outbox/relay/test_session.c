@@ -150,7 +150,8 @@ static void the_defaults_of_a_database_weaken_no_claim_and_no_settlement(void **
       &p,
       "CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO public.effect VALUES "
       "(concat_ws(' ', TG_OP, current_setting('synchronous_commit'), current_setting('transaction_isolation'), "
-      "current_setting('statement_timeout'), current_setting('lock_timeout'))); RETURN NULL; END $$");
+      "current_setting('statement_timeout'), current_setting('lock_timeout'), "
+      "current_setting('max_parallel_workers_per_gather'))); RETURN NULL; END $$");
   trilha_producer_run(
       &p, "CREATE TRIGGER noted AFTER UPDATE OR DELETE ON {p}outbox_lane FOR EACH ROW EXECUTE FUNCTION public.note()");
   trilha_producer_run(
@@ -161,7 +162,7 @@ static void the_defaults_of_a_database_weaken_no_claim_and_no_settlement(void **
   assert_int_equal(drain(p.f, &d, 1).sent, 1);
   trilha_producer_run(&p, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I RESET ALL', current_database()); END $$");
   trilha_producer_text(&p, "SELECT string_agg(name, ', ' ORDER BY name) FROM effect", seen_with, sizeof seen_with);
-  assert_string_equal(seen_with, "DELETE on read committed 0 30s, UPDATE on read committed 0 30s");
+  assert_string_equal(seen_with, "DELETE on read committed 0 30s 0, UPDATE on read committed 0 30s 0");
   trilha_producer_close(&p);
 }
 
