@@ -6,8 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, after } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
 import { Client } from 'pg';
 import { type BusOptions, type Diagnostic, type EventBus, type TypeVersion, openBus } from 'trilha';
+
+// If a scheduled collection finalises libsql's objects while Node shuts down, Node can read that addon's freed
+// environment. Meson's MALLOC_PERTURB_ turns this into a crash.
+setFlagsFromString('--no-minor-gc-task');
 
 export const onPostgres = process.env.TRILHA_TEST_STORE === 'postgresql';
 export const PACKAGE = join(__dirname, '../..');
