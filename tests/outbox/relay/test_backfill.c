@@ -433,25 +433,25 @@ typedef struct plans {
 } plans;
 
 static void count_plans(void *user, const char *notice) {
-  plans *seen = user;
-  seen->of_the_trigger += strstr(notice, "OLD.destinations") != NULL;
-  seen->parallel += strstr(notice, "Gather") != NULL;
+  plans *found = user;
+  found->of_the_trigger += strstr(notice, "OLD.destinations") != NULL;
+  found->parallel += strstr(notice, "Gather") != NULL;
 }
 
 static void a_step_starts_no_parallel_workers(void **state) {
   world w = begin(state);
-  plans seen = {0};
+  plans found = {0};
   enqueue(&w.p, "a", "paid", 3);
   route_from(&w, "paid", "start");
   step_until(&w, TRILHA_BACKFILL_READING);
-  PQsetNoticeProcessor(w.p.pg, count_plans, &seen);
+  PQsetNoticeProcessor(w.p.pg, count_plans, &found);
   trilha_producer_run(&w.p,
                       "LOAD 'auto_explain'; SET auto_explain.log_min_duration = 0; "
                       "SET auto_explain.log_nested_statements = on; SET auto_explain.log_level = notice; "
                       "SET client_min_messages = notice; SELECT FROM {p}outbox_backfill_step('test', 10, 0); "
                       "RESET auto_explain.log_min_duration");
-  assert_int_equal(seen.of_the_trigger, 3);
-  assert_int_equal(seen.parallel, 0);
+  assert_int_equal(found.of_the_trigger, 3);
+  assert_int_equal(found.parallel, 0);
   end(&w);
 }
 
