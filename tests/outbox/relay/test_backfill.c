@@ -294,7 +294,7 @@ static void a_handler_that_has_been_getting_messages_ignores_it(void **state) {
 
 static void a_shared_destination_or_a_bad_time_is_refused_before_any_change(void **state) {
   world w = begin(state);
-  assert_refused(&w, BUILD(SEARCH, ITEM("paid", "search", "Mail.on")), "BACKFILL_REFUSED");
+  assert_refused(&w, BUILD(SEARCH, ITEM("paid", "search", "Mail.on", .formerly = {0})), "BACKFILL_REFUSED");
   assert_refused(&w, BUILD(ITEM("paid", "search", "Search.on", .from = TRILHA_TEXT("2027-01-01T00:00:00"))),
                  "BACKFILL_FROM_INVALID");
   assert_refused(&w, BUILD(ITEM("paid", "search", "Search.on", .from = TRILHA_TEXT("2999-01-01T00:00:00Z"))),
