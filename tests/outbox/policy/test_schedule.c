@@ -157,7 +157,7 @@ static void a_list_that_skipped_many_is_continued_at_its_first_tenant_until_its_
   assert_int_equal(list_from(&s, TRILHA_FAILING, false, START + 1000 * MS), 0);
 }
 
-static int64_t mark_after_list(trilha_claim_schedule *s, int kind, int64_t at_ms, int64_t skipped) {
+static int64_t mark_after_list(trilha_claim_schedule *s, trilha_throttled_kind kind, int64_t at_ms, int64_t skipped) {
   trilha_throttled_list list = {0};
   trilha_claim_schedule_begin_list(s, &list, START + at_ms * MS);
   list.skipped = skipped;
