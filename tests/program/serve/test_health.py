@@ -6,14 +6,14 @@ import signal
 import socket
 
 from clinic import ON_POSTGRES, ON_SQLITE, SAY, Clinic, consumer, everywhere, kinds, login, overview, press, relevant
-from support import postgres, tap
+from support import postgres, tap, wait_until
 from support.server import KIND, Server
 from support.service import Site
 
 
 def test_a_failing_part_and_a_refused_reload_reach_every_reader_of_every_instance():
     with Clinic() as site:
-        site.configure(site.erp(), consumer("mailer", command="./mailer"), serve=f", alerts: {SAY[:-1]}, health_ms: 1000}}")
+        site.configure(site.erp(), consumer("mailer", command="./mailer"))
         site.folder.write("mailer", "#!/no/such/interpreter\n")
         (site.folder.path / "mailer").chmod(0o755)
         site.run("init")
@@ -25,7 +25,6 @@ def test_a_failing_part_and_a_refused_reload_reach_every_reader_of_every_instanc
         assert failed["cause"] not in api.status("/statusz").body.decode() and "cause: " in site.run("status").out
         assert api.metric('trilha_health_state{state="broken"}') == 1
         assert api.metric('trilha_health_findings{level="problem",subject="log",check="service",kind="part_failed"}') == 1
-        api.until(lambda: (site.folder.path / "told").exists() and "health firing 1 1" in (site.folder.path / "told").read_text())
         api.stop()
         assert [one["pid"] for one in site.status()["instances"]] == [worker.process.pid]
 
@@ -42,6 +41,24 @@ def test_a_failing_part_and_a_refused_reload_reach_every_reader_of_every_instanc
         everywhere(site, api)
         assert overview(api)["state"] == site.status()["state"] == "fine"
         assert "corrected" in site.run("audit", "list", "--json").out
+
+
+def test_a_failing_part_raises_the_alert_health():
+    with Clinic() as site:
+        alerts, told = f", alerts: {SAY[:-1]}, health_ms: 1000}}", site.folder.path / "told"
+        site.configure(site.erp(), serve=alerts)
+        site.folder.write("mailer", "#!/no/such/interpreter\n")
+        (site.folder.path / "mailer").chmod(0o755)
+        told.touch()
+        instance = site.start()
+        site.register_type("order.paid")
+        everywhere(site, instance)
+        # Checks that have no result after a second raise it too, with their own count.
+        wait_until(lambda: told.read_text().count("health firing") == told.read_text().count("health resolved"), told.read_text)
+        earlier = told.read_text()
+        site.configure(site.erp(), consumer("mailer", command="./mailer"), serve=alerts)
+        assert instance.reload()
+        wait_until(lambda: "health firing 1 1" in told.read_text().removeprefix(earlier), told.read_text)
 
 
 def test_a_declared_consumer_that_does_not_run_is_found_and_the_reload_starts_it():
