@@ -30,7 +30,8 @@ internal static class ComparableColumns
                 .Contains(name.IndexOfAny(" ([") is >= 0 and var end ? name[..end] : name)
         )
             return false;
-        if (!read.CanHaveOriginalValue(property))
+        // A property that queries leave out has its type's default as its original.
+        if (!read.CanHaveOriginalValue(property) || !property.IsAutoLoaded)
             return false;
         var original = read.GetOriginalValue(property);
         if (MayStandForNull(property, original))

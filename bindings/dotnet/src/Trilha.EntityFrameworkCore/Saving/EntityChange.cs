@@ -36,6 +36,9 @@ internal sealed class EntityChange
     private readonly IEntityType type;
     private bool writesCollection;
 
+    // Set if the entity has a complex collection. EF Core may not have detected its change yet.
+    private ComplexValues? complexValues;
+
     private EntityChange(IEntityType type, EntityState kind) => (this.type, Kind) = (type, kind);
 
     /// <summary>Added, Modified or Deleted.</summary>
@@ -77,6 +80,7 @@ internal sealed class EntityChange
         change.writesCollection = entry
             .EntityType.GetFlattenedComplexProperties()
             .Any(complex => complex.IsCollection && entry.IsModified(complex));
+        change.complexValues = ComplexValuesOf(entry);
         if (wasMarked || change.changed.TrueForAll(each => each.IsStamp))
             change.AddMarked(entry);
         change.RemoveStamps();
@@ -90,7 +94,7 @@ internal sealed class EntityChange
         change.changed.AddRange(
             entry
                 .EntityType.GetFlattenedProperties()
-                .Where(property => IsSetByCode(property) && !property.IsConcurrencyToken)
+                .Where(property => IsWrittenByUpdate(entry, property) && !property.IsConcurrencyToken)
                 .Select(property => new PropertyChange(property, null, Copy(entry, property)))
                 .Where(each => !each.IsStamp)
         );
@@ -106,7 +110,7 @@ internal sealed class EntityChange
     public static bool WritesWholeRow(IUpdateEntry row) =>
         row.EntityState is EntityState.Added or EntityState.Deleted
         || row.EntityType.GetProperties()
-            .All(property => row.IsModified(property) || property.GetAfterSaveBehavior() != PropertySaveBehavior.Save);
+            .All(property => row.IsModified(property) || !IsWrittenByUpdate(row, property));
 
     /// <summary>Stricter than <see cref="Exists"/>: a failed save marks all entities of a shared table as modified.</summary>
     public static bool AltersRow(IUpdateEntry entry) =>
@@ -120,6 +124,10 @@ internal sealed class EntityChange
     /// <summary>Leaves out the unchanged owned entities that a save adds to its rows, because they share a table with a changed one.</summary>
     public static bool IsWrittenOnPurpose(IUpdateEntry entry) =>
         IsWritten(entry) && (!entry.EntityType.IsOwned() || AltersRow(entry));
+
+    /// <summary>Whether it has a complex collection, whose changes show in no property.</summary>
+    public static bool HasCollection(IUpdateEntry entry) =>
+        entry.EntityType.GetFlattenedComplexProperties().Any(complex => complex.IsCollection);
 
     public static bool HasNewValues(IUpdateEntry entry) =>
         entry.EntityType.GetFlattenedProperties().Any(property => HasNewValue(entry, property));
@@ -171,14 +179,10 @@ internal sealed class EntityChange
     {
         if (isReset && !Exists(entry))
             return this;
-        if (!Exists(entry) || KindOf(entry) != Kind || IsOnlyMarked || IsOnlyStamps)
-            return Of(entry, wasMarked: IsOnlyMarked);
-        var copy = Rewritten(each =>
-            Holds(entry, each.Property, each.Before) ? each : each with { After = Copy(entry, each.Property) }
-        );
-        if (!isReset)
-            copy.changed.RemoveAll(each => Holds(entry, each.Property, each.Before));
-        return copy.changed.Count > 0 ? copy : Of(entry);
+        var updated = WithValuesOf(entry, isReset);
+        // EF Core takes back the changes of a complex collection's elements before it reports a reset.
+        updated?.complexValues = (isReset ? complexValues : null) ?? ComplexValuesOf(entry);
+        return updated;
     }
 
     /// <summary>Adds the properties that the entity has changed since, any of which may belong to a message that was enqueued first.</summary>
@@ -220,31 +224,11 @@ internal sealed class EntityChange
     /// <param name="wasReset">Whether its original values may come from the entity itself, as after Attach(), and so say nothing of the row.</param>
     public ChangeExtent ExtentIn(IUpdateEntry entry, Overwriting overwriting, bool wasReset)
     {
-        if (!IsWritten(entry))
-            return ChangeExtent.Nothing;
-        // A soft delete turns a removal into an update, and an upsert an insert. After a failure, so does a catch block.
-        if (entry.EntityState != Kind && (Kind, entry.EntityState) != (EntityState.Modified, EntityState.Added))
-            return overwriting == Overwriting.Continues ? ChangeExtent.Whole : Extent(overwriting);
-        if (changed.Count == 0)
-            return ChangeExtent.Whole;
-        if (IsOnlyMarked)
-            return MarkedExtentIn(entry, overwriting, wasReset);
-
-        ChangeExtent? extent = null;
-        foreach (var each in changed)
-        {
-            if (each.ExtentIn(entry, overwriting, wasReset) is { } next)
-                extent = Combine(extent ?? next, next);
-        }
-        return extent ?? ChangeExtent.Nothing;
-
-        static ChangeExtent Extent(Overwriting overwriting) =>
-            overwriting == Overwriting.Undoes ? ChangeExtent.Nothing : ChangeExtent.Part;
-
-        static ChangeExtent Combine(ChangeExtent first, ChangeExtent second) =>
-            first == second ? first
-            : first >= ChangeExtent.Whole && second >= ChangeExtent.Whole ? ChangeExtent.Restamped
-            : ChangeExtent.Part;
+        var extent = ExtentOfProperties(entry, overwriting, wasReset);
+        var mayBeTakenBack = wasReset || (overwriting != Overwriting.Continues && (writesCollection || IsOnlyStamps));
+        return extent >= ChangeExtent.Whole && mayBeTakenBack && complexValues?.Matches(ComplexValuesOf(entry)) == false
+            ? ChangeExtent.Part
+            : extent;
     }
 
     /// <summary>How much of it the row has in the database, where the application may have stored it with its own SQL.</summary>
@@ -336,8 +320,55 @@ internal sealed class EntityChange
         && present.changed.Count == changed.Count
         && changed.TrueForAll(each => each.IsHeldBy(entry));
 
+    private static ComplexValues? ComplexValuesOf(IUpdateEntry entry) =>
+        HasCollection(entry) ? ComplexValues.Of(entry.ToEntityEntry()) : null;
+
+    private static bool IsWrittenByUpdate(IUpdateEntry entry, IProperty property) =>
+        IsSetByCode(property) && entry.IsLoaded(property);
+
     private static EntityState KindOf(IUpdateEntry entry) =>
         IsWritten(entry) ? entry.EntityState : EntityState.Modified;
+
+    private EntityChange? WithValuesOf(IUpdateEntry entry, bool isReset)
+    {
+        if (!Exists(entry) || KindOf(entry) != Kind || IsOnlyMarked || IsOnlyStamps)
+            return Of(entry, wasMarked: IsOnlyMarked);
+        var copy = Rewritten(each =>
+            Holds(entry, each.Property, each.Before) ? each : each with { After = Copy(entry, each.Property) }
+        );
+        if (!isReset)
+            copy.changed.RemoveAll(each => Holds(entry, each.Property, each.Before));
+        return copy.changed.Count > 0 ? copy : Of(entry);
+    }
+
+    private ChangeExtent ExtentOfProperties(IUpdateEntry entry, Overwriting overwriting, bool wasReset)
+    {
+        if (!IsWritten(entry))
+            return ChangeExtent.Nothing;
+        // A soft delete turns a removal into an update, and an upsert an insert. After a failure, so does a catch block.
+        if (entry.EntityState != Kind && (Kind, entry.EntityState) != (EntityState.Modified, EntityState.Added))
+            return overwriting == Overwriting.Continues ? ChangeExtent.Whole : Extent(overwriting);
+        if (changed.Count == 0)
+            return ChangeExtent.Whole;
+        if (IsOnlyMarked)
+            return MarkedExtentIn(entry, overwriting, wasReset);
+
+        ChangeExtent? extent = null;
+        foreach (var each in changed)
+        {
+            if (each.ExtentIn(entry, overwriting, wasReset) is { } next)
+                extent = Combine(extent ?? next, next);
+        }
+        return extent ?? ChangeExtent.Nothing;
+
+        static ChangeExtent Extent(Overwriting overwriting) =>
+            overwriting == Overwriting.Undoes ? ChangeExtent.Nothing : ChangeExtent.Part;
+
+        static ChangeExtent Combine(ChangeExtent first, ChangeExtent second) =>
+            first == second ? first
+            : first >= ChangeExtent.Whole && second >= ChangeExtent.Whole ? ChangeExtent.Restamped
+            : ChangeExtent.Part;
+    }
 
     // Every change has a new stamp, so a stamp does not identify this one.
     private void RemoveStamps()
@@ -379,7 +410,12 @@ internal sealed class EntityChange
 
     private EntityChange Rewritten(Func<PropertyChange, PropertyChange> rewrite)
     {
-        EntityChange copy = new(type, Kind) { IsOnlyMarked = IsOnlyMarked, writesCollection = writesCollection };
+        EntityChange copy = new(type, Kind)
+        {
+            IsOnlyMarked = IsOnlyMarked,
+            writesCollection = writesCollection,
+            complexValues = complexValues,
+        };
         copy.originalRow.AddRange(originalRow);
         copy.changed.AddRange(changed.Select(rewrite));
         return copy;

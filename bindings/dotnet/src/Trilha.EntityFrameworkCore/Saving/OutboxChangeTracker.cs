@@ -25,7 +25,12 @@ internal sealed class OutboxChangeTracker(
             .Replace(ServiceDescriptor.Scoped<ILocalViewListener, TrackedEntities.Listener>())
             .Replace(ServiceDescriptor.Scoped<IChangeTrackerFactory, Factory>());
 
-    public override bool HasChanges() => base.HasChanges() || link.Outbox?.Pending.HasWork() == true;
+    public override bool HasChanges()
+    {
+        // This detects changes, but its result is a count that complex collections leave too high or too low.
+        var isCounted = base.HasChanges();
+        return link.Outbox?.Pending is { } pending ? pending.Entities.HasUnsavedRows || pending.HasWork() : isCounted;
+    }
 
     public override IEnumerable<EntityEntry> Entries() => Observed(base.Entries());
 

@@ -26,7 +26,7 @@ internal sealed class SaveInterceptor(IInterceptors others, ContextLink link, ID
         try
         {
             link.Outbox?.BeginSave(ApplicationHasAny);
-            return Next.SavingChanges(eventData, result);
+            return Intercepted(Next.SavingChanges(eventData, result));
         }
         catch
         {
@@ -44,7 +44,9 @@ internal sealed class SaveInterceptor(IInterceptors others, ContextLink link, ID
         try
         {
             link.Outbox?.BeginSave(ApplicationHasAny);
-            return await Next.SavingChangesAsync(eventData, result, cancellationToken).ConfigureAwait(false);
+            return Intercepted(
+                await Next.SavingChangesAsync(eventData, result, cancellationToken).ConfigureAwait(false)
+            );
         }
         catch
         {
@@ -104,6 +106,13 @@ internal sealed class SaveInterceptor(IInterceptors others, ContextLink link, ID
         if (link.Outbox is { } outbox)
             await outbox.EndSaveAsync(async: true, cancellationToken).ConfigureAwait(false);
         return await Next.SavedChangesAsync(eventData, result, cancellationToken).ConfigureAwait(false);
+    }
+
+    // An interceptor may reset entities too, as for a soft delete.
+    private InterceptionResult<int> Intercepted(InterceptionResult<int> result)
+    {
+        link.UsedPending?.Entities.CorrectChangedCount();
+        return result;
     }
 
     // A save can fail before it reaches the database, as when its token is cancelled already.

@@ -26,6 +26,13 @@ internal sealed class TrackedEntities(DbContext context)
 
     public bool HasUnsavedRows => states.GetEntriesForState(added: true, modified: true, deleted: true).Any();
 
+    /// <summary>Resetting an entity with a complex collection leaves EF Core's count of changed entries too low, and at zero a save writes nothing.</summary>
+    public void CorrectChangedCount() =>
+        states.ChangedCount = Math.Max(
+            states.ChangedCount,
+            states.GetCountForState(added: true, modified: true, deleted: true)
+        );
+
     /// <summary>Also finds what DetectChanges would, without generating keys in the application's objects.</summary>
     public bool HasAnyChange()
     {

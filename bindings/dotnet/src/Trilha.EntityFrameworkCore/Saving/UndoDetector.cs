@@ -17,6 +17,9 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
     private Dictionary<IUpdateEntry, EntityChange?>? changesAtReload;
     private long reloadBefore;
 
+    // EF Core reports the reset of an entity with a changed complex collection twice, and puts its old values back only in the second.
+    private (IUpdateEntry? Entry, bool IsReload) justReset;
+
     /// <summary>Raised when an entity has got its row's values.</summary>
     public event Action<IUpdateEntry>? Reloaded;
 
@@ -48,7 +51,11 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
     {
         var isLeaving =
             entry.EntityState != EntityState.Detached && next is EntityState.Unchanged or EntityState.Detached;
-        if (tracker.IsSaving || !isLeaving)
+        var isRepeated = entry == justReset.Entry && next == EntityState.Unchanged;
+        if (isRepeated)
+            resetting[entry] = justReset.IsReload;
+        justReset = default;
+        if (tracker.IsSaving || !isLeaving || isRepeated)
             return;
         var source = tracker.Observe(entry);
         var isReload =
@@ -78,6 +85,7 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         if (entry.EntityState != EntityState.Unchanged || !resetting.Remove(entry, out var isReload))
             return;
         changesAtReload = null;
+        justReset = (entry, isReload);
         if (isReload)
             Reloaded?.Invoke(entry);
         foreach (var row in tracker.RowsOf(entry))
@@ -113,6 +121,7 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
     public void Reset()
     {
         resetting.Clear();
+        justReset = default;
         changesAtReload = null;
         Scopes.Reset();
         HasBulkWrite = false;
@@ -123,10 +132,6 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
     private static bool IsRoutine(IUpdateEntry entry, EntityState next, List<IUpdateEntry> holders) =>
         (entry.EntityState == EntityState.Added && (next == EntityState.Unchanged || holders.Count > 0))
         || (entry.EntityType.IsOwned() && (next == EntityState.Detached || entry.EntityState == EntityState.Deleted));
-
-    // A change of its elements shows in no property.
-    private static bool HasCollection(IUpdateEntry entry) =>
-        entry.EntityType.GetFlattenedComplexProperties().Any(complex => complex.IsCollection);
 
     private bool MayBeStored(WorkRow row) =>
         row is { WasReset: true, IsTakenUp: false, Change.Kind: not EntityState.Added }
@@ -147,7 +152,12 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         if (change is null)
             return;
         // Only a message that names this child follows it.
-        if (holders.Count > 0 && change.HasNoNewValue && entities.WasMarked(entry) && !HasCollection(entry))
+        if (
+            holders.Count > 0
+            && change.HasNoNewValue
+            && entities.WasMarked(entry)
+            && !EntityChange.HasCollection(entry)
+        )
         {
             tracker.AddReset(new(entry, change) { IsLeftOutOfGraph = true }, holders);
             return;

@@ -20,11 +20,8 @@ internal sealed class ComplexValues
         return copy;
     }
 
-    public bool Matches(EntityEntry entry)
-    {
-        var present = Of(entry)!.values;
-        return present.Count == values.Count && values.Zip(present, AreEqual).All(equal => equal);
-    }
+    public bool Matches(ComplexValues? other) =>
+        other?.values.Count == values.Count && values.Zip(other.values, AreEqual).All(equal => equal);
 
     private static bool AreEqual(
         (IProperty? Property, object? Value) old,

@@ -1,6 +1,7 @@
 using System.Collections;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.ChangeTracking;
+using Microsoft.EntityFrameworkCore.Metadata;
 
 namespace Trilha;
 
@@ -35,7 +36,8 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
                 entry,
                 entry.OriginalValues.Clone(),
                 ComplexValues.Of(entry),
-                Related(entry)
+                Related(entry),
+                Unloaded(entry)
             ));
     }
 
@@ -57,6 +59,13 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
                     ? (navigation.CurrentValue as IEnumerable)?.Cast<object?>() ?? []
                     : [navigation.CurrentValue]
             ),
+        ];
+
+    private static List<IProperty> Unloaded(EntityEntry entry) =>
+        [
+            .. entry
+                .Metadata.GetFlattenedProperties()
+                .Where(property => !property.IsAutoLoaded && !entry.Property(property).IsLoaded),
         ];
 
     private static void Restore(EntityEntry entry, PropertyValues values)
@@ -82,7 +91,7 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
     {
         if (hadChanges)
             throw NotRepeatable("the context had unsaved changes when it began");
-        foreach (var (entry, _, _, related) in earlier)
+        foreach (var (entry, _, _, related, _) in earlier)
         {
             if (
                 entry.State is EntityState.Detached or EntityState.Deleted
@@ -101,14 +110,16 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
                 spent.Add(entry.Entity);
             entry.State = EntityState.Detached;
         }
-        foreach (var (entry, values, complexValues, _) in earlier)
+        foreach (var (entry, values, complexValues, _, unloaded) in earlier)
         {
             Restore(entry, values);
-            if (complexValues?.Matches(entry) == false)
+            if (complexValues?.Matches(ComplexValues.Of(entry)) == false)
                 throw NotRepeatable(
                     $"it changed a complex property of a {entry.Metadata.ClrType.Name} that was loaded before it"
                 );
             entry.State = EntityState.Unchanged;
+            foreach (var property in unloaded)
+                entry.Property(property).IsLoaded = false;
             outbox.Pending.Events.Clear(entry.Entity);
             RolledBackMessages.Restored(entry.Entity);
         }
@@ -128,6 +139,7 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
         EntityEntry Entry,
         PropertyValues Values,
         ComplexValues? ComplexValues,
-        List<object?> Related
+        List<object?> Related,
+        List<IProperty> Unloaded
     );
 }

@@ -1,3 +1,5 @@
+using Microsoft.EntityFrameworkCore.ChangeTracking;
+
 namespace Trilha.Simulation.Tests.Careless;
 
 public enum Channel
@@ -85,13 +87,12 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
             RollBack,
             RollBackToSavepoint,
         ];
+        Func<Edit, Task>[] moves = [.. keeping, .. resetting, .. resetting];
         try
         {
             for (var left = 1 + dice.Next(3); left > 0; left--)
             {
                 var edit = NewEdit();
-                // Even without Trilha, EF Core 10 loses changes after it reloads or attaches a changed entity with a complex collection.
-                var moves = edit.Form is ListForm ? keeping : [.. keeping, .. resetting, .. resetting];
                 var move = moves[dice.Next(moves.Length)];
                 Steps.Add(move.Method.Name);
                 await move(edit);
@@ -125,6 +126,8 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
     // As the stores of ASP.NET Core Identity do.
     private async Task AttachAndUpdate(Edit edit)
     {
+        if (edit.Field == Field.Element)
+            Expect(Promise.ExactOrRefused);
         var message = edit.Form.Set(edit.Field, edit.Token);
         edit.Form.Version--;
         Send(edit, message);
@@ -159,7 +162,7 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         // An entry that was taken before the change has not detected it.
         var early = dice.OneIn(2) ? db.Entry(edit.Form) : null;
         Apply(edit);
-        await (early?.ReloadAsync() ?? ReloadAsync(edit.Form));
+        await ReloadAsync(edit.Form, early);
         await GoOnAsync(edit, edit.IsTraceable);
     }
 
@@ -474,10 +477,14 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
             );
     }
 
-    private Task ReloadAsync(Form form)
+    private async Task ReloadAsync(Form form, EntityEntry? entry = null)
     {
         Steps.Add("reload");
-        return dice.Either(() => db.Entry(form).Reload(), () => db.Entry(form).ReloadAsync());
+        entry ??= db.Entry(form);
+        await dice.Either(entry.Reload, () => entry.ReloadAsync());
+        // EF Core's reload sets a complex collection to null.
+        if (form is ListForm list)
+            list.Elements = db.Set<ListForm>().AsNoTracking().Single(each => each.Id == form.Id).Elements;
     }
 
     private Task SaveAsync()

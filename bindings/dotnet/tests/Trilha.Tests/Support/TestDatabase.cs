@@ -78,7 +78,7 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
         using var scope = services.CreateScope();
         scope.ServiceProvider.GetRequiredService<PurchasingDb>().Database.EnsureCreated();
         scope.ServiceProvider.GetRequiredService<BudgetDb>().GetService<IRelationalDatabaseCreator>().CreateTables();
-        // EF Core 10 completes a model at its first use. Of the tests that waited for a template, one could then fail with "must be finalized".
+        // EF Core completes a model at its first use. Of the tests that waited for a template, one could then fail with "must be finalized".
         lock (CompletingModels)
         {
             scope.ServiceProvider.GetRequiredService<PurchasingDb>().Model.GetRelationalModel();

@@ -1,0 +1,250 @@
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
+
+namespace Trilha.Tests;
+
+/// <summary>Entities whose state EF Core knows only in part: those with a complex collection, or with a column that queries leave out.</summary>
+public class PartlyTrackedTests
+{
+    public enum Reset
+    {
+        Reload,
+        Attach,
+        Unchanged,
+    }
+
+    [Theory, EveryCase]
+    public async Task A_save_after_the_reset_of_a_complex_collection_stores_its_row_and_message(
+        Store store,
+        Reset how,
+        bool async
+    )
+    {
+        await using var app = Create(store);
+        var db = app.Get<FilesDb>();
+        ResetFolder(db, how);
+        var scan = db.Scans.Single();
+        scan.Raise(new Exported(scan.Title = "approved"));
+        await db.Save(async);
+        Assert.Equal(["approved"], app.Database.Query("""SELECT "Title" FROM "Scans" """));
+        Assert.Single(Messages(app));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_change_after_the_reset_of_a_complex_collection_counts(Reset how)
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        ResetFolder(db, how);
+        Assert.False(db.ChangeTracker.HasChanges());
+        db.Scans.Single().Title = "new";
+        Assert.True(db.ChangeTracker.HasChanges());
+    }
+
+    [Fact]
+    public async Task A_saved_Update_of_a_complex_collection_leaves_no_change()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        db.Update(db.Folders.Single());
+        await db.SaveChangesAsync();
+        Assert.False(db.ChangeTracker.HasChanges());
+    }
+
+    [Fact]
+    public async Task A_complex_collection_that_is_overwritten_after_a_rollback_fails_the_save()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        await Assert.ThrowsAsync<FormatException>(() =>
+            db.ExecuteInTransactionAsync(_ =>
+            {
+                db.Enqueue(new Exported(folder.Labels[0].Text = "urgent"), folder);
+                throw new FormatException();
+            })
+        );
+        folder.Labels[0].Text = "failed";
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        Assert.Empty(Messages(app));
+    }
+
+    [Theory, EveryCase]
+    public async Task Attach_and_Update_store_a_message_only_if_its_complex_collection_keeps_the_change(bool adds)
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        if (adds)
+            folder.Labels.Add(new() { Text = "urgent" });
+        else
+            folder.Labels[0].Text = "urgent";
+        folder.Raise(new Exported("urgent"));
+        db.ChangeTracker.DetectChanges();
+        db.Attach(folder);
+        db.Update(folder);
+        await (adds ? db.SaveChangesAsync() : db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE"));
+        Assert.Equal(adds, app.Database.Query("SELECT Labels FROM Folders").Single().Contains("urgent"));
+        Assert.Equal(adds ? 1 : 0, Messages(app).Count);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_handler_that_resets_a_complex_collection_keeps_its_effect(Store store, Reset how)
+    {
+        await using var app = Create(store);
+        await HandleAsync(app, db =>
+        {
+            ResetFolder(db, how);
+            db.Add(new Scan { Id = 2, Title = "effect" });
+        });
+        Assert.Equal(["effect"], app.Database.Query("""SELECT "Title" FROM "Scans" WHERE "Id" = 2"""));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_handler_may_replace_or_delete_a_value_that_it_has_not_loaded(Store store, bool deletes)
+    {
+        await using var app = Create(store);
+        await HandleAsync(app, db =>
+        {
+            if (deletes)
+                db.Remove(db.Scans.Single());
+            else
+                db.Scans.Single().Text = "new";
+        });
+        Assert.Equal(deletes ? [] : ["new"], Texts(app));
+        Assert.Equal(store == Store.Sqlite ? 1 : 2, app.Calls.Count);
+    }
+
+    [Fact]
+    public async Task A_column_that_is_not_loaded_repeats_no_handler_that_leaves_it_alone()
+    {
+        await using var app = Create(Store.Postgres);
+        await HandleAsync(app, db => db.Scans.Single().Title = "new");
+        Assert.Equal((1, "stored"), (app.Calls.Count, Texts(app).Single()));
+    }
+
+    [Fact]
+    public async Task A_retry_does_not_take_a_value_that_was_never_loaded_for_null()
+    {
+        await using var app = Create(Store.Postgres);
+        var db = app.Get<FilesDb>();
+        var (scan, attempts) = (db.Scans.Single(), 0);
+        await db.ExecuteInTransactionAsync(async token =>
+        {
+            if (attempts++ > 0)
+            {
+                db.Update(scan);
+                return;
+            }
+            scan.Text = "rolled back";
+            await db.SaveChangesAsync(token);
+            throw new TimeoutException();
+        });
+        Assert.Equal((2, "stored"), (attempts, Texts(app).Single()));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_row_that_is_updated_again_without_its_rolled_back_message_is_refused(Store store)
+    {
+        await using var app = Create(store, retries: false);
+        var db = app.Get<FilesDb>();
+        var scan = db.Scans.Single();
+        await using (await db.Database.BeginTransactionAsync())
+        {
+            scan.SentAt = DateTime.UtcNow;
+            scan.Raise(new Exported("sent"));
+            await db.SaveChangesAsync();
+        }
+        db.Update(scan);
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+    }
+
+    private static void ResetFolder(FilesDb db, Reset how)
+    {
+        var folder = db.Folders.Single();
+        folder.Labels[0].Text = "given up";
+        db.ChangeTracker.DetectChanges();
+        if (how == Reset.Reload)
+            db.Entry(folder).Reload();
+        else if (how == Reset.Attach)
+            db.Attach(folder);
+        else
+            db.Entry(folder).State = EntityState.Unchanged;
+    }
+
+    private static List<string> Messages(App app) => app.Database.Query("SELECT 1 FROM outbox_files.outbox_message");
+
+    private static List<string> Texts(App app) => app.Database.Query("""SELECT "Text" FROM "Scans" """);
+
+    private static async Task HandleAsync(App app, Action<FilesDb> handle)
+    {
+        app.Handle = call =>
+        {
+            handle(call.Context.Services.GetRequiredService<FilesDb>());
+            return Task.CompletedTask;
+        };
+        var db = app.Get<FilesDb>();
+        db.Enqueue(new Approved("a"), new AggregateKey("scan", "1"));
+        await db.SaveChangesAsync();
+        await app.Tester.DeliverAsync();
+    }
+
+    private static App Create(Store store, bool retries = true)
+    {
+        App app = new(store);
+        app.Register = services =>
+            services
+                .AddTrilhaTesting()
+                .AddDbContext<FilesDb>(options =>
+                    _ =
+                        store == Store.Sqlite
+                            ? options.UseSqlite(app.Database.ConnectionString)
+                            : options.UseNpgsql(app.Database.ConnectionString, npgsql =>
+                                _ = retries ? npgsql.EnableRetryOnFailure() : npgsql
+                            )
+                )
+                .AddTrilha<FilesDb>("files", t =>
+                    t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
+                        .Message<Exported>("filed", to: "elsewhere")
+                        .Message<Approved>("scanned")
+                        .Handle<Approved, Scripted>()
+                );
+        var db = app.Get<FilesDb>();
+        db.GetService<IRelationalDatabaseCreator>().CreateTables();
+        db.AddRange(new Folder { Id = 1, Labels = [new()] }, new Scan { Id = 1, Text = "stored" });
+        db.SaveChanges();
+        return app;
+    }
+
+    private sealed class Folder : Entity
+    {
+        public int Id { get; set; }
+        public string Name { get; set; } = "";
+        public List<Label> Labels { get; set; } = [];
+    }
+
+    private sealed class Label
+    {
+        public string Text { get; set; } = "";
+    }
+
+    private sealed class Scan : Entity
+    {
+        public int Id { get; set; }
+        public string Title { get; set; } = "";
+        public DateTime? SentAt { get; set; }
+        public string? Text { get; set; }
+    }
+
+    private sealed class FilesDb(DbContextOptions<FilesDb> options) : DbContext(options)
+    {
+        public DbSet<Folder> Folders => Set<Folder>();
+        public DbSet<Scan> Scans => Set<Scan>();
+
+        protected override void OnModelCreating(ModelBuilder modelBuilder)
+        {
+            modelBuilder.Entity<Folder>().ComplexCollection(each => each.Labels).ToJson();
+            modelBuilder.Entity<Scan>().Property(each => each.Text).Metadata.IsAutoLoaded = false;
+        }
+    }
+}
