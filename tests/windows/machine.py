@@ -18,9 +18,7 @@ TIMEOUT_S = 900
 # Wine's cmd.exe cannot parse npm.cmd.
 NPM, NPX = (("node", rf"C:\hosts\node_modules\npm\bin\{name}-cli.js") for name in ("npm", "npx"))
 VARIABLES = {name: value for name, value in os.environ.items() if name.startswith(("WINE", "TRILHA_TEST_")) or name in ("USER", "LC_ALL")} | {
-    "DOTNET_ROOT": r"C:\hosts\dotnet", "DOTNET_CLI_TELEMETRY_OPTOUT": "1", "DOTNET_NOLOGO": "1", "DOTNET_GENERATE_ASPNET_CERTIFICATE": "false",
-    "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE": "1", "DOTNET_SKIP_WORKLOAD_INTEGRITY_CHECK": "1", "NUGET_CERT_REVOCATION_MODE": "offline",
-    "DOTNET_EnableWriteXorExecute": "0", "MSBUILDDISABLENODEREUSE": "1", "UseSharedCompilation": "false", "NO_COLOR": "1",
+    "DOTNET_ROOT": r"C:\hosts\dotnet", "DOTNET_EnableWriteXorExecute": "0", "NO_COLOR": "1",
     "npm_config_offline": "true", "npm_config_update_notifier": "false", "npm_config_audit": "false"}
 Word = str | pathlib.Path
 T = TypeVar("T")

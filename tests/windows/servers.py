@@ -43,7 +43,7 @@ def postgres_certificate() -> pathlib.Path:
 
 
 def turn_scram_off() -> None:
-    """For Npgsql: Wine 8 lacks the key derivation that .NET calls. Node's tests cover SCRAM in Trilha."""
+    """For Npgsql: Wine lacks the key derivation that .NET calls. Node's tests cover SCRAM in Trilha."""
     rules = pathlib.Path(postgres.query(SERVER.geturl(), "SHOW hba_file")[0][0])
     rules.write_text(rules.read_text().replace("scram-sha-256", "password"))
     postgres.query(SERVER.geturl(), "SELECT pg_reload_conf()")

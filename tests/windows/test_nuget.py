@@ -1,4 +1,6 @@
-"""test_nuget.py DIST: follows the README of the .NET packages with the SDK for Windows, from the packed files. `make test-windows` runs it."""
+"""test_nuget.py DIST: follows the README of the .NET packages on Windows, from the packed files. `make test-windows` runs it.
+
+The SDK for Linux restores, builds and publishes. The application, the commands of `dotnet ef` and the tool run on Windows."""
 import functools
 import json
 import os
@@ -16,30 +18,41 @@ README = (ROOT / "bindings/dotnet/README.md").read_text()
 CREATE, MIGRATE, REQUESTS = re.findall(r"(?s)```sh\n(.*?)```", README)[:3]
 PROGRAM = re.findall(r"(?s)```csharp\n(.*?)```", README)[0]
 VERSION = next(DIST.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
-MORE_PACKAGES = f"dotnet add package Npgsql.EntityFrameworkCore.PostgreSQL --version '11.*'; dotnet add package Trilha.AspNetCore --version {VERSION}"
+MORE_PACKAGES = f"""dotnet add package Npgsql.EntityFrameworkCore.PostgreSQL --version '11.*'
+dotnet add package Trilha.AspNetCore --version {VERSION}
+dotnet tool install Trilha.Tool --version {VERSION}"""
 OUTPUT = "bin/Debug/net11.0"
+CACHE, WINDOWS_CACHE = DIST.parent / "nuget-cache", HOME / ".nuget/packages"
+SDK = on_linux(ROOT / "tools/install-dotnet").strip()
+# DefaultAppHostRuntimeIdentifier gives a portable build its Shop.exe, as the SDK for Windows does.
+FOR_SDK = {"PATH": f"{SDK}:{os.environ['PATH']}", "DOTNET_ROOT": SDK, "NUGET_PACKAGES": str(CACHE), "DOTNET_CLI_HOME": str(new_folder("sdk")),
+           "DefaultAppHostRuntimeIdentifier": "win-x64", "DOTNET_CLI_TELEMETRY_OPTOUT": "1", "DOTNET_GENERATE_ASPNET_CERTIFICATE": "false",
+           "MSBUILDDISABLENODEREUSE": "1", "UseSharedCompilation": "false"}
 
 
 @functools.cache
 def template() -> pathlib.Path:
-    """The commands that download run on Linux, and fill the Windows user's package cache. Windows unpacks Trilha's own packages."""
-    folder, cache = new_folder("modelo"), DIST.parent / "nuget-cache"
-    sdk = on_linux(ROOT / "tools/install-dotnet").strip()
-    on_linux("bash", "-ec", CREATE + MORE_PACKAGES, cwd=folder, TRILHA_VERSION=VERSION,
-             PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, TRILHA_PACKAGES=str(DIST), NUGET_PACKAGES=str(cache), DOTNET_CLI_HOME=str(folder),
-             DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_GENERATE_ASPNET_CERTIFICATE="false", MSBUILDDISABLENODEREUSE="1")
-    for path in [*cache.glob("trilha*"), folder / "Shop/obj"]:
+    """The new project. Its tools go into the Windows user's package cache."""
+    folder = new_folder("modelo")
+    for path in CACHE.glob("trilha*"):
         shutil.rmtree(path)
-    shutil.rmtree(HOME / ".nuget", ignore_errors=True)
-    (HOME / ".nuget").mkdir()
-    link_tree(cache, HOME / ".nuget/packages")
-    for package in [*DIST.glob("*.nupkg"), *cache.glob("*/*/*.nupkg")]:
-        shutil.copy(package, folder)
-    (folder / "Shop/nuget.config").write_text(
-        f'<configuration><packageSources><clear/><add key="local" value="{windows_path(folder)}"/></packageSources></configuration>')
-    run("dotnet", "tool", "restore", cwd=folder / "Shop")
-    run("dotnet", "tool", "install", "Trilha.Tool", cwd=folder / "Shop")
+    on_linux("bash", "-ec", CREATE + MORE_PACKAGES, cwd=folder, TRILHA_VERSION=VERSION, TRILHA_PACKAGES=str(DIST), **FOR_SDK)
+    shutil.rmtree(folder / "Shop/obj")
+    WINDOWS_CACHE.mkdir(parents=True, exist_ok=True)
+    for package in ("dotnet-ef", "trilha.tool"):
+        link_tree(CACHE / package, WINDOWS_CACHE / package)
     return folder / "Shop"
+
+
+def tool_file(package: str, name: str) -> pathlib.Path:
+    manifest = json.loads(next(template().rglob("dotnet-tools.json")).read_text())
+    [path] = (WINDOWS_CACHE / package / manifest["tools"][package]["version"]).glob(f"tools/*/any/{name}")
+    return path
+
+
+def trilha(*words: Word, cwd: pathlib.Path, status: int = 0, given: str = "") -> str:
+    """What `dotnet trilha` starts."""
+    return run("dotnet", tool_file("trilha.tool", "Trilha.Tool.dll"), *words, cwd=cwd, status=status, given=given)
 
 
 class Shop:
@@ -56,13 +69,23 @@ class Shop:
             self.login = (f"Host=localhost;Port={url.port};Username={url.username};Password={url.password};Database={url.path};"
                           f"SSL Mode=VerifyFull;Root Certificate={windows_path(servers.postgres_certificate())}")
             edit(source, 'UseSqlite("Data Source=shop.db")', f'UseNpgsql(@"{self.login}")')
-        self.dotnet("restore")
-        for command in MIGRATE.splitlines():
-            self.dotnet(*command.split()[1:])
-            check_out_with_crlf(*self.folder.glob("Migrations/*.cs"))
+        self.migrate("Initial")
 
-    def dotnet(self, *words: Word, status: int = 0) -> str:
-        return run("dotnet", *words, cwd=self.folder, status=status)
+    def sdk(self, *words: Word) -> None:
+        on_linux(f"{SDK}/dotnet", *words, cwd=self.folder, **FOR_SDK)
+
+    def ef(self, *words: Word) -> None:
+        """What `dotnet ef --no-build` starts."""
+        built = self.folder / OUTPUT
+        run("dotnet", "exec", "--depsfile", built / "Shop.deps.json", "--runtimeconfig", built / "Shop.runtimeconfig.json",
+            tool_file("dotnet-ef", "tools/net/ef.dll"), *words, "--assembly", built / "Shop.dll", "--project", self.folder / "Shop.csproj",
+            "--project-dir", self.folder, "--root-namespace", "Shop", "--nullable", cwd=self.folder)
+
+    def migrate(self, name: str) -> None:
+        for command in MIGRATE.replace("Initial", name).splitlines():
+            self.sdk("build")
+            self.ef(*command.removeprefix("dotnet ef ").split())
+            check_out_with_crlf(*self.folder.glob("Migrations/*.cs"))
 
     def start(self, folder: str = OUTPUT, **variables: Word) -> Program:
         return Program(self.folder / folder / "Shop.exe", "--urls", "http://127.0.0.1:0", cwd=self.folder, **variables)
@@ -85,7 +108,7 @@ def order_and_stop(shop: Shop, folder: str = OUTPUT) -> None:
         order(app)
         app.press_ctrl_c()
         assert "Application is shutting down" in app.ends() and "fail:" not in app.output, app.output[-4000:]
-    assert "outbox outbox_shop, lanes: ok" in shop.dotnet("trilha", "doctor", "--verbose", "--store", shop.login)
+    assert "outbox outbox_shop, lanes: ok" in trilha("doctor", "--verbose", "--store", shop.login, cwd=shop.folder)
 
 
 def test_the_first_use_works_on_sqlite() -> None:
@@ -99,9 +122,9 @@ def test_the_first_use_works_on_postgresql_with_verified_tls() -> None:
 def test_a_migration_script_with_crlf_installs_the_outbox() -> None:
     for store in ("sqlite", "postgresql"):
         shop = shop_on(store)
-        shop.dotnet("ef", "migrations", "script", "--no-build", "--output", "all.sql")
+        shop.ef("migrations", "script", "--output", "all.sql")
         check_out_with_crlf(shop.folder / "all.sql")
-        shop.dotnet("ef", "database", "drop", "--no-build", "--force")
+        shop.ef("database", "drop", "--force")
         if store == "sqlite":
             on_linux("sqlite3", "-bail", "shop.db", ".read all.sql", cwd=shop.folder)
         else:
@@ -112,7 +135,7 @@ def test_a_migration_script_with_crlf_installs_the_outbox() -> None:
 
 def test_a_published_application_runs_and_explains_a_removed_file() -> None:
     shop = shop_on("sqlite")
-    shop.dotnet("publish", "--runtime", "win-x64", "--no-self-contained", "--output", r"..\published")
+    shop.sdk("publish", "--runtime", "win-x64", "--no-self-contained", "--output", "../published")
     order_and_stop(shop, "../published")
     (shop.folder / "../published/libtrilha-openssl.dll").unlink()
     with shop.start("../published") as app:
@@ -127,8 +150,7 @@ def test_webhooks_are_verified_against_a_file_or_the_root_store() -> None:
     for name, (url, _) in receivers.items():
         edit(shop.folder / "Program.cs", ".Handle<", f'.Message<OrderPlaced>("shop.order.placed", to: "{name}").Handle<')
         settings |= {f"{name}__Url": url, f"{name}__Secret": f"whsec_{'A' * 43}=", f"{name}__AllowedNetworks__0": "127.0.0.1/32"}
-    for command in MIGRATE.replace("Initial", "Webhooks").splitlines():
-        shop.dotnet(*command.split()[1:])
+    shop.migrate("Webhooks")
     with shop.start(**{f"Trilha__Relay__Webhooks__{name}": value for name, value in settings.items()}) as app:
         order(app)
         for name in ("file", "store"):
@@ -144,7 +166,7 @@ def test_the_mounted_console_shows_a_dead_letter_and_retries_it() -> None:
     edit(source, "var app =", 'builder.Services.AddAuthorizationBuilder().AddPolicy("anyone", p => p.RequireAssertion(_ => true)); var app =')
     edit(source, "app.Run();", 'app.MapTrilhaConsole("/trilha", "anyone", _ => ConsoleAccess.ForAllTenants(ConsoleRole.Operator, "ana")); app.Run();')
     edit(source, "message.Total)", 'File.Exists("fixed") ? message.Total : throw new MessageRejectedException("no tax id"))')
-    shop.dotnet("build")
+    shop.sdk("build")
     with shop.start() as app:
         address = app.prints(r"listening on: (\S+)\n")[1]
 
@@ -162,10 +184,10 @@ def test_the_mounted_console_shows_a_dead_letter_and_retries_it() -> None:
 
 def test_the_tool_passes_on_arguments_input_and_status() -> None:
     for word in ('a "b" %c% \\', "ação *"):
-        assert word in run("dotnet", "trilha", word, cwd=template(), status=2).replace("\\\\", "\\")
+        assert word in trilha(word, cwd=template(), status=2).replace("\\\\", "\\")
     (template() / "number.json").write_text('{"type": "number"}')
     for document, status in (("1", 0), ("[]", 3)):
-        run("dotnet", "trilha", "schema", "validate", "--schema", "number.json", "-", cwd=template(), given=document, status=status)
+        trilha("schema", "validate", "--schema", "number.json", "-", cwd=template(), given=document, status=status)
 
 
 tap.run(globals())
