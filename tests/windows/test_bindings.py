@@ -20,25 +20,15 @@ def left_out(kind: str) -> list[str]:
     return [name for its_kind, name in LEFT_OUT if its_kind == kind]
 
 
-def add_process_prng() -> None:
-    """libsql, the tests' SQLite driver, imports this function, which Wine 8 lacks."""
-    library, source = DRIVE / "windows/system32/bcryptprimitives.dll", new_folder("prng") / "prng.c"
-    source.write_text("char SystemFunction036(void *, unsigned);\n"
-                      "__declspec(dllexport) int ProcessPrng(void *out, unsigned size) { return SystemFunction036(out, size); }\n")
-    if not library.exists():
-        on_linux(ROOT / "build-tools/dist-cache/win-x64/bin/cc", "-O2", "-shared", "-o", library, source, cwd=source.parent)
-
-
 @functools.cache
 def checkout() -> pathlib.Path:
     """What the tests read of the repository."""
     folder = new_folder("trilha")
     on_linux("bindings/node/scripts/compile")
     on_linux("cp", "-RL", "--parents", "bindings/node/dist", "bindings/node/test", "bindings/dotnet/src", "docs", "examples/types", "sql",
-             "tests/release", folder)
+             "bindings/conflict-cases.json", "tests/release", "tests/schedules/cases.json", folder)
     on_linux("tar", "-xf", DIST / "trilha-node.tgz", "--strip-components=1", "-C", folder / "bindings/node")
     link_tree(DRIVE / "hosts/binding/node_modules", folder / "bindings/node/node_modules")
-    add_process_prng()
     return folder
 
 
