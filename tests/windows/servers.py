@@ -26,8 +26,9 @@ def new_certificate() -> pathlib.Path:
 
 
 def add_to_root_store(certificate: pathlib.Path) -> None:
+    """The user's store, since Wine keeps only Linux's own certificates in the machine's."""
     der, certificate_property = ssl.PEM_cert_to_DER_cert(certificate.read_text()), 32
-    key = rf"HKLM\Software\Microsoft\SystemCertificates\Root\Certificates\{hashlib.sha1(der).hexdigest().upper()}"
+    key = rf"HKCU\Software\Microsoft\SystemCertificates\Root\Certificates\{hashlib.sha1(der).hexdigest().upper()}"
     run("reg", "add", key, "/f", "/v", "Blob", "/t", "REG_BINARY", "/d", (struct.pack("<III", certificate_property, 1, len(der)) + der).hex())
 
 
