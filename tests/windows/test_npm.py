@@ -117,7 +117,8 @@ def test_doctor_advises_a_command_that_runs_for_a_stopped_consumer() -> None:
       await bus.close();
     })"""
     run("node", "-e", script, cwd=project())
-    findings = map(json.loads, run(*NPX, "trilha", "doctor", "--json", cwd=project(), TRILHA_STORE="sqlite:stopped.db").splitlines())
+    # The finding becomes a problem, with status 1, once the event has waited 25 s.
+    findings = map(json.loads, run(*NPX, "trilha", "doctor", "--json", cwd=project(), status=None, TRILHA_STORE="sqlite:stopped.db").splitlines())
     (fix,) = (each["fix"] for each in findings if "no process consumes" in each["text"])
     assert fix.startswith("npx trilha ")
     assert "billing" in run(*NPX, *fix.split()[1:], cwd=project(), TRILHA_STORE="sqlite:stopped.db")
