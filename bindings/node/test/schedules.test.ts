@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { NestFactory } from '@nestjs/core';
 import { type Diagnostic, EventBusService } from 'trilha/nestjs';
@@ -79,7 +80,7 @@ async function open(t: TestContext) {
 }
 
 test('the times are those of the cases that .NET shares', async () => {
-  const { CronTimes } = (await import(join(PACKAGE, 'dist/src/relay/cron.js'))) as {
+  const { CronTimes } = (await import(pathToFileURL(join(PACKAGE, 'dist/src/relay/cron.js')).href)) as {
     CronTimes: { parse(name: string, cron: string, timeZone: string): Promise<Times> };
   };
   for (const { name, cron, timeZone, after, times } of CASES.occurrences) {
@@ -172,10 +173,12 @@ test('after a long downtime and two kills, the latest missed occurrence is enque
   const { store, start, times, listed, delayed, longDowntime, stored } = await open(t);
   await longDowntime();
   assert.match(await delayed(), /overdue +report +0 0 1 1 \* +UTC .*2021-01-01/);
+  // Windows tells the parent no signal when a process kills itself.
+  const killed = process.platform === 'win32' ? [1, null] : [null, 'SIGKILL'];
   for (const [step, messages] of [['message', 0] as const, ['handler', 1] as const]) {
     const child = fork(join(__dirname, 'scheduling.js'), [store, YEARLY, step]);
     t.after(() => child.kill('SIGKILL'));
-    assert.deepEqual([(await once(child, 'exit'))[1], await stored()], ['SIGKILL', messages]);
+    assert.deepEqual([await once(child, 'exit'), await stored()], [killed, messages]);
   }
   const app = await start(schedule(YEARLY));
   await waitForOutbox(app.get(EventBusService), PATIENCE_MS);

@@ -112,7 +112,7 @@ public class ScheduleTests
         )
         {
             await killed.WaitForExitAsync().WaitAsync(TimeSpan.FromMinutes(2));
-            Assert.Equal(137, killed.ExitCode);
+            Assert.Equal(OperatingSystem.IsWindows() ? -1 : 137, killed.ExitCode);
         }
 
         var tries = 0;
