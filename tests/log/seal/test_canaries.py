@@ -64,8 +64,7 @@ def add_database(search, log):
     log.db.sql("CHECKPOINT")
     [(data, oid)] = log.db.sql("SELECT current_setting('data_directory'), oid FROM pg_database WHERE datname = current_database()")
     search.add_files("table files", pathlib.Path(data, "base", oid).iterdir())
-    pg_dump = os.path.join(os.environ.get("TRILHA_POSTGRES_BIN", ""), "pg_dump")
-    search.add("dump", subprocess.run([pg_dump, log.db.url], stdout=subprocess.PIPE, timeout=program.TIMEOUT_S, check=True).stdout)
+    search.add("dump", subprocess.run(["pg_dump", log.db.url], stdout=subprocess.PIPE, timeout=program.TIMEOUT_S, check=True).stdout)
 
 
 def add_wal(search, log):
