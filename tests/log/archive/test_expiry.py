@@ -280,7 +280,7 @@ def test_only_old_resolved_dead_letters_that_the_cursor_has_passed_are_purged():
         assert json.loads(s.log.run("dlq", "purge", "--resolved", "30d", "--yes", "--json").out) == {"purged": 3, "dry_run": False}
         left = [int(n) for n, in s.log.sql("SELECT sequence_number FROM {core}dead_letter_queue WHERE sequence_number <= 8 ORDER BY 1")]
         assert left == [1, 4, 6, 7, 8] and s.log.number("SELECT count(*) FROM {core}dead_letter_dismissal") == 3
-        assert not {6, 7} & set(s.log.consume("billing", *ALL_TYPES))
+        assert {6, 7} <= set(s.log.consume("billing", *ALL_TYPES))  # a rewind also delivers dismissed dead letters
         s.log.archive(*EXPIRE)
         assert keys(s.log) == left
         assert s.log.number("SELECT count(*) FROM {core}audit_log WHERE action = 'trilha.dead-letter-queue.purged'") == 1
