@@ -70,22 +70,86 @@ public class PartlyTrackedTests
     }
 
     [Theory, EveryCase]
-    public async Task Attach_and_Update_store_a_message_only_if_its_complex_collection_keeps_the_change(bool adds)
+    public async Task Attach_and_Update_store_a_message_only_if_its_complex_collection_keeps_the_change(
+        bool adds,
+        bool enqueuesFirst,
+        bool changesChild
+    )
     {
         await using var app = Create(Store.Sqlite);
         var db = app.Get<FilesDb>();
-        var folder = db.Folders.Single();
+        var folder = db.Folders.Include(each => each.Scans).Single();
+        if (enqueuesFirst)
+            db.Enqueue(new Exported(folder.Name = "renamed"), folder);
+        else
+            folder.Raise(new Exported("urgent"));
         if (adds)
             folder.Labels.Add(new() { Text = "urgent" });
         else
             folder.Labels[0].Text = "urgent";
-        folder.Raise(new Exported("urgent"));
+        if (changesChild)
+            folder.Scans[0].Title = "new";
         db.ChangeTracker.DetectChanges();
         db.Attach(folder);
         db.Update(folder);
+        folder.Stamp.By = "ana";
         await (adds ? db.SaveChangesAsync() : db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE"));
         Assert.Equal(adds, app.Database.Query("SELECT Labels FROM Folders").Single().Contains("urgent"));
         Assert.Equal(adds ? 1 : 0, Messages(app).Count);
+    }
+
+    [Fact]
+    public async Task A_soft_delete_that_stamps_a_complex_value_keeps_its_message()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        db.Remove(folder);
+        folder.Raise(new Exported("deleted"));
+        db.Entry(folder).State = EntityState.Unchanged;
+        (folder.Name, folder.Stamp.By) = ("deleted", "ana");
+        await db.SaveChangesAsync();
+        Assert.Equal(["deleted"], app.Database.Query("SELECT Name FROM Folders"));
+        Assert.Single(Messages(app));
+    }
+
+    [Fact]
+    public async Task A_retry_of_a_complex_collections_change_may_have_other_stamps()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Raise(new Exported(folder.Labels[0].Text = "urgent"));
+        folder.Stamp.At = folder.Labels[0].At = DateTime.UtcNow;
+        app.Database.Query("CREATE TRIGGER busy BEFORE UPDATE ON Folders BEGIN SELECT RAISE(ABORT, 'busy'); END");
+        await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        app.Database.Query("DROP TRIGGER busy");
+        folder.Stamp.At = folder.Labels[0].At = DateTime.UtcNow.AddSeconds(1);
+        await db.SaveChangesAsync();
+        Assert.Contains("urgent", app.Database.Query("SELECT Labels FROM Folders").Single());
+        Assert.Single(Messages(app));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_reload_drops_the_message_of_an_entity_with_a_value_that_was_not_loaded(bool deletes)
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var scan = db.Scans.Single();
+        if (deletes)
+        {
+            db.Folders.ExecuteUpdate(set => set.SetProperty(each => each.Name, "unrelated"));
+            db.Remove(scan);
+        }
+        else
+        {
+            scan.Text = "new";
+        }
+        scan.Raise(new Exported("given up"));
+        db.Entry(scan).Reload();
+        await db.SaveChangesAsync();
+        Assert.Equal(["stored"], Texts(app));
+        Assert.Empty(Messages(app));
     }
 
     [Theory, EveryCase]
@@ -211,7 +275,14 @@ public class PartlyTrackedTests
                 );
         var db = app.Get<FilesDb>();
         db.GetService<IRelationalDatabaseCreator>().CreateTables();
-        db.AddRange(new Folder { Id = 1, Labels = [new()] }, new Scan { Id = 1, Text = "stored" });
+        db.Add(
+            new Folder
+            {
+                Id = 1,
+                Labels = [new()],
+                Scans = [new() { Id = 1, Text = "stored" }],
+            }
+        );
         db.SaveChanges();
         return app;
     }
@@ -221,11 +292,20 @@ public class PartlyTrackedTests
         public int Id { get; set; }
         public string Name { get; set; } = "";
         public List<Label> Labels { get; set; } = [];
+        public Stamp Stamp { get; set; } = new();
+        public List<Scan> Scans { get; set; } = [];
+    }
+
+    private sealed class Stamp
+    {
+        public string By { get; set; } = "";
+        public DateTime? At { get; set; }
     }
 
     private sealed class Label
     {
         public string Text { get; set; } = "";
+        public DateTime? At { get; set; }
     }
 
     private sealed class Scan : Entity
@@ -244,6 +324,7 @@ public class PartlyTrackedTests
         protected override void OnModelCreating(ModelBuilder modelBuilder)
         {
             modelBuilder.Entity<Folder>().ComplexCollection(each => each.Labels).ToJson();
+            modelBuilder.Entity<Folder>().ComplexProperty(each => each.Stamp);
             modelBuilder.Entity<Scan>().Property(each => each.Text).Metadata.IsAutoLoaded = false;
         }
     }

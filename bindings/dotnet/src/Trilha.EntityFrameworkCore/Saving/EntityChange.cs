@@ -35,9 +35,10 @@ internal sealed class EntityChange
     private readonly List<(IProperty Property, object? Value)> originalRow = [];
     private readonly IEntityType type;
     private bool writesCollection;
+    private bool hasLostElements;
 
     // Set if the entity has a complex collection. EF Core may not have detected its change yet.
-    private ComplexValues? complexValues;
+    private ComplexValues? collections;
 
     private EntityChange(IEntityType type, EntityState kind) => (this.type, Kind) = (type, kind);
 
@@ -80,7 +81,7 @@ internal sealed class EntityChange
         change.writesCollection = entry
             .EntityType.GetFlattenedComplexProperties()
             .Any(complex => complex.IsCollection && entry.IsModified(complex));
-        change.complexValues = ComplexValuesOf(entry);
+        change.collections = CollectionsOf(entry);
         if (wasMarked || change.changed.TrueForAll(each => each.IsStamp))
             change.AddMarked(entry);
         change.RemoveStamps();
@@ -129,6 +130,9 @@ internal sealed class EntityChange
     public static bool HasCollection(IUpdateEntry entry) =>
         entry.EntityType.GetFlattenedComplexProperties().Any(complex => complex.IsCollection);
 
+    public static ComplexValues? CollectionsOf(IUpdateEntry entry) =>
+        HasCollection(entry) ? ComplexValues.OfCollections(entry.ToEntityEntry()) : null;
+
     public static bool HasNewValues(IUpdateEntry entry) =>
         entry.EntityType.GetFlattenedProperties().Any(property => HasNewValue(entry, property));
 
@@ -159,6 +163,7 @@ internal sealed class EntityChange
         {
             IsOnlyMarked = IsOnlyMarked,
             writesCollection = writesCollection,
+            hasLostElements = hasLostElements,
         };
         copy.originalRow.AddRange(originalRow.Select(each => (Find(each.Property)!, each.Value)));
         copy.changed.AddRange(changed.Select(each => each with { Property = Find(each.Property)! }));
@@ -179,10 +184,15 @@ internal sealed class EntityChange
     {
         if (isReset && !Exists(entry))
             return this;
-        var updated = WithValuesOf(entry, isReset);
-        // EF Core takes back the changes of a complex collection's elements before it reports a reset.
-        updated?.complexValues = (isReset ? complexValues : null) ?? ComplexValuesOf(entry);
-        return updated;
+        if (!Exists(entry) || KindOf(entry) != Kind || IsOnlyMarked || IsOnlyStamps)
+            return Of(entry, wasMarked: IsOnlyMarked);
+        var copy = Rewritten(each =>
+            Holds(entry, each.Property, each.Before) ? each : each with { After = Copy(entry, each.Property) }
+        );
+        if (!isReset)
+            copy.changed.RemoveAll(each => Holds(entry, each.Property, each.Before));
+        copy.collections = CollectionsOf(entry);
+        return copy.changed.Count > 0 ? copy : Of(entry);
     }
 
     /// <summary>Adds the properties that the entity has changed since, any of which may belong to a message that was enqueued first.</summary>
@@ -215,6 +225,14 @@ internal sealed class EntityChange
             );
     }
 
+    /// <summary>A reset has put back the old values of a complex collection's elements, as even Attach() does.</summary>
+    public EntityChange WithLostElements()
+    {
+        var copy = Rewritten(each => each);
+        copy.writesCollection = copy.hasLostElements = true;
+        return copy;
+    }
+
     /// <summary>Starts from the reloaded row, so that a value that someone else stored does not count as this change.</summary>
     public EntityChange RebasedOn(IUpdateEntry entry) =>
         Rewritten(each => each with { Base = Copy(entry, each.Property) });
@@ -225,8 +243,10 @@ internal sealed class EntityChange
     public ChangeExtent ExtentIn(IUpdateEntry entry, Overwriting overwriting, bool wasReset)
     {
         var extent = ExtentOfProperties(entry, overwriting, wasReset);
-        var mayBeTakenBack = wasReset || (overwriting != Overwriting.Continues && (writesCollection || IsOnlyStamps));
-        return extent >= ChangeExtent.Whole && mayBeTakenBack && complexValues?.Matches(ComplexValuesOf(entry)) == false
+        if (extent < ChangeExtent.Whole)
+            return extent;
+        var mayBeOverwritten = overwriting != Overwriting.Continues && (writesCollection || IsOnlyStamps);
+        return hasLostElements || (mayBeOverwritten && collections?.MatchesButForStamps(CollectionsOf(entry)) == false)
             ? ChangeExtent.Part
             : extent;
     }
@@ -240,19 +260,24 @@ internal sealed class EntityChange
             return Kind == EntityState.Deleted ? ChangeExtent.Whole : ChangeExtent.Nothing;
         if (Kind == EntityState.Deleted || changed.Count == 0)
         {
-            return originalRow.TrueForAll(each => Has(each.Property, each.Value)) ? ChangeExtent.Nothing
+            return originalRow.TrueForAll(each => !each.Property.IsAutoLoaded || Has(each.Property, each.Value))
+                    ? ChangeExtent.Nothing
                 : hasBulkWrite ? ChangeExtent.Whole
                 : ChangeExtent.Part;
         }
         if (changed.TrueForAll(IsStored))
             return ChangeExtent.Whole;
-        return changed.TrueForAll(each => Has(each.Property, each.Before)) ? ChangeExtent.Nothing : ChangeExtent.Part;
+        return changed.TrueForAll(IsAsBefore) ? ChangeExtent.Nothing : ChangeExtent.Part;
 
         bool Has(IProperty property, object? value) => property.GetValueComparer().Equals(stored(property), value);
 
         bool IsStored(PropertyChange each) =>
             Has(each.Property, each.After)
-            || (hasBulkWrite && (each.IsNumber || each.IsStamp) && !Has(each.Property, each.Before));
+            || (hasBulkWrite && (each.IsNumber || each.IsStamp) && each.Property.IsAutoLoaded && !IsAsBefore(each));
+
+        // The old value of a property that queries leave out is unknown.
+        bool IsAsBefore(PropertyChange each) =>
+            each.Property.IsAutoLoaded ? Has(each.Property, each.Before) : !hasBulkWrite && !IsStored(each);
     }
 
     /// <summary>Whether the row is written with the same values again, or with the same increments.</summary>
@@ -320,26 +345,11 @@ internal sealed class EntityChange
         && present.changed.Count == changed.Count
         && changed.TrueForAll(each => each.IsHeldBy(entry));
 
-    private static ComplexValues? ComplexValuesOf(IUpdateEntry entry) =>
-        HasCollection(entry) ? ComplexValues.Of(entry.ToEntityEntry()) : null;
-
     private static bool IsWrittenByUpdate(IUpdateEntry entry, IProperty property) =>
         IsSetByCode(property) && entry.IsLoaded(property);
 
     private static EntityState KindOf(IUpdateEntry entry) =>
         IsWritten(entry) ? entry.EntityState : EntityState.Modified;
-
-    private EntityChange? WithValuesOf(IUpdateEntry entry, bool isReset)
-    {
-        if (!Exists(entry) || KindOf(entry) != Kind || IsOnlyMarked || IsOnlyStamps)
-            return Of(entry, wasMarked: IsOnlyMarked);
-        var copy = Rewritten(each =>
-            Holds(entry, each.Property, each.Before) ? each : each with { After = Copy(entry, each.Property) }
-        );
-        if (!isReset)
-            copy.changed.RemoveAll(each => Holds(entry, each.Property, each.Before));
-        return copy.changed.Count > 0 ? copy : Of(entry);
-    }
 
     private ChangeExtent ExtentOfProperties(IUpdateEntry entry, Overwriting overwriting, bool wasReset)
     {
@@ -414,7 +424,8 @@ internal sealed class EntityChange
         {
             IsOnlyMarked = IsOnlyMarked,
             writesCollection = writesCollection,
-            complexValues = complexValues,
+            hasLostElements = hasLostElements,
+            collections = collections,
         };
         copy.originalRow.AddRange(originalRow);
         copy.changed.AddRange(changed.Select(rewrite));

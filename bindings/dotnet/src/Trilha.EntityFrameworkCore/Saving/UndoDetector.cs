@@ -10,15 +10,15 @@ namespace Trilha;
 /// </remarks>
 internal sealed class UndoDetector(DbContext context, TrackedEntities entities, MessageTracker tracker)
 {
-    // By entry, from StateChanging to StateChanged: whether it is a reload.
-    private readonly Dictionary<IUpdateEntry, bool> resetting = [];
+    // By entry, from StateChanging to StateChanged.
+    private readonly Dictionary<IUpdateEntry, EntityReset> resetting = [];
 
     // When the last reload began: the change of each entity that it may concern, and the number of the next message.
     private Dictionary<IUpdateEntry, EntityChange?>? changesAtReload;
     private long reloadBefore;
 
     // EF Core reports the reset of an entity with a changed complex collection twice, and puts its old values back only in the second.
-    private (IUpdateEntry? Entry, bool IsReload) justReset;
+    private (IUpdateEntry? Entry, EntityReset Reset) justReset;
 
     /// <summary>Raised when an entity has got its row's values.</summary>
     public event Action<IUpdateEntry>? Reloaded;
@@ -53,7 +53,7 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             entry.EntityState != EntityState.Detached && next is EntityState.Unchanged or EntityState.Detached;
         var isRepeated = entry == justReset.Entry && next == EntityState.Unchanged;
         if (isRepeated)
-            resetting[entry] = justReset.IsReload;
+            resetting[entry] = justReset.Reset;
         justReset = default;
         if (tracker.IsSaving || !isLeaving || isRepeated)
             return;
@@ -64,7 +64,10 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             && tracker.NextNumber == reloadBefore
             && !EntityChange.HasNewValues(entry);
         if (next == EntityState.Unchanged)
-            resetting[entry] = isReload;
+            resetting[entry] = new(
+                isReload,
+                entry.EntityState == EntityState.Modified && !tracker.IsEmpty ? EntityChange.CollectionsOf(entry) : null
+            );
         if (!(isReload ? changesAtReload![entry] is not null : EntityChange.Exists(entry)) && source is null)
             return;
 
@@ -82,14 +85,21 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         if (tracker.IsSaving || entry.EntityState == EntityState.Detached)
             return;
         tracker.Observe(entry);
-        if (entry.EntityState != EntityState.Unchanged || !resetting.Remove(entry, out var isReload))
+        if (entry.EntityState != EntityState.Unchanged || !resetting.Remove(entry, out var reset))
             return;
         changesAtReload = null;
-        justReset = (entry, isReload);
+        justReset = (entry, reset);
+        var isReload = reset.IsReload;
+        var hasLostElements = reset.Collections?.Matches(EntityChange.CollectionsOf(entry)) == false;
         if (isReload)
+        {
+            MarkLoaded(entry);
             Reloaded?.Invoke(entry);
+        }
         foreach (var row in tracker.RowsOf(entry))
         {
+            if (hasLostElements)
+                row.Change = row.Change.WithLostElements();
             if (isReload && (!row.HasFailed || HasBulkWrite))
                 row.Stored = row.Change.ExtentInRow(entry.GetCurrentValue, HasBulkWrite);
             if (row.Change.Kind != EntityState.Modified || (!isReload && row.Change.IsHeldBy(entry)))
@@ -125,6 +135,16 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         changesAtReload = null;
         Scopes.Reset();
         HasBulkWrite = false;
+    }
+
+    // EF Core forgets this if the entity was removed. It would write those values again, which looks like a soft delete.
+    private static void MarkLoaded(IUpdateEntry entry)
+    {
+        foreach (var property in entry.EntityType.GetFlattenedProperties())
+        {
+            if (!entry.IsLoaded(property) && !EntityChange.Holds(entry, property, property.Sentinel))
+                entry.ToEntityEntry().Property(property).IsLoaded = true;
+        }
     }
 
     // Added becomes Unchanged to say that a row exists already. A new child is detached when it is removed again,
@@ -179,4 +199,8 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
 
     private List<PendingMessage> WaitingOf(IUpdateEntry entry) =>
         [.. tracker.Observe(entry)?.Messages.Where(message => message.Work is null) ?? []];
+
+    /// <param name="IsReload">Whether the entity gets its row's values.</param>
+    /// <param name="Collections">Its complex collections before the reset, if a message may depend on them.</param>
+    private readonly record struct EntityReset(bool IsReload, ComplexValues? Collections);
 }

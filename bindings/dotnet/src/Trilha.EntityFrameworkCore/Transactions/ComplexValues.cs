@@ -16,12 +16,34 @@ internal sealed class ComplexValues
         if (!entry.Metadata.GetComplexProperties().Any())
             return null;
         ComplexValues copy = new();
-        copy.AddComplexProperties(entry.Metadata, entry.Entity);
+        copy.AddComplexProperties(entry.Metadata, entry.Entity, isWanted: true);
+        return copy;
+    }
+
+    /// <summary>Leaves out the values that are in no collection.</summary>
+    public static ComplexValues OfCollections(EntityEntry entry)
+    {
+        ComplexValues copy = new();
+        copy.AddComplexProperties(entry.Metadata, entry.Entity, isWanted: false);
         return copy;
     }
 
     public bool Matches(ComplexValues? other) =>
         other?.values.Count == values.Count && values.Zip(other.values, AreEqual).All(equal => equal);
+
+    public bool MatchesButForStamps(ComplexValues? other) =>
+        other?.values.Count == values.Count
+        && values
+            .Zip(other.values, (old, present) => AreEqual(old, present) || IsStamp(old, present))
+            .All(same => same);
+
+    private static bool IsStamp(
+        (IProperty? Property, object? Value) old,
+        (IProperty? Property, object? Value) present
+    ) =>
+        old.Property is { } property
+        && property == present.Property
+        && new PropertyChange(property, old.Value, present.Value).IsStamp;
 
     private static bool AreEqual(
         (IProperty? Property, object? Value) old,
@@ -30,7 +52,7 @@ internal sealed class ComplexValues
         old.Property == present.Property
         && (old.Property?.GetValueComparer().Equals(old.Value, present.Value) ?? Equals(old.Value, present.Value));
 
-    private void AddComplexProperties(ITypeBase type, object owner)
+    private void AddComplexProperties(ITypeBase type, object owner, bool isWanted)
     {
         foreach (var complex in type.GetComplexProperties().Where(complex => !complex.IsShadowProperty()))
         {
@@ -40,16 +62,17 @@ internal sealed class ComplexValues
                 IEnumerable elements when complex.IsCollection => [.. elements.OfType<object>()],
                 var single => [single],
             };
-            values.Add((null, parts?.Count));
+            if (isWanted || complex.IsCollection)
+                values.Add((null, parts?.Count));
             foreach (var part in parts ?? [])
-                AddPart(complex.ComplexType, part);
+                AddPart(complex.ComplexType, part, isWanted || complex.IsCollection);
         }
     }
 
-    private void AddPart(IComplexType type, object part)
+    private void AddPart(IComplexType type, object part, bool isWanted)
     {
-        foreach (var property in type.GetProperties().Where(property => !property.IsShadowProperty()))
+        foreach (var property in type.GetProperties().Where(property => isWanted && !property.IsShadowProperty()))
             values.Add((property, property.GetValueComparer().Snapshot(property.GetGetter().GetClrValue(part))));
-        AddComplexProperties(type, part);
+        AddComplexProperties(type, part, isWanted);
     }
 }
