@@ -178,6 +178,81 @@ for (const [name, open] of Object.entries(LIBRARIES))
         assert.deepEqual([await beside(second), await beside(key), await read(key)], [1, 2, 5]);
       });
 
+    const UPDATES: Record<string, (key: string, points: number) => string> = {
+      'a WITH before it': (key, points) =>
+        `WITH n AS (SELECT ${points} AS n) UPDATE customer SET points = (SELECT n FROM n) WHERE id = '${key}' RETURNING 1 AS value`,
+      'a WITH around it': (key, points) =>
+        `WITH done AS (UPDATE public."customer" SET points = ${points} WHERE id = '${key}' RETURNING 1 AS value) TABLE done`,
+      'a FROM': (key, points) =>
+        `UPDATE customer c SET points = v.n FROM (VALUES ('${key}', ${points})) v (id, n) WHERE c.id = v.id RETURNING 1 AS value`,
+      'a subquery': (key, points) =>
+        `UPDATE customer SET points = ${points} WHERE id IN (SELECT '${key}') RETURNING 1 AS value`,
+      'an upsert': (key, points) =>
+        `INSERT INTO customer VALUES ('${key}', ${points}) ON CONFLICT (id) DO UPDATE SET points = excluded.points RETURNING 1 AS value`,
+    };
+    for (const [form, update] of Object.entries(UPDATES))
+      for (const [where, readIn] of Object.entries<(typeof READS)[string]>({ ...READS, 'one row': (key) => read(key) }))
+        test(`under a lock, an update with ${form} loses no change of a row that was read in ${where}`, async () => {
+          const [key, second] = [await customer(), await customer()];
+          const beside = (changed: string): Promise<number> => {
+            let change: Promise<unknown> | undefined;
+            return deliver(1, async () => {
+              await value(LOCKS['an advisory lock'](randomUUID()));
+              const points = await readIn(key, second);
+              await (change ??= increment(changed));
+              await value(update(key, points + 1));
+              await value(update(key, points + 2));
+            });
+          };
+          assert.deepEqual([await beside(second), await beside(key), await read(key)], [1, 2, 5]);
+        });
+
+    test("under a lock, the handler's own changes of listed rows do not repeat its upsert", async () => {
+      const [key, second] = [await customer(), await customer()];
+      const calls = await deliver(1, async () => {
+        await value(LOCKS['an advisory lock'](key));
+        await READS['a list'](key, second);
+        await value(`SELECT next_number('${key}') AS value`);
+        await value(`DELETE FROM customer WHERE id = '${second}' RETURNING 1 AS value`);
+        for (const each of [key, second]) await value(UPDATES['an upsert'](each, 7));
+      });
+      assert.deepEqual([calls, await read(key), await read(second)], [1, 7, 7]);
+    });
+
+    test('handlers that lock something else, list the same rows and upsert one lose no update', async () => {
+      const [key, second] = [await customer(), await customer()];
+      await deliver(24, async () => {
+        await value(LOCKS['an advisory lock'](randomUUID()));
+        await value(UPDATES['an upsert'](key, (await READS['a list'](key, second)) + 1));
+      });
+      assert.equal(await read(key), 24);
+    });
+
+    if (name === 'pg')
+      test('under a lock, listed rows are checked by a key of several types, in a table with an accent', async () => {
+        await other.query(`CREATE TABLE posição (n integer, day date, code bytea, PRIMARY KEY (code, day));
+          INSERT INTO posição VALUES (0, '2027-01-01', 'a'), (0, '2027-01-02', 'b'), (0, '2027-01-01', 'b')`);
+        const first = "day = '2027-01-01' AND code = 'a'";
+        const calls = [];
+        for (const update of [
+          `UPDATE posição SET n = $1 WHERE ${first}`,
+          `UPDATE posição SET n = $1 WHERE ${first} AND n <> $1 + 1`,
+          `MERGE INTO posição USING (SELECT) one ON ${first} WHEN MATCHED THEN UPDATE SET n = $1`,
+        ])
+          for (const changed of ["code = 'b'", first]) {
+            let change: Promise<unknown> | undefined;
+            const effect = async (tx: object): Promise<void> => {
+              await value(LOCKS['an advisory lock'](randomUUID()));
+              const { rows } = await (tx as Pool).query<{ n: number }>('SELECT * FROM posição ORDER BY code');
+              await (change ??= other.query(`UPDATE posição SET n = n + 1 WHERE ${changed}`));
+              await (tx as Pool).query(update, [rows[0].n + 1]);
+            };
+            calls.push(await deliver(1, effect));
+          }
+        const stored = await value(`SELECT n AS value FROM posição WHERE ${first}`);
+        assert.deepEqual([calls, stored], [[1, 2, 1, 2, 1, 2], 9]);
+      });
+
     test('a read before the lock is checked, unless the handler reads the row again', async () => {
       const key = await customer();
       const calls = [];

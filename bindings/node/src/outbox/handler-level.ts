@@ -168,10 +168,10 @@ export class HandlerLevel {
       if (sender !== 'application') return await send();
       // Without a lock or a named level, an update after a read gets the snapshot.
       const checks = this.#level === FRESH && (this.#locked ?? this.#asked) !== undefined;
-      if (checks) this.#endOn(await this.#reads.check({ text, values }, traits, channel.query));
+      if (checks) this.#endOn(await this.#reads.checkBefore({ text, values }, traits, channel.query));
       const result = await send();
       this.#reads.note({ text, values, send }, traits, result, this.#locked === undefined);
-      if (checks) this.#endOn(await this.#reads.checkReload({ text, values }, traits));
+      if (checks) this.#endOn(await this.#reads.checkAfter({ text, values }, traits));
       return result;
     } catch (error) {
       if (this.#level === SNAPSHOT && sqlStateOf(error) === '40001' && isProvenRace(error)) this.#lose(error as Error);

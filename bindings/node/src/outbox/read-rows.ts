@@ -17,6 +17,14 @@ export interface Result {
 
 type Row = unknown[];
 
+/** A row of the table as it is now, and what an earlier result has of that table. */
+interface Match {
+  row: Row;
+  key: string;
+  part: Part;
+  positions: Map<number, number>;
+}
+
 /** What a result has of one table. */
 interface Part {
   /** The position of each column's field. */
@@ -40,10 +48,19 @@ export function comparable(value: unknown): unknown {
 const keyOf = (row: Row, key: number[], positions: Map<number, number>): string =>
   key.map((column) => String(row[positions.get(column) as number])).join('\0');
 
+function hasChanged({ row, key, part, positions }: Match): boolean {
+  const read = part.unchecked.get(key);
+  const differs = ([column, position]: [number, number]): boolean =>
+    positions.has(column) && !Object.is(read?.[position], row[positions.get(column) as number]);
+  return read !== undefined && row[1] !== true && [...part.positions].some(differs);
+}
+
 /** @internal */
 export class ReadRows {
   readonly #fields: Field[];
   readonly #rows: Row[];
+  /** Each row with its values as they came, which `pg` can send back. */
+  readonly #given = new Map<Row, Row>();
   readonly #parts = new Map<number, Part>();
 
   constructor({ fields = [], rows }: Result) {
@@ -51,7 +68,11 @@ export class ReadRows {
     // In an object, the last field of a name hides the others.
     const own = asArrays ? fields : [...new Map(fields.map((field) => [field.name, field])).values()];
     this.#fields = own;
-    this.#rows = rows.map((row) => (Array.isArray(row) ? row : own.map(({ name }) => row[name])).map(comparable));
+    for (const row of rows) {
+      const given = Array.isArray(row) ? [...row] : own.map(({ name }) => row[name]);
+      this.#given.set(given.map(comparable), given);
+    }
+    this.#rows = [...this.#given.keys()];
   }
 
   get count(): number {
@@ -67,12 +88,30 @@ export class ReadRows {
    * true for a row to leave out, and the others are the table's.
    */
   differsFrom(present: ReadRows): boolean {
-    return this.#matches(present).some(({ row, key, part, positions }) => {
-      const read = part.unchecked.get(key);
-      const differs = ([column, position]: [number, number]): boolean =>
-        positions.has(column) && !Object.is(read?.[position], row[positions.get(column) as number]);
-      return read !== undefined && row[1] !== true && [...part.positions].some(differs);
-    });
+    return this.#matches(present).some(hasChanged);
+  }
+
+  /** For each column of the table's key, its values in the rows that remain to be checked. Undefined if none remains. */
+  uncheckedKeys(table: number, key: number[]): unknown[][] | undefined {
+    const { positions, unchecked } = this.#partOf(table, key);
+    const rows = Array.from(unchecked.values(), (row) => this.#given.get(row) as Row);
+    return rows.length > 0 ? key.map((column) => rows.map((row) => row[positions.get(column) as number])) : undefined;
+  }
+
+  /** Leaves only the rows to be checked that have other values in `present`. */
+  keepChanged(table: number, present: ReadRows): void {
+    const changed = new Set(
+      this.#matches(present)
+        .filter(hasChanged)
+        .map(({ key }) => key),
+    );
+    const { unchecked } = this.#parts.get(table) as Part;
+    for (const key of unchecked.keys()) if (!changed.has(key)) unchecked.delete(key);
+  }
+
+  /** Whether the second field of `present` marks a row that remains to be checked. */
+  isMarkedIn(present: ReadRows): boolean {
+    return this.#matches(present).some(({ row, key, part }) => row[1] === true && part.unchecked.has(key));
   }
 
   /** Returns whether nothing of that table remains to be checked. */
@@ -82,7 +121,7 @@ export class ReadRows {
     return matches[0]?.part.unchecked.size === 0;
   }
 
-  #matches(present: ReadRows): { row: Row; key: string; part: Part; positions: Map<number, number> }[] {
+  #matches(present: ReadRows): Match[] {
     if (present.count === 0) return [];
     const table = (present.#fields.at(-1) as Field).tableID;
     const columns = String(present.#rows[0][0]).split(',').map(Number);

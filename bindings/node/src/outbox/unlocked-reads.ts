@@ -2,21 +2,34 @@
 // table, what it has read of that table without a lock is compared with the table's present rows, which are then locked.
 //
 // A plain read of one row is repeated. The rows of a list or a join are found by their primary key, among those that
-// the UPDATE will change, so a change of another listed row is no lost race.
+// the UPDATE will change, so a change of another listed row is no lost race. If the statement's text does not show which
+// those are, as for an upsert or a subquery, all listed rows are locked, and it must leave the changed ones alone.
 import { TrilhaError } from '../foundation/errors.js';
 import type { Queries, Values } from './database.js';
 import { ReadRows, type Result, comparable } from './read-rows.js';
 import { codeOf } from './sql-text.js';
 import type { Traits } from './statement-traits.js';
-import { type Targets, reloadedBy, targetsOf } from './update-targets.js';
+import { type Targets, reloadedBy, tablesUpdatedBy, targetsOf } from './update-targets.js';
 
 const ONE_TABLE = /^\s*select\b(?:(?!\bfrom\b)[^])*\bfrom\b[^,]*?\bwhere\b/;
 /** What cannot be locked, or may give another result for the same row. */
 const NOT_REPEATABLE =
   /;|\b(?:distinct|group|having|union|intersect|except|join|current_\w+|localtime\w*)\b|\bselect\b[^]*\bselect\b|\b(?!(?:in|any|where|and|or|not)\b)\w+\s*\(/;
-const UPDATE = /^\s*(?:update|insert)\b/;
 /** The only transaction in progress whose row a query can see is its own. */
 const IS_OWN = `pg_catalog.pg_xact_status((pg_catalog.pg_current_xact_id()::text::int8 - pg_catalog.age(xmin))::text::xid8) = 'in progress' AS trilha_own`;
+
+const KEY_COLUMNS = `SELECT c.conrelid::text AS table_id, a.attnum::text AS id, pg_catalog.quote_ident(a.attname) AS name
+  FROM pg_catalog.pg_constraint c JOIN pg_catalog.pg_attribute a ON a.attrelid = c.conrelid AND a.attnum = ANY (c.conkey)
+  WHERE c.conrelid = pg_catalog.to_regclass($1::text) AND c.contype = 'p' ORDER BY pg_catalog.array_position(c.conkey, a.attnum)`;
+
+interface PrimaryKey {
+  /** As a statement spells it. */
+  table: string;
+  tableId: number;
+  /** None if the table has no primary key. */
+  columns: number[];
+  names: string[];
+}
 
 interface Sent {
   text: string;
@@ -74,6 +87,21 @@ async function anyDiffers(reads: Read[], present: ReadRows, targets: Targets): P
   return false;
 }
 
+async function primaryKeyOf(table: string, query: Queries['query']): Promise<PrimaryKey> {
+  const rows = await query(KEY_COLUMNS, [table]);
+  const [columns, names] = [rows.map(({ id }) => Number(id)), rows.map(({ name }) => name as string)];
+  return { table, tableId: Number(rows.at(0)?.table_id), columns, names };
+}
+
+/** Locks the rows of the read that remain to be checked, in an order that all handlers share. Undefined if none remains. */
+async function uncheckedRows(read: Read, key: PrimaryKey, own?: string): Promise<ReadRows | undefined> {
+  const { table, tableId, columns, names } = key;
+  const values = columns.length > 0 ? read.rows.uncheckedKeys(tableId, columns) : undefined;
+  const where = names.map((name, i) => `${name} = ANY ($${i + 1})`).join(' AND ');
+  const from = `${table} WHERE ${where} ORDER BY ${names.join(', ')} FOR NO KEY UPDATE`;
+  return values && (await presentRows(read, { table, from, values }, own));
+}
+
 function lostRace(table: string): Error {
   const message = `another transaction changed a row of ${table} between the handler's read and its update`;
   return new TrilhaError({
@@ -90,6 +118,9 @@ export class UnlockedReads {
   #reads: Read[] = [];
   /** Those that came before the first lock. */
   #early: Read[] = [];
+  /** Those whose unchecked rows the running statement must not update. */
+  #outdated: { read: Read; key: PrimaryKey; table: string }[] = [];
+  readonly #keys = new Map<string, PrimaryKey>();
 
   /** Call it after a statement. A read before the first lock counts until the handler repeats it, or locks its table's rows. */
   note(query: Query, { leaves, scans, locks = [] }: Traits, result: unknown, beforeLock: boolean): void {
@@ -110,34 +141,66 @@ export class UnlockedReads {
   }
 
   /** Call it before a statement. Returns a lost race, if a row that the statement may update has changed since its read. */
-  async check(
-    { text, values }: Sent,
-    { overwrites, scans, inserts }: Traits,
-    query: Queries['query'],
-  ): Promise<Error | undefined> {
-    if (this.#reads.length === 0 || !overwrites || !UPDATE.test(codeOf(text))) return undefined;
-    const table = inserts[0] ?? scans[0];
+  async checkBefore(statement: Sent, { overwrites }: Traits, query: Queries['query']): Promise<Error | undefined> {
+    this.#outdated = [];
+    if (this.#reads.length === 0 || !overwrites) return undefined;
     this.#reads = this.#reads.filter(({ tables }) => tables.size > 0);
-    const byKey: Read[] = [];
-    for (const read of this.#reads.filter(({ tables }) => tables.has(table))) {
-      const differs = isRepeatable(read) ? await repeatDiffers(read, query) : undefined;
-      if (differs) return lostRace(table);
-      if (differs === undefined) byKey.push(read);
-      else read.tables.delete(table);
-    }
-    const targets = byKey.length > 0 ? targetsOf(text, values) : undefined;
-    if (targets === undefined) return undefined;
-    const present = await presentRows(byKey[0], targets);
-    if (await anyDiffers(byKey, present, targets)) return lostRace(table);
-    for (const read of byKey) if (read.rows.markChecked(present)) read.tables.delete(table);
+    for (const [spelled, table] of tablesUpdatedBy(statement.text))
+      if (await this.#hasLostRace(statement, spelled, table, query)) return lostRace(table);
     return undefined;
   }
 
+  /** Call it after note(). */
+  async checkAfter(statement: Sent, traits: Traits): Promise<Error | undefined> {
+    for (const { read, key, table } of this.#outdated) {
+      const present = await uncheckedRows(read, key, IS_OWN);
+      if (present !== undefined && read.rows.isMarkedIn(present)) return lostRace(table);
+    }
+    return await this.#checkReload(statement, traits);
+  }
+
+  async #hasLostRace(
+    { text, values }: Sent,
+    spelled: string,
+    table: string,
+    query: Queries['query'],
+  ): Promise<boolean> {
+    const byKey: Read[] = [];
+    for (const read of this.#reads.filter(({ tables }) => tables.has(table))) {
+      const differs = isRepeatable(read) ? await repeatDiffers(read, query) : undefined;
+      if (differs) return true;
+      if (differs === undefined) byKey.push(read);
+      else read.tables.delete(table);
+    }
+    if (byKey.length === 0) return false;
+    const targets = targetsOf(text, values);
+    if (targets === undefined) {
+      const key = this.#keys.get(spelled) ?? (await primaryKeyOf(spelled, query));
+      this.#keys.set(spelled, key);
+      for (const read of byKey) await this.#findOutdated(read, key, table);
+      return false;
+    }
+    const present = await presentRows(byKey[0], targets);
+    if (await anyDiffers(byKey, present, targets)) return true;
+    for (const read of byKey) if (read.rows.markChecked(present)) read.tables.delete(table);
+    return false;
+  }
+
+  /** The second query leaves out the handler's own changes. */
+  async #findOutdated(read: Read, key: PrimaryKey, table: string): Promise<void> {
+    for (const own of [undefined, IS_OWN]) {
+      const present = await uncheckedRows(read, key, own);
+      if (present === undefined) return;
+      read.rows.keepChanged(key.tableId, present);
+    }
+    this.#outdated.push({ read, key, table });
+  }
+
   /**
-   * Call it after note(). TypeORM's save() loads its rows again, and sends no UPDATE if they already have the new values,
-   * as when another transaction has added the same amount.
+   * TypeORM's save() loads its rows again, and sends no UPDATE if they already have the new values, as when another
+   * transaction has added the same amount.
    */
-  async checkReload(query: Sent, { leaves, scans: [table] }: Traits): Promise<Error | undefined> {
+  async #checkReload(query: Sent, { leaves, scans: [table] }: Traits): Promise<Error | undefined> {
     const targets = leaves === 'nothing' ? reloadedBy(query.text, query.values) : undefined;
     const earlier = targets ? this.#reads.filter((read) => read.tables.has(table) && !isSame(read, query)) : [];
     if (targets === undefined || earlier.length === 0) return undefined;

@@ -1,8 +1,16 @@
 // Reads from the text of a PostgreSQL statement which rows the handler is about to change.
-import { codeOf } from './sql-text.js';
+import { codeOf, remembering } from './sql-text.js';
 import { traitsOf } from './statement-traits.js';
 
-const UPDATE = /^\s*update\s+((?:only\s+)?([\w.]+)[\w\s]*?)\bset\b(.*?)(\bwhere\b.*?)?(?:\breturning\b[^;]*)?[;\s]*$/ds;
+const TABLE = String.raw`(?:only\s+)?([\w.\P{ASCII}]+)`;
+const UPDATE = new RegExp(
+  String.raw`^\s*update\s+(${TABLE}[\w\s]*?)\bset\b(.*?)(\bwhere\b.*?)?(?:\breturning\b[^;]*)?[;\s]*$`,
+  'dsu',
+);
+const UPDATED = new RegExp(
+  String.raw`\b(?:update(?!\s+set\b)|merge\s+into|insert\s+into(?=[^;]*\bdo\s+update\b))\s+${TABLE}`,
+  'dgu',
+);
 const TYPEORM_RELOAD = /^SELECT "[^"]+"\."[^"]+" AS "[^()]* FROM (((?:"[^"]+"\.)?"[^"]+") "[^"]+" WHERE [^;]*)$/;
 const PARAMETER = /\$(\d+)/g;
 
@@ -14,6 +22,12 @@ export interface Targets {
   from: string;
   values: readonly unknown[];
 }
+
+/** @internal The tables whose rows it may update, each as the statement spells it and as Traits names it. */
+export const tablesUpdatedBy = remembering((text): ReadonlyMap<string, string> => {
+  const spelled = Array.from(codeOf(text).matchAll(UPDATED), ({ indices }) => text.slice(...(indices?.[1] ?? [])));
+  return new Map(spelled.map((table) => [table, traitsOf(`FROM ${table}`).scans[0]]));
+});
 
 /** With spaces for what is in parentheses. */
 function outermost(code: string): string {
