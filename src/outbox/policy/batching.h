@@ -1,7 +1,7 @@
 /* policy/batching: when a worker postpones its settlements and claims, so that each carries many lanes.
  *
  * Handlers finish one by one. While a long queue waits for them, replacing each finished lane at once would cost the
- * database three statements for a few lanes, and start no handler sooner (docs/adr/0143).
+ * database three statements for a few lanes, and start no handler sooner (docs/adr/0027).
  *
  * It does no I/O and reads no clock. Times are monotonic. One thread owns it. */
 #ifndef TRILHA_POLICY_BATCHING_H

@@ -1,4 +1,4 @@
-/* relay/crashes: counts crashes, and logs the rests and pauses that they cause (docs/adr/0126).
+/* relay/crashes: counts crashes, and logs the rests and pauses that they cause (docs/adr/0106).
  *
  * A crash is noticed when a lease expires, or when its owner is proved dead (takeover.c). Both end in one statement,
  * so the consequences are the same. */

@@ -1,5 +1,5 @@
 /* The lanes that transports are sending, of all relays in this process. The log needs the id of a message's outbox,
- * which the released trilha_envelope cannot carry, so it looks the message up here (docs/adr/0082).
+ * which is no part of the public trilha_envelope, so it looks the message up here.
  *
  * One mutex guards the list and the lanes' links, and no other lock is taken under it. Lanes are borrowed: a worker
  * adds one before it calls the transport, and whichever thread finishes the sending removes it. In between, nothing
