@@ -223,10 +223,221 @@ public class PartlyTrackedTests
         await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
     }
 
+    [Theory, EveryCase]
+    public async Task A_complex_collections_change_keeps_its_event_through_a_rollback(bool adds)
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        await using (await db.Database.BeginTransactionAsync())
+        {
+            if (adds)
+                folder.Labels.Add(new() { Text = "urgent" });
+            else
+                folder.Labels[0].Text = "urgent";
+            folder.Raise(new Exported("urgent"));
+        }
+        await db.SaveChangesAsync();
+        Assert.Contains("urgent", app.Database.Query("SELECT Labels FROM Folders").Single());
+        Assert.Single(Messages(app));
+    }
+
+    [Fact]
+    public async Task A_complex_collection_that_is_overwritten_beside_another_change_fails_the_save()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Name = "renamed";
+        folder.Raise(new Exported(folder.Labels[0].Text = "urgent"));
+        app.Database.Query("CREATE TRIGGER busy BEFORE UPDATE ON Folders BEGIN SELECT RAISE(ABORT, 'busy'); END");
+        await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        app.Database.Query("DROP TRIGGER busy");
+        folder.Labels[0].Text = "failed";
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        Assert.Empty(Messages(app));
+    }
+
+    [Fact]
+    public async Task A_roots_event_is_refused_if_Attach_takes_back_its_childs_element()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        var cabinet = db.Add(new Cabinet { Id = 1, Folders = [folder] }).Entity;
+        await db.SaveChangesAsync();
+        folder.Name = "renamed";
+        cabinet.Raise(new Exported(folder.Labels[0].Text = "urgent"));
+        db.ChangeTracker.DetectChanges();
+        db.Attach(folder);
+        db.Update(folder);
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        Assert.Empty(Messages(app));
+    }
+
+    [Theory, EveryCase]
+    public async Task Attach_is_refused_if_it_takes_back_an_element_of_one_of_two_changed_collections(bool adds)
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        db.Add(
+            new Binder
+            {
+                Id = 1,
+                Labels = [new()],
+                Tags = [new()],
+            }
+        );
+        await db.SaveChangesAsync();
+        db = app.Get<FilesDb>();
+        var binder = db.Set<Binder>().Single();
+        binder.Raise(new Exported(binder.Labels[0].Text = "urgent"));
+        if (adds)
+            binder.Tags.Add(new() { Text = "new" });
+        else
+            binder.Tags[0].Text = "new";
+        db.ChangeTracker.DetectChanges();
+        db.Attach(binder);
+        db.Update(binder);
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        Assert.Empty(Messages(app));
+    }
+
+    [Fact]
+    public async Task A_plain_keys_message_is_refused_if_Attach_takes_back_an_element()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Name = "renamed";
+        db.Enqueue(new Exported(folder.Labels[0].Text = "urgent"), new AggregateKey("Folders", "1"));
+        db.ChangeTracker.DetectChanges();
+        db.Attach(folder);
+        db.Update(folder);
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        Assert.Empty(Messages(app));
+    }
+
+    [Fact]
+    public async Task A_save_that_leaves_out_an_attached_collections_new_element_is_refused()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Labels.Add(new() { Text = "urgent" });
+        folder.Raise(new Exported("urgent"));
+        db.ChangeTracker.DetectChanges();
+        db.Attach(folder);
+        folder.Name = "renamed";
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        Assert.Empty(Messages(app));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_reset_complex_collection_keeps_its_message_if_own_SQL_has_stored_it(
+        Store store,
+        Reset how,
+        bool stores,
+        bool async
+    )
+    {
+        await using var app = Create(store);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Raise(new Exported(folder.Labels[0].Text = "urgent"));
+        if (stores)
+            app.Database.Query("""UPDATE "Folders" SET "Labels" = '[{"Text":"urgent"}]' """);
+        ResetFolder(db, folder, how);
+        await db.Save(async);
+        Assert.Equal(stores ? 1 : 0, Messages(app).Count);
+    }
+
+    [Theory, EveryCase]
+    public async Task Own_SQL_that_has_stored_only_a_part_beside_a_complex_collection_fails_the_save(bool storesName)
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Name = "renamed";
+        folder.Raise(new Exported(folder.Labels[0].Text = "urgent"));
+        if (storesName)
+            db.Folders.ExecuteUpdate(set => set.SetProperty(each => each.Name, folder.Name));
+        else
+            db.Folders.ExecuteUpdate(set => set.SetProperty(each => each.Labels, folder.Labels));
+        ResetFolder(db, folder, Reset.Unchanged);
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+    }
+
+    [Fact]
+    public async Task A_reset_collection_whose_change_is_only_a_stamp_does_not_pass_for_stored()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Labels[0].At = DateTime.UtcNow;
+        await db.SaveChangesAsync();
+        folder.Labels[0].At = DateTime.UtcNow.AddSeconds(5);
+        folder.Raise(new Exported("given up"));
+        ResetFolder(db, folder, Reset.Unchanged);
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+    }
+
+    [Theory, EveryCase]
+    public async Task A_reset_drops_the_message_of_a_change_whose_collection_Update_has_only_marked(bool reloads)
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Raise(new Exported(folder.Name = "given up"));
+        db.Update(folder);
+        ResetFolder(db, folder, reloads ? Reset.Reload : Reset.Unchanged);
+        await db.SaveChangesAsync();
+        Assert.Empty(Messages(app));
+    }
+
+    [Fact]
+    public async Task A_handler_loses_no_update_that_it_has_read_by_a_column_that_is_not_loaded()
+    {
+        await using var app = Create(Store.Postgres);
+        await HandleAsync(app, db =>
+        {
+            var title = db.Scans.Where(each => each.Text == "stored").Select(each => each.Title).Single();
+            if (app.Calls.Count == 1)
+                app.Database.Query("""UPDATE "Scans" SET "Title" = 'theirs'""");
+            db.Scans.Single().Title = $"{title}, mine";
+        });
+        Assert.Equal(["theirs, mine"], app.Database.Query("""SELECT "Title" FROM "Scans" """));
+    }
+
+    [Fact]
+    public async Task A_merged_conflict_replaces_its_message_although_a_value_was_not_loaded()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var scan = db.Scans.Single();
+        scan.Raise(new Exported(scan.Title = "mine"));
+        // Stands for a conflict, because Scan has no concurrency token.
+        app.Database.Query("UPDATE Scans SET Title = 'theirs'");
+        app.Database.Query("CREATE TRIGGER busy BEFORE UPDATE ON Scans BEGIN SELECT RAISE(ABORT, 'busy'); END");
+        await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        app.Database.Query("DROP TRIGGER busy");
+        var entry = db.Entry(scan);
+        entry.OriginalValues.SetValues(entry.GetDatabaseValues()!);
+        scan.Raise(new Exported(scan.Title = "merged"));
+        await db.SaveChangesAsync();
+        Assert.Equal(["stored"], Texts(app));
+        Assert.Single(Messages(app));
+    }
+
     private static void ResetFolder(FilesDb db, Reset how)
     {
         var folder = db.Folders.Single();
         folder.Labels[0].Text = "given up";
+        ResetFolder(db, folder, how);
+    }
+
+    private static void ResetFolder(FilesDb db, Folder folder, Reset how)
+    {
         db.ChangeTracker.DetectChanges();
         if (how == Reset.Reload)
             db.Entry(folder).Reload();
@@ -296,6 +507,19 @@ public class PartlyTrackedTests
         public List<Scan> Scans { get; set; } = [];
     }
 
+    private sealed class Cabinet : Entity
+    {
+        public int Id { get; set; }
+        public List<Folder> Folders { get; set; } = [];
+    }
+
+    private sealed class Binder : Entity
+    {
+        public int Id { get; set; }
+        public List<Label> Labels { get; set; } = [];
+        public List<Label> Tags { get; set; } = [];
+    }
+
     private sealed class Stamp
     {
         public string By { get; set; } = "";
@@ -326,6 +550,10 @@ public class PartlyTrackedTests
             modelBuilder.Entity<Folder>().ComplexCollection(each => each.Labels).ToJson();
             modelBuilder.Entity<Folder>().ComplexProperty(each => each.Stamp);
             modelBuilder.Entity<Scan>().Property(each => each.Text).Metadata.IsAutoLoaded = false;
+            modelBuilder.Entity<Scan>().HasIndex(each => each.Text).IsUnique();
+            modelBuilder.Entity<Cabinet>();
+            modelBuilder.Entity<Binder>().ComplexCollection(each => each.Labels).ToJson();
+            modelBuilder.Entity<Binder>().ComplexCollection(each => each.Tags).ToJson();
         }
     }
 }

@@ -200,6 +200,9 @@ internal sealed class EarlierReads
                 || !identity.Concat(properties).All(each => Has(entry.EntityType, each))
             )
                 return false;
+            // The entity does not show whether it is the row that was read.
+            if (Array.Exists(identity, each => !each.IsAutoLoaded))
+                return true;
             return firstReads.TryGetValue(new(identity, entry.GetCurrentValue), out var read)
                 ? IsComputed || !read.Rows.Contains(new(properties, entry.GetCurrentValue))
                 : IsPartial;

@@ -34,7 +34,6 @@ internal sealed class EntityChange
     private readonly List<PropertyChange> changed = [];
     private readonly List<(IProperty Property, object? Value)> originalRow = [];
     private readonly IEntityType type;
-    private bool writesCollection;
     private bool hasLostElements;
 
     // Set if the entity has a complex collection. EF Core may not have detected its change yet.
@@ -48,9 +47,12 @@ internal sealed class EntityChange
     /// <summary>Whether its properties were only marked as modified, as by Update(), so that their old values are unknown.</summary>
     public bool IsOnlyMarked { get; private set; }
 
+    /// <summary>Whether EF Core has detected a change of a complex collection, or marked one.</summary>
+    public bool WritesCollection { get; private set; }
+
     /// <summary>Whether it only raises a version or notes a time, as a root does whose children hold the work.</summary>
     public bool IsOnlyStamps =>
-        Kind == EntityState.Modified && !writesCollection && changed.TrueForAll(each => each.IsStamp);
+        Kind == EntityState.Modified && !WritesCollection && changed.TrueForAll(each => each.IsStamp);
 
     /// <summary>Whether it has no new value. EF Core removes the marks of Update() before it reports a change to Unchanged.</summary>
     public bool HasNoNewValue =>
@@ -73,14 +75,12 @@ internal sealed class EntityChange
         {
             var original = entry.GetOriginalValue(property);
             change.originalRow.Add((property, original));
-            if (change.Kind == EntityState.Modified && !Holds(entry, property, original) && IsSetByCode(property))
+            if (change.Kind == EntityState.Modified && HasNewValue(entry, property) && IsSetByCode(property))
                 change.changed.Add(new(property, original, Copy(entry, property)));
         }
         if (change.Kind == EntityState.Deleted)
             return change;
-        change.writesCollection = entry
-            .EntityType.GetFlattenedComplexProperties()
-            .Any(complex => complex.IsCollection && entry.IsModified(complex));
+        change.WritesCollection = HasModifiedCollection(entry);
         change.collections = CollectionsOf(entry);
         if (wasMarked || change.changed.TrueForAll(each => each.IsStamp))
             change.AddMarked(entry);
@@ -127,17 +127,22 @@ internal sealed class EntityChange
         IsWritten(entry) && (!entry.EntityType.IsOwned() || AltersRow(entry));
 
     /// <summary>Whether it has a complex collection, whose changes show in no property.</summary>
-    public static bool HasCollection(IUpdateEntry entry) =>
-        entry.EntityType.GetFlattenedComplexProperties().Any(complex => complex.IsCollection);
+    public static bool HasCollection(IUpdateEntry entry) => CollectionPropertiesOf(entry).Any();
+
+    public static IEnumerable<IComplexProperty> CollectionPropertiesOf(IUpdateEntry entry) =>
+        entry.EntityType.GetFlattenedComplexProperties().Where(complex => complex.IsCollection);
 
     public static ComplexValues? CollectionsOf(IUpdateEntry entry) =>
-        HasCollection(entry) ? ComplexValues.OfCollections(entry.ToEntityEntry()) : null;
+        HasCollection(entry) ? ComplexValues.OfCollections(entry.EntityType, TrackedEntities.EntityOf(entry)) : null;
 
     public static bool HasNewValues(IUpdateEntry entry) =>
         entry.EntityType.GetFlattenedProperties().Any(property => HasNewValue(entry, property));
 
+    /// <summary>A property that is not loaded may have got the row's value as its original, without having a value of its own.</summary>
     public static bool HasNewValue(IUpdateEntry entry, IProperty property) =>
-        entry.CanHaveOriginalValue(property) && !Holds(entry, property, entry.GetOriginalValue(property));
+        entry.CanHaveOriginalValue(property)
+        && !Holds(entry, property, entry.GetOriginalValue(property))
+        && (entry.IsLoaded(property) || !Holds(entry, property, property.Sentinel));
 
     public static bool Holds(IUpdateEntry entry, IProperty property, object? value) =>
         property.GetValueComparer().Equals(entry.GetCurrentValue(property), value);
@@ -162,7 +167,7 @@ internal sealed class EntityChange
         EntityChange copy = new(entry.EntityType, Kind)
         {
             IsOnlyMarked = IsOnlyMarked,
-            writesCollection = writesCollection,
+            WritesCollection = WritesCollection,
             hasLostElements = hasLostElements,
         };
         copy.originalRow.AddRange(originalRow.Select(each => (Find(each.Property)!, each.Value)));
@@ -191,6 +196,7 @@ internal sealed class EntityChange
         );
         if (!isReset)
             copy.changed.RemoveAll(each => Holds(entry, each.Property, each.Before));
+        copy.WritesCollection |= HasModifiedCollection(entry);
         copy.collections = CollectionsOf(entry);
         return copy.changed.Count > 0 ? copy : Of(entry);
     }
@@ -225,11 +231,13 @@ internal sealed class EntityChange
             );
     }
 
-    /// <summary>A reset has put back the old values of a complex collection's elements, as even Attach() does.</summary>
-    public EntityChange WithLostElements()
+    /// <summary>A reset has met a changed complex collection.</summary>
+    /// <param name="mayHaveLostElements">Whether it may have put back the old values of elements, as even Attach() does.</param>
+    public EntityChange WithResetCollection(bool mayHaveLostElements)
     {
         var copy = Rewritten(each => each);
-        copy.writesCollection = copy.hasLostElements = true;
+        copy.WritesCollection = true;
+        copy.hasLostElements |= mayHaveLostElements;
         return copy;
     }
 
@@ -245,10 +253,11 @@ internal sealed class EntityChange
         var extent = ExtentOfProperties(entry, overwriting, wasReset);
         if (extent < ChangeExtent.Whole)
             return extent;
-        var mayBeOverwritten = overwriting != Overwriting.Continues && (writesCollection || IsOnlyStamps);
-        return hasLostElements || (mayBeOverwritten && collections?.MatchesButForStamps(CollectionsOf(entry)) == false)
-            ? ChangeExtent.Part
-            : extent;
+        var mayBeOverwritten = overwriting != Overwriting.Continues && (WritesCollection || IsOnlyStamps);
+        var isLacking =
+            LacksCollectionIn(entry)
+            || (mayBeOverwritten && collections?.MatchesButForStamps(CollectionsOf(entry)) == false);
+        return isLacking ? ChangeExtent.Part : extent;
     }
 
     /// <summary>How much of it the row has in the database, where the application may have stored it with its own SQL.</summary>
@@ -280,6 +289,20 @@ internal sealed class EntityChange
             each.Property.IsAutoLoaded ? Has(each.Property, each.Before) : !hasBulkWrite && !IsStored(each);
     }
 
+    /// <summary>Corrects the result of <see cref="ExtentInRow"/> by the row's complex collections.</summary>
+    public ChangeExtent ExtentWithCollections(ChangeExtent ofProperties, ComplexValues stored, bool hasBulkWrite)
+    {
+        if (collections?.MatchesButForStamps(stored) != true)
+            return ofProperties == ChangeExtent.Nothing ? ofProperties : ChangeExtent.Part;
+        // A stamp may be the whole change, or another attempt's.
+        if (!collections.Matches(stored))
+            return ChangeExtent.Part;
+        if (changed.TrueForAll(each => each.IsStamp))
+            return ChangeExtent.Whole;
+        // Update() also marks collections that have no change, so equal ones prove no write.
+        return ofProperties == ChangeExtent.Nothing && hasBulkWrite ? ChangeExtent.Part : ofProperties;
+    }
+
     /// <summary>Whether the row is written with the same values again, or with the same increments.</summary>
     public bool IsRepeatedIn(IUpdateEntry copy, bool isSameObject) =>
         copy.EntityState == Kind
@@ -301,9 +324,9 @@ internal sealed class EntityChange
         : IsOnlyStamps || changed.Count == 0 ? WritesWholeRow(entry)
         : changed.Exists(each => each.IsHeldBy(entry) && each.IsWrittenBy(entry));
 
-    /// <summary>Whether the entity writes each of its properties, with whatever value.</summary>
+    /// <summary>Whether the entity writes each of its properties, with whatever value, and its collections.</summary>
     public bool IsRewrittenBy(IUpdateEntry entry) =>
-        IsWritten(entry) && changed.TrueForAll(each => each.IsWrittenBy(entry));
+        IsWritten(entry) && changed.TrueForAll(each => each.IsWrittenBy(entry)) && !LacksCollectionIn(entry);
 
     /// <summary>Whether a fresh copy writes one of its values again, or recomputes one that someone else has changed.</summary>
     public bool MayBeRepeatedIn(IUpdateEntry copy) =>
@@ -348,8 +371,16 @@ internal sealed class EntityChange
     private static bool IsWrittenByUpdate(IUpdateEntry entry, IProperty property) =>
         IsSetByCode(property) && entry.IsLoaded(property);
 
+    private static bool HasModifiedCollection(IUpdateEntry entry) =>
+        CollectionPropertiesOf(entry).Any(entry.IsModified);
+
     private static EntityState KindOf(IUpdateEntry entry) =>
         IsWritten(entry) ? entry.EntityState : EntityState.Modified;
+
+    // After Attach(), an added element stays in its collection, but only Update() has EF Core write it.
+    private bool LacksCollectionIn(IUpdateEntry entry) =>
+        hasLostElements
+        || (WritesCollection && entry.EntityState == EntityState.Modified && !HasModifiedCollection(entry));
 
     private ChangeExtent ExtentOfProperties(IUpdateEntry entry, Overwriting overwriting, bool wasReset)
     {
@@ -423,7 +454,7 @@ internal sealed class EntityChange
         EntityChange copy = new(type, Kind)
         {
             IsOnlyMarked = IsOnlyMarked,
-            writesCollection = writesCollection,
+            WritesCollection = WritesCollection,
             hasLostElements = hasLostElements,
             collections = collections,
         };

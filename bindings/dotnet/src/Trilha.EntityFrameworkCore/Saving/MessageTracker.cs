@@ -296,7 +296,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
     {
         if (!messages.Exists(IsConcerned))
             return;
-        entities.TrackNewChildren();
+        entities.DetectHiddenChanges();
         var concerned = messages.FindAll(IsConcerned);
         Fail(concerned, message => message.MoveTo(stateOf(message)));
         // The application's own SQL has rolled back too.

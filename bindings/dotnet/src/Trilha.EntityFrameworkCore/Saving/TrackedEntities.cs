@@ -93,14 +93,16 @@ internal sealed class TrackedEntities(DbContext context)
 
     public void DetectChanges() => detector.DetectChanges(states);
 
-    /// <summary>Detects changes if an entity holds an untracked one, and the next save would find that.</summary>
-    public void TrackNewChildren()
+    /// <summary>Detects changes if the next save could find one that no property shows: a new child, or one in a complex collection.</summary>
+    public void DetectHiddenChanges()
     {
         try
         {
             if (
                 context.ChangeTracker.AutoDetectChangesEnabled
-                && states.Entries.Any(entry => UntrackedEntities.AnyHeldBy(entry, this))
+                && states.Entries.Any(entry =>
+                    EntityChange.HasCollection(entry) || UntrackedEntities.AnyHeldBy(entry, this)
+                )
             )
                 DetectChanges();
         }

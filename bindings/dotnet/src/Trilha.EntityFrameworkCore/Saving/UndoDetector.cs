@@ -53,7 +53,7 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             entry.EntityState != EntityState.Detached && next is EntityState.Unchanged or EntityState.Detached;
         var isRepeated = entry == justReset.Entry && next == EntityState.Unchanged;
         if (isRepeated)
-            resetting[entry] = justReset.Reset;
+            resetting[entry] = justReset.Reset with { HasChangedCollection = true };
         justReset = default;
         if (tracker.IsSaving || !isLeaving || isRepeated)
             return;
@@ -66,7 +66,7 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         if (next == EntityState.Unchanged)
             resetting[entry] = new(
                 isReload,
-                entry.EntityState == EntityState.Modified && !tracker.IsEmpty ? EntityChange.CollectionsOf(entry) : null
+                entry.EntityState == EntityState.Modified ? EntityChange.CollectionsOf(entry) : null
             );
         if (!(isReload ? changesAtReload![entry] is not null : EntityChange.Exists(entry)) && source is null)
             return;
@@ -90,7 +90,6 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         changesAtReload = null;
         justReset = (entry, reset);
         var isReload = reset.IsReload;
-        var hasLostElements = reset.Collections?.Matches(EntityChange.CollectionsOf(entry)) == false;
         if (isReload)
         {
             MarkLoaded(entry);
@@ -98,10 +97,15 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         }
         foreach (var row in tracker.RowsOf(entry))
         {
-            if (hasLostElements)
-                row.Change = row.Change.WithLostElements();
+            var mayHaveLostElements = reset.MayHaveLostElementsOf(entry);
+            // A reload itself changes every collection.
+            if (mayHaveLostElements || (reset.HasChangedCollection && !isReload))
+                row.Change = row.Change.WithResetCollection(mayHaveLostElements);
+            // A reload leaves out complex collections, so the next save reads the row.
             if (isReload && (!row.HasFailed || HasBulkWrite))
-                row.Stored = row.Change.ExtentInRow(entry.GetCurrentValue, HasBulkWrite);
+                row.Stored = row.Change.WritesCollection
+                    ? null
+                    : row.Change.ExtentInRow(entry.GetCurrentValue, HasBulkWrite);
             if (row.Change.Kind != EntityState.Modified || (!isReload && row.Change.IsHeldBy(entry)))
                 continue;
             row.IsUndone = true;
@@ -122,9 +126,19 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             var stored = async
                 ? await entry.GetDatabaseValuesAsync(cancellationToken).ConfigureAwait(false)
                 : entry.GetDatabaseValues();
+            var collections =
+                stored is not null && rows.Any(row => row.Change.WritesCollection)
+                    ? await StoredCollections.ReadAsync(rows.Key, async, cancellationToken).ConfigureAwait(false)
+                    : null;
             tracker.IsSaving = false;
             foreach (var row in rows)
-                row.Stored = row.Change.ExtentInRow(stored is null ? null : property => stored[property], HasBulkWrite);
+            {
+                var extent = row.Change.ExtentInRow(stored is null ? null : property => stored[property], HasBulkWrite);
+                row.Stored =
+                    collections is not null && row.Change.WritesCollection
+                        ? row.Change.ExtentWithCollections(extent, collections, HasBulkWrite)
+                        : extent;
+            }
         }
     }
 
@@ -201,6 +215,14 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
         [.. tracker.Observe(entry)?.Messages.Where(message => message.Work is null) ?? []];
 
     /// <param name="IsReload">Whether the entity gets its row's values.</param>
-    /// <param name="Collections">Its complex collections before the reset, if a message may depend on them.</param>
-    private readonly record struct EntityReset(bool IsReload, ComplexValues? Collections);
+    /// <param name="Collections">Its complex collections at the first report, if it was modified.</param>
+    private readonly record struct EntityReset(bool IsReload, ComplexValues? Collections)
+    {
+        public bool HasChangedCollection { get; init; }
+
+        // If several collections have changed, EF Core puts old values back even before its first report.
+        public bool MayHaveLostElementsOf(IUpdateEntry entry) =>
+            (HasChangedCollection && !IsReload && EntityChange.CollectionPropertiesOf(entry).Count() > 1)
+            || Collections?.Matches(EntityChange.CollectionsOf(entry)) == false;
+    }
 }

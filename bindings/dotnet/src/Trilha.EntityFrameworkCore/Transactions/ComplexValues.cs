@@ -21,10 +21,10 @@ internal sealed class ComplexValues
     }
 
     /// <summary>Leaves out the values that are in no collection.</summary>
-    public static ComplexValues OfCollections(EntityEntry entry)
+    public static ComplexValues OfCollections(IEntityType type, object entity)
     {
         ComplexValues copy = new();
-        copy.AddComplexProperties(entry.Metadata, entry.Entity, isWanted: false);
+        copy.AddComplexProperties(type, entity, isWanted: false);
         return copy;
     }
 
