@@ -276,7 +276,10 @@ public class PartlyTrackedTests
     }
 
     [Theory, EveryCase]
-    public async Task Attach_is_refused_if_it_takes_back_an_element_of_one_of_two_changed_collections(bool adds)
+    public async Task Update_stores_two_changed_collections_unless_Attach_has_taken_an_element_back(
+        bool adds,
+        bool attaches
+    )
     {
         await using var app = Create(Store.Sqlite);
         var db = app.Get<FilesDb>();
@@ -297,10 +300,12 @@ public class PartlyTrackedTests
         else
             binder.Tags[0].Text = "new";
         db.ChangeTracker.DetectChanges();
-        db.Attach(binder);
+        if (attaches)
+            db.Attach(binder);
         db.Update(binder);
-        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
-        Assert.Empty(Messages(app));
+        await (attaches ? db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE") : db.SaveChangesAsync());
+        var stored = app.Database.Query("SELECT 1 FROM Binder WHERE Labels LIKE '%urgent%' AND Tags LIKE '%new%'");
+        Assert.Equal(attaches ? (0, 0) : (1, 1), (stored.Count, Messages(app).Count));
     }
 
     [Fact]
