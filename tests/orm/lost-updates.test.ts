@@ -228,6 +228,115 @@ for (const [name, open] of Object.entries(LIBRARIES))
       assert.equal(await read(key), 24);
     });
 
+    test('under a lock, an upsert neither waits for the other listed rows nor holds them', async (t) => {
+      const [key, busy, free] = [await customer(), await customer(), await customer()];
+      const rival = await other.connect();
+      t.after(() => rival.release(true));
+      await rival.query(`BEGIN; UPDATE customer SET points = 5 WHERE id = '${busy}'`);
+      const calls = await deliver(1, async () => {
+        await value("SELECT set_config('lock_timeout', '5s', true) IS NULL AS value");
+        await value(LOCKS['a row lock'](key));
+        await value(`SELECT id, points AS value FROM customer WHERE id IN ('${key}', '${busy}', '${free}')`);
+        await value(UPDATES['an upsert'](key, 1));
+        await rival.query('SELECT FROM customer WHERE id = $1 FOR UPDATE NOWAIT', [free]);
+      });
+      await rival.query('COMMIT');
+      assert.deepEqual([calls, await read(key), await read(busy)], [1, 1, 5]);
+    });
+
+    for (const child of ['no new child', "the handler's new child", "a third transaction's new child"])
+      test(`under a lock, an upsert that waits for a row with ${child} repeats only if that changes`, async (t) => {
+        const [key, second] = [await customer(), await customer()];
+        const [rival, third] = [await other.connect(), await other.connect()];
+        t.after(() => [rival, third].forEach((client) => client.release(true)));
+        const addChild = `INSERT INTO invoice VALUES ('${key}') RETURNING 1 AS value`;
+        if (child.startsWith('a third')) await third.query(`BEGIN; ${addChild}`);
+        async function endOnceAwaited(end: string): Promise<void> {
+          const waiting = 'SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))';
+          while ((await rival.query(waiting)).rowCount === 0) await sleep(5);
+          await rival.query(end);
+        }
+        const calls = [];
+        for (const end of ['ROLLBACK', 'COMMIT']) {
+          await rival.query(`BEGIN; UPDATE customer SET points = points + 1 WHERE id = '${key}'`);
+          const effect = async (): Promise<void> => {
+            await value(LOCKS['an advisory lock'](randomUUID()));
+            const points = await READS['a list'](key, second);
+            if (child.startsWith('the handler')) await value(addChild);
+            await library.own((tx) => value(UPDATES['an upsert'](key, points + 1), tx));
+          };
+          calls.push((await Promise.all([deliver(1, effect), endOnceAwaited(end)]))[0]);
+        }
+        assert.deepEqual([calls, await read(key)], [[1, 2], 3]);
+      });
+
+    test('under a lock, an upsert that skips equal values loses no update', async () => {
+      const [key, second] = [await customer(), await customer()];
+      let change: Promise<unknown> | undefined;
+      const calls = await deliver(1, async () => {
+        await value(LOCKS['an advisory lock'](randomUUID()));
+        const points = await READS['a list'](key, second);
+        await (change ??= increment(key));
+        await value(`WITH done AS (INSERT INTO customer AS c VALUES ('${key}', ${points + 1}) ON CONFLICT (id)
+          DO UPDATE SET points = excluded.points WHERE c.points IS DISTINCT FROM excluded.points) SELECT 1 AS value`);
+      });
+      assert.deepEqual([calls, await read(key)], [2, 2]);
+    });
+
+    test('under a lock, a self-join repeats no handler', async () => {
+      const [key, second] = [await customer(), await customer()];
+      await increment(second);
+      const calls = [];
+      for (const join of ['CROSS JOIN "customer" AS b', ', customer b'])
+        for (const update of [() => write(key, 7), () => value(UPDATES['an upsert'](key, 7))]) {
+          const effect = async (): Promise<void> => {
+            await value(LOCKS['an advisory lock'](key));
+            await value(
+              `SELECT a.id, b.points AS value FROM customer a ${join} WHERE a.id = '${key}' AND b.id = '${second}'`,
+            );
+            await update();
+          };
+          calls.push(await deliver(1, effect));
+        }
+      assert.deepEqual(calls, [1, 1, 1, 1]);
+    });
+
+    test('under a lock, listed rows are checked by a key with microseconds', async () => {
+      await other.query(`CREATE TABLE reading (id integer, at timestamptz, n integer, PRIMARY KEY (id, at)) PARTITION BY RANGE (at);
+        CREATE TABLE other_reading PARTITION OF reading DEFAULT;
+        INSERT INTO reading SELECT generate_series(1, 2), '2027-01-01 12:00:00.123456+00', 0`);
+      const calls = [];
+      for (const changed of [2, 1]) {
+        let change: Promise<unknown> | undefined;
+        const effect = async (): Promise<void> => {
+          await value(LOCKS['an advisory lock'](randomUUID()));
+          const n = await value('SELECT id, at, n AS value FROM reading ORDER BY id');
+          await (change ??= other.query(`UPDATE reading SET n = n + 1 WHERE id = ${changed}`));
+          await value(`UPDATE reading SET n = ${n + 1} WHERE id IN (SELECT 1) RETURNING 1 AS value`);
+        };
+        calls.push(await deliver(1, effect));
+      }
+      assert.deepEqual([calls, await value('SELECT n AS value FROM reading WHERE id = 1')], [[1, 2], 3]);
+    });
+
+    if (name === 'pg')
+      test('under a lock, a loop over a long list loses no update of its last row', async () => {
+        await other.query(`CREATE TABLE part (id integer PRIMARY KEY, n integer);
+          INSERT INTO part SELECT generate_series(1, 20000), 0`);
+        let change: Promise<unknown> | undefined;
+        const calls = await deliver(1, async (tx) => {
+          await value(LOCKS['an advisory lock'](randomUUID()));
+          const { rows } = await (tx as Pool).query<{ id: number; n: number }>('SELECT * FROM part ORDER BY id');
+          await (change ??= other.query('UPDATE part SET n = n + 1 WHERE id = 10'));
+          for (const { id, n } of rows.slice(0, 10))
+            await (tx as Pool).query('INSERT INTO part VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET n = $2', [
+              id,
+              n + 1,
+            ]);
+        });
+        assert.deepEqual([calls, await value('SELECT sum(n) AS value FROM part')], [2, 11]);
+      });
+
     if (name === 'pg')
       test('under a lock, listed rows are checked by a key of several types, in a table with an accent', async () => {
         await other.query(`CREATE TABLE posição (n integer, day date, code bytea, PRIMARY KEY (code, day));

@@ -43,7 +43,15 @@ export class PgTransaction extends SharedTransaction<PgCall> {
         const other =
           typeof given[0] === 'string'
             ? [otherText, otherValues]
-            : [{ ...(given[0] as object), name: undefined, text: otherText, values: otherValues }];
+            : [
+                {
+                  ...(given[0] as object),
+                  name: undefined,
+                  queryMode: undefined,
+                  text: otherText,
+                  values: otherValues,
+                },
+              ];
         const sent = otherText === undefined ? given : other;
         if (!isSubmittable(given[0])) return run(...sent);
         if (pipeline?.isOpen) await pipeline.flush();

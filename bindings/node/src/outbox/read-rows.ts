@@ -45,6 +45,10 @@ export function comparable(value: unknown): unknown {
   }
 }
 
+/** `pg` cannot send back a list of arrays, or of the objects that a custom parser has made. */
+const fitsInList = (value: unknown): boolean =>
+  typeof value !== 'object' || value === null || value instanceof Date || Buffer.isBuffer(value);
+
 const keyOf = (row: Row, key: number[], positions: Map<number, number>): string =>
   key.map((column) => String(row[positions.get(column) as number])).join('\0');
 
@@ -95,23 +99,20 @@ export class ReadRows {
   uncheckedKeys(table: number, key: number[]): unknown[][] | undefined {
     const { positions, unchecked } = this.#partOf(table, key);
     const rows = Array.from(unchecked.values(), (row) => this.#given.get(row) as Row);
-    return rows.length > 0 ? key.map((column) => rows.map((row) => row[positions.get(column) as number])) : undefined;
+    const lists = key.map((column) => rows.map((row) => row[positions.get(column) as number]));
+    return rows.length > 0 && lists.every((list) => list.every(fitsInList)) ? lists : undefined;
   }
 
-  /** Leaves only the rows to be checked that have other values in `present`. */
-  keepChanged(table: number, present: ReadRows): void {
-    const changed = new Set(
-      this.#matches(present)
-        .filter(hasChanged)
-        .map(({ key }) => key),
-    );
-    const { unchecked } = this.#parts.get(table) as Part;
-    for (const key of unchecked.keys()) if (!changed.has(key)) unchecked.delete(key);
+  /** The keys of the rows that remain to be checked, and that `present` has with other values or marks in its second field. */
+  changedOrMarkedIn(present: ReadRows): Set<string> {
+    const counts = (match: Match): boolean =>
+      match.row[1] === true ? match.part.unchecked.has(match.key) : hasChanged(match);
+    return new Set(this.#matches(present).flatMap((match) => (counts(match) ? [match.key] : [])));
   }
 
-  /** Whether the second field of `present` marks a row that remains to be checked. */
-  isMarkedIn(present: ReadRows): boolean {
-    return this.#matches(present).some(({ row, key, part }) => row[1] === true && part.unchecked.has(key));
+  /** The rows that are the same in `present` need no further check. */
+  markUnchanged(present: ReadRows): void {
+    for (const match of this.#matches(present)) if (!hasChanged(match)) match.part.unchecked.delete(match.key);
   }
 
   /** Returns whether nothing of that table remains to be checked. */

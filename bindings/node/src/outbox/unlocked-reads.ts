@@ -3,9 +3,11 @@
 //
 // A plain read of one row is repeated. The rows of a list or a join are found by their primary key, among those that
 // the UPDATE will change, so a change of another listed row is no lost race. If the statement's text does not show which
-// those are, as for an upsert or a subquery, all listed rows are locked, and it must leave the changed ones alone.
+// those are, as for an upsert or a subquery, ListedRows finds that out afterwards.
 import { TrilhaError } from '../foundation/errors.js';
 import type { Queries, Values } from './database.js';
+import { ListedRows, type PrimaryKey, primaryKeyOf } from './listed-rows.js';
+import { IS_OWN, type Query, type Sent, presentRows } from './present-rows.js';
 import { ReadRows, type Result, comparable } from './read-rows.js';
 import { codeOf } from './sql-text.js';
 import type { Traits } from './statement-traits.js';
@@ -15,37 +17,25 @@ const ONE_TABLE = /^\s*select\b(?:(?!\bfrom\b)[^])*\bfrom\b[^,]*?\bwhere\b/;
 /** What cannot be locked, or may give another result for the same row. */
 const NOT_REPEATABLE =
   /;|\b(?:distinct|group|having|union|intersect|except|join|current_\w+|localtime\w*)\b|\bselect\b[^]*\bselect\b|\b(?!(?:in|any|where|and|or|not)\b)\w+\s*\(/;
-/** The only transaction in progress whose row a query can see is its own. */
-const IS_OWN = `pg_catalog.pg_xact_status((pg_catalog.pg_current_xact_id()::text::int8 - pg_catalog.age(xmin))::text::xid8) = 'in progress' AS trilha_own`;
-
-const KEY_COLUMNS = `SELECT c.conrelid::text AS table_id, a.attnum::text AS id, pg_catalog.quote_ident(a.attname) AS name
-  FROM pg_catalog.pg_constraint c JOIN pg_catalog.pg_attribute a ON a.attrelid = c.conrelid AND a.attnum = ANY (c.conkey)
-  WHERE c.conrelid = pg_catalog.to_regclass($1::text) AND c.contype = 'p' ORDER BY pg_catalog.array_position(c.conkey, a.attnum)`;
-
-interface PrimaryKey {
-  /** As a statement spells it. */
-  table: string;
-  tableId: number;
-  /** None if the table has no primary key. */
-  columns: number[];
-  names: string[];
-}
-
-interface Sent {
-  text: string;
-  values: readonly unknown[];
-}
-
-interface Query extends Sent {
-  /** Sends another text with the same parsers, and by default the same values. */
-  send(text: string, values?: readonly unknown[]): Promise<unknown>;
-}
+const SKIPS_EQUAL = /\bis\s+distinct\s+from\b/;
 
 interface Read extends Query {
   /** Those of its tables whose rows remain to be checked. */
   tables: Set<string>;
   rows: ReadRows;
   ofOneTable: boolean;
+  /** By table, once a statement has needed it. */
+  listed: Map<string, ListedRows>;
+}
+
+/** A result's fields do not say which of the two rows they come from. */
+function joinsItself(text: string, table: string): boolean {
+  const uses = new RegExp(
+    String.raw`(\bfrom\s|\bjoin\s|,)\s*(?:[\w"]+\.)?"?${RegExp.escape(table)}"?(?![\w".(,]|\s+from\b)`,
+    'gi',
+  );
+  const before = Array.from(text.matchAll(uses), ([, word]) => word);
+  return before.slice(before.findIndex((word) => word !== ',') + 1).some((word) => !/from/i.test(word));
 }
 
 function isRepeatable({ text, rows, ofOneTable }: Read): boolean {
@@ -64,20 +54,8 @@ async function repeatDiffers(read: Read, query: Queries['query']): Promise<boole
   if (present.equals(read.rows)) return false;
   // A trigger of one of the handler's writes may have changed it.
   const select = codeOf(read.text).indexOf('select') + 'select'.length;
-  const rows = await query(`SELECT ${IS_OWN},${read.text.slice(select)}`, read.values as Values);
+  const rows = await query(`SELECT ${IS_OWN} AS trilha_own,${read.text.slice(select)}`, read.values as Values);
   return !rows.some((row) => row.trilha_own as unknown);
-}
-
-/** In the form that ReadRows.differsFrom() takes. */
-async function presentRows(
-  read: Read,
-  { table, from, values }: Targets,
-  own = 'false AS trilha_own',
-): Promise<ReadRows> {
-  const key = `(SELECT pg_catalog.array_to_string(c.conkey, ',') FROM pg_catalog.pg_constraint c
-    WHERE c.conrelid = $${values.length + 1}::text::regclass AND c.contype = 'p') AS trilha_key`;
-  const text = `SELECT ${key}, ${own}, * FROM ${from}`;
-  return new ReadRows((await read.send(text, [...values, table])) as Result);
 }
 
 /** Each read may have parsers of its own, and the change may be the handler's, so a difference is confirmed. */
@@ -85,21 +63,6 @@ async function anyDiffers(reads: Read[], present: ReadRows, targets: Targets): P
   for (const read of reads)
     if (read.rows.differsFrom(present) && read.rows.differsFrom(await presentRows(read, targets, IS_OWN))) return true;
   return false;
-}
-
-async function primaryKeyOf(table: string, query: Queries['query']): Promise<PrimaryKey> {
-  const rows = await query(KEY_COLUMNS, [table]);
-  const [columns, names] = [rows.map(({ id }) => Number(id)), rows.map(({ name }) => name as string)];
-  return { table, tableId: Number(rows.at(0)?.table_id), columns, names };
-}
-
-/** Locks the rows of the read that remain to be checked, in an order that all handlers share. Undefined if none remains. */
-async function uncheckedRows(read: Read, key: PrimaryKey, own?: string): Promise<ReadRows | undefined> {
-  const { table, tableId, columns, names } = key;
-  const values = columns.length > 0 ? read.rows.uncheckedKeys(tableId, columns) : undefined;
-  const where = names.map((name, i) => `${name} = ANY ($${i + 1})`).join(' AND ');
-  const from = `${table} WHERE ${where} ORDER BY ${names.join(', ')} FOR NO KEY UPDATE`;
-  return values && (await presentRows(read, { table, from, values }, own));
 }
 
 function lostRace(table: string): Error {
@@ -118,8 +81,8 @@ export class UnlockedReads {
   #reads: Read[] = [];
   /** Those that came before the first lock. */
   #early: Read[] = [];
-  /** Those whose unchecked rows the running statement must not update. */
-  #outdated: { read: Read; key: PrimaryKey; table: string }[] = [];
+  /** What the running statement may change, with its table and its cursor. */
+  #watched: { listed: ListedRows; table: string; cursor: string }[] = [];
   readonly #keys = new Map<string, PrimaryKey>();
 
   /** Call it after a statement. A read before the first lock counts until the handler repeats it, or locks its table's rows. */
@@ -130,7 +93,7 @@ export class UnlockedReads {
     }
     if (leaves !== 'nothing' || scans.length === 0 || !(result as Partial<Result> | undefined)?.rows?.length) return;
     const rows = new ReadRows(result as Result);
-    const read = { ...query, tables: new Set(scans), rows, ofOneTable: scans.length === 1 };
+    const read = { ...query, tables: new Set(scans), rows, ofOneTable: scans.length === 1, listed: new Map() };
     this.#reads.push(read);
     if (beforeLock) this.#early.push(read);
   }
@@ -142,7 +105,7 @@ export class UnlockedReads {
 
   /** Call it before a statement. Returns a lost race, if a row that the statement may update has changed since its read. */
   async checkBefore(statement: Sent, { overwrites }: Traits, query: Queries['query']): Promise<Error | undefined> {
-    this.#outdated = [];
+    this.#watched = [];
     if (this.#reads.length === 0 || !overwrites) return undefined;
     this.#reads = this.#reads.filter(({ tables }) => tables.size > 0);
     for (const [spelled, table] of tablesUpdatedBy(statement.text))
@@ -152,11 +115,13 @@ export class UnlockedReads {
 
   /** Call it after note(). */
   async checkAfter(statement: Sent, traits: Traits): Promise<Error | undefined> {
-    for (const { read, key, table } of this.#outdated) {
-      const present = await uncheckedRows(read, key, IS_OWN);
-      if (present !== undefined && read.rows.isMarkedIn(present)) return lostRace(table);
-    }
+    for (const { listed, table, cursor } of this.#watched)
+      if (await listed.hasLostRace(cursor, SKIPS_EQUAL.test(codeOf(statement.text)))) return lostRace(table);
     return await this.#checkReload(statement, traits);
+  }
+
+  #readsOf(table: string): Read[] {
+    return this.#reads.filter(({ tables, text }) => tables.has(table) && !joinsItself(text, table));
   }
 
   async #hasLostRace(
@@ -166,7 +131,7 @@ export class UnlockedReads {
     query: Queries['query'],
   ): Promise<boolean> {
     const byKey: Read[] = [];
-    for (const read of this.#reads.filter(({ tables }) => tables.has(table))) {
+    for (const read of this.#readsOf(table)) {
       const differs = isRepeatable(read) ? await repeatDiffers(read, query) : undefined;
       if (differs) return true;
       if (differs === undefined) byKey.push(read);
@@ -177,7 +142,12 @@ export class UnlockedReads {
     if (targets === undefined) {
       const key = this.#keys.get(spelled) ?? (await primaryKeyOf(spelled, query));
       this.#keys.set(spelled, key);
-      for (const read of byKey) await this.#findOutdated(read, key, table);
+      for (const read of byKey) {
+        const listed = read.listed.get(spelled) ?? new ListedRows(read, key);
+        read.listed.set(spelled, listed);
+        const cursor = await listed.watch();
+        if (cursor !== undefined) this.#watched.push({ listed, table, cursor });
+      }
       return false;
     }
     const present = await presentRows(byKey[0], targets);
@@ -186,23 +156,13 @@ export class UnlockedReads {
     return false;
   }
 
-  /** The second query leaves out the handler's own changes. */
-  async #findOutdated(read: Read, key: PrimaryKey, table: string): Promise<void> {
-    for (const own of [undefined, IS_OWN]) {
-      const present = await uncheckedRows(read, key, own);
-      if (present === undefined) return;
-      read.rows.keepChanged(key.tableId, present);
-    }
-    this.#outdated.push({ read, key, table });
-  }
-
   /**
    * TypeORM's save() loads its rows again, and sends no UPDATE if they already have the new values, as when another
    * transaction has added the same amount.
    */
   async #checkReload(query: Sent, { leaves, scans: [table] }: Traits): Promise<Error | undefined> {
     const targets = leaves === 'nothing' ? reloadedBy(query.text, query.values) : undefined;
-    const earlier = targets ? this.#reads.filter((read) => read.tables.has(table) && !isSame(read, query)) : [];
+    const earlier = targets ? this.#readsOf(table).filter((read) => !isSame(read, query)) : [];
     if (targets === undefined || earlier.length === 0) return undefined;
     return (await anyDiffers(earlier, await presentRows(earlier[0], targets), targets)) ? lostRace(table) : undefined;
   }
