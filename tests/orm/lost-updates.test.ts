@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Pool } from 'pg';
+import { Connection, type Pool } from 'pg';
 import { type EventBus, openBus } from 'trilha';
 import { Inbox, Outbox, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
 import { DataSource, EntitySchema } from 'typeorm';
@@ -157,6 +157,9 @@ for (const [name, open] of Object.entries(LIBRARIES))
       'a join': (key) =>
         value(`SELECT c.id AS c_id, c.points AS value, i.customer FROM customer c
           LEFT JOIN invoice i ON i.customer = c.id WHERE c.id = '${key}'`),
+      'a join that a subquery pages': (key) =>
+        value(`SELECT c.id, c.points AS value, i.customer FROM (SELECT p.id FROM customer p WHERE p.id = '${key}' LIMIT 1) page
+          JOIN customer c ON c.id = page.id LEFT JOIN invoice i ON i.customer = c.id ORDER BY c.id, customer`),
       'a query that the change leaves empty': (key) =>
         value(`SELECT id, points AS value FROM customer WHERE id = '${key}' AND points % 2 = 0`).catch(() => read(key)),
     };
@@ -283,6 +286,21 @@ for (const [name, open] of Object.entries(LIBRARIES))
       assert.deepEqual([calls, await read(key)], [2, 2]);
     });
 
+    test('under a lock, an upsert that skips equal values is not repeated for an earlier lock of a listed row', async (t) => {
+      const [key, second] = [await customer(), await customer()];
+      const older = await other.connect();
+      t.after(() => older.release(true));
+      await older.query('BEGIN; SELECT pg_current_xact_id()');
+      await other.query('INSERT INTO invoice VALUES ($1)', [second]);
+      const calls = await deliver(1, async () => {
+        await value(LOCKS['an advisory lock'](key));
+        await READS['a list'](key, second);
+        await value(`INSERT INTO customer AS c VALUES ('${key}', 1) ON CONFLICT (id)
+          DO UPDATE SET points = 1 WHERE c.points IS DISTINCT FROM 1 RETURNING 1 AS value`);
+      });
+      assert.equal(calls, 1);
+    });
+
     test('under a lock, a self-join repeats no handler', async () => {
       const [key, second] = [await customer(), await customer()];
       await increment(second);
@@ -304,7 +322,8 @@ for (const [name, open] of Object.entries(LIBRARIES))
     test('under a lock, listed rows are checked by a key with microseconds', async () => {
       await other.query(`CREATE TABLE reading (id integer, at timestamptz, n integer, PRIMARY KEY (id, at)) PARTITION BY RANGE (at);
         CREATE TABLE other_reading PARTITION OF reading DEFAULT;
-        INSERT INTO reading SELECT generate_series(1, 2), '2027-01-01 12:00:00.123456+00', 0`);
+        INSERT INTO reading SELECT generate_series(1, 3), '2027-01-01 12:00:00.123456+00', 0;
+        INSERT INTO reading VALUES (3, '2027-01-01 12:00:00.123457+00', 9)`);
       const calls = [];
       for (const changed of [2, 1]) {
         let change: Promise<unknown> | undefined;
@@ -313,11 +332,28 @@ for (const [name, open] of Object.entries(LIBRARIES))
           const n = await value('SELECT id, at, n AS value FROM reading ORDER BY id');
           await (change ??= other.query(`UPDATE reading SET n = n + 1 WHERE id = ${changed}`));
           await value(`UPDATE reading SET n = ${n + 1} WHERE id IN (SELECT 1) RETURNING 1 AS value`);
+          await value('UPDATE reading SET n = n WHERE id IN (SELECT 3) RETURNING 1 AS value');
         };
         calls.push(await deliver(1, effect));
       }
       assert.deepEqual([calls, await value('SELECT n AS value FROM reading WHERE id = 1')], [[1, 2], 3]);
     });
+
+    if (name === 'pg')
+      test('under a lock, a loop that lists and upserts sends a bounded number of statements for each', async (t) => {
+        const [key, ...others] = await Promise.all(range(61).map(customer));
+        let statements = 0;
+        const calls = await deliver(1, async (tx) => {
+          await value(LOCKS['an advisory lock'](key));
+          const sent = t.mock.method(Connection.prototype, 'query');
+          const parsed = t.mock.method(Connection.prototype, 'parse');
+          for (const each of others)
+            await value(UPDATES['an upsert'](each, (await READS['a list'](each, key)) + 1), tx);
+          statements = sent.mock.callCount() + parsed.mock.callCount();
+        });
+        assert.equal(calls, 1);
+        assert.ok(statements > 120 && statements < 250, `${statements} statements`);
+      });
 
     if (name === 'pg')
       test('under a lock, a loop over a long list loses no update of its last row', async () => {

@@ -7,8 +7,8 @@ import { IS_OWN, type Query, fullId, presentRows, queryOf } from './present-rows
 import { ReadRows, type Result } from './read-rows.js';
 import type { Targets } from './update-targets.js';
 
-/** A loop over a long list would take quadratic time, so the free rows are locked after this many lookups. */
-const LOOKUPS_MAX = 100_000;
+/** A loop would take quadratic time. So a transaction that has had this many cursors, or keys in them, locks the free rows. */
+const EFFORT_MAX: Effort = { cursors: 20, keys: 100_000 };
 
 const KEY_COLUMNS = `SELECT c.conrelid::text AS table_id, a.attnum::text AS id, pg_catalog.quote_ident(a.attname) AS name,
     a.atttypid::regtype::text AS type
@@ -30,7 +30,11 @@ const IS_REPLACED = `EXISTS (SELECT FROM (
       AND ${fullId('w.xid')} < nullif(pg_catalog.current_setting('trilha.end_xid', true), '')::int8
     THEN pg_catalog.pg_xact_status(${fullId('w.xid')}::text::xid8) = 'committed' END)`;
 
-let cursorsMade = 0;
+/** @internal What one transaction has spent on these checks. */
+export interface Effort {
+  cursors: number;
+  keys: number;
+}
 
 /** @internal */
 export interface PrimaryKey {
@@ -60,20 +64,23 @@ export async function primaryKeyOf(table: string, query: Queries['query']): Prom
 
 /** @internal What one read has of one table. */
 export class ListedRows {
-  #lookups = 0;
+  #hasLocked = false;
 
   constructor(
     private readonly read: Query & { rows: ReadRows },
     private readonly key: PrimaryKey,
+    private readonly effort: Effort,
   ) {}
 
   /** Call it before the statement. Returns a cursor's name, unless no row remains to be checked. */
   async watch(): Promise<string | undefined> {
-    if (this.#lookups > LOOKUPS_MAX) await this.#lockFreeRows();
-    const touched = this.#unchecked(`AND NOT xmax = '0' AND (${IS_OWN}) IS NOT TRUE`);
+    const { effort } = this;
+    if (!this.#hasLocked && (effort.cursors >= EFFORT_MAX.cursors || effort.keys >= EFFORT_MAX.keys))
+      await this.#lockFreeRows();
+    const touched = this.#unchecked(`AND NOT xmax = '0' AND NOT ${IS_OWN}`);
     if (touched === undefined) return undefined;
-    this.#lookups += (touched.values[0] as unknown[]).length;
-    const cursor = `trilha_rows_${++cursorsMade}`;
+    effort.keys += (touched.values[0] as unknown[]).length;
+    const cursor = `trilha_rows_${++effort.cursors}`;
     const { text, values } = queryOf(touched, IS_REPLACED);
     await this.read.send(`DECLARE ${cursor} NO SCROLL CURSOR FOR ${text}`, values);
     return cursor;
@@ -87,13 +94,13 @@ export class ListedRows {
     const { read } = this;
     const results = await read.send(`${NOTE_LAST_ID}; FETCH ALL FROM ${cursor}; CLOSE ${cursor}`, []);
     const changed = read.rows.changedOrMarkedIn(new ReadRows((results as Result[])[1]));
-    if (changed.size === 0 || skipsEqual) return changed.size > 0;
-    const written = await presentRows(read, this.#unchecked(`AND ${IS_OWN}`) as Targets, 'true');
+    if (changed.size === 0) return false;
+    const written = await presentRows(read, this.#unchecked(skipsEqual ? '' : `AND ${IS_OWN}`) as Targets, IS_OWN);
     return !read.rows.changedOrMarkedIn(written).isDisjointFrom(changed);
   }
 
   async #lockFreeRows(): Promise<void> {
-    this.#lookups = 0;
+    this.#hasLocked = true;
     const free = this.#unchecked('FOR NO KEY UPDATE SKIP LOCKED');
     if (free !== undefined) this.read.rows.markUnchanged(await presentRows(this.read, free, IS_OWN));
   }

@@ -17,8 +17,12 @@ export interface Query extends Sent {
 /** @internal An expression for the 64 bits of a recent transaction id. */
 export const fullId = (xid: string): string => `(pg_catalog.pg_current_xact_id()::text::int8 - pg_catalog.age(${xid}))`;
 
-/** @internal The only transaction in progress whose row a query can see is its own. */
-export const IS_OWN = `pg_catalog.pg_xact_status(${fullId('xmin')}::text::xid8) = 'in progress'`;
+/**
+ * @internal The only transaction in progress whose row a query can see is its own, with subtransactions that began soon after.
+ * The id in a frozen row may seem to lie far ahead, for which pg_xact_status() fails.
+ */
+export const IS_OWN = `CASE WHEN ${fullId('xmin')} - pg_catalog.pg_current_xact_id()::text::int8 BETWEEN 0 AND 16777216
+  THEN pg_catalog.pg_xact_status(${fullId('xmin')}::text::xid8) = 'in progress' ELSE false END`;
 
 /** @internal `mark` is the condition that gives the second field. */
 export function queryOf({ table, from, values }: Targets, mark = 'false'): Sent {

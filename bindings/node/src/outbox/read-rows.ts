@@ -145,7 +145,12 @@ export class ReadRows {
     if (part === undefined) {
       const positions = this.#positionsOf(table);
       const rows = key.every((column) => positions.has(column)) ? this.#rows : [];
-      part = { positions, unchecked: new Map(rows.map((row) => [keyOf(row, key, positions), row])) };
+      const unchecked = new Map<string, Row>();
+      // Keys that differ only in microseconds look the same.
+      for (const [each, [first, ...others]] of Map.groupBy(rows, (row) => keyOf(row, key, positions)))
+        if (others.every((row) => positions.values().every((i) => Object.is(row[i], first[i]))))
+          unchecked.set(each, first);
+      part = { positions, unchecked };
       this.#parts.set(table, part);
     }
     return part;

@@ -6,12 +6,12 @@
 // those are, as for an upsert or a subquery, ListedRows finds that out afterwards.
 import { TrilhaError } from '../foundation/errors.js';
 import type { Queries, Values } from './database.js';
-import { ListedRows, type PrimaryKey, primaryKeyOf } from './listed-rows.js';
+import { type Effort, ListedRows, type PrimaryKey, primaryKeyOf } from './listed-rows.js';
 import { IS_OWN, type Query, type Sent, presentRows } from './present-rows.js';
 import { ReadRows, type Result, comparable } from './read-rows.js';
 import { codeOf } from './sql-text.js';
 import type { Traits } from './statement-traits.js';
-import { type Targets, reloadedBy, tablesUpdatedBy, targetsOf } from './update-targets.js';
+import { type Targets, mixesRowsOf, reloadedBy, tablesUpdatedBy, targetsOf } from './update-targets.js';
 
 const ONE_TABLE = /^\s*select\b(?:(?!\bfrom\b)[^])*\bfrom\b[^,]*?\bwhere\b/;
 /** What cannot be locked, or may give another result for the same row. */
@@ -26,16 +26,6 @@ interface Read extends Query {
   ofOneTable: boolean;
   /** By table, once a statement has needed it. */
   listed: Map<string, ListedRows>;
-}
-
-/** A result's fields do not say which of the two rows they come from. */
-function joinsItself(text: string, table: string): boolean {
-  const uses = new RegExp(
-    String.raw`(\bfrom\s|\bjoin\s|,)\s*(?:[\w"]+\.)?"?${RegExp.escape(table)}"?(?![\w".(,]|\s+from\b)`,
-    'gi',
-  );
-  const before = Array.from(text.matchAll(uses), ([, word]) => word);
-  return before.slice(before.findIndex((word) => word !== ',') + 1).some((word) => !/from/i.test(word));
 }
 
 function isRepeatable({ text, rows, ofOneTable }: Read): boolean {
@@ -83,6 +73,7 @@ export class UnlockedReads {
   #early: Read[] = [];
   /** What the running statement may change, with its table and its cursor. */
   #watched: { listed: ListedRows; table: string; cursor: string }[] = [];
+  readonly #effort: Effort = { cursors: 0, keys: 0 };
   readonly #keys = new Map<string, PrimaryKey>();
 
   /** Call it after a statement. A read before the first lock counts until the handler repeats it, or locks its table's rows. */
@@ -121,7 +112,7 @@ export class UnlockedReads {
   }
 
   #readsOf(table: string): Read[] {
-    return this.#reads.filter(({ tables, text }) => tables.has(table) && !joinsItself(text, table));
+    return this.#reads.filter(({ tables, text }) => tables.has(table) && !mixesRowsOf(text).has(table));
   }
 
   async #hasLostRace(
@@ -143,7 +134,7 @@ export class UnlockedReads {
       const key = this.#keys.get(spelled) ?? (await primaryKeyOf(spelled, query));
       this.#keys.set(spelled, key);
       for (const read of byKey) {
-        const listed = read.listed.get(spelled) ?? new ListedRows(read, key);
+        const listed = read.listed.get(spelled) ?? new ListedRows(read, key, this.#effort);
         read.listed.set(spelled, listed);
         const cursor = await listed.watch();
         if (cursor !== undefined) this.#watched.push({ listed, table, cursor });

@@ -1,5 +1,5 @@
 // Reads from the text of a PostgreSQL statement which rows the handler is about to change.
-import { codeOf, remembering } from './sql-text.js';
+import { COMMENT_OR_LITERAL, codeOf, remembering } from './sql-text.js';
 import { traitsOf } from './statement-traits.js';
 
 const TABLE = String.raw`(?:only\s+)?([\w.\P{ASCII}]+)`;
@@ -38,6 +38,19 @@ function outermost(code: string): string {
     return depth === 0 ? found : ' '.repeat(found.length);
   });
 }
+
+/** @internal The tables that a query selects from under two aliases. Its fields do not say which row they come from. */
+export const mixesRowsOf = remembering((text): ReadonlySet<string> => {
+  const asWord = (name: string): string => name.replaceAll('"', '').replace(/\W/g, '_').toLowerCase();
+  const code = text.replace(COMMENT_OR_LITERAL, (found) => (found.startsWith('"') ? asWord(found) : ' ')).toLowerCase();
+  const [selected] = outermost(code).split(/\bfrom\b/);
+  const aliases = [...new Set(selected.match(/\w+(?=\.[\w*]+(?![\w.]))/g))];
+  const names = (table: string, alias: string): boolean =>
+    alias === table || new RegExp(String.raw`\b${table}\s+(?:as\s+)?${alias}\b`).test(code);
+  return new Set(
+    traitsOf(text).scans.filter((table) => aliases.filter((each) => names(asWord(table), each)).length > 1),
+  );
+});
 
 /** @internal Their query locks them. Undefined if it is no UPDATE of one table, or if its condition cannot safely run twice. */
 export function targetsOf(text: string, given: readonly unknown[]): Targets | undefined {
