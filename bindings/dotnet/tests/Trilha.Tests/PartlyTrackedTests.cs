@@ -401,6 +401,113 @@ public class PartlyTrackedTests
     }
 
     [Fact]
+    public async Task A_disconnected_Update_that_is_given_up_does_not_pass_for_stored_by_its_collection()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        Folder folder = new() { Id = 1, Labels = [new()] };
+        folder.Raise(new Exported(folder.Name = "given up"));
+        db.Update(folder);
+        db.Entry(folder).State = EntityState.Unchanged;
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        Assert.Empty(Messages(app));
+    }
+
+    [Fact]
+    public async Task A_time_that_is_given_up_after_Update_drops_its_message_beside_a_collection()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Stamp.At = DateTime.UtcNow;
+        folder.Raise(new Exported("given up"));
+        db.Update(folder);
+        db.Entry(folder).State = EntityState.Unchanged;
+        await db.SaveChangesAsync();
+        Assert.Empty(Messages(app));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_time_that_is_reloaded_after_Update_does_not_pass_for_stored(Store store)
+    {
+        await using var app = Create(store);
+        var db = app.Get<FilesDb>();
+        var scan = db.Scans.Single();
+        scan.SentAt = DateTime.UnixEpoch.AddTicks(3);
+        await db.SaveChangesAsync();
+        scan.SentAt = DateTime.UtcNow;
+        scan.Raise(new Exported("given up"));
+        db.Update(scan);
+        db.Entry(scan).Reload();
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        Assert.Empty(Messages(app));
+    }
+
+    [Fact]
+    public async Task A_reset_of_two_changed_collections_drops_their_message()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        Binder binder = new()
+        {
+            Id = 1,
+            Labels = [new()],
+            Tags = [new()],
+        };
+        db.Add(binder);
+        await db.SaveChangesAsync();
+        binder.Raise(new Exported(binder.Labels[0].Text = binder.Tags[0].Text = "given up"));
+        db.ChangeTracker.DetectChanges();
+        db.Entry(binder).State = EntityState.Unchanged;
+        await db.SaveChangesAsync();
+        Assert.Empty(Messages(app));
+    }
+
+    [Fact]
+    public async Task An_unrelated_ExecuteUpdate_does_not_refuse_a_marked_collection_that_was_given_up()
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Raise(new Exported(folder.Name = "given up"));
+        db.Update(folder);
+        db.Entry(folder).Reload();
+        db.Scans.ExecuteUpdate(set => set.SetProperty(each => each.Title, "unrelated"));
+        await db.SaveChangesAsync();
+        Assert.Empty(Messages(app));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_reset_collections_new_element_keeps_its_message_if_own_SQL_has_stored_it(Reset how, bool stores)
+    {
+        await using var app = Create(Store.Sqlite);
+        var db = app.Get<FilesDb>();
+        var folder = db.Folders.Single();
+        folder.Labels.Add(new() { Text = "urgent" });
+        folder.Raise(new Exported("urgent"));
+        if (stores)
+            app.Database.Query("""UPDATE Folders SET Labels = '[{"Text":""},{"Text":"urgent"}]' """);
+        ResetFolder(db, folder, how);
+        await db.SaveChangesAsync();
+        Assert.Equal(stores ? 1 : 0, Messages(app).Count);
+    }
+
+    [Fact]
+    public async Task A_tenant_column_that_is_not_loaded_fails_the_save()
+    {
+        await using var app = Create(Store.Sqlite, tenant: "a");
+        var db = app.Get<FilesDb>();
+        db.Add(new Drawer { Id = 1, TenantId = "b" });
+        db.Add(new Drawer { Id = 2, TenantId = "a" }).Entity.Raise(new Exported("of a"));
+        await db.SaveChangesAsync();
+        db = app.Get<FilesDb>();
+        db.Set<Drawer>().Single(each => each.Id == 1).Raise(new Exported("of b"));
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(() => db.SaveChangesAsync());
+        Assert.Contains("Drawer.TenantId", error.Message);
+        Assert.Single(Messages(app));
+    }
+
+    [Fact]
     public async Task A_handler_loses_no_update_that_it_has_read_by_a_column_that_is_not_loaded()
     {
         await using var app = Create(Store.Postgres);
@@ -469,7 +576,7 @@ public class PartlyTrackedTests
         await app.Tester.DeliverAsync();
     }
 
-    private static App Create(Store store, bool retries = true)
+    private static App Create(Store store, bool retries = true, string? tenant = null)
     {
         App app = new(store);
         app.Register = services =>
@@ -484,7 +591,8 @@ public class PartlyTrackedTests
                             )
                 )
                 .AddTrilha<FilesDb>("files", t =>
-                    t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
+                    (tenant is null ? t : t.TenantFrom(_ => tenant))
+                        .CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
                         .Message<Exported>("filed", to: "elsewhere")
                         .Message<Approved>("scanned")
                         .Handle<Approved, Scripted>()
@@ -525,6 +633,12 @@ public class PartlyTrackedTests
         public List<Label> Tags { get; set; } = [];
     }
 
+    private sealed class Drawer : Entity
+    {
+        public int Id { get; set; }
+        public string? TenantId { get; set; }
+    }
+
     private sealed class Stamp
     {
         public string By { get; set; } = "";
@@ -557,6 +671,7 @@ public class PartlyTrackedTests
             modelBuilder.Entity<Scan>().Property(each => each.Text).Metadata.IsAutoLoaded = false;
             modelBuilder.Entity<Scan>().HasIndex(each => each.Text).IsUnique();
             modelBuilder.Entity<Cabinet>();
+            modelBuilder.Entity<Drawer>().Property(each => each.TenantId).Metadata.IsAutoLoaded = false;
             modelBuilder.Entity<Binder>().ComplexCollection(each => each.Labels).ToJson();
             modelBuilder.Entity<Binder>().ComplexCollection(each => each.Tags).ToJson();
         }

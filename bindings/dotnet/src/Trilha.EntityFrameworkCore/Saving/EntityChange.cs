@@ -39,6 +39,12 @@ internal sealed class EntityChange
     // Set if the entity has a complex collection. EF Core may not have detected its change yet.
     private ComplexValues? collections;
 
+    // Whether that copy is known to differ from the original. Update() also marks a collection without a change.
+    private bool hasNewCollection;
+
+    // The stamps that have made way for marked properties. They may have been the whole change.
+    private List<PropertyChange> stampsOfMarked = [];
+
     private EntityChange(IEntityType type, EntityState kind) => (this.type, Kind) = (type, kind);
 
     /// <summary>Added, Modified or Deleted.</summary>
@@ -81,9 +87,11 @@ internal sealed class EntityChange
         if (change.Kind == EntityState.Deleted)
             return change;
         change.WritesCollection = HasModifiedCollection(entry);
-        change.collections = CollectionsOf(entry);
+        change.CopyCollections(entry);
         if (wasMarked || change.changed.TrueForAll(each => each.IsStamp))
             change.AddMarked(entry);
+        if (change.IsOnlyMarked)
+            change.stampsOfMarked = change.changed.FindAll(each => each.IsStamp);
         change.RemoveStamps();
         return change;
     }
@@ -197,7 +205,7 @@ internal sealed class EntityChange
         if (!isReset)
             copy.changed.RemoveAll(each => Holds(entry, each.Property, each.Before));
         copy.WritesCollection |= HasModifiedCollection(entry);
-        copy.collections = CollectionsOf(entry);
+        copy.CopyCollections(entry);
         return copy.changed.Count > 0 ? copy : Of(entry);
     }
 
@@ -232,12 +240,14 @@ internal sealed class EntityChange
     }
 
     /// <summary>A reset has met a changed complex collection.</summary>
+    /// <param name="entry">The entity after the reset.</param>
     /// <param name="mayHaveLostElements">Whether it may have put back the old values of elements, as even Attach() does.</param>
-    public EntityChange WithResetCollection(bool mayHaveLostElements)
+    public EntityChange WithResetCollection(IUpdateEntry entry, bool mayHaveLostElements)
     {
         var copy = Rewritten(each => each);
         copy.WritesCollection = true;
         copy.hasLostElements |= mayHaveLostElements;
+        copy.hasNewCollection |= mayHaveLostElements && collections?.Matches(CollectionsOf(entry)) == false;
         return copy;
     }
 
@@ -275,10 +285,20 @@ internal sealed class EntityChange
                 : ChangeExtent.Part;
         }
         if (changed.TrueForAll(IsStored))
-            return ChangeExtent.Whole;
+        {
+            var lacksStamps = stampsOfMarked.Count > 0 && stampsOfMarked.TrueForAll(IsAsBefore);
+            return lacksStamps && changed.TrueForAll(IsAsBefore) ? ChangeExtent.Part : ChangeExtent.Whole;
+        }
         return changed.TrueForAll(IsAsBefore) ? ChangeExtent.Nothing : ChangeExtent.Part;
 
-        bool Has(IProperty property, object? value) => property.GetValueComparer().Equals(stored(property), value);
+        // PostgreSQL keeps only microseconds.
+        bool Has(IProperty property, object? value) =>
+            (stored(property), value) switch
+            {
+                (DateTime row, DateTime own) => (row - own).Duration().TotalMicroseconds < 1,
+                (DateTimeOffset row, DateTimeOffset own) => (row - own).Duration().TotalMicroseconds < 1,
+                var (row, own) => property.GetValueComparer().Equals(row, own),
+            };
 
         bool IsStored(PropertyChange each) =>
             Has(each.Property, each.After)
@@ -290,17 +310,19 @@ internal sealed class EntityChange
     }
 
     /// <summary>Corrects the result of <see cref="ExtentInRow"/> by the row's complex collections.</summary>
-    public ChangeExtent ExtentWithCollections(ChangeExtent ofProperties, ComplexValues stored, bool hasBulkWrite)
+    public ChangeExtent ExtentWithCollections(ChangeExtent ofProperties, ComplexValues stored)
     {
         if (collections?.MatchesButForStamps(stored) != true)
             return ofProperties == ChangeExtent.Nothing ? ofProperties : ChangeExtent.Part;
         // A stamp may be the whole change, or another attempt's.
         if (!collections.Matches(stored))
             return ChangeExtent.Part;
+        // After the Update() of a disconnected entity, its collection may have been the whole change.
+        if (!hasNewCollection)
+            return changed.Count == 0 && !hasLostElements ? ChangeExtent.Part : ofProperties;
         if (changed.TrueForAll(each => each.IsStamp))
             return ChangeExtent.Whole;
-        // Update() also marks collections that have no change, so equal ones prove no write.
-        return ofProperties == ChangeExtent.Nothing && hasBulkWrite ? ChangeExtent.Part : ofProperties;
+        return ofProperties == ChangeExtent.Nothing ? ChangeExtent.Part : ofProperties;
     }
 
     /// <summary>Whether the row is written with the same values again, or with the same increments.</summary>
@@ -411,6 +433,19 @@ internal sealed class EntityChange
             : ChangeExtent.Part;
     }
 
+    private void CopyCollections(IUpdateEntry entry)
+    {
+        collections = CollectionsOf(entry);
+        hasNewCollection =
+            collections is not null
+            && (
+                !collections.Matches(ComplexValues.OfOriginalCollections(entry))
+                || (HasModifiedCollection(entry) && !MayBeMarked())
+            );
+
+        bool MayBeMarked() => WritesWholeRow(entry) && type.GetProperties().Any(entry.IsModified);
+    }
+
     // Every change has a new stamp, so a stamp does not identify this one.
     private void RemoveStamps()
     {
@@ -457,6 +492,8 @@ internal sealed class EntityChange
             WritesCollection = WritesCollection,
             hasLostElements = hasLostElements,
             collections = collections,
+            hasNewCollection = hasNewCollection,
+            stampsOfMarked = stampsOfMarked,
         };
         copy.originalRow.AddRange(originalRow);
         copy.changed.AddRange(changed.Select(rewrite));

@@ -57,6 +57,7 @@ internal sealed class OwnerWatch(string word, Func<string?> read, TrackedEntitie
             .. raised,
             .. enqueued.Where(each => each.Owner == current).Select(each => each.Message),
         ];
+        RequireLoadedColumns(all);
         var foreign = all.FindAll(message => !Belongs(message.Source!.Entry, current));
         if (foreign.Count == 0)
             return;
@@ -132,6 +133,22 @@ internal sealed class OwnerWatch(string word, Func<string?> read, TrackedEntitie
 
     private IEnumerable<OwnerColumn> ColumnsOf(IUpdateEntry entry) =>
         OwnerColumns.Of(entry.EntityType).Where(column => column.IsNamed(Company) == (word == Company));
+
+    private void RequireLoadedColumns(List<PendingMessage> messages)
+    {
+        var unread = messages
+            .Select(message => message.Source!.Entry)
+            .Where(entry => entry.EntityState != EntityState.Added)
+            .SelectMany(entry => ColumnsOf(entry).Where(column => !entry.IsLoaded(column.Property)))
+            .FirstOrDefault(column => !column.Property.IsAutoLoaded && column.IsNamed(word));
+        if (unread?.Property is { } property)
+        {
+            throw new InvalidOperationException(
+                $"Queries leave out {property.DeclaringType.DisplayName()}.{property.Name}, so a save cannot tell which {word} an event belongs to. "
+                    + "Remove IsAutoLoaded = false from that property."
+            );
+        }
+    }
 
     private bool Belongs(IUpdateEntry entry, string current) =>
         ColumnsOf(entry).Any(column => column.Names(entry, current));

@@ -100,7 +100,7 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
             var mayHaveLostElements = reset.MayHaveLostElementsOf(entry);
             // A reload itself changes every collection.
             if (mayHaveLostElements || (reset.HasChangedCollection && !isReload))
-                row.Change = row.Change.WithResetCollection(mayHaveLostElements);
+                row.Change = row.Change.WithResetCollection(entry, mayHaveLostElements);
             // A reload leaves out complex collections, so the next save reads the row.
             if (isReload && (!row.HasFailed || HasBulkWrite))
                 row.Stored = row.Change.WritesCollection
@@ -136,7 +136,7 @@ internal sealed class UndoDetector(DbContext context, TrackedEntities entities, 
                 var extent = row.Change.ExtentInRow(stored is null ? null : property => stored[property], HasBulkWrite);
                 row.Stored =
                     collections is not null && row.Change.WritesCollection
-                        ? row.Change.ExtentWithCollections(extent, collections, HasBulkWrite)
+                        ? row.Change.ExtentWithCollections(extent, collections)
                         : extent;
             }
         }
