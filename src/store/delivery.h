@@ -55,6 +55,7 @@ typedef struct trilha_lease_history {
 typedef struct trilha_log_mark {
   int64_t sequence_number;
   unsigned char event_id[16];
+  const trilha_lease *lease; /* borrowed; NULL: the reader needs none */
 } trilha_log_mark;
 
 typedef enum trilha_cursor_problem {
@@ -261,7 +262,8 @@ typedef struct trilha_delivery_operations {
   trilha_status (*events_due)(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors, size_t count,
                               trilha_log_mark *mark, int64_t limit, trilha_deadline deadline, trilha_due_visit visit,
                               void *user, int64_t *ret_scanned_to, trilha_error *err);
-  /* CONFLICT LOG_REWOUND when the log no longer has the marked event; otherwise moves the mark to the log's end. */
+  /* CONFLICT LOG_REWOUND when the log no longer has the marked event, and LEASE_LOST when the mark's lease has another
+   * token; otherwise moves the mark to the log's end. */
   trilha_status (*log_verify)(trilha_store *store, trilha_log_mark *mark, trilha_deadline deadline, trilha_error *err);
   /* Moves one cursor to any position, recreates it where it was lost, voids the token of its consumer and writes the
    * audit row, in one transaction. A rewind also makes every later event due, as if it had no closed dead letter.

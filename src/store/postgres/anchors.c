@@ -2,8 +2,10 @@
 #include "delivery.h"
 
 trilha_pg_step trilha_pg_mark_query(trilha_pg_parameters *p, const trilha_log_mark *mark) {
+  static const trilha_lease none = {.colonia = {"", 0}, .grupo = {"", 0}};
   trilha_pg_add_i64(p, mark->sequence_number);
   trilha_pg_add_uuid(p, mark->event_id);
+  trilha_pg_add_lease(p, mark->lease != NULL ? mark->lease : &none);
   return (trilha_pg_step){.sql = trilha_sql_postgres_log_has_mark, .parameters = p};
 }
 
@@ -13,6 +15,7 @@ trilha_status trilha_pg_mark_answer(trilha_pg_store *s, const PGresult *has_mark
     trilha_pg_signals_rewind(s);
     return trilha_log_rewound(mark, err);
   }
+  if (!trilha_pg_get_bool(has_mark, 0, 1)) return trilha_pg_lease_lost(err);
   if (PQntuples(last) > 0) {
     mark->sequence_number = trilha_pg_get_i64(last, 0, 0);
     trilha_pg_get_uuid(last, 0, 1, mark->event_id);

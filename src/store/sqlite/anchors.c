@@ -118,6 +118,7 @@ trilha_status trilha_sqlite_mark_verify(trilha_sqlite_connection *c, trilha_log_
   trilha_sqlite_bind(s, 2, trilha_text_of(id));
   status = trilha_sqlite_value(c, s, &has_mark, &any, err);
   if (status == TRILHA_OK && has_mark == 0) return trilha_log_rewound(mark, err);
+  if (status == TRILHA_OK && mark->lease != NULL) status = trilha_sqlite_lease_check(c, mark->lease, err);
   if (status == TRILHA_OK) status = trilha_sqlite_prepare(c, TRILHA_SQLITE_EVENT_LAST, &s, err);
   if (status == TRILHA_OK) status = trilha_sqlite_step(c, s, &any, err);
   if (status != TRILHA_OK || !any) return status;

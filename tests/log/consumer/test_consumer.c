@@ -306,6 +306,39 @@ static void R18_a_second_consumer_stands_by_and_takes_over(void **state) {
   trilha_close(other);
 }
 
+static void wait_for_cursor(trilha_fixture *f, int64_t wanted) {
+  const trilha_deadline end = trilha_deadline_in_ms(PATIENCE_MS);
+  while (cursor_of(f, "teste.a") < wanted && !trilha_deadline_passed(end)) trilha_clock_sleep_ms(10);
+  assert_int_equal(cursor_of(f, "teste.a"), wanted);
+}
+
+static void an_idle_holder_that_lost_its_lease_handles_nothing_until_it_has_one_again(void **state) {
+  trilha *handle = begin(state);
+  for (unsigned concurrency = 1; concurrency <= 2; concurrency++) {
+    witness w = {0};
+    running r = {0};
+    const trilha_consumer_options options = {.colonia = TRILHA_TEXT("D-4"),
+                                             .types = both,
+                                             .type_count = 2,
+                                             .handler = see,
+                                             .user = &w,
+                                             .from = TRILHA_FROM_START,
+                                             .lease_ms = LEASE_MS,
+                                             .concurrency = concurrency};
+    publish_number(handle, "teste.a", 1);
+    assert_int_equal(trilha_consumer_new(handle, &options, &r.consumer, NULL), TRILHA_OK);
+    assert_int_equal(pthread_create(&r.thread, NULL, run_consumer, &r), 0);
+    wait_until_seen(&w.count, 1);
+    wait_for_cursor(*state, w.seen[0]);
+    trilha_fixture_change(*state, "UPDATE core.consumer_lease SET token = token + 1, expires_at = now()",
+                          "UPDATE core_consumer_lease SET token = token + 1, boot_us = 0");
+    publish_number(handle, "teste.a", 2);
+    wait_for_cursor(*state, w.seen[0] + 1);
+    stop(&r);
+    assert_int_equal(w.count, 2);
+  }
+}
+
 static void bad_options_are_refused_with_what_is_wrong(void **state) {
   trilha *handle = begin(state);
   witness w = {0};
@@ -644,6 +677,7 @@ int main(int argc, char **argv) {
       ON_A_FRESH_STORE(B13_R17_a_reprocess_asked_elsewhere_runs_here_and_never_moves_the_cursor),
       ON_A_FRESH_STORE(R17_a_reprocess_asked_elsewhere_is_answered_by_every_group_of_the_colony),
       ON_A_FRESH_STORE(R18_a_second_consumer_stands_by_and_takes_over),
+      ON_A_FRESH_STORE(an_idle_holder_that_lost_its_lease_handles_nothing_until_it_has_one_again),
       ON_A_FRESH_STORE(two_groups_of_a_colony_never_share_a_type_at_once),
       ON_A_FRESH_STORE(groups_are_told_apart_whatever_their_types_are_called),
       ON_A_FRESH_STORE(G2_an_event_whose_publisher_died_before_delivering_reaches_the_consumer),
