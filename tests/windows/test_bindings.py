@@ -14,6 +14,7 @@ from support import tap
 DIST, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:])
 LEFT_OUT = re.findall(r"(?m)^(\w+): (.+)", pathlib.Path(__file__).with_name("not-on-windows.txt").read_text())
 NATIVE = "bindings/node/prebuilds/win-x64"
+DOTNET_PARTS = 6
 
 
 def left_out(kind: str) -> list[str]:
@@ -40,7 +41,8 @@ def node_tests_pass(name: str, store: str) -> None:
     print(f"# {passed[1]} cases")
 
 
-def dotnet_tests_pass() -> None:
+@functools.cache
+def dotnet_tests() -> pathlib.Path:
     servers.turn_scram_off()
     dotnet = pathlib.Path(on_linux("tools/install-dotnet").strip(), "dotnet")
     on_linux("flock", BUILD / "dotnet.lock", dotnet, "build", "bindings/dotnet/tests/Trilha.Tests", "--disable-build-servers", f"-p:TrilhaBuild={BUILD}",
@@ -49,9 +51,14 @@ def dotnet_tests_pass() -> None:
     shutil.copytree(checkout() / NATIVE, folder, dirs_exist_ok=True)
     on_linux(dotnet, "build", shutil.copytree(ROOT / "tests/windows/runner", checkout() / "runner"), "--disable-build-servers", "--output", folder,
              DOTNET_CLI_TELEMETRY_OPTOUT="1")
+    return folder
+
+
+def dotnet_tests_pass(part: int) -> None:
+    folder = dotnet_tests()
     output = run("dotnet", "exec", "--depsfile", "Trilha.Tests.deps.json", "--runtimeconfig", "Trilha.Tests.runtimeconfig.json", "Runner.dll",
-                 *left_out("dotnet"), cwd=folder, TRILHA_TEST_Root=windows_path(checkout()) + "/", TRILHA_TEST_Build=folder,
-                 ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS=folder)
+                 str(part), str(DOTNET_PARTS), *left_out("dotnet"), cwd=folder, TRILHA_TEST_Root=windows_path(checkout()) + "/",
+                 TRILHA_TEST_Build=folder, ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS=folder)
     passed, failed = re.search(r"[1-9]\d* ran, 0 failed, 0 skipped", output), re.findall(r"(?m)^failed: .{,1000}", output)
     assert passed, "\n".join(failed) or output[-4000:]
     print(f"# {passed[0]}")
@@ -61,5 +68,6 @@ for program, stores in re.findall(r"(?m)^    \['([\w-]+)', \[(.*?)\]", (ROOT / "
     for each in re.findall(r"\w+", stores):
         if {program, f"{program}-{each}"}.isdisjoint(left_out("program")):
             globals()[f"test_node-{program}-{each}"] = functools.partial(node_tests_pass, program, each)
-test_dotnet = dotnet_tests_pass  # last, since it changes the server
+for number in range(DOTNET_PARTS):  # last, since they change the server
+    globals()[f"test_dotnet-{number + 1}"] = functools.partial(dotnet_tests_pass, number)
 tap.run(globals())

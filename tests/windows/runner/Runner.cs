@@ -1,4 +1,5 @@
-// Runs the xunit tests of Trilha.Tests, except those whose name has one of the arguments. VSTest crashes under Wine 8.
+// Runner PART PARTS TEXT...: runs one part of the xunit tests of Trilha.Tests, except those whose name has one of the texts.
+// VSTest crashes under Wine 8.
 using System.Reflection;
 using Xunit.Abstractions;
 using Xunit.Sdk;
@@ -8,7 +9,11 @@ using XunitTestFramework framework = new(new NullMessageSink());
 Sink sink = new();
 framework.GetDiscoverer(new ReflectionAssemblyInfo(assembly)).Find(false, sink, new DefaultOptions());
 await sink.Discovered.Task;
-var chosen = sink.Cases.Where(test => !args.Any(test.DisplayName.Contains) && !test.Traits.ContainsKey("Suite"));
+var (part, parts) = (int.Parse(args[0], null), int.Parse(args[1], null));
+var chosen = sink
+    .Cases.Where(test => !args[2..].Any(test.DisplayName.Contains) && !test.Traits.ContainsKey("Suite"))
+    .OrderBy(test => test.DisplayName, StringComparer.Ordinal)
+    .Where((_, index) => index % parts == part);
 
 // If data arrives while the thread that began an asynchronous read exits, Wine 8 completes the read with 0 bytes.
 // Without a synchronization context, xunit continues a test on a new thread, which exits at the test's next await.
