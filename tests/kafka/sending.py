@@ -147,6 +147,19 @@ def test_the_forwarder_skips_nothing_when_it_is_killed_or_its_producer_fails():
             assert in_order((h["ce_subject"], h["ce_sequence"]) for h in headers) and {h["traceparent"] for h in headers} == {TRACE}
 
 
+def test_an_idle_forwarder_that_lost_its_lease_sends_nothing_until_it_has_one_again():
+    topic = Topic(1)
+    with Service(topic.settings(**FORWARD), True, SCHEMA) as s:
+        s.publish(["a"])
+        forwarder = s.spawn("kafka", "forward")
+        until(lambda: topic.records() and cursor(s) == 1, s.log)
+        s.sql("UPDATE core.consumer_lease SET token = token + 1, expires_at = now()")
+        s.publish(["b"])
+        until(lambda: cursor(s) == 2, s.log)
+        s.stop(forwarder)
+        assert [row["headers"]["ce_logsequence"] for row in topic.records()] == ["1", "2"]
+
+
 def test_the_forwarder_stops_before_an_event_that_is_too_large_and_leaves_no_gap():
     topic = Topic(1)
     with Service(topic.settings(**FORWARD), schema=SCHEMA) as s:

@@ -159,7 +159,8 @@ trilha_status trilha_consumer_seed_missing(trilha_consumer *c, trilha_error *err
 trilha_status trilha_consumer_read_positions(trilha_consumer *c, trilha_error *err) {
   for (size_t i = 0; i < c->options.type_count; i++) c->moves[i] = (trilha_cursor){0};
   c->move_count = 0;
-  c->mark = (trilha_log_mark){0};
+  /* After a failover or a pause of this process, another may hold the lease long before a renewal shows that. */
+  c->mark = (trilha_log_mark){.lease = &c->lease};
   /* The mark first: if the log goes back after the cursors were checked, the next page notices. */
   trilha_status status = c->store->delivery->log_verify(c->store, &c->mark, soon(), err);
   if (status == TRILHA_OK) status = read_cursors(c, c->positions, err);

@@ -130,8 +130,6 @@ static bool wait_to_retry(trilha_consumer *c) {
 static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_status status = trilha_consumer_read_positions(c, err);
   if (status == TRILHA_OK) status = trilha_kafka_return_to_log(c, err);
-  /* After a failover or a pause of this process, another may hold the lease long before a renewal shows that. */
-  c->mark.lease = &c->lease;
   if (status == TRILHA_OK) status = trilha_consumer_follow_window(c, err);
   while (status == TRILHA_OK && c->concurrency.calls == 1 && !trilha_consumer_must_end(c)) {
     status = trilha_consumer_do_chores(c, err);
