@@ -319,6 +319,24 @@ for (const [name, open] of Object.entries(LIBRARIES))
       assert.deepEqual(calls, [1, 1, 1, 1]);
     });
 
+    test('under a lock, a self-join in a subquery repeats no handler', async () => {
+      const [key, second] = [await customer(), await customer()];
+      await increment(second);
+      const calls = [];
+      for (const query of [
+        `SELECT s.id, s.value FROM (SELECT a.id, b.points AS value FROM customer a JOIN customer b ON b.id = '${second}') s`,
+        `SELECT s.id, p.points AS value FROM customer s CROSS JOIN LATERAL (SELECT points FROM customer WHERE id = '${second}') p`,
+      ]) {
+        const effect = async (): Promise<void> => {
+          await value(LOCKS['an advisory lock'](key));
+          await value(`${query} WHERE s.id = '${key}'`);
+          await write(key, 7);
+        };
+        calls.push(await deliver(1, effect));
+      }
+      assert.deepEqual(calls, [1, 1]);
+    });
+
     test('under a lock, listed rows are checked by a key with microseconds', async () => {
       await other.query(`CREATE TABLE reading (id integer, at timestamptz, n integer, PRIMARY KEY (id, at)) PARTITION BY RANGE (at);
         CREATE TABLE other_reading PARTITION OF reading DEFAULT;
@@ -353,6 +371,27 @@ for (const [name, open] of Object.entries(LIBRARIES))
         });
         assert.equal(calls, 1);
         assert.ok(statements > 120 && statements < 250, `${statements} statements`);
+      });
+
+    if (name === 'pg')
+      test('under a lock, rows that are absent or deleted cost a loop no cursors', async (t) => {
+        const keys = await Promise.all(range(60).map(customer));
+        let statements = 0;
+        await deliver(1, async (tx) => {
+          await value(LOCKS['an advisory lock'](randomUUID()));
+          const sent = t.mock.method(Connection.prototype, 'query');
+          const parsed = t.mock.method(Connection.prototype, 'parse');
+          for (const key of keys) {
+            await value(
+              `SELECT c.id, c.points AS value FROM (VALUES ('${key}'), ('none')) v (key) LEFT JOIN customer c ON c.id = v.key`,
+              tx,
+            );
+            await value(`DELETE FROM customer WHERE id = '${key}' RETURNING 1 AS value`, tx);
+            await value(UPDATES['an upsert'](randomUUID(), 1), tx);
+          }
+          statements = sent.mock.callCount() + parsed.mock.callCount();
+        });
+        assert.ok(statements > 3 * 60 && statements < 6 * 60, `${statements} statements`);
       });
 
     if (name === 'pg')

@@ -103,6 +103,8 @@ export class ListedRows {
     this.#hasLocked = true;
     const free = this.#unchecked('FOR NO KEY UPDATE SKIP LOCKED');
     if (free !== undefined) this.read.rows.markUnchanged(await presentRows(this.read, free, IS_OWN));
+    const others = this.#unchecked('');
+    if (others !== undefined) this.read.rows.markMissing(this.key.tableId, await presentRows(this.read, others));
   }
 
   #unchecked(clause: string): Targets | undefined {

@@ -115,6 +115,13 @@ export class ReadRows {
     for (const match of this.#matches(present)) if (!hasChanged(match)) match.part.unchecked.delete(match.key);
   }
 
+  /** Neither do those that `present` lacks. */
+  markMissing(table: number, present: ReadRows): void {
+    const found = new Set(this.#matches(present).map(({ key }) => key));
+    const { unchecked } = this.#parts.get(table) as Part;
+    for (const key of unchecked.keys()) if (!found.has(key)) unchecked.delete(key);
+  }
+
   /** Returns whether nothing of that table remains to be checked. */
   markChecked(present: ReadRows): boolean {
     const matches = this.#matches(present);
@@ -144,7 +151,8 @@ export class ReadRows {
     let part = this.#parts.get(table);
     if (part === undefined) {
       const positions = this.#positionsOf(table);
-      const rows = key.every((column) => positions.has(column)) ? this.#rows : [];
+      const hasKey = (row: Row): boolean => key.every((column) => row[positions.get(column) as number] !== null);
+      const rows = key.every((column) => positions.has(column)) ? this.#rows.filter(hasKey) : [];
       const unchecked = new Map<string, Row>();
       // Keys that differ only in microseconds look the same.
       for (const [each, [first, ...others]] of Map.groupBy(rows, (row) => keyOf(row, key, positions)))

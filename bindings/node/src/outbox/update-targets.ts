@@ -12,6 +12,8 @@ const UPDATED = new RegExp(
   'dgu',
 );
 const TYPEORM_RELOAD = /^SELECT "[^"]+"\."[^"]+" AS "[^()]* FROM (((?:"[^"]+"\.)?"[^"]+") "[^"]+" WHERE [^;]*)$/;
+/** The alias before a column that a query selects as it is. */
+const COLUMN_OWNER = /\w+(?=\.[\w*]+(?:\s+(?:as\s+)?\w+)?\s*(?:,|$))/g;
 const PARAMETER = /\$(\d+)/g;
 
 /** @internal */
@@ -43,13 +45,17 @@ function outermost(code: string): string {
 export const mixesRowsOf = remembering((text): ReadonlySet<string> => {
   const asWord = (name: string): string => name.replaceAll('"', '').replace(/\W/g, '_').toLowerCase();
   const code = text.replace(COMMENT_OR_LITERAL, (found) => (found.startsWith('"') ? asWord(found) : ' ')).toLowerCase();
-  const [selected] = outermost(code).split(/\bfrom\b/);
-  const aliases = [...new Set(selected.match(/\w+(?=\.[\w*]+(?![\w.]))/g))];
-  const names = (table: string, alias: string): boolean =>
-    alias === table || new RegExp(String.raw`\b${table}\s+(?:as\s+)?${alias}\b`).test(code);
-  return new Set(
-    traitsOf(text).scans.filter((table) => aliases.filter((each) => names(asWord(table), each)).length > 1),
+  const lists = Array.from(
+    code.matchAll(/\bselect\b/g),
+    ({ index }) => outermost(code.slice(index)).split(/\bfrom\b/)[0],
   );
+  function isMixed(table: string, list: string): boolean {
+    const source = String.raw`\b${table}\s+|\bfrom\s+(?:\w+\.)?${table}\b[^()]*\)\s*`;
+    const isOfTable = (alias: string): boolean =>
+      alias === table || new RegExp(String.raw`(?:${source})(?:as\s+)?${alias}\b`).test(code);
+    return [...new Set(list.match(COLUMN_OWNER))].filter(isOfTable).length > 1;
+  }
+  return new Set(traitsOf(text).scans.filter((table) => lists.some((list) => isMixed(asWord(table), list))));
 });
 
 /** @internal Their query locks them. Undefined if it is no UPDATE of one table, or if its condition cannot safely run twice. */
