@@ -237,6 +237,12 @@ UNION ALL
 SELECT 'trilha restore', '' WHERE (SELECT action FROM core_restore_step WHERE action IN ('started', 'finished') ORDER BY id DESC LIMIT 1) = 'started'
 ORDER BY 2 LIMIT 1;
 
+-- name: lease_void_rivals
+-- Needs the write transaction. Index: core_consumer_lease's own. The holder of an expired lease may still run, and could renew it. ?3: a JSON array of types.
+UPDATE core_consumer_lease SET token = token + 1
+WHERE colonia = ?1 AND grupo <> ?2 AND substr(grupo, 1, 5) <> 'live '
+  AND EXISTS (SELECT 1 FROM json_each(types) t WHERE t.value IN (SELECT m.value FROM json_each(?3) m));
+
 -- name: lease_of_type
 -- Index: core_consumer_lease's own. Who has the cursor of a type, or had it last.
 SELECT l.grupo, l.holder, l.token, l.boot_id IS ?2 AND l.boot_us > ?3 AS live,

@@ -114,6 +114,17 @@ static trilha_status find_rival(trilha_sqlite_connection *c, const trilha_lease 
   return status;
 }
 
+static trilha_status void_rivals(trilha_sqlite_connection *c, const trilha_lease *lease, trilha_text types,
+                                 trilha_error *err) {
+  sqlite3_stmt *s = NULL;
+  trilha_status status = trilha_sqlite_prepare(c, TRILHA_SQLITE_LEASE_VOID_RIVALS, &s, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(s, 1, lease->colonia);
+  trilha_sqlite_bind(s, 2, lease->grupo);
+  trilha_sqlite_bind(s, 3, types);
+  return trilha_sqlite_execute(c, s, err);
+}
+
 static bool is_live_group(const trilha_lease *lease) {
   return lease->grupo.size >= 5 && memcmp(lease->grupo.data, "live ", 5) == 0;
 }
@@ -135,8 +146,9 @@ static trilha_status acquire(trilha_sqlite_connection *c, trilha_lease *lease, t
     if (ret_holder[0] != '\0')
       return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_HELD",
                               "%s already consumes one of these types in another group", ret_holder);
+    status = void_rivals(c, lease, types, err);
   }
-  status = forget(c, lease->colonia, &m, err);
+  if (status == TRILHA_OK) status = forget(c, lease->colonia, &m, err);
   if (status == TRILHA_OK) status = trilha_sqlite_fence(c, &lease->token, err);
   return status == TRILHA_OK ? put(c, lease, types, &m, lease_ms, err) : status;
 }

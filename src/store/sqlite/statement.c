@@ -71,6 +71,7 @@ static const char *const query_texts[TRILHA_SQLITE_QUERIES] = {
     [TRILHA_SQLITE_HANDLERS_LIST] = trilha_sql_sqlite_handlers_list,
     [TRILHA_SQLITE_LEASE_FORGET] = trilha_sql_sqlite_lease_forget,
     [TRILHA_SQLITE_LEASE_RIVAL] = trilha_sql_sqlite_lease_rival,
+    [TRILHA_SQLITE_LEASE_VOID_RIVALS] = trilha_sql_sqlite_lease_void_rivals,
     [TRILHA_SQLITE_LEASE_OF_TYPE] = trilha_sql_sqlite_lease_of_type,
     [TRILHA_SQLITE_DEAD_LETTER_LAST_ATTEMPT] = trilha_sql_sqlite_dead_letter_last_attempt,
     [TRILHA_SQLITE_DEAD_LETTERS_COUNT] = trilha_sql_sqlite_dead_letters_count,

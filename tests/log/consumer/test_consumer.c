@@ -312,6 +312,18 @@ static void wait_for_cursor(trilha_fixture *f, int64_t wanted) {
   assert_int_equal(cursor_of(f, "teste.a"), wanted);
 }
 
+static void wait_until_held_by(trilha *handle, const char *grupo) {
+  const trilha_deadline end = trilha_deadline_in_ms(PATIENCE_MS);
+  for (bool held = false; !held; trilha_clock_sleep_ms(10)) {
+    trilha_consumer_states *states = NULL;
+    assert_false(trilha_deadline_passed(end));
+    assert_int_equal(trilha_consumers_list(handle, TRILHA_TEXT("D-4"), &states, NULL), TRILHA_OK);
+    for (size_t i = 0; i < states->count; i++)
+      held |= states->items[i].holder != NULL && strcmp(states->items[i].grupo, grupo) == 0;
+    trilha_consumer_states_free(states);
+  }
+}
+
 static void an_idle_holder_that_lost_its_lease_handles_nothing_until_it_has_one_again(void **state) {
   trilha *handle = begin(state);
   for (unsigned concurrency = 1; concurrency <= 2; concurrency++) {
@@ -502,6 +514,35 @@ static void two_groups_of_a_colony_never_share_a_type_at_once(void **state) {
   assert_int_equal(two.seen[0], 3);
 }
 
+static void a_group_whose_lease_expired_handles_nothing_beside_one_that_took_its_type(void **state) {
+  trilha *handle = begin(state);
+  witness one = {0}, two = {0};
+  running first = start(handle, see, &one, LEASE_MS), second = {0};
+  const trilha_consumer_options options = {.colonia = TRILHA_TEXT("D-4"),
+                                           .grupo = TRILHA_TEXT("outro"),
+                                           .types = both,
+                                           .type_count = 1,
+                                           .handler = see,
+                                           .user = &two,
+                                           .lease_ms = LEASE_MS};
+  assert_int_equal(trilha_consumer_new(handle, &options, &second.consumer, NULL), TRILHA_OK);
+  publish_number(handle, "teste.a", 1);
+  assert_int_equal(pthread_create(&first.thread, NULL, run_consumer, &first), 0);
+  wait_until_seen(&one.count, 1);
+  wait_for_cursor(*state, 1);
+  trilha_fixture_expire_consumer_leases(*state);
+  assert_int_equal(pthread_create(&second.thread, NULL, run_consumer, &second), 0);
+  wait_until_held_by(handle, "outro");
+  for (int i = 2; i <= 20; i++) {
+    publish_number(handle, "teste.a", i);
+    wait_for_cursor(*state, i);
+  }
+  stop(&first);
+  stop(&second);
+  assert_int_equal(one.count, 1);
+  assert_int_equal(two.count, 19);
+}
+
 /* Names that quote each other share nothing, and are shown with the group that has them. */
 static void groups_are_told_apart_whatever_their_types_are_called(void **state) {
   trilha *handle = begin(state);
@@ -679,6 +720,7 @@ int main(int argc, char **argv) {
       ON_A_FRESH_STORE(R18_a_second_consumer_stands_by_and_takes_over),
       ON_A_FRESH_STORE(an_idle_holder_that_lost_its_lease_handles_nothing_until_it_has_one_again),
       ON_A_FRESH_STORE(two_groups_of_a_colony_never_share_a_type_at_once),
+      ON_A_FRESH_STORE(a_group_whose_lease_expired_handles_nothing_beside_one_that_took_its_type),
       ON_A_FRESH_STORE(groups_are_told_apart_whatever_their_types_are_called),
       ON_A_FRESH_STORE(G2_an_event_whose_publisher_died_before_delivering_reaches_the_consumer),
       ON_A_FRESH_STORE(bad_options_are_refused_with_what_is_wrong),

@@ -17,6 +17,7 @@ static const struct {
     {"colonies_all", "the whole table is the answer: one row a colony"},
     {"schema_has_table", "SQLite's own list of objects has no index"},
     {"lease_rival", "the types of a lease, at most 64, are an array in its row"},
+    {"lease_void_rivals", "the types of a lease, at most 64, are an array in its row"},
     {"lease_of_type", "the types of a lease, at most 64, are an array in its row"},
     {"lease_void", "the types of a lease, at most 64, are an array in its row"},
     {"leases_running", "operators are shown all leases, of which there are few"},

@@ -117,6 +117,10 @@ BEGIN
             held_by := 'trilha restore';
             RETURN;
         END IF;
+        -- The holder of an expired lease may still run, and could renew it.
+        UPDATE core.consumer_lease l
+        SET token = l.token + 1
+        WHERE l.colonia = p_colonia AND l.grupo <> p_grupo AND l.grupo NOT LIKE 'live %' AND l.types && p_types;
     END IF;
     INSERT INTO core.consumer_lease AS l (colonia, grupo, holder, token, expires_at, types)
     VALUES (p_colonia, p_grupo, p_holder, core.fencing_token_next(),
