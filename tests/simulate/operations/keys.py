@@ -3,6 +3,7 @@ import health
 import properties
 from model import OUTBOXES, SEALED, WEBHOOK, Violation, require
 from operations.deploys import REFUSED_RELOAD
+from operations.owner import SNAPSHOT, end_snapshot
 from registry import operation
 from world import Cause
 
@@ -56,15 +57,21 @@ def await_ledger(world):
         world.run("subject", "ledger", "--rebuild", "--reason", "nobody was erased")
 
 
-def erase_with_ledger(world, erase):
-    """After a restore or a failover, `erase()` may ask for a missing ledger. The operator then finds it."""
+def erase_as_advised(world, erase):
+    """After a restore or a failover, `erase()` may ask for a missing ledger. The operator then finds it.
+
+    On SQLite, an open snapshot keeps the erased text in the files. The operator then ends it, and completes the erasure."""
     try:
         erase()
     except Violation as refusal:
-        if not ("ERASURE_LEDGER_MISSING" in str(refusal) and LOST_LEDGER in world.causes and any(each.shows == "restore" for each in world.causes.values())):
+        if "ERASURE_LEDGER_MISSING" in str(refusal) and LOST_LEDGER in world.causes and any(each.shows == "restore" for each in world.causes.values()):
+            world.causes.pop(LOST_LEDGER).remove()
+            erase_as_advised(world, erase)
+        elif "another connection keeps a transaction open" in str(refusal.detail) and world.store.kind == "sqlite" and SNAPSHOT in world.causes:
+            end_snapshot(world)
+            run_with_ledger(world, "subject", "reapply")
+        else:
             raise
-        world.causes.pop(LOST_LEDGER).remove()
-        erase()
 
 
 @operation(when=lambda world: not world.commands_may_fail() and "standby" not in world.state, weight=0.4)

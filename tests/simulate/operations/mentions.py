@@ -1,6 +1,6 @@
 """Messages that name a person although their type has no rule for that, and their erasure."""
 from model import OUTBOXES, PEOPLE, PLACED, TENANTS, UNREGISTERED
-from operations.keys import erase_with_ledger
+from operations.keys import erase_as_advised
 from registry import operation
 
 
@@ -17,4 +17,4 @@ def enqueue_mention(world, **fields):
 def erase_mentions(world, person, tenant):
     """Erases a person, and empties the messages that mention them."""
     with world.model.erasure(tenant, person, mentions=True):
-        erase_with_ledger(world, lambda: world.run("subject", "erase", person, "--tenant", tenant, "--mentions", "--yes", "--force", "--reason", "request"))
+        erase_as_advised(world, lambda: world.run("subject", "erase", person, "--tenant", tenant, "--mentions", "--yes", "--force", "--reason", "request"))

@@ -7,7 +7,7 @@ import subprocess
 
 import clock
 from model import COLONIES, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, Violation, require
-from operations.keys import erase_with_ledger
+from operations.keys import erase_as_advised
 from program import TIMEOUT_S, Result, environment
 from registry import IDLE, hook, operation
 
@@ -121,7 +121,7 @@ def node_relay(world, outbox):
 def node_erase(world, person, tenant):
     """Erases a person."""
     with world.model.erasure(tenant, person):
-        erase_with_ledger(world, lambda: run(world, "erase", person=person, tenant=tenant))
+        erase_as_advised(world, lambda: run(world, "erase", person=person, tenant=tenant))
 
 
 @node_operation(when=works)

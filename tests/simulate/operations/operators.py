@@ -5,7 +5,7 @@ import properties
 from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, WEBHOOK, require
 from operations.deploys import restart_services
 from operations.handlers import fail_an_event, refuse_a_message
-from operations.keys import erase_with_ledger
+from operations.keys import erase_as_advised
 from registry import IDLE, hook, impossible, operation
 from world import Cause
 
@@ -248,7 +248,7 @@ def has_sealed(world):
 def erase(world, person, tenant):
     """Erases a person."""
     with world.model.erasure(tenant, person):
-        erase_with_ledger(world, lambda: world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, "--force"))
+        erase_as_advised(world, lambda: world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, "--force"))
     # At once, because the next failure of a handler overwrites the error text.
     properties.require_nothing_erased(world, "dlq list", world.run("dlq", "list", "--limit", "500", "--json", quiet=True))
 
@@ -257,7 +257,7 @@ def erase(world, person, tenant):
 def erase_tenant(world, tenant):
     """Erases all people of a tenant."""
     with world.model.erasure(tenant, *PEOPLE):
-        erase_with_ledger(world, lambda: world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON))
+        erase_as_advised(world, lambda: world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON))
 
 
 @operation(when=works, maintenance=True)
