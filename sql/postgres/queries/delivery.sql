@@ -129,12 +129,15 @@ SELECT core.cursor_rewind($1::text, $2::text, $3::int8, $4::text, $5::text, $6::
     $9::text::jsonb);
 
 -- name: log_has_mark
--- No locks. Index: event_log_pkey, consumer_lease_pkey. $3 to $5: a lease, or token 0. A mark below the oldest event cannot be checked, and hides no event.
+-- No locks. Index: event_log_pkey, consumer_lease_pkey. $3 to $5: a lease, or token 0.
+-- A mark below the oldest event cannot be checked, and hides no event.
 SELECT $1::int8 = 0 OR coalesce(
     (SELECT e.event_id = $2::uuid AND e.sequence_number = $1::int8 OR $1::int8 <= core.archive_horizon() FROM core.event_position e WHERE e.sequence_number <= $1::int8
         ORDER BY e.sequence_number DESC LIMIT 1),
     (SELECT true FROM core.event_log e ORDER BY e.sequence_number LIMIT 1), false),
-    $5::int8 = 0 OR EXISTS (SELECT FROM core.consumer_lease l WHERE l.colonia = $3::text AND l.grupo = $4::text AND l.token = $5::int8);
+    $5::int8 = 0 OR EXISTS (
+        SELECT FROM core.consumer_lease l
+        WHERE l.colonia = $3::text AND l.grupo = $4::text AND l.token = $5::int8);
 
 -- name: cursors_seed
 -- Share-locks the lease's row. Index: consumer_lease_pkey.
