@@ -337,6 +337,194 @@ for (const [name, open] of Object.entries(LIBRARIES))
       assert.deepEqual(calls, [1, 1]);
     });
 
+    /** Runs `effect` under a lock, and `change` on another connection where the first call awaits `rival`. */
+    function lockedCalls(
+      change: string,
+      effect: (rival: () => Promise<unknown>, tx: object) => Promise<unknown>,
+      count = 1,
+    ) {
+      let changed: Promise<unknown> | undefined;
+      const locked = (tx: object) =>
+        value(LOCKS['an advisory lock'](randomUUID())).then(() => effect(() => (changed ??= other.query(change)), tx));
+      return deliver(count, locked, 1);
+    }
+    const run = (statement: string) => value(`${statement} RETURNING 1 AS value`);
+
+    test('under a lock, a handler that uses up the oldest lots and updates the next is repeated only for a rival', async () => {
+      await other.query(`CREATE TABLE pallet (id integer PRIMARY KEY);
+        CREATE TABLE lot (id integer PRIMARY KEY REFERENCES pallet ON DELETE CASCADE, n integer);
+        CREATE FUNCTION empty_lot(key integer) RETURNS integer LANGUAGE sql AS 'UPDATE lot SET n = 0 WHERE id = key RETURNING 1'`);
+      const removals = [
+        (id: number) => run(`DELETE FROM lot WHERE id = ${id}`),
+        (id: number) => run(`UPDATE lot SET n = 0 WHERE id = ${id}`),
+        (id: number) => value(`SELECT empty_lot(${id}) AS value`),
+        (id: number) => run(`DELETE FROM pallet WHERE id = ${id}`),
+      ];
+      const results = [];
+      for (const columns of ['id, n AS value', 'n AS value'])
+        for (const remove of removals)
+          for (const change of ['SELECT', 'UPDATE lot SET n = n + 5 WHERE id = 3']) {
+            await other.query(`DELETE FROM pallet; INSERT INTO pallet VALUES (1), (2), (3);
+              INSERT INTO lot SELECT id, 10 * id FROM pallet`);
+            const oldest = () => value(`SELECT ${columns} FROM lot WHERE n > 0 ORDER BY id LIMIT 1`);
+            const calls = await lockedCalls(change, async (rival) => {
+              for (const id of [1, 2]) await oldest().then(() => remove(id));
+              const n = await oldest();
+              await rival();
+              await run(`UPDATE lot SET n = ${n - 1} WHERE id = 3`);
+            });
+            results.push(`${calls} ${await value('SELECT sum(n) AS value FROM lot')}`);
+          }
+      // Only a second call tells a cascade from a rival, if the read has no key.
+      assert.deepEqual(results, [...range(7).flatMap(() => ['1 29', '2 34']), '2 29', '2 34']);
+    });
+
+    test("under a lock, a handler's insert that moves the row which its query finds is no lost race", async () => {
+      await other.query('CREATE TABLE bid (id integer PRIMARY KEY, n integer); INSERT INTO bid VALUES (1, 1), (2, 2)');
+      const calls = [];
+      for (const [id, offset] of [
+        [3, 0],
+        [4, 1],
+      ]) {
+        const effect = async (): Promise<void> => {
+          await value(`SELECT id, n AS value FROM bid WHERE n > 0 ORDER BY 1 DESC LIMIT 1 OFFSET ${offset}`);
+          await run(`INSERT INTO bid VALUES (${id}, ${id})`);
+          await run('UPDATE bid SET n = n + 1 WHERE id = 2');
+        };
+        calls.push(await lockedCalls('', effect));
+      }
+      assert.deepEqual(calls, [1, 1]);
+    });
+
+    const WRITES = [write, (key: string, points: number) => value(UPDATES['an upsert'](key, points))];
+
+    test("under a lock, a row that was read beside its table's totals or another of its rows loses no update", async () => {
+      const [key, second] = [await customer(), await customer()];
+      await other.query(`ALTER TABLE customer ADD região text; UPDATE customer SET região = id`);
+      const calls = [];
+      for (const query of [
+        'SELECT c.id, c.points AS value, s.total FROM customer c JOIN (SELECT região, sum(points) total FROM customer GROUP BY região) s USING (região)',
+        `SELECT c.id, c.points AS value, b.região FROM customer c JOIN customer b ON b.id = '${second}'`,
+      ])
+        for (const update of WRITES) {
+          const effect = async (rival: () => Promise<unknown>): Promise<void> => {
+            const points = await value(`${query} WHERE c.id = '${key}'`);
+            await rival();
+            await update(key, points + 1);
+          };
+          calls.push(await lockedCalls(`UPDATE customer SET points = points + 1 WHERE id = '${key}'`, effect, 2));
+        }
+      assert.deepEqual([calls, await read(key)], [[3, 3, 3, 3], 12]);
+    });
+
+    test('under a lock, no spelling of a self-join repeats a handler', async () => {
+      await other.query(`CREATE TABLE node (id integer PRIMARY KEY, preço integer);
+        INSERT INTO node VALUES (1, 0), (2, 50)`);
+      const calls = [];
+      for (const query of [
+        'SELECT a.id, b.value FROM node a, (SELECT preço AS value FROM node WHERE id IN (2)) b',
+        'WITH b AS (SELECT * FROM node WHERE id = 2) SELECT a.id, preço AS value FROM (SELECT id FROM node) a, b',
+        'SELECT a.id, b.preço AS value FROM node a JOIN node b ON b.id = 2',
+        'SELECT a.id::integer, b.preço::integer AS value FROM node a JOIN node b ON b.id = 2',
+      ])
+        for (const row of ['1', '(SELECT 1)']) {
+          const effect = async (): Promise<void> => {
+            await value(`${query} WHERE a.id = 1`);
+            await run('UPDATE node SET preço = preço + 1 WHERE id = 2');
+            await run(`UPDATE node SET preço = preço + 1 WHERE id = ${row}`);
+          };
+          calls.push(await lockedCalls('', effect));
+        }
+      assert.deepEqual(calls, Array(8).fill(1));
+    });
+
+    test("under a lock, a self-join that the handler's writes leave empty repeats only its first message", async () => {
+      const calls = [];
+      for (const update of WRITES) {
+        const pairs = await Promise.all(range(4).map(() => Promise.all([customer(), customer()])));
+        for (const [, parent] of pairs) await increment(parent);
+        const effect = async (): Promise<void> => {
+          const [key, parent] = pairs[0];
+          await value(`SELECT a.id, b.points AS value FROM customer a, customer b
+            WHERE a.id = '${key}' AND b.id = '${parent}' AND b.points = 1`);
+          await write(parent, 2);
+          await update(key, 7);
+          pairs.shift();
+        };
+        calls.push(await lockedCalls('', effect, 4));
+      }
+      assert.deepEqual(calls, [5, 5]);
+    });
+
+    test('under a lock, a row is not taken for a listed one whose key is in the same millisecond', async () => {
+      await other.query(`CREATE TABLE tick (at timestamptz PRIMARY KEY, id integer, n integer);
+        INSERT INTO tick VALUES ('2027-01-01 12:00:00.123456+00', 1, 0), ('2027-01-01 12:00:00.123457+00', 2, 50),
+          ('2027-01-02 12:00:00+00', 3, 0)`);
+      const calls = [];
+      for (const row of ['2', '(SELECT 2)'])
+        for (const change of ['SELECT', 'UPDATE tick SET n = n + 1 WHERE id = 3']) {
+          const effect = async (rival: () => Promise<unknown>): Promise<void> => {
+            const n = await value('SELECT at, n AS value FROM tick WHERE id <> 2 ORDER BY id DESC');
+            await rival();
+            await run(`UPDATE tick SET n = n + 1 WHERE id = ${row}`);
+            await run(`UPDATE tick SET n = ${n + 1} WHERE id = 3`);
+          };
+          calls.push(await lockedCalls(change, effect));
+        }
+      assert.deepEqual([calls, await value('SELECT n AS value FROM tick WHERE id = 3')], [[1, 2, 1, 2], 6]);
+    });
+
+    test('under a lock, a role may update a table of which it reads only some columns', async (t) => {
+      const role = `clerk_${database}`;
+      await other.query(`CREATE TABLE account (id integer PRIMARY KEY, n integer, secret text);
+        INSERT INTO account VALUES (1, 0), (2, 0); CREATE ROLE ${role}; GRANT SELECT (id, n), UPDATE (n) ON account TO ${role};
+        CREATE FUNCTION credit() RETURNS integer LANGUAGE sql AS 'UPDATE account SET n = n + 1 WHERE id = 1 RETURNING 1'`);
+      t.after(() => other.query(`DROP OWNED BY ${role}; DROP ROLE ${role}`));
+      const become = (who: string, tx: object) =>
+        value(`SELECT length(set_config('role', '${who}', true)) AS value`, tx);
+      const one = () => value('SELECT n AS value FROM account WHERE id = 1');
+      const list = () => value('SELECT id, n AS value FROM account ORDER BY id');
+      const reload = () => value('SELECT "a"."n" AS "value" FROM "account" "a" WHERE "a"."id" = 1');
+      const adding =
+        (find: () => Promise<number>, who = () => role) =>
+        async (rival: () => Promise<unknown>, tx: object): Promise<void> => {
+          await become(who(), tx);
+          const n = await find();
+          await rival();
+          await run(`UPDATE account SET n = ${n + 1} WHERE id = 1`);
+          await become('none', tx);
+        };
+      const change = 'UPDATE account SET n = n + 1 WHERE id = 1';
+      const credited = () => one().then(async (n) => n + (await value('SELECT credit() AS value')));
+      const roles = ['none', role, role, 'none', role];
+      const calls = [
+        await lockedCalls('SELECT', adding(list)),
+        await lockedCalls(
+          'SELECT',
+          adding(() => list().then(reload)),
+        ),
+        await lockedCalls('SELECT', adding(credited)),
+        await lockedCalls(change, adding(one)),
+        await lockedCalls(
+          'SELECT',
+          adding(list, () => roles.shift() as string),
+          4,
+        ),
+      ];
+      assert.deepEqual([calls, await one()], [[1, 1, 1, 2, 5], 10]);
+    });
+
+    test('under a lock, a row that was read through a view loses no update', async () => {
+      const key = await customer();
+      await other.query('CREATE VIEW member AS SELECT id, points FROM customer');
+      const calls = await lockedCalls(`UPDATE customer SET points = 1 WHERE id = '${key}'`, async (rival) => {
+        const points = await value(`SELECT points AS value FROM member WHERE id = '${key}'`);
+        await rival();
+        await run(`UPDATE member SET points = ${points + 1} WHERE id = '${key}'`);
+      });
+      assert.deepEqual([calls, await read(key)], [2, 2]);
+    });
+
     test('under a lock, listed rows are checked by a key with microseconds', async () => {
       await other.query(`CREATE TABLE reading (id integer, at timestamptz, n integer, PRIMARY KEY (id, at)) PARTITION BY RANGE (at);
         CREATE TABLE other_reading PARTITION OF reading DEFAULT;

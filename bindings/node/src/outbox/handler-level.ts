@@ -7,6 +7,8 @@
 import { TrilhaError } from '../foundation/errors.js';
 import type { Queries } from './database.js';
 import { isProvenRace, sqlStateOf } from './database-errors.js';
+import { RaceHistory } from './false-races.js';
+import { ReadableTables } from './readable-tables.js';
 import type { Channel } from './savepoints.js';
 import type { Scope } from './scope.js';
 import { SnapshotGaps } from './snapshot-gaps.js';
@@ -55,6 +57,8 @@ export class HandlerHabit {
   /** That of the database or the role. */
   defaultLevel: string | undefined;
   readonly routines = new Routines();
+  readonly races = new RaceHistory();
+  readonly readable = new ReadableTables();
 
   /** Calls `tryOnce` again if its transaction needs another level. A lost race is thrown, even if it was caught. */
   async run<R>(tryOnce: (level: HandlerLevel) => Promise<R>): Promise<R> {
@@ -91,7 +95,7 @@ export class HandlerLevel {
   /** Absent until the first lock; then the tables with locked rows. */
   #locked: string[] | undefined;
   readonly #gaps: SnapshotGaps;
-  readonly #reads = new UnlockedReads();
+  readonly #reads: UnlockedReads;
 
   constructor(
     private readonly habit: HandlerHabit,
@@ -99,6 +103,7 @@ export class HandlerLevel {
   ) {
     if (plan.fixed) this.#asked = plan.level;
     this.#gaps = new SnapshotGaps(habit.routines);
+    this.#reads = new UnlockedReads(habit.races, habit.readable);
   }
 
   /** Whether settlements must leave the message's aggregate alone, because this call may enqueue with a snapshot. */
@@ -171,7 +176,7 @@ export class HandlerLevel {
       if (checks) this.#endOn(await this.#reads.checkBefore({ text, values }, traits, channel.query));
       const result = await send();
       this.#reads.note({ text, values, send }, traits, result, this.#locked === undefined);
-      if (checks) this.#endOn(await this.#reads.checkAfter({ text, values }, traits));
+      if (checks) this.#endOn(await this.#reads.checkAfter({ text, values }, traits, channel.query));
       return result;
     } catch (error) {
       if (this.#level === SNAPSHOT && sqlStateOf(error) === '40001' && isProvenRace(error)) this.#lose(error as Error);

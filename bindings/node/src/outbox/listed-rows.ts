@@ -3,6 +3,7 @@
 // Locking them all would block or deadlock work on the others. So a cursor is declared before the statement, and fetched
 // after it. It shows the rows as they were before, while `xmax` already says which transaction has replaced each.
 import type { Queries } from './database.js';
+import type { FalseRaces } from './false-races.js';
 import { IS_OWN, type Query, fullId, presentRows, queryOf } from './present-rows.js';
 import { ReadRows, type Result } from './read-rows.js';
 import type { Targets } from './update-targets.js';
@@ -13,7 +14,7 @@ const EFFORT_MAX: Effort = { cursors: 20, keys: 100_000 };
 const KEY_COLUMNS = `SELECT c.conrelid::text AS table_id, a.attnum::text AS id, pg_catalog.quote_ident(a.attname) AS name,
     a.atttypid::regtype::text AS type
   FROM pg_catalog.pg_constraint c JOIN pg_catalog.pg_attribute a ON a.attrelid = c.conrelid AND a.attnum = ANY (c.conkey)
-  WHERE c.conrelid = pg_catalog.to_regclass($1::text) AND c.contype = 'p' AND pg_catalog.has_table_privilege(c.conrelid, 'SELECT')
+  WHERE c.conrelid = pg_catalog.to_regclass($1::text) AND c.contype = 'p'
   ORDER BY pg_catalog.array_position(c.conkey, a.attnum)`;
 
 /** The cursor has only its own snapshot, and pg_xact_status() fails for an id that does not exist yet. */
@@ -41,7 +42,7 @@ export interface PrimaryKey {
   /** As a statement spells it. */
   table: string;
   tableId: number;
-  /** None if the table has no primary key, or the role may read only some of its columns. */
+  /** None if the table has no primary key. */
   columns: number[];
   /** It takes a list of values for each column, and may find further rows. */
   condition: string;
@@ -90,13 +91,18 @@ export class ListedRows {
    * Call it after the statement. Whether that has written a row which another transaction changed since the read.
    * One that `skipsEqual` rows may have left it alone, because the other stored the same values.
    */
-  async hasLostRace(cursor: string, skipsEqual: boolean): Promise<boolean> {
+  async hasLostRace(cursor: string, skipsEqual: boolean, falseRaces: FalseRaces): Promise<boolean> {
     const { read } = this;
     const results = await read.send(`${NOTE_LAST_ID}; FETCH ALL FROM ${cursor}; CLOSE ${cursor}`, []);
-    const changed = read.rows.changedOrMarkedIn(new ReadRows((results as Result[])[1]));
-    if (changed.size === 0) return false;
-    const written = await presentRows(read, this.#unchecked(skipsEqual ? '' : `AND ${IS_OWN}`) as Targets, IS_OWN);
-    return !read.rows.changedOrMarkedIn(written).isDisjointFrom(changed);
+    const before = new ReadRows((results as Result[])[1]);
+    const [replaced, changes] = [read.rows.markedIn(before), read.rows.changesIn(before)];
+    if (replaced.length === 0 && changes.length === 0) return false;
+    const targets = this.#unchecked(skipsEqual ? '' : `AND ${IS_OWN}`) as Targets;
+    const after = await presentRows(read, targets, IS_OWN);
+    const written = new Set([...read.rows.markedIn(after), ...read.rows.changesIn(after).map(({ key }) => key)]);
+    if (replaced.some((key) => written.has(key))) return true;
+    const overwritten = changes.filter(({ key }) => written.has(key));
+    return !(await falseRaces.explains(read, overwritten, after, targets));
   }
 
   async #lockFreeRows(): Promise<void> {

@@ -24,11 +24,17 @@ export const fullId = (xid: string): string => `(pg_catalog.pg_current_xact_id()
 export const IS_OWN = `CASE WHEN ${fullId('xmin')} - pg_catalog.pg_current_xact_id()::text::int8 BETWEEN 0 AND 16777216
   THEN pg_catalog.pg_xact_status(${fullId('xmin')}::text::xid8) = 'in progress' ELSE false END`;
 
+/** @internal Names one version of one row. */
+export const VERSION = `pg_catalog.concat(tableoid, ctid, xmin)`;
+
 /** @internal `mark` is the condition that gives the second field. */
 export function queryOf({ table, from, values }: Targets, mark = 'false'): Sent {
   const key = `(SELECT pg_catalog.array_to_string(c.conkey, ',') FROM pg_catalog.pg_constraint c
     WHERE c.conrelid = $${values.length + 1}::text::regclass AND c.contype = 'p')`;
-  return { text: `SELECT ${key} AS trilha_key, ${mark} AS trilha_mark, * FROM ${from}`, values: [...values, table] };
+  return {
+    text: `SELECT ${key} AS trilha_key, ${mark} AS trilha_mark, ${VERSION} AS trilha_version, * FROM ${from}`,
+    values: [...values, table],
+  };
 }
 
 /** @internal */

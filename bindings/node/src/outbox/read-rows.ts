@@ -25,12 +25,27 @@ interface Match {
   positions: Map<number, number>;
 }
 
+/** @internal A row that an earlier result has with other values. */
+export interface Change {
+  key: string;
+  /** That of the present row. */
+  version: string;
+  /** The result's fields that differ. */
+  fields: string[];
+  /** The result's values of that table, as one primitive. */
+  values: unknown;
+  /** False if another row's key may look the same. */
+  hasExactKey: boolean;
+}
+
 /** What a result has of one table. */
 interface Part {
   /** The position of each column's field. */
   positions: Map<number, number>;
   /** The rows that remain to be checked, by primary key. */
   unchecked: Map<string, Row>;
+  /** The positions of the primary key's fields, unless one is missing. */
+  key: number[] | undefined;
 }
 
 /** @internal A primitive that is the same for equal values. */
@@ -49,18 +64,16 @@ export function comparable(value: unknown): unknown {
 const fitsInList = (value: unknown): boolean =>
   typeof value !== 'object' || value === null || value instanceof Date || Buffer.isBuffer(value);
 
+/** A Date has no microseconds, and neither may a custom parser's object. */
+const mayBeRounded = (value: unknown): boolean => typeof value === 'object' && !Buffer.isBuffer(value);
+
 const keyOf = (row: Row, key: number[], positions: Map<number, number>): string =>
   key.map((column) => String(row[positions.get(column) as number])).join('\0');
 
-function hasChanged({ row, key, part, positions }: Match): boolean {
-  const read = part.unchecked.get(key);
-  const differs = ([column, position]: [number, number]): boolean =>
-    positions.has(column) && !Object.is(read?.[position], row[positions.get(column) as number]);
-  return read !== undefined && row[1] !== true && [...part.positions].some(differs);
-}
-
 /** @internal */
 export class ReadRows {
+  /** The fields that come from another row of their table than its key does, as in a self-join. They are not compared. */
+  foreign: Set<string> | undefined;
   readonly #fields: Field[];
   readonly #rows: Row[];
   /** Each row with its values as they came, which `pg` can send back. */
@@ -87,12 +100,47 @@ export class ReadRows {
     return comparable(this.#rows) === comparable(other.#rows);
   }
 
+  /** Whether the first rows of both have the same key. Undefined if the key is not selected. */
+  startsLike(other: ReadRows, table: number, key: number[]): boolean | undefined {
+    const positions = key.length > 0 ? this.#partOf(table, key).key : undefined;
+    return positions?.every((i) => Object.is(this.#rows[0][i], other.#rows[0][i]));
+  }
+
   /**
-   * Whether a row of `present` had other values here. Its first field lists the columns of the primary key, the second is
-   * true for a row to leave out, and the others are the table's.
+   * The rows of `present` that had other values here. Its first field lists the columns of the primary key, the second is
+   * true for a row to leave out, the third is the row's version, and the others are the table's.
    */
-  differsFrom(present: ReadRows): boolean {
-    return this.#matches(present).some(hasChanged);
+  changesIn(present: ReadRows): Change[] {
+    return this.#matches(present).flatMap((match) => {
+      const fields = this.#changedFields(match);
+      if (fields.length === 0) return [];
+      const { key, row, part } = match;
+      const read = part.unchecked.get(key) as Row;
+      const values = comparable(Array.from(part.positions.values(), (i) => String(read[i])));
+      const hasExactKey = !part.key?.some((i) => mayBeRounded(this.#given.get(read)?.[i]));
+      return [{ key, version: String(row[2]), fields, values, hasExactKey }];
+    });
+  }
+
+  /** The keys of the rows that remain to be checked, and that `present` marks in its second field. */
+  markedIn(present: ReadRows): string[] {
+    return this.#matches(present).flatMap(({ row, key, part }) =>
+      row[1] === true && part.unchecked.has(key) ? [key] : [],
+    );
+  }
+
+  /** Those of present rows. */
+  versions(): Set<string> {
+    return new Set(this.#rows.map((row) => String(row[2])));
+  }
+
+  /** Call it for a change that no transaction has made. */
+  markForeign({ fields, hasExactKey }: Change): void {
+    if (hasExactKey) for (const field of fields) this.foreign?.add(field);
+  }
+
+  isForeign({ fields }: Change): boolean {
+    return fields.every((field) => this.foreign?.has(field));
   }
 
   /** For each column of the table's key, its values in the rows that remain to be checked. Undefined if none remains. */
@@ -103,16 +151,10 @@ export class ReadRows {
     return rows.length > 0 && lists.every((list) => list.every(fitsInList)) ? lists : undefined;
   }
 
-  /** The keys of the rows that remain to be checked, and that `present` has with other values or marks in its second field. */
-  changedOrMarkedIn(present: ReadRows): Set<string> {
-    const counts = (match: Match): boolean =>
-      match.row[1] === true ? match.part.unchecked.has(match.key) : hasChanged(match);
-    return new Set(this.#matches(present).flatMap((match) => (counts(match) ? [match.key] : [])));
-  }
-
   /** The rows that are the same in `present` need no further check. */
   markUnchanged(present: ReadRows): void {
-    for (const match of this.#matches(present)) if (!hasChanged(match)) match.part.unchecked.delete(match.key);
+    for (const match of this.#matches(present))
+      if (this.#changedFields(match).length === 0) match.part.unchecked.delete(match.key);
   }
 
   /** Neither do those that `present` lacks. */
@@ -127,6 +169,15 @@ export class ReadRows {
     const matches = this.#matches(present);
     for (const { key, part } of matches) part.unchecked.delete(key);
     return matches[0]?.part.unchecked.size === 0;
+  }
+
+  #changedFields({ row, key, part, positions }: Match): string[] {
+    const read = part.unchecked.get(key);
+    if (read === undefined || row[1] === true) return [];
+    return [...part.positions]
+      .filter(([column, i]) => positions.has(column) && !Object.is(read[i], row[positions.get(column) as number]))
+      .map(([, i]) => `${i} ${this.#fields[i].name}`)
+      .filter((field) => !this.foreign?.has(field));
   }
 
   #matches(present: ReadRows): Match[] {
@@ -152,13 +203,18 @@ export class ReadRows {
     if (part === undefined) {
       const positions = this.#positionsOf(table);
       const hasKey = (row: Row): boolean => key.every((column) => row[positions.get(column) as number] !== null);
-      const rows = key.every((column) => positions.has(column)) ? this.#rows.filter(hasKey) : [];
+      const selectsKey = key.every((column) => positions.has(column));
+      const rows = selectsKey ? this.#rows.filter(hasKey) : [];
       const unchecked = new Map<string, Row>();
       // Keys that differ only in microseconds look the same.
       for (const [each, [first, ...others]] of Map.groupBy(rows, (row) => keyOf(row, key, positions)))
         if (others.every((row) => positions.values().every((i) => Object.is(row[i], first[i]))))
           unchecked.set(each, first);
-      part = { positions, unchecked };
+      part = {
+        positions,
+        unchecked,
+        key: selectsKey ? key.map((column) => positions.get(column) as number) : undefined,
+      };
       this.#parts.set(table, part);
     }
     return part;

@@ -1,5 +1,5 @@
 // Reads from the text of a PostgreSQL statement which rows the handler is about to change.
-import { COMMENT_OR_LITERAL, codeOf, remembering } from './sql-text.js';
+import { codeOf, remembering } from './sql-text.js';
 import { traitsOf } from './statement-traits.js';
 
 const TABLE = String.raw`(?:only\s+)?([\w.\P{ASCII}]+)`;
@@ -12,8 +12,6 @@ const UPDATED = new RegExp(
   'dgu',
 );
 const TYPEORM_RELOAD = /^SELECT "[^"]+"\."[^"]+" AS "[^()]* FROM (((?:"[^"]+"\.)?"[^"]+") "[^"]+" WHERE [^;]*)$/;
-/** The alias before a column that a query selects as it is. */
-const COLUMN_OWNER = /\w+(?=\.[\w*]+(?:\s+(?:as\s+)?\w+)?\s*(?:,|$))/g;
 const PARAMETER = /\$(\d+)/g;
 
 /** @internal */
@@ -40,23 +38,6 @@ function outermost(code: string): string {
     return depth === 0 ? found : ' '.repeat(found.length);
   });
 }
-
-/** @internal The tables that a query selects from under two aliases. Its fields do not say which row they come from. */
-export const mixesRowsOf = remembering((text): ReadonlySet<string> => {
-  const asWord = (name: string): string => name.replaceAll('"', '').replace(/\W/g, '_').toLowerCase();
-  const code = text.replace(COMMENT_OR_LITERAL, (found) => (found.startsWith('"') ? asWord(found) : ' ')).toLowerCase();
-  const lists = Array.from(
-    code.matchAll(/\bselect\b/g),
-    ({ index }) => outermost(code.slice(index)).split(/\bfrom\b/)[0],
-  );
-  function isMixed(table: string, list: string): boolean {
-    const source = String.raw`\b${table}\s+|\bfrom\s+(?:\w+\.)?${table}\b[^()]*\)\s*`;
-    const isOfTable = (alias: string): boolean =>
-      alias === table || new RegExp(String.raw`(?:${source})(?:as\s+)?${alias}\b`).test(code);
-    return [...new Set(list.match(COLUMN_OWNER))].filter(isOfTable).length > 1;
-  }
-  return new Set(traitsOf(text).scans.filter((table) => lists.some((list) => isMixed(asWord(table), list))));
-});
 
 /** @internal Their query locks them. Undefined if it is no UPDATE of one table, or if its condition cannot safely run twice. */
 export function targetsOf(text: string, given: readonly unknown[]): Targets | undefined {
