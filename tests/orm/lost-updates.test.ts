@@ -396,6 +396,41 @@ for (const [name, open] of Object.entries(LIBRARIES))
       assert.deepEqual(calls, [1, 1]);
     });
 
+    test('under a lock, a handler does not take the free row that a rival has taken', async () => {
+      await other.query('CREATE TABLE coupon (id integer PRIMARY KEY, owner text); CREATE TABLE claim (id integer)');
+      const results = [];
+      for (const first of ['SELECT 1 AS value', 'INSERT INTO claim VALUES (1) RETURNING 1 AS value'])
+        for (const row of [(id: number) => `${id}`, (id: number) => `(SELECT ${id})`])
+          for (const coupons of [1, 2]) {
+            await other.query(`DELETE FROM coupon; INSERT INTO coupon SELECT generate_series(1, ${coupons})`);
+            const calls = await lockedCalls("UPDATE coupon SET owner = 'rival' WHERE id = 1", async (rival) => {
+              if ((await value('SELECT count(*) AS value FROM coupon WHERE owner IS NULL')) === 0) return;
+              const id = await value('SELECT id AS value FROM coupon WHERE owner IS NULL ORDER BY id LIMIT 1');
+              await rival();
+              await value(first);
+              await run(`UPDATE coupon SET owner = 'handler' WHERE id = ${row(id)}`);
+            });
+            const { rows } = await other.query<{ owner: string }>('SELECT owner FROM coupon ORDER BY id');
+            results.push(`${calls} ${rows.map(({ owner }) => owner).join(' ')}`);
+          }
+      assert.deepEqual(
+        results,
+        range(4).flatMap(() => ['2 rival', '2 rival handler']),
+      );
+    });
+
+    test("under a lock, a long self-join that the handler's write leaves empty is repeated once", async () => {
+      await other.query(`CREATE TABLE branch (id integer PRIMARY KEY, region integer);
+        INSERT INTO branch SELECT id, sign(id) FROM generate_series(0, 1500) id`);
+      const calls = await lockedCalls('', async () => {
+        await value(
+          'SELECT c.id, p.region AS value FROM branch c JOIN branch p ON p.id = 0 WHERE c.region <> p.region',
+        );
+        await run('UPDATE branch SET region = 0 WHERE id > (SELECT 0)');
+      });
+      assert.equal(calls, 2);
+    });
+
     const WRITES = [write, (key: string, points: number) => value(UPDATES['an upsert'](key, points))];
 
     test("under a lock, a row that was read beside its table's totals or another of its rows loses no update", async () => {
@@ -523,6 +558,14 @@ for (const [name, open] of Object.entries(LIBRARIES))
         await run(`UPDATE member SET points = ${points + 1} WHERE id = '${key}'`);
       });
       assert.deepEqual([calls, await read(key)], [2, 2]);
+      await other.query('CREATE TABLE visit (id integer)');
+      const audited = await lockedCalls(`UPDATE customer SET points = 3 WHERE id = '${key}'`, async (rival) => {
+        const points = await value(`SELECT points AS value FROM member WHERE id = '${key}'`);
+        await run('INSERT INTO visit VALUES (1)');
+        await rival();
+        await run(`UPDATE member SET points = ${points + 1} WHERE id = '${key}'`);
+      });
+      assert.deepEqual([audited, await read(key)], [2, 4]);
     });
 
     test('under a lock, listed rows are checked by a key with microseconds', async () => {

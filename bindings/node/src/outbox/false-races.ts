@@ -31,9 +31,13 @@ export class RaceHistory {
   readonly #foreignFields = new Map<string, Set<string>>();
   count = 0;
 
-  /** Records a committed version, and returns its position. */
   positionOf(version: string): number {
-    return this.#versions.get(version) ?? addBounded(this.#versions, VERSIONS_MAX, version, this.count++);
+    return this.#versions.get(version) ?? Infinity;
+  }
+
+  /** Takes a committed version. */
+  add(version: string): void {
+    if (!this.#versions.has(version)) addBounded(this.#versions, VERSIONS_MAX, version, this.count++);
   }
 
   /** The reads of one query share the set, and add to it. */
@@ -53,6 +57,7 @@ export class FalseRaces {
 
   /** Whether that version of a row is known to be older than this call. For later calls, it is. */
   predatesCall(version: string): boolean {
+    this.history.add(version);
     return this.history.positionOf(version) < this.#start;
   }
 
@@ -65,8 +70,10 @@ export class FalseRaces {
   ): Promise<boolean> {
     const recent: Change[] = [];
     for (const change of changes)
-      if (this.predatesCall(change.version)) read.rows.markForeign(change);
+      if (this.history.positionOf(change.version) < this.#start) read.rows.markForeign(change);
       else recent.push(change);
+    // Only now, or each would evict the next one of a long list.
+    for (const { version } of recent) this.history.add(version);
     if (recent.length === 0) return true;
     const repeated = new ReadRows((await read.send(read.text)) as Result);
     // The rows may not be locked. One that has the same version before and after the repeat had it during the repeat.

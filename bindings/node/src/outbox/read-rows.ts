@@ -1,5 +1,6 @@
 // A copy of a query's result from `pg`, since an ORM may change the original. PostgreSQL names the table and column that
 // each field comes from, also through joins, subqueries and aliases.
+import { hash } from 'node:crypto';
 import { inspect } from 'node:util';
 
 interface Field {
@@ -48,6 +49,9 @@ interface Part {
   key: number[] | undefined;
 }
 
+/** Stands for the columns that a query filters or sorts by. */
+const UNSELECTED = 'unselected';
+
 /** @internal A primitive that is the same for equal values. */
 export function comparable(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
@@ -74,6 +78,8 @@ const keyOf = (row: Row, key: number[], positions: Map<number, number>): string 
 export class ReadRows {
   /** The fields that come from another row of their table than its key does, as in a self-join. They are not compared. */
   foreign: Set<string> | undefined;
+  /** The query no longer finds its row, so that counts as changed even if it has the selected values. */
+  isDisplaced = false;
   readonly #fields: Field[];
   readonly #rows: Row[];
   /** Each row with its values as they came, which `pg` can send back. */
@@ -94,6 +100,10 @@ export class ReadRows {
 
   get count(): number {
     return this.#rows.length;
+  }
+
+  digestWith(query: unknown): string {
+    return hash('sha256', String(comparable([query, this.#rows])));
   }
 
   equals(other: ReadRows): boolean {
@@ -136,7 +146,7 @@ export class ReadRows {
 
   /** Call it for a change that no transaction has made. */
   markForeign({ fields, hasExactKey }: Change): void {
-    if (hasExactKey) for (const field of fields) this.foreign?.add(field);
+    if (hasExactKey) for (const field of fields) if (field !== UNSELECTED) this.foreign?.add(field);
   }
 
   isForeign({ fields }: Change): boolean {
@@ -174,6 +184,7 @@ export class ReadRows {
   #changedFields({ row, key, part, positions }: Match): string[] {
     const read = part.unchecked.get(key);
     if (read === undefined || row[1] === true) return [];
+    if (this.isDisplaced) return [UNSELECTED];
     return [...part.positions]
       .filter(([column, i]) => positions.has(column) && !Object.is(read[i], row[positions.get(column) as number]))
       .map(([, i]) => `${i} ${this.#fields[i].name}`)

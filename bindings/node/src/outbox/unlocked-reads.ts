@@ -73,6 +73,8 @@ export class UnlockedReads {
   #writes = 0;
   /** By table, the value of `#writes` after the last statement that may have changed or deleted its rows. */
   readonly #lastOverwrite = new Map<string, number>();
+  /** Likewise for the last one that may have added rows. */
+  readonly #lastInsert = new Map<string, number>();
   readonly #falseRaces: FalseRaces;
 
   constructor(
@@ -87,6 +89,7 @@ export class UnlockedReads {
     const { leaves, scans, inserts, overwrites, locks = [] } = traits;
     if (overwrites || inserts.length > 0) this.#writes++;
     if (overwrites) for (const table of scans) this.#lastOverwrite.set(table, this.#writes);
+    for (const table of inserts) this.#lastInsert.set(table, this.#writes);
     for (const read of beforeLock ? [] : this.#early) {
       if (isSame(read, query)) read.tables.clear();
       for (const table of locks) read.tables.delete(table);
@@ -156,15 +159,26 @@ export class UnlockedReads {
   }
 
   /** Undefined if the query no longer finds just the row that it found. */
-  async #repeatDiffers(read: Read, spelled: string, query: Queries['query']): Promise<boolean | undefined> {
+  async #repeatDiffers(
+    read: Read,
+    spelled: string,
+    table: string,
+    query: Queries['query'],
+  ): Promise<boolean | undefined> {
     const { text, values, rows } = read;
     const present = new ReadRows((await read.send(`${text}\nFOR NO KEY UPDATE`)) as Result);
+    const mayBeOwn = [this.#lastOverwrite, this.#lastInsert].some((last) => (last.get(table) ?? 0) > read.writes);
+    if (present.count === 0) rows.isDisplaced ||= !mayBeOwn;
     if (present.count !== 1) return undefined;
     if (present.equals(rows)) return false;
-    // Without `xmin`, a change is another transaction's for certain only if the handler has written nothing.
-    if (!(await this.#mayRead(spelled, query))) return read.writes === this.#writes;
+    // Without `xmin`, the values stand for the version: after a race, the next call reads others.
+    if (!(await this.#mayRead(spelled, query)))
+      return (
+        read.writes === this.#writes || !(mayBeOwn || this.#falseRaces.predatesCall(rows.digestWith([text, values])))
+      );
     const { tableId, columns } = await this.#keyOf(spelled, query);
-    if (rows.startsLike(present, tableId, columns) !== false) {
+    if (rows.startsLike(present, tableId, columns) === false) rows.isDisplaced ||= !mayBeOwn;
+    else {
       // A trigger of one of the handler's writes may have changed it. The fields come last, since ORDER BY may use numbers.
       const from = codeOf(text).search(/\bfrom\b/);
       const marked = `${text.slice(0, from)}, ${IS_OWN} AS trilha_own, ${VERSION} AS trilha_version ${text.slice(from)}`;
@@ -204,7 +218,7 @@ export class UnlockedReads {
       // After a delete, a query for the first row in some order finds the next one.
       if (read.mayRepeat && (this.#lastOverwrite.get(table) ?? 0) > read.writes)
         read.mayRepeat = !FIRST_IN_ORDER.test(codeOf(read.text));
-      const differs = isRepeatable(read) ? await this.#repeatDiffers(read, spelled, query) : undefined;
+      const differs = isRepeatable(read) ? await this.#repeatDiffers(read, spelled, table, query) : undefined;
       if (differs) return true;
       if (differs === undefined) remaining.push(read);
       else read.tables.delete(table);
