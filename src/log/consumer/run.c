@@ -230,12 +230,16 @@ static void let_go(trilha_consumer *c) {
   c->lease.token = 0;
 }
 
+static bool is_lease_lost(const trilha_error *error) {
+  return strcmp(error->code, "LEASE_LOST") == 0;
+}
+
 static void say_lost(const trilha_consumer *c, const trilha_error *error) {
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "colonia", c->options.colonia);
   trilha_fields_i64(&fields, "token", c->lease.token);
   trilha_fields_error(&fields, error);
-  trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.lease_lost", "another process took this colony's lease over",
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.lease_lost", "this consumer no longer has its colony's lease",
               &fields);
 }
 
@@ -294,6 +298,7 @@ static trilha_status hold(trilha_consumer *c, page *p, trilha_error *err) {
   /* Successes before whatever ended the turn are kept: what is not stored is delivered again. */
   if (!atomic_load(&c->lost) && own.status != TRILHA_CONFLICT) (void)!trilha_consumer_store_moves(c, &ignored);
   trilha_periodic_done(&heartbeat);
+  if (is_lease_lost(&own) && !atomic_exchange(&c->lost, true)) say_lost(c, &own);
   prefer_cursor_problem(c, &own);
   if (status == TRILHA_OK) trilha_consumer_publish_end(c);
   let_go(c);
@@ -362,7 +367,8 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
     }
     ended = !passes_by_itself(&own) || (c->options.once && awaits_operator(&own));
     if (ended) break;
-    if (!atomic_load(&c->stopping)) say_retry(c, &own);
+    const bool was_told = c->feed == NULL && is_lease_lost(&own);
+    if (!atomic_load(&c->stopping) && !was_told) say_retry(c, &own);
     trilha_consumer_pause(c, RETRY_MS);
     status = TRILHA_OK;
   }
