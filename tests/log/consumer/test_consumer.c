@@ -348,6 +348,9 @@ static void an_idle_holder_that_lost_its_lease_handles_nothing_until_it_has_one_
     wait_for_cursor(*state, w.seen[0] + 1);
     stop(&r);
     assert_int_equal(w.count, 2);
+    const char *message = NULL;
+    assert_int_equal(trilha_fixture_diagnostics(*state, "consumer.lease_lost", &message), concurrency);
+    assert_int_equal(trilha_fixture_diagnostics(*state, "consumer.retrying", &message), 0);
   }
 }
 
@@ -543,6 +546,26 @@ static void a_group_whose_lease_expired_handles_nothing_beside_one_that_took_its
   assert_int_equal(two.count, 19);
 }
 
+static void a_type_is_shown_with_the_group_that_had_it_last(void **state) {
+  trilha *handle = begin(state);
+  const char *groups[] = {"a", "b", "a", "c"};
+  for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
+    witness w = {0};
+    trilha_consumer_states *states = NULL;
+    run_with(handle, (trilha_consumer_options){.colonia = TRILHA_TEXT("D-4"),
+                                               .grupo = trilha_text_of(groups[i]),
+                                               .types = both,
+                                               .type_count = 1,
+                                               .handler = see,
+                                               .user = &w,
+                                               .once = true});
+    assert_int_equal(trilha_consumers_list(handle, TRILHA_TEXT("D-4"), &states, NULL), TRILHA_OK);
+    assert_int_equal(states->count, 1);
+    assert_string_equal(states->items[0].grupo, groups[i]);
+    trilha_consumer_states_free(states);
+  }
+}
+
 /* Names that quote each other share nothing, and are shown with the group that has them. */
 static void groups_are_told_apart_whatever_their_types_are_called(void **state) {
   trilha *handle = begin(state);
@@ -721,6 +744,7 @@ int main(int argc, char **argv) {
       ON_A_FRESH_STORE(an_idle_holder_that_lost_its_lease_handles_nothing_until_it_has_one_again),
       ON_A_FRESH_STORE(two_groups_of_a_colony_never_share_a_type_at_once),
       ON_A_FRESH_STORE(a_group_whose_lease_expired_handles_nothing_beside_one_that_took_its_type),
+      ON_A_FRESH_STORE(a_type_is_shown_with_the_group_that_had_it_last),
       ON_A_FRESH_STORE(groups_are_told_apart_whatever_their_types_are_called),
       ON_A_FRESH_STORE(G2_an_event_whose_publisher_died_before_delivering_reaches_the_consumer),
       ON_A_FRESH_STORE(bad_options_are_refused_with_what_is_wrong),

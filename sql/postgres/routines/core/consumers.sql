@@ -240,7 +240,7 @@ BEGIN
             SELECT x.*
             FROM core.consumer_lease x
             WHERE x.colonia = s.colonia AND x.grupo NOT LIKE 'live %' AND c.tipo = ANY (x.types)
-            ORDER BY x.expires_at DESC
+            ORDER BY x.expires_at DESC, x.token DESC
             LIMIT 1) l
             ON true
         WHERE p_colonia IS NULL OR s.colonia = p_colonia

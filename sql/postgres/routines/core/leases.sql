@@ -119,7 +119,7 @@ BEGIN
         END IF;
         -- The holder of an expired lease may still run, and could renew it.
         UPDATE core.consumer_lease l
-        SET token = l.token + 1
+        SET token = l.token + 1, expires_at = least(l.expires_at, clock_timestamp())
         WHERE l.colonia = p_colonia AND l.grupo <> p_grupo AND l.grupo NOT LIKE 'live %' AND l.types && p_types;
     END IF;
     INSERT INTO core.consumer_lease AS l (colonia, grupo, holder, token, expires_at, types)
