@@ -205,6 +205,8 @@ typedef struct trilha_lane_outcome {
   const trilha_outbox_row *last;
   bool settled;              /* out: false: the lease is somebody else's, and nothing was changed */
   const trilha_cause *cause; /* NULL: unknown */
+  bool needs_same_server;    /* it confirms effects that a failover since the lease's claim may have undone */
+  bool met_other_server;     /* out: some outcome of the call needed another server, and none was settled */
 } trilha_lane_outcome;
 
 typedef struct trilha_worker_beat {

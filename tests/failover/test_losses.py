@@ -1,5 +1,5 @@
 # failover: running processes report what an asynchronous failover lost, and stay away from the former primary.
-"""The cases share one pair and run in order. Arguments: the program, and the application built from service.c."""
+"""The first three cases share one pair and run in order. Arguments: the program, and the application built from service.c."""
 import functools
 import json
 import os
@@ -121,6 +121,45 @@ def test_a_running_handle_refuses_the_former_primary_and_doctor_finds_it():
     assert "ok" not in {s.pooled.ask("behind the pooler") for _ in range(3)}
     s.pair.resume("b")
     wait_until(lambda: s.late.ask("new") == "ok", "publishing goes on")
+
+
+def effects_after_losing_them(messages):
+    """The standby has the lane's lease. It lacks the reaction's commit, and is promoted while the relay settles."""
+    pair = Pair()
+    store = CLEANUP.enter_context(PostgresStore(pair.both()))
+    for words in (("install",), ("route", "*", "reaction")):
+        assert store.run("outbox", *words, "-S", "billing").status == 0
+    pair.sql("CREATE TABLE effect (key text PRIMARY KEY)")
+    for _ in range(messages):
+        pair.sql(ENQUEUE.format(kind="pedido.criado", key="lost"))
+    blockers = {table: Application("psql", "-XqtA", pair.direct("a")) for table in ("effect", "billing.outbox_delivery")}
+    for table, session in blockers.items():
+        assert session.ask(f"BEGIN; LOCK TABLE {table} IN SHARE MODE; SELECT 'locked';") == "locked"
+
+    def waits_for(table):
+        return pair.sql(f"SELECT FROM pg_locks WHERE NOT granted AND relation = '{table}'::regclass")
+
+    Application(SERVICE, "react", pair.both())
+    wait_until(lambda: waits_for("effect"), "the reaction runs")
+    pair.cut_standby()
+    blockers["effect"].close()
+    wait_until(lambda: waits_for("billing.outbox_delivery"), "the relay settles")
+    assert pair.sql("SELECT key FROM effect") == [("lost",)]
+    pair.do("promote", "b")
+    assert postgres.query(pair.direct("b"), "SELECT state, (SELECT count(*) FROM effect) FROM billing.outbox_lane") == [("L", "0")]
+    pair.do("kill", "a")
+    pair.primary = "b"
+    wait_until(lambda: pair.sql("SELECT FROM billing.outbox_delivery"), "the first message is settled")
+    return pair.sql("SELECT key FROM effect")
+
+
+def test_a_repeated_settlement_confirms_no_lost_effect():
+    assert effects_after_losing_them(1) == [("lost",)]
+
+
+def test_neither_does_one_that_also_stores_a_failure():
+    """The second message's effect violates the primary key."""
+    assert effects_after_losing_them(2) == [("lost",)]
 
 
 with CLEANUP:

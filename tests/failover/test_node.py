@@ -20,6 +20,7 @@ const { openBus } = require(PACKAGE), { Inbox, Outbox, transaction } = require(`
 const pool = new (require('pg').Pool)({ connectionString: STORE });
 const insert = (key) => `INSERT INTO effect VALUES ('${key}') ON CONFLICT DO NOTHING`;
 let bus, typeorm, third;
+const steps = { begun: Promise.withResolvers(), commit: Promise.withResolvers(), committed: Promise.withResolvers(), end: Promise.withResolvers() };
 const commands = {
   publish: async (event_id) => void await (bus ??= await openBus({ store: STORE }))
     .publicar({ event_id, tipo: 'pedido.criado', origem: 'loja', correlacao_id: CORRELATION, payload: { pedido: 'P' } }),
@@ -56,6 +57,24 @@ const commands = {
     third.done = calls[2];
     await calls[1];
   },
+  // Its handler waits before and after its transaction. The first call writes to the first server, and later ones to the second.
+  async relay(hosts) {
+    const pools = hosts.split(',').map((connectionString) => new (require('pg').Pool)({ connectionString }).on('error', () => {}));
+    const handlers = pools.map((each) => new Inbox(each, { schema: 'billing', consumer: 'c' })
+      .handler(async (tx, { aggregate_key }) => void await tx.query(insert(aggregate_key))));
+    let calls = 0;
+    async function stock(message, delivery) {
+      steps.begun.resolve();
+      await steps.commit.promise;
+      await handlers[Math.min(calls++, 1)](message, delivery);
+      steps.committed.resolve();
+      await steps.end.promise;
+    }
+    new Outbox({ schema: 'billing' }).startRelay(await openBus({ store: STORE, eventLog: false }), { handlers: { stock } });
+    await steps.begun.promise;
+  },
+  commit: () => (steps.commit.resolve(), steps.committed.promise),
+  end: async () => steps.end.resolve(),
   unwritten: (role) => transaction(pool, async (tx) => {
     await new Outbox({ schema: 'billing' }).cancelDelayed(tx, 'absent');
     await tx.query(`SET LOCAL ROLE ${role}`);
@@ -190,6 +209,26 @@ def test_health_shows_the_events_that_a_failover_lost():
     wait_until(lambda: json.loads(node.ask("health"))["status"] == "up", "the bus reconnects")
     health = json.loads(node.ask("health"))
     assert health["lostEvents"] == {"firstSequence": "2", "lastSequence": "3"} and "2 to 3" in health["message"], health
+
+
+def test_a_call_that_outlasts_a_failover_confirms_no_lost_effect():
+    compile_package()
+    pair = Pair()
+    store = CLEANUP.enter_context(PostgresStore(pair.both()))
+    for words in (("outbox", "install", "-S", "billing"), ("outbox", "route", "*", "stock", "-S", "billing")):
+        assert store.run(*words).status == 0
+    pair.sql("CREATE TABLE effect (key text PRIMARY KEY)")
+    pair.sql(ENQUEUE.format(kind="pedido.criado", key="lost"))
+    node = start(pair.both())
+    assert node.ask(f"relay {pair.direct('a')},{pair.direct('b')}") == "ok"
+    pair.cut_standby()
+    assert node.ask("commit") == "ok" and pair.sql("SELECT key FROM effect") == [("lost",)]
+    pair.fail_over()
+    assert pair.sql("SELECT state, (SELECT count(*) FROM effect) FROM billing.outbox_lane") == [("L", "0")]
+    assert node.ask("end") == "ok"
+    wait_until(lambda: not pair.sql("SELECT FROM billing.outbox_lane"), "the message is settled")
+    assert pair.sql("SELECT key FROM effect") == [("lost",)]
+    assert not pair.sql("SELECT FROM billing.outbox_attempt")
 
 
 with CLEANUP:

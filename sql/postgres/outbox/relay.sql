@@ -100,25 +100,31 @@ SELECT {{p}}outbox_renew({{p}}outbox_destination_number($1::text), $2::text, $3:
 
 -- name: settle
 -- $1 destination; arrays: $2 places, $3 tenants, $4 dues, $5 aggregates, $6 tokens, $7 nexts, $8 outcomes, $9 delays,
--- $10 codes, $11 texts, $12 messages; $13 the server that granted the leases, $14 causes. It writes for every lane that
--- it reports as settled, so that commit waits by itself.
+-- $10 codes, $11 texts, $12 messages; $13 the server that granted the leases, $14 causes, $15 the server that must
+-- still run, or NULL. No row: another one runs. It writes for every lane that it reports as settled, so that commit
+-- waits by itself.
 /* acknowledges nothing */
 SELECT s.settled
 FROM {{p}}outbox_settle_lanes({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[],
     $5::int8[], $6::int8[], $7::int8[], $8::text[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz,
-    $14::text[]) s;
+    $14::text[]) s
+WHERE $15::timestamptz IS NULL OR $15::timestamptz = pg_catalog.pg_postmaster_start_time();
 
 -- name: settle_with_breakers
--- As settle, with the changed breakers in $15. No row: another worker has changed one of them, and nothing was settled.
+-- As settle, with the changed breakers in $16. No row: another worker has changed one of them, and nothing was settled.
+-- A row whose `settled` is NULL: another server runs, and only the breakers were stored.
 /* acknowledges nothing */
 SELECT s.settled, w.revived
-FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $15::jsonb) w (revived)
-CROSS JOIN LATERAL (
+FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $16::jsonb) w (revived)
+LEFT JOIN LATERAL (
     SELECT o.settled
     FROM {{p}}outbox_settle_lanes({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[],
         $5::int8[], $6::int8[], $7::int8[], $8::text[], $9::int8[], $10::text[], $11::text[], $12::uuid[],
         $13::timestamptz, $14::text[]) o
-    WHERE w.revived IS NOT NULL OFFSET 0) s;
+    WHERE w.revived IS NOT NULL
+        AND ($15::timestamptz IS NULL OR $15::timestamptz = pg_catalog.pg_postmaster_start_time())
+    OFFSET 0) s ON true
+WHERE w.revived IS NOT NULL;
 
 -- name: hint
 -- $1 the schema's name. In a transaction of its own: its commit takes a lock of the whole server.

@@ -705,6 +705,8 @@ void trilha_relay_send_now(trilha_sending *lane);
 /* settle.c */
 /* A lane whose outcome is known waits to be settled with others that end soon. */
 void trilha_relay_finish(trilha_sending *lane);
+/* A finished lane is given back as it was claimed. */
+void trilha_relay_drop_results(trilha_sending *lane);
 void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failures);
 /* Turns the lane's failure into one that uses no attempt. */
 void trilha_relay_defer(trilha_sending *lane);

@@ -31,6 +31,15 @@ void trilha_relay_finish(trilha_sending *lane) {
   trilha_relay_put(&round->finished, lane);
 }
 
+void trilha_relay_drop_results(trilha_sending *lane) {
+  lane->at = lane->skipped = 0;
+  lane->result.status = TRILHA_OK;
+  lane->failure = TRILHA_RESULT_ACCEPTED;
+  lane->hold = TRILHA_HOLD_LANE;
+  lane->outcome = (trilha_lane_outcome){
+      .lease = lane->lease, .next_sequence = lane->lease->head_sequence, .kind = TRILHA_LANE_RELEASED};
+}
+
 int64_t trilha_relay_asked_pause_ms(const trilha_sending *lane) {
   int64_t asked = lane->result.retry_after_ms, most = (int64_t)TRILHA_TRANSPORT_RETRY_AFTER_S_MAX * 1000;
   return asked < 0 ? 0 : asked < most ? asked : most;
@@ -156,6 +165,18 @@ static trilha_status write_down(trilha_relay_round *round, trilha_error *err) {
   }
 }
 
+/* A failover can keep a lease, and lose the later commits of its handler. What the relay runs itself may write to the
+ * outbox's database. A webhook's receiver and Kafka do not. */
+static trilha_status write_finished(trilha_relay_round *round, trilha_error *err) {
+  const bool may_write_here = round->in_process || round->transport->begin == NULL;
+  trilha_lane_outcome *outcome = round->outcomes;
+  for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next, outcome++) {
+    *outcome = lane->outcome;
+    outcome->needs_same_server = may_write_here && lane->at > lane->skipped;
+  }
+  return write_down(round, err);
+}
+
 static void close_settled(trilha_relay_round *round) {
   const int64_t now_ns = trilha_clock_monotonic_ns();
   round->settled_ms = now_ns / 1000000;
@@ -168,14 +189,15 @@ static void close_settled(trilha_relay_round *round) {
 }
 
 trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) {
-  size_t count = 0;
   if (round->finished.count == 0) return TRILHA_OK;
   if (TRILHA_FAULT("relay.settle.before"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.settle.before");
-  for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next)
-    round->outcomes[count++] = lane->outcome;
   trilha_relay_store_answers(round);
-  trilha_status status = write_down(round, err);
+  trilha_status status = write_finished(round, err);
+  if (status == TRILHA_OK && round->outcomes->met_other_server) {
+    for (trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next) trilha_relay_drop_results(lane);
+    status = write_finished(round, err);
+  }
   if (status != TRILHA_OK) return status;
   const trilha_lane_outcome *outcome = round->outcomes;
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next)

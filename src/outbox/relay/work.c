@@ -214,12 +214,7 @@ static void keep_to_give_back(trilha_relay_queue *finished) {
       trilha_relay_close_lane(lane);
       continue;
     }
-    lane->at = lane->skipped = 0;
-    lane->result.status = TRILHA_OK;
-    lane->failure = TRILHA_RESULT_ACCEPTED;
-    lane->hold = TRILHA_HOLD_LANE;
-    lane->outcome = (trilha_lane_outcome){
-        .lease = lane->lease, .next_sequence = lane->lease->head_sequence, .kind = TRILHA_LANE_RELEASED};
+    trilha_relay_drop_results(lane);
     trilha_relay_put(finished, lane);
   }
 }

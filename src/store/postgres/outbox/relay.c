@@ -214,6 +214,20 @@ static void add_last_messages(trilha_pg_parameters *p, const trilha_lane_outcome
   trilha_pg_add_time(p, server_us);
 }
 
+static void add_needed_server(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count) {
+  bool is_needed = false;
+  int64_t server_us = 0;
+  for (size_t i = 0; i < count; i++) {
+    if (!outcomes[i].needs_same_server) continue;
+    server_us = !is_needed || outcomes[i].lease->server_us == server_us ? outcomes[i].lease->server_us : 0;
+    is_needed = true;
+  }
+  if (is_needed)
+    trilha_pg_add_time(p, server_us); /* 0 matches none */
+  else
+    trilha_pg_add_null(p, TRILHA_PG_TIMESTAMPTZ);
+}
+
 static trilha_status call_with_breakers(trilha_pg_outbox *o, trilha_pg_parameters *p, trilha_breaker_set *set,
                                         PGresult **ret_result, trilha_error *err) {
   TRILHA_BUFFER_SCOPED json;
@@ -252,11 +266,16 @@ trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text de
   add_errors(&p, outcomes, count);
   add_last_messages(&p, outcomes, count);
   add_causes(&p, outcomes, count);
+  add_needed_server(&p, outcomes, count);
   trilha_pg_outbox *o = trilha_pg_outbox_of(store);
   const trilha_status status = set != NULL
                                    ? call_with_breakers(o, &p, set, &r, err)
                                    : trilha_pg_outbox_call_often(o, trilha_sql_postgres_outbox_settle, &p, &r, err);
-  for (size_t i = 0; status == TRILHA_OK && i < count; i++)
-    outcomes[i].settled = (int)i < PQntuples(r) && trilha_pg_get_bool(r, (int)i, 0);
-  return status;
+  if (status != TRILHA_OK) return status;
+  const bool is_other_server = set == NULL ? PQntuples(r) == 0 : set->stored && PQgetisnull(r, 0, 0);
+  for (size_t i = 0; i < count; i++) {
+    outcomes[i].met_other_server = is_other_server;
+    outcomes[i].settled = !is_other_server && (int)i < PQntuples(r) && trilha_pg_get_bool(r, (int)i, 0);
+  }
+  return TRILHA_OK;
 }
