@@ -177,6 +177,15 @@ static trilha_status write_finished(trilha_relay_round *round, trilha_error *err
   return write_down(round, err);
 }
 
+static void drop_finished(trilha_relay_round *round) {
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "destination", round->transport->destination);
+  trilha_fields_i64(&fields, "lanes", (int64_t)round->finished.count);
+  trilha_emit(&round->worker->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.server_changed",
+              "the database restarted or failed over while messages were handled, so they are sent again", &fields);
+  for (trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next) trilha_relay_drop_results(lane);
+}
+
 static void close_settled(trilha_relay_round *round) {
   const int64_t now_ns = trilha_clock_monotonic_ns();
   round->settled_ms = now_ns / 1000000;
@@ -195,7 +204,7 @@ trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) 
   trilha_relay_store_answers(round);
   trilha_status status = write_finished(round, err);
   if (status == TRILHA_OK && round->outcomes->met_other_server) {
-    for (trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next) trilha_relay_drop_results(lane);
+    drop_finished(round);
     status = write_finished(round, err);
   }
   if (status != TRILHA_OK) return status;
