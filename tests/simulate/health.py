@@ -106,6 +106,8 @@ def follow(world, finding):
         if words[:1] != ["trilha"] or words[1] in ("worker", "consume"):  # the next drain runs these two
             continue
         result = world.run(*words[1:], may_fail=True, variables=variables)
+        if result.returncode and "add --allow-old" in " ".join(result.stderr.split()):  # the operator has checked the receiver
+            result = world.run(*words[1:], "--allow-old", may_fail=True, variables=variables)
         if result.returncode:
             world.commands.append(f"  failed: {' '.join(result.stderr.split())[-300:]}")
             if "`trilha dlq retry ID" in " ".join(result.stderr.split()):
