@@ -58,6 +58,47 @@ internal static class ComparableColumns
             var stored => stored,
         };
 
+    /// <summary>Also compares the stored forms, because each read makes a new object, and one without a comparer equals only itself.</summary>
+    public static bool AreEqual(IProperty property, object? first, object? second) =>
+        property.GetValueComparer().Equals(first, second) || HaveSameStoredForm(property, first, second);
+
+    /// <summary>Copies a value, through its converter if its comparer does not.</summary>
+    public static object? Copy(IProperty property, object? value) =>
+        value is null ? null
+        : !IsUncopied(property, value) ? property.GetValueComparer().Snapshot(value)
+        : property.GetTypeMapping().Converter is { } converter
+            ? converter.ConvertFromProvider(converter.ConvertToProvider(value))
+        : (value as Array)?.Clone() ?? value;
+
+    /// <summary>Returns false if the entry does not know which value it was read with.</summary>
+    public static bool TryGetOriginal(IUpdateEntry read, IProperty property, out object? original)
+    {
+        original = null;
+        if (!read.CanHaveOriginalValue(property) || !property.IsAutoLoaded)
+            return false;
+        try
+        {
+            original = read.GetOriginalValue(property);
+            _ = StoredForm(property, original);
+            // The handler may have changed it in place, and then have assigned a clone so that EF Core notices.
+            return !IsUncopied(property, original) || !AreEqual(property, original, read.GetCurrentValue(property));
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            return false; // the converter refuses an old value, or the document is disposed
+        }
+    }
+
+    /// <summary>Hashes a value so that equal values of two calls have the same hash, even if the converter encrypts.</summary>
+    public static void AddValue(ref HashCode hash, IProperty property, object? value)
+    {
+        var form = HaveSameStoredForm(property, value, value) ? StoredForm(property, value) : value;
+        if (form is null or ValueType or string or Array)
+            Add(ref hash, form);
+        else
+            hash.Add(property.GetValueComparer().GetHashCode(value!));
+    }
+
     /// <summary>Without a comparer that copies it, an object that was changed in place is its own original.</summary>
     public static bool MayHaveLostOriginal(IUpdateEntry read, IUpdateEntry written, IProperty property) =>
         read.GetOriginalValue(property) is not (null or string or ValueType) and var original
@@ -72,6 +113,16 @@ internal static class ComparableColumns
             property.GetTypeMapping().Converter is { } converter ? converter.ConvertToProvider(value) : value
         );
     }
+
+    private static bool IsUncopied(IProperty property, object? value) =>
+        value is not (null or string or ValueType or JsonDocument)
+        && ReferenceEquals(value, property.GetValueComparer().Snapshot(value));
+
+    private static bool HaveSameStoredForm(IProperty property, object? first, object? second) =>
+        StructuralComparisons.StructuralEqualityComparer.Equals(
+            StoredForm(property, first),
+            StoredForm(property, second)
+        );
 
     private static bool CanSend(object? original, RelationalTypeMapping mapping)
     {

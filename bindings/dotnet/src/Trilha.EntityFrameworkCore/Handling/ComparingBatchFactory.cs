@@ -12,12 +12,12 @@ internal sealed class ComparingBatchFactory(IModificationCommandBatchFactory inn
 
     public ModificationCommandBatch Create() =>
         link.GuardedDelivery is { Guard.HasSnapshot: false } delivery
-            ? new Batch(inner.Create(), link.Comparisons, link.Outbox!.Record!, delivery)
+            ? new Batch(inner.Create(), link, link.Outbox!.Record!, delivery)
             : inner.Create();
 
     private sealed class Batch(
         ModificationCommandBatch inner,
-        RowComparisons comparisons,
+        ContextLink link,
         TransactionRecord record,
         Delivery delivery
     ) : ModificationCommandBatch
@@ -30,7 +30,7 @@ internal sealed class ComparingBatchFactory(IModificationCommandBatchFactory inn
 
         public override bool TryAddCommand(IReadOnlyModificationCommand modificationCommand)
         {
-            hasUncomparedWrite |= !comparisons.AddTo(modificationCommand, !delivery.Guard.DistrustsOriginals);
+            hasUncomparedWrite |= !link.Comparisons.AddTo(modificationCommand, !delivery.Guard.DistrustsOriginals);
             return inner.TryAddCommand(modificationCommand);
         }
 
@@ -53,13 +53,15 @@ internal sealed class ComparingBatchFactory(IModificationCommandBatchFactory inn
 
         private async Task CheckAsync(bool async, CancellationToken cancellationToken)
         {
-            if (
-                !hasUncomparedWrite
-                || !await delivery
-                    .Guard.RequireSnapshotAsync(record.Session(async, cancellationToken))
-                    .ConfigureAwait(false)
-            )
+            if (!hasUncomparedWrite)
                 return;
+            var session = record.Session(async, cancellationToken);
+            if (!await delivery.Guard.RequireSnapshotAsync(session).ConfigureAwait(false))
+            {
+                if (!delivery.Guard.CannotLockRows)
+                    await new RereadCheck(link, delivery, session).RunAsync(ModificationCommands).ConfigureAwait(false);
+                return;
+            }
             // EF Core logs any other exception of a save as an error.
             DbUpdateConcurrencyException conflict = new(
                 "This save cannot tell whether its rows have changed since they were read, so the handler runs again at REPEATABLE READ."

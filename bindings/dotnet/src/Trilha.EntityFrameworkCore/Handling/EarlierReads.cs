@@ -236,7 +236,9 @@ internal sealed class EarlierReads
         public bool Equals(Values? other) =>
             other is { IsWhole: true }
             && IsWhole
-            && properties.Index().All(each => AreEqual(each.Item, values[each.Index], other.values[each.Index]));
+            && properties
+                .Index()
+                .All(each => ComparableColumns.AreEqual(each.Item, values[each.Index], other.values[each.Index]));
 
         public override bool Equals(object? obj) => Equals(obj as Values);
 
@@ -248,13 +250,5 @@ internal sealed class EarlierReads
                 .Aggregate(0, (hash, each) =>
                     HashCode.Combine(hash, each.First.GetValueComparer().GetHashCode(each.Second!))
                 );
-
-        // Each read makes a new object, and one without a comparer equals only itself.
-        private static bool AreEqual(IProperty property, object? first, object? second) =>
-            property.GetValueComparer().Equals(first, second)
-            || StructuralComparisons.StructuralEqualityComparer.Equals(
-                ComparableColumns.StoredForm(property, first),
-                ComparableColumns.StoredForm(property, second)
-            );
     }
 }

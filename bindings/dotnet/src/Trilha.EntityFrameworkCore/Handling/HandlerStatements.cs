@@ -12,7 +12,7 @@ internal static partial class HandlerStatements
             throw new InvalidOperationException(
                 "The handler has returned without awaiting this work, and its transaction rolls back."
             );
-        if (start.CommandSource == CommandSource.SaveChanges)
+        if (start.CommandSource == CommandSource.SaveChanges || link.IsRereading)
             return;
         var isRaw = start.CommandSource == CommandSource.ExecuteSqlRaw;
         var (query, root) = isRaw ? default : link.LastQuery;
@@ -24,7 +24,11 @@ internal static partial class HandlerStatements
     /// <summary>Only now has the statement the text that the application's interceptors gave it.</summary>
     public static void Ended(ContextLink link, CommandExecutedEventData end)
     {
-        if (end.CommandSource == CommandSource.SaveChanges || link.GuardedDelivery is not { } delivery)
+        if (
+            end.CommandSource == CommandSource.SaveChanges
+            || link.IsRereading
+            || link.GuardedDelivery is not { } delivery
+        )
             return;
         if (end.CommandSource is CommandSource.ExecuteSqlRaw or CommandSource.FromSqlQuery)
             delivery.Guard.HasOwnSql = true;

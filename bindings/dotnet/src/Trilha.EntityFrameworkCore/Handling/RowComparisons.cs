@@ -11,12 +11,38 @@ internal sealed class RowComparisons
 
     // The commands of the running save. A full batch passes its last command on to the next one.
     private readonly Dictionary<IReadOnlyModificationCommand, Comparison> commands = [];
+    private readonly Dictionary<IEntityType, IPropertyBase[]> documents = [];
     private int parameters;
 
     /// <summary>Whether the running save was given any condition.</summary>
     public bool HasConditions => commands.Values.Any(comparison => comparison.Originals.Count > 0);
 
     public void NoteQueried(IUpdateEntry entry) => rows[entry] = new();
+
+    /// <summary>Call it after <see cref="NoteQueried"/>. EF Core keeps no original of a whole JSON document, so this records its structure.</summary>
+    public void NoteDocuments(IUpdateEntry entry, TrackedEntities entities)
+    {
+        if (!entry.EntityType.IsMappedToJson())
+        {
+            foreach (var member in DocumentsOf(entry.EntityType))
+                (rows[entry].Documents ??= [])[member] = MemberValues.Of(
+                    member,
+                    TrackedEntities.EntityOf(entry),
+                    entry
+                );
+            return;
+        }
+        var ownership = entry.EntityType.FindOwnership()!;
+        while (ownership.PrincipalEntityType.IsMappedToJson())
+            ownership = ownership.PrincipalEntityType.FindOwnership()!;
+        // Its key is that of the row, followed by its ordinal in each enclosing collection.
+        object?[] key = [.. entry.EntityType.FindPrimaryKey()!.Properties.Select(entry.GetCurrentValue)];
+        var length = ownership.Properties.Count;
+        if (entities.Find(ownership.PrincipalKey, key[..length]) is { } owner)
+            RowOf(owner)
+                ?.Documents?.GetValueOrDefault(ownership.PrincipalToDependent!)
+                ?.AddQueried(entry, key[length..]);
+    }
 
     /// <summary>The application may refresh only their token and save again, so another condition could fail for ever.</summary>
     public void LeaveToApplication(IEnumerable<IUpdateEntry> conflicting)
@@ -48,6 +74,9 @@ internal sealed class RowComparisons
                 if (column is { IsWrite: true, Entry: { } entry, Property: { } property })
                     RowOf(entry)?.WrittenIn[property] = span;
             }
+            // The save has accepted new originals, and the row is locked.
+            foreach (var (entry, member, _) in ReplacedDocuments(command).ToList())
+                RowOf(entry)!.Documents!.Remove(member);
         }
         commands.Clear();
     }
@@ -82,8 +111,14 @@ internal sealed class RowComparisons
                     : CompareWrites(command, comparison)
             );
         var isCovered = comparison.IsExpected && trustsOriginals;
+        if (trustsOriginals && !isComplete && command.StoreStoredProcedure is null)
+            comparison.Uncompared.AddRange(ReplacedDocuments(command));
         return comparison.IsComplete = isComplete || isCovered;
     }
+
+    /// <summary>The columns that a command of the running save replaces without a condition, although their originals are known.</summary>
+    public IReadOnlyList<UncomparedMember> UncomparedOf(IReadOnlyModificationCommand command) =>
+        commands.GetValueOrDefault(command) is { IsComplete: false } comparison ? comparison.Uncompared : [];
 
     /// <summary>The comparison of the running save that these entries failed, if it added any condition.</summary>
     public Comparison? Find(IReadOnlyList<IUpdateEntry> failed) =>
@@ -101,13 +136,40 @@ internal sealed class RowComparisons
                     }
             );
 
-    private static bool IsIntact(TransactionSpan? span) => span?.Outcome == SpanOutcome.Intact;
-
-    // A replaced owned value is an added entry, whose originals are in the deleted one.
-    private static IUpdateEntry ReadAs(IUpdateEntry entry) =>
+    /// <summary>A replaced owned value is an added entry, whose originals are in the deleted one.</summary>
+    public static IUpdateEntry ReadAs(IUpdateEntry entry) =>
         entry is { EntityState: EntityState.Added, SharedIdentityEntry: { } replaced } ? replaced : entry;
 
+    private static bool IsIntact(TransactionSpan? span) => span?.Outcome == SpanOutcome.Intact;
+
     private Row? RowOf(IUpdateEntry entry) => rows.GetValueOrDefault(ReadAs(entry));
+
+    private IPropertyBase[] DocumentsOf(IEntityType type) =>
+        documents.TryGetValue(type, out var known) ? known : documents[type] = [.. MemberValues.DocumentsOf(type)];
+
+    private IEnumerable<UncomparedMember> ReplacedDocuments(IReadOnlyModificationCommand command) =>
+        from entry in command.Entries
+        from document in RowOf(entry)?.Documents?.AsEnumerable() ?? []
+        let name = MemberValues.ColumnOf(document.Key)
+        where
+            command.EntityState == EntityState.Deleted
+                ? command.Table?.FindColumn(name) is not null
+                : command.ColumnModifications.Any(column => column.IsWrite && column.ColumnName == name)
+        select new UncomparedMember(ReadAs(entry), document.Key, document.Value);
+
+    // Always returns false, since the command gets no condition for this property.
+    private bool LeaveUncompared(IUpdateEntry entry, IProperty property, Comparison comparison)
+    {
+        var read = ReadAs(entry);
+        if (
+            RowOf(entry) is { InsertedIn: null } row
+            && !row.WrittenIn.ContainsKey(property)
+            && ComparableColumns.TryGetOriginal(read, property, out var original)
+            && (read == entry || !ComparableColumns.MayHaveLostOriginal(read, entry, property))
+        )
+            comparison.Uncompared.Add(new(read, property, MemberValues.OfProperty(property, original)));
+        return false;
+    }
 
     private bool CompareWrites(IReadOnlyModificationCommand command, Comparison comparison)
     {
@@ -131,7 +193,7 @@ internal sealed class RowComparisons
                 comparison.Originals.Add((ReadAs(entry), property));
             }
             else
-                isComplete = false;
+                isComplete = LeaveUncompared(entry, property, comparison);
         }
         return isComplete;
     }
@@ -186,7 +248,7 @@ internal sealed class RowComparisons
                     RowOf(entry) is not { InsertedIn: null } row
                     || !ComparableColumns.CanCompare(entry, property, mapping.TypeMapping)
                 )
-                    isComplete = false;
+                    isComplete = LeaveUncompared(entry, property, comparison);
                 else if (row.WrittenIn.TryGetValue(property, out var span))
                     isComplete &= IsIntact(span);
                 else
@@ -218,6 +280,8 @@ internal sealed class RowComparisons
     {
         public List<(IUpdateEntry Entry, IProperty Property)> Originals { get; init; } = [];
 
+        public List<UncomparedMember> Uncompared => field ??= [];
+
         public bool IsComplete { get; set; } = true;
 
         /// <summary>The command advances a concurrency token, so the application expects conflicts, and may resolve them.</summary>
@@ -230,6 +294,9 @@ internal sealed class RowComparisons
         public TransactionSpan? InsertedIn { get; init; }
 
         public bool HasConflicted { get; set; }
+
+        /// <summary>Its JSON columns as they were read, until a save writes them.</summary>
+        public Dictionary<IPropertyBase, MemberValues>? Documents { get; set; }
 
         public Dictionary<IProperty, TransactionSpan?> WrittenIn => field ??= [];
     }

@@ -49,6 +49,7 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             } write
         )
             compiled = WatchBulkWrite(compiled, write.Method.GetGenericArguments().FirstOrDefault(typeof(object)));
+        var unwatched = compiled;
         var reload = ReloadQuery.Match(query);
         var queried = RootOf(query);
         var isUntracked = HandlerQuery.IsUntracked(query, link.Context);
@@ -58,6 +59,8 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
         return running =>
         {
             var own = running.Context.GetService<ContextLink>().NoteUse();
+            if (own.IsRereading)
+                return unwatched(running);
             // A context that has tracked nothing holds no tenant's events.
             if (own.Module is { Tenant: not null } or { Company: not null })
                 (isUntracked ? own.UsedPending : own.Pending)?.Querying(queried);

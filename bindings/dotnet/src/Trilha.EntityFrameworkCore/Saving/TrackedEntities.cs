@@ -165,6 +165,11 @@ internal sealed class TrackedEntities(DbContext context)
             if (fromQuery && Delivery.Current is { } delivery)
             {
                 link.Comparisons.NoteQueried(entry);
+                if (
+                    !delivery.Guard.HasSnapshot
+                    && link is { Provider: ContextLink.Postgres, Pending.Entities: { } entities }
+                )
+                    link.Comparisons.NoteDocuments(entry, entities);
                 if (delivery.ComparesValues && link.GuardedDelivery is not null)
                     delivery.Guard.IsExposed |= EarlierReads.Of(delivery).NoteTracked(entry);
             }

@@ -15,6 +15,7 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         IUsedContext,
         IDisposable
 {
+    public const string Postgres = "Npgsql.EntityFrameworkCore.PostgreSQL";
     public const string Sqlite = "Microsoft.EntityFrameworkCore.Sqlite";
     public const string InMemory = "Microsoft.EntityFrameworkCore.InMemory";
     private static readonly ConditionalWeakTable<IServiceScopeFactory, TrilhaHost> HostsWithoutAddTrilha = [];
@@ -40,6 +41,9 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
 
     /// <summary>Whether the application has begun a save since the context was created or taken from its pool.</summary>
     public bool HasSaved { get; set; }
+
+    /// <summary>Whether the running query is that of a <see cref="RereadCheck"/>, and so none of the application's.</summary>
+    public bool IsRereading { get; set; }
 
     /// <summary>Set once its handler has returned without awaiting it.</summary>
     public bool IsStopped { get; private set; }
@@ -94,7 +98,7 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     public static Dialect DialectOf(string? provider) =>
         provider switch
         {
-            "Npgsql.EntityFrameworkCore.PostgreSQL" => Dialect.Postgres,
+            Postgres => Dialect.Postgres,
             Sqlite => Dialect.Sqlite,
             _ => throw Unsupported(provider),
         };

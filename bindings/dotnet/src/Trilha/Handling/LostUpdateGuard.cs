@@ -21,12 +21,14 @@ internal enum HandlerHabit
 /// <remarks>
 /// Calls run at READ COMMITTED, and their saves compare the values that they replace. After a write that cannot be compared, the call and its message type
 /// go on at REPEATABLE READ. A call that holds a lock stays at READ COMMITTED, or returns to it, because its snapshot would be older than its lock.
+/// Its saves then lock their rows and read them again, to compare in .NET the values that SQL cannot compare.
 /// </remarks>
 internal sealed class LostUpdateGuard(Destination destination, string messageName)
 {
     private const int MismatchesMax = 4;
 
     // A foreign key's check takes the same table lock as FOR UPDATE. @p0 says whether a written table with such a key explains it.
+    // @p1 says whether a save has locked the rows that it wrote, which explains that lock on any written table.
     private const string LocksSql = """
         WITH held AS MATERIALIZED (SELECT locktype, relation, mode FROM pg_catalog.pg_locks WHERE pid = pg_catalog.pg_backend_pid())
         SELECT 1 FROM held LEFT JOIN pg_catalog.pg_class class ON class.oid = held.relation
@@ -35,6 +37,7 @@ internal sealed class LostUpdateGuard(Destination destination, string messageNam
                 AND NOT (@p0 AND held.mode = 'RowShareLock' AND EXISTS (
                     SELECT FROM pg_catalog.pg_constraint link JOIN held written ON written.mode = 'RowExclusiveLock'
                     WHERE (held.relation, written.relation) IN ((link.confrelid, link.conrelid), (link.conrelid, link.confrelid))))
+                AND NOT (@p1 AND held.mode = 'RowShareLock' AND held.relation IN (SELECT relation FROM held WHERE mode = 'RowExclusiveLock'))
         LIMIT 1
         """;
 
@@ -56,13 +59,19 @@ internal sealed class LostUpdateGuard(Destination destination, string messageNam
     /// <summary>Whether the running call may lose an update, unless it holds a lock when its handlers return.</summary>
     public bool IsExposed { get; set; }
 
+    /// <summary>Whether Trilha has locked rows for a save of the running call. That is no lock of the handler.</summary>
+    public bool HasLockedWrittenRows { get; set; }
+
+    /// <summary>Set once PostgreSQL has refused such a lock.</summary>
+    public bool CannotLockRows { get; set; }
+
     public IsolationLevel Level => HasSnapshot ? IsolationLevel.RepeatableRead : destination.Module.IsolationLevel;
 
     private HandlerHabit Habit => destination.Habits.GetValueOrDefault(messageName);
 
     public void BeginCall()
     {
-        HasOwnSql = IsExposed = haveHandlersReturned = false;
+        HasOwnSql = IsExposed = HasLockedWrittenRows = haveHandlersReturned = false;
         HasSnapshot = !takesLocks && (needsSnapshot || Habit == HandlerHabit.WritesUncompared);
     }
 
@@ -113,5 +122,5 @@ internal sealed class LostUpdateGuard(Destination destination, string messageNam
     }
 
     private async Task<bool> HoldsLockAsync(Session session) =>
-        (await session.QueryAsync(LocksSql, !HasOwnSql).ConfigureAwait(false)).Count > 0;
+        (await session.QueryAsync(LocksSql, !HasOwnSql, HasLockedWrittenRows).ConfigureAwait(false)).Count > 0;
 }
