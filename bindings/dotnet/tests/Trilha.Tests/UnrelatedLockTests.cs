@@ -1,5 +1,6 @@
 using System.ComponentModel.DataAnnotations;
 using System.Data;
+using System.Text.Json;
 using Dapper;
 using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.Infrastructure;
@@ -255,6 +256,28 @@ public class UnrelatedLockTests
     }
 
     [Fact]
+    public async Task An_original_that_differs_in_each_call_ends_after_two_repeats()
+    {
+        await using var app = Create();
+        app.Handle = call =>
+        {
+            var row = Locked(call).Set<Basket>().Single();
+            row.Items[0].Count = app.Calls.Count;
+            row.Items.Add(new());
+            return Task.CompletedTask;
+        };
+        Assert.Equal((3, 2), (await DeliverAsync(app), app.Get<SheetsDb>().Set<Basket>().Single().Items.Count));
+    }
+
+    [Theory, InlineData(1), InlineData(1000)]
+    public async Task A_row_with_an_abstract_base_is_deleted_in_one_call(int batchSize)
+    {
+        await using var app = Create(batchSize: batchSize);
+        app.Handle = call => Task.FromResult(Locked(call).Remove(Db(call).Set<Circle>().Single()));
+        Assert.Equal((1, 0), (await DeliverAsync(app), app.Get<SheetsDb>().Set<Shape>().Count()));
+    }
+
+    [Fact]
     public async Task Several_saves_of_a_document_and_a_rolled_back_one_cost_no_call()
     {
         await using var app = Create();
@@ -441,6 +464,8 @@ public class UnrelatedLockTests
             },
             new Memo { Items = Leaves() },
             new Derived(),
+            new Circle(),
+            new Basket(),
             new Stamped()
         );
         var keyed = db.Entry(new Keyed { Code = new("a") });
@@ -582,6 +607,20 @@ public class UnrelatedLockTests
         public string Secret { get; set; } = "0";
     }
 
+    public abstract class Shape
+    {
+        public int Id { get; set; }
+        public string Json { get; set; } = "0";
+    }
+
+    public class Circle : Shape;
+
+    public class Basket
+    {
+        public int Id { get; set; }
+        public List<Tally> Items { get; set; } = [new()];
+    }
+
     public class Stamped
     {
         public int Id { get; set; }
@@ -630,6 +669,22 @@ public class UnrelatedLockTests
 
             modelBuilder.Entity<Basic>().UseTptMappingStrategy().Property(each => each.Json).HasColumnType("json");
             modelBuilder.Entity<Derived>().Property(each => each.Secret).HasConversion(encrypts);
+            modelBuilder.Entity<Shape>().UseTptMappingStrategy().Property(each => each.Json).HasColumnType("json");
+            modelBuilder.Entity<Circle>();
+            // Its comparer copies the list, and not the items.
+            modelBuilder
+                .Entity<Basket>()
+                .Property(each => each.Items)
+                .HasColumnType("json")
+                .HasConversion(
+                    items => JsonSerializer.Serialize(items, JsonSerializerOptions.Default),
+                    text => JsonSerializer.Deserialize<List<Tally>>(text, JsonSerializerOptions.Default)!,
+                    new ValueComparer<List<Tally>>(
+                        (one, other) => one!.SequenceEqual(other!),
+                        items => items.Count,
+                        items => items.ToList()
+                    )
+                );
             modelBuilder.Entity<Stamped>().OwnsOne(each => each.Owned).ToJson();
         }
 

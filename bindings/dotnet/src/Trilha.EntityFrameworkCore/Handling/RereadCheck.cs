@@ -17,13 +17,26 @@ internal sealed record UncomparedMember(IUpdateEntry Entry, IPropertyBase Member
 /// <remarks>It serves the calls that stay at READ COMMITTED because of a lock, which may have nothing to do with these rows.</remarks>
 internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session session)
 {
+    private const string OwnVersion = "own";
+
+    // The only transaction in progress whose row a query can see is its own, with subtransactions that began soon after.
+    private const string VersionSql = $"""
+        CASE WHEN pg_catalog.age(xmin) NOT BETWEEN -16777216 AND 0 THEN xmin::text
+            WHEN pg_catalog.pg_xact_status((pg_catalog.pg_current_xact_id()::text::int8 - pg_catalog.age(xmin))::text::xid8) = 'in progress'
+            THEN '{OwnVersion}' ELSE xmin::text END
+        """;
+
     /// <summary>Call it just before the commands run. It ends the call with a conflict if a value has changed since the handler read it.</summary>
     public async Task RunAsync(IReadOnlyList<IReadOnlyModificationCommand> commands)
     {
-        var members = commands.SelectMany(link.Comparisons.UncomparedOf).ToList();
+        var tablesInBatch = commands.SelectMany(each => each.Entries).CountBy(each => each).ToDictionary();
+        var members = commands
+            .SelectMany(link.Comparisons.UncomparedOf)
+            .Where(each => !MayBeHalfDeleted(each, tablesInBatch.GetValueOrDefault(each.Entry)))
+            .ToList();
         if (members.Count == 0)
             return;
-        await LockAsync(commands).ConfigureAwait(false);
+        var versions = await LockAsync(commands).ConfigureAwait(false);
         // By the declaring type, because an earlier batch may have deleted the row of a derived type's table.
         foreach (var group in members.GroupBy(each => each.Member.DeclaringType.ContainingEntityType))
         {
@@ -38,9 +51,19 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
                 && each.Originals.DiffersFrom(read, witness)
             );
             if (changed is not null)
-                throw Conflict(changed, first[changed], second[changed]);
+                throw Conflict(changed, first[changed], second[changed], versions);
         }
     }
+
+    // A query cannot create an abstract base whose derived row an earlier batch has deleted.
+    private static bool MayBeHalfDeleted(UncomparedMember column, int tablesInBatch) =>
+        column.Entry.EntityState == EntityState.Deleted
+        && column.Member.DeclaringType.ContainingEntityType.IsAbstract()
+        && tablesInBatch < column.Entry.EntityType.GetTableMappings().Count();
+
+    private static bool IsOwnedTable(INavigation navigation) =>
+        navigation is { IsCollection: true, ForeignKey.IsOwnership: true }
+        && !navigation.TargetEntityType.IsMappedToJson();
 
     private static MethodCallExpression ValueOf(Expression row, IProperty property) =>
         Expression.Call(typeof(EF), nameof(EF.Property), [property.ClrType], row, Expression.Constant(property.Name));
@@ -62,14 +85,21 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
         );
     }
 
-    private DbUpdateConcurrencyException Conflict(UncomparedMember changed, MemberValues read, MemberValues witness)
+    private DbUpdateConcurrencyException Conflict(
+        UncomparedMember changed,
+        MemberValues read,
+        MemberValues witness,
+        List<string> versions
+    )
     {
         var (entry, member, originals) = changed;
         HashCode expected = new();
         expected.Add(member);
-        foreach (var property in entry.EntityType.FindPrimaryKey()!.Properties)
-            ComparableColumns.AddOriginal(ref expected, entry, property);
-        originals.AddTo(ref expected, read, witness);
+        // The same versions in the next call show that no rival is the cause. Originals may differ in each call, as after a change in place.
+        foreach (var version in versions)
+            expected.Add(version);
+        if (versions.Contains(OwnVersion))
+            originals.AddTo(ref expected, read, witness);
         DbUpdateConcurrencyException conflict = new(
             $"{entry.EntityType.DisplayName()}.{member.Name} has changed in the database since the handler read it.",
             [entry]
@@ -78,18 +108,23 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
         return conflict;
     }
 
-    // The batch's other updates are locked too, and all in its order, or this could deadlock with a request that saves the same rows.
-    private async Task LockAsync(IReadOnlyList<IReadOnlyModificationCommand> commands)
+    // The batch's other rows are locked too, and all in its order, or this could deadlock with a request that saves the same rows.
+    // Returns the versions of the rows that will be read again.
+    private async Task<List<string>> LockAsync(IReadOnlyList<IReadOnlyModificationCommand> commands)
     {
         var names = link.Context.GetService<ISqlGenerationHelper>();
         using var locking = session.CreateCommand("", []);
         StringBuilder sql = new();
-        foreach (var command in commands.Where(each => each.StoreStoredProcedure is null))
+        foreach (
+            var command in commands.Where(each =>
+                each is { StoreStoredProcedure: null, EntityState: not EntityState.Added }
+            )
+        )
         {
             var isUpdate = command.EntityState == EntityState.Modified;
-            if (!isUpdate && link.Comparisons.UncomparedOf(command).Count == 0)
-                continue;
-            sql.Append("SELECT 1 FROM ")
+            sql.Append("SELECT ")
+                .Append(link.Comparisons.UncomparedOf(command).Count > 0 ? VersionSql : "NULL")
+                .Append(" FROM ")
                 .Append(names.DelimitIdentifier(command.TableName, command.Schema))
                 .Append(" WHERE ")
                 .AppendJoin(" AND ", command.ColumnModifications.Where(column => column.IsKey).Select(Condition))
@@ -99,11 +134,12 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
         delivery.Guard.HasLockedWrittenRows = true;
         try
         {
-            await session.QueryAsync(locking).ConfigureAwait(false);
+            var rows = await session.QueryAsync(locking).ConfigureAwait(false);
+            return [.. rows.Select(row => row[0]).OfType<string>()];
         }
-        // A login that may delete but not update, or a view whose rows cannot be locked. The error has aborted the save.
+        // A login that may delete but not update, or a view, which has no xmin. The error has aborted the save.
         catch (Exception error)
-            when (error.GetBaseException() is DbException { SqlState: "42501" or "0A000" or "42809" })
+            when (error.GetBaseException() is DbException { SqlState: "42501" or "42703" or "0A000" or "42809" })
         {
             DbUpdateConcurrencyException conflict = new(
                 "The rows of this save cannot be locked, so the handler runs again."
@@ -155,6 +191,8 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
                     row
                 )
             );
+        // Joining two owned tables would multiply their rows.
+        query = members.Key.GetNavigations().Count(IsOwnedTable) > 1 ? query.AsSplitQuery() : query.AsSingleQuery();
         Dictionary<UncomparedMember, MemberValues> found = [];
         link.IsRereading = true;
         try
