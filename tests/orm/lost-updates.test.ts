@@ -419,6 +419,31 @@ for (const [name, open] of Object.entries(LIBRARIES))
       );
     });
 
+    test("under a lock, a rival's newer row is no change of the one that was the latest", async () => {
+      await other.query('CREATE TABLE ping (id integer PRIMARY KEY, n integer); INSERT INTO ping VALUES (1, 0)');
+      const calls = await lockedCalls('INSERT INTO ping VALUES (2, 0)', async (rival) => {
+        const id = await value('SELECT id AS value FROM ping WHERE n = 0 OR n = 5 ORDER BY id DESC LIMIT 1');
+        await rival();
+        await run(`UPDATE ping SET n = 1 WHERE id = ${id}`);
+      });
+      assert.deepEqual([calls, await value('SELECT id AS value FROM ping WHERE n = 1')], [1, 1]);
+    });
+
+    test("under a lock, a trigger's change of a new row that was read through a view is no lost race", async () => {
+      await other.query(`CREATE TABLE cart (id serial PRIMARY KEY, total integer); CREATE TABLE item (cart integer);
+        CREATE VIEW open_cart AS SELECT * FROM cart;
+        CREATE FUNCTION add_item() RETURNS trigger LANGUAGE plpgsql AS
+          'BEGIN UPDATE cart SET total = total + 1 WHERE id = NEW.cart; RETURN NEW; END';
+        CREATE TRIGGER add_item AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION add_item()`);
+      const calls = await lockedCalls('', async () => {
+        const id = await value('INSERT INTO cart (total) VALUES (0) RETURNING id AS value');
+        await value(`SELECT total AS value FROM open_cart WHERE id = ${id}`);
+        await run(`INSERT INTO item VALUES (${id})`);
+        await run(`UPDATE open_cart SET total = total + 1 WHERE id = ${id}`);
+      });
+      assert.equal(calls, 1);
+    });
+
     test("under a lock, a long self-join that the handler's write leaves empty is repeated once", async () => {
       await other.query(`CREATE TABLE branch (id integer PRIMARY KEY, region integer);
         INSERT INTO branch SELECT id, sign(id) FROM generate_series(0, 1500) id`);

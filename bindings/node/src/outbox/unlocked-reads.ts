@@ -23,6 +23,7 @@ const NOT_REPEATABLE =
   /;|\b(?:distinct|group|having|union|intersect|except|join|current_\w+|localtime\w*)\b|\bselect\b[^]*\bselect\b|\b(?!(?:in|any|where|and|or|not)\b)\w+\s*\(/;
 const SKIPS_EQUAL = /\bis\s+distinct\s+from\b/;
 const FIRST_IN_ORDER = /\border\s+by\b[^]*\b(?:limit|fetch)\b/;
+const CONDITION = /\bwhere\b([^]*?)(?:\b(?:order\s+by|limit|offset|fetch)\b|$)/d;
 const INSUFFICIENT_PRIVILEGE = '42501';
 
 interface Read extends Query {
@@ -45,6 +46,16 @@ function isRepeatable({ text, rows, mayRepeat }: Read): boolean {
 
 const isSame = (one: Sent, other: Sent): boolean =>
   one.text === other.text && comparable(one.values) === comparable(other.values);
+
+/** Whether the row that a repeatable query has found still meets its WHERE. */
+async function meetsCondition(read: Read, { tableId, columns, condition }: PrimaryKey): Promise<boolean> {
+  const { text, values, rows } = read;
+  const keys = rows.uncheckedKeys(tableId, columns);
+  const [, [start, end]] = CONDITION.exec(codeOf(text))?.indices as [number, number][];
+  const hasKey = condition.replace(/\$(\d+)/g, (_, number) => `$${Number(number) + values.length}`);
+  const narrowed = `${text.slice(0, start)} (${text.slice(start, end)}\n) AND ${hasKey} ${text.slice(end)}`;
+  return keys !== undefined && ((await read.send(narrowed, [...values, ...keys])) as Result).rows.length > 0;
+}
 
 function lostRace(table: string): Error {
   const message = `another transaction changed a row of ${table} between the handler's read and its update`;
@@ -172,12 +183,14 @@ export class UnlockedReads {
     if (present.count !== 1) return undefined;
     if (present.equals(rows)) return false;
     // Without `xmin`, the values stand for the version: after a race, the next call reads others.
-    if (!(await this.#mayRead(spelled, query)))
-      return (
-        read.writes === this.#writes || !(mayBeOwn || this.#falseRaces.predatesCall(rows.digestWith([text, values])))
-      );
-    const { tableId, columns } = await this.#keyOf(spelled, query);
-    if (rows.startsLike(present, tableId, columns) === false) rows.isDisplaced ||= !mayBeOwn;
+    // That says nothing about a row which the handler may have made itself.
+    if (!(await this.#mayRead(spelled, query))) {
+      if (read.writes === this.#writes) return true;
+      return read.writes === 0 && !mayBeOwn && !this.#falseRaces.predatesCall(rows.digestWith([text, values]));
+    }
+    const key = await this.#keyOf(spelled, query);
+    if (rows.startsLike(present, key.tableId, key.columns) === false)
+      rows.isDisplaced ||= !mayBeOwn && !(await meetsCondition(read, key));
     else {
       // A trigger of one of the handler's writes may have changed it. The fields come last, since ORDER BY may use numbers.
       const from = codeOf(text).search(/\bfrom\b/);
