@@ -255,13 +255,18 @@ public class UnrelatedLockTests
         Assert.Equal((3, 1), (await DeliverAsync(app), Row(app.Get<SheetsDb>()).Owned.Count));
     }
 
-    [Fact]
-    public async Task An_original_that_differs_in_each_call_ends_after_two_repeats()
+    [Theory, EveryCase]
+    public async Task An_original_that_differs_in_each_call_ends_after_two_repeats(bool hasSaved)
     {
         await using var app = Create();
         app.Handle = call =>
         {
             var row = Locked(call).Set<Basket>().Single();
+            if (hasSaved)
+            {
+                row.Plain++;
+                Db(call).SaveChanges();
+            }
             row.Items[0].Count = app.Calls.Count;
             row.Items.Add(new());
             return Task.CompletedTask;
@@ -618,6 +623,7 @@ public class UnrelatedLockTests
     public class Basket
     {
         public int Id { get; set; }
+        public int Plain { get; set; }
         public List<Tally> Items { get; set; } = [new()];
     }
 

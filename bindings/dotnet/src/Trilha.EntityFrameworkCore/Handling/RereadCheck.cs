@@ -17,15 +17,6 @@ internal sealed record UncomparedMember(IUpdateEntry Entry, IPropertyBase Member
 /// <remarks>It serves the calls that stay at READ COMMITTED because of a lock, which may have nothing to do with these rows.</remarks>
 internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session session)
 {
-    private const string OwnVersion = "own";
-
-    // The only transaction in progress whose row a query can see is its own, with subtransactions that began soon after.
-    private const string VersionSql = $"""
-        CASE WHEN pg_catalog.age(xmin) NOT BETWEEN -16777216 AND 0 THEN xmin::text
-            WHEN pg_catalog.pg_xact_status((pg_catalog.pg_current_xact_id()::text::int8 - pg_catalog.age(xmin))::text::xid8) = 'in progress'
-            THEN '{OwnVersion}' ELSE xmin::text END
-        """;
-
     /// <summary>Call it just before the commands run. It ends the call with a conflict if a value has changed since the handler read it.</summary>
     public async Task RunAsync(IReadOnlyList<IReadOnlyModificationCommand> commands)
     {
@@ -36,7 +27,7 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
             .ToList();
         if (members.Count == 0)
             return;
-        var versions = await LockAsync(commands).ConfigureAwait(false);
+        await LockAsync(commands).ConfigureAwait(false);
         // By the declaring type, because an earlier batch may have deleted the row of a derived type's table.
         foreach (var group in members.GroupBy(each => each.Member.DeclaringType.ContainingEntityType))
         {
@@ -51,7 +42,7 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
                 && each.Originals.DiffersFrom(read, witness)
             );
             if (changed is not null)
-                throw Conflict(changed, first[changed], second[changed], versions);
+                throw Conflict(changed, first[changed], second[changed]);
         }
     }
 
@@ -85,32 +76,29 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
         );
     }
 
-    private DbUpdateConcurrencyException Conflict(
-        UncomparedMember changed,
-        MemberValues read,
-        MemberValues witness,
-        List<string> versions
-    )
+    private DbUpdateConcurrencyException Conflict(UncomparedMember changed, MemberValues read, MemberValues witness)
     {
         var (entry, member, originals) = changed;
-        HashCode expected = new();
-        expected.Add(member);
-        // The same versions in the next call show that no rival is the cause. Originals may differ in each call, as after a change in place.
-        foreach (var version in versions)
-            expected.Add(version);
-        if (versions.Contains(OwnVersion))
-            originals.AddTo(ref expected, read, witness);
         DbUpdateConcurrencyException conflict = new(
             $"{entry.EntityType.DisplayName()}.{member.Name} has changed in the database since the handler read it.",
             [entry]
         );
-        delivery.NoteConflict(conflict, expected.ToHashCode(), isExpected: false);
+        delivery.NoteConflict(conflict, delivery.Guard.Identify(HashOf(originals), HashOf(read)), isExpected: false);
         return conflict;
+
+        int HashOf(MemberValues values)
+        {
+            HashCode hash = new();
+            hash.Add(member);
+            foreach (var property in entry.EntityType.FindPrimaryKey()!.Properties)
+                ComparableColumns.AddOriginal(ref hash, entry, property);
+            values.AddTo(ref hash, read, witness);
+            return hash.ToHashCode();
+        }
     }
 
     // The batch's other rows are locked too, and all in its order, or this could deadlock with a request that saves the same rows.
-    // Returns the versions of the rows that will be read again.
-    private async Task<List<string>> LockAsync(IReadOnlyList<IReadOnlyModificationCommand> commands)
+    private async Task LockAsync(IReadOnlyList<IReadOnlyModificationCommand> commands)
     {
         var names = link.Context.GetService<ISqlGenerationHelper>();
         using var locking = session.CreateCommand("", []);
@@ -122,9 +110,7 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
         )
         {
             var isUpdate = command.EntityState == EntityState.Modified;
-            sql.Append("SELECT ")
-                .Append(link.Comparisons.UncomparedOf(command).Count > 0 ? VersionSql : "NULL")
-                .Append(" FROM ")
+            sql.Append("SELECT 1 FROM ")
                 .Append(names.DelimitIdentifier(command.TableName, command.Schema))
                 .Append(" WHERE ")
                 .AppendJoin(" AND ", command.ColumnModifications.Where(column => column.IsKey).Select(Condition))
@@ -134,12 +120,11 @@ internal sealed class RereadCheck(ContextLink link, Delivery delivery, Session s
         delivery.Guard.HasLockedWrittenRows = true;
         try
         {
-            var rows = await session.QueryAsync(locking).ConfigureAwait(false);
-            return [.. rows.Select(row => row[0]).OfType<string>()];
+            await session.QueryAsync(locking).ConfigureAwait(false);
         }
-        // A login that may delete but not update, or a view, which has no xmin. The error has aborted the save.
+        // A login that may delete but not update, or a view whose rows cannot be locked. The error has aborted the save.
         catch (Exception error)
-            when (error.GetBaseException() is DbException { SqlState: "42501" or "42703" or "0A000" or "42809" })
+            when (error.GetBaseException() is DbException { SqlState: "42501" or "0A000" or "42809" })
         {
             DbUpdateConcurrencyException conflict = new(
                 "The rows of this save cannot be locked, so the handler runs again."

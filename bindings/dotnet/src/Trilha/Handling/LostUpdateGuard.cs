@@ -46,6 +46,7 @@ internal sealed class LostUpdateGuard(Destination destination, string messageNam
     private bool haveHandlersReturned;
     private int? lastMismatch;
     private int mismatches;
+    private (int Originals, int Stored, int Id)? lastDifference;
 
     /// <summary>Whether the running call has REPEATABLE READ because this class chose it.</summary>
     public bool HasSnapshot { get; private set; }
@@ -107,6 +108,18 @@ internal sealed class LostUpdateGuard(Destination destination, string messageNam
         return HasSnapshot
             ? HasOwnSql && await HoldsLockAsync(session).ConfigureAwait(false) && NoteLock()
             : IsExposed && await RequireSnapshotAsync(session).ConfigureAwait(false);
+    }
+
+    /// <summary>Takes hashes of both sides of a reread's difference, and returns one for <see cref="NoteMismatch"/>.</summary>
+    /// <remarks>A race changes both sides between two calls. The handler's own SQL changes only the stored side, and a change in place only the originals.</remarks>
+    public int Identify(int originals, int stored)
+    {
+        var id =
+            lastDifference is { } last && (last.Originals == originals || last.Stored == stored)
+                ? last.Id
+                : HashCode.Combine(originals, stored);
+        lastDifference = (originals, stored, id);
+        return id;
     }
 
     /// <summary>Takes a hash of the values that a failed comparison expected.</summary>
