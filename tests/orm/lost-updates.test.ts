@@ -429,6 +429,17 @@ for (const [name, open] of Object.entries(LIBRARIES))
       assert.deepEqual([calls, await value('SELECT id AS value FROM ping WHERE n = 1')], [1, 1]);
     });
 
+    test('under a lock, a handler does not take the row that a rival has moved to the end of its order', async () => {
+      await other.query(`CREATE TABLE agent (id integer PRIMARY KEY, turn integer, ticket integer);
+        INSERT INTO agent VALUES (1, 1, 0), (2, 2, 0)`);
+      const calls = await lockedCalls('UPDATE agent SET turn = 3, ticket = 7 WHERE id = 1', async (rival) => {
+        const id = await value('SELECT id AS value FROM agent WHERE id > 0 ORDER BY turn LIMIT 1');
+        await rival();
+        await run(`UPDATE agent SET turn = 4, ticket = 10 WHERE id = ${id}`);
+      });
+      assert.deepEqual([calls, await value('SELECT sum(ticket) AS value FROM agent')], [2, 17]);
+    });
+
     test("under a lock, a trigger's change of a new row that was read through a view is no lost race", async () => {
       await other.query(`CREATE TABLE cart (id serial PRIMARY KEY, total integer); CREATE TABLE item (cart integer);
         CREATE VIEW open_cart AS SELECT * FROM cart;

@@ -24,6 +24,9 @@ const NOT_REPEATABLE =
 const SKIPS_EQUAL = /\bis\s+distinct\s+from\b/;
 const FIRST_IN_ORDER = /\border\s+by\b[^]*\b(?:limit|fetch)\b/;
 const CONDITION = /\bwhere\b([^]*?)(?:\b(?:order\s+by|limit|offset|fetch)\b|$)/d;
+const ORDER = /\border\s+by\b([^]*?)(?:\b(?:limit|offset|fetch)\b|$)/d;
+const SORT_TERM = /(?:"[^"]*"|[\w.\P{ASCII}])+/gu;
+const NOT_A_COLUMN = /^(?:asc|desc|nulls|first|last|\d+)$/i;
 const INSUFFICIENT_PRIVILEGE = '42501';
 
 interface Read extends Query {
@@ -47,13 +50,23 @@ function isRepeatable({ text, rows, mayRepeat }: Read): boolean {
 const isSame = (one: Sent, other: Sent): boolean =>
   one.text === other.text && comparable(one.values) === comparable(other.values);
 
-/** Whether the row that a repeatable query has found still meets its WHERE. */
+/** Whether its result shows every change of what it sorts by. */
+function selectsItsOrder(text: string): boolean {
+  const code = codeOf(text);
+  const selected = text.slice(0, code.search(/\bfrom\b/));
+  const [, [start, end] = [0, 0]] = (ORDER.exec(code)?.indices ?? []) as [number, number][];
+  const terms = text.slice(start, end).match(SORT_TERM) ?? [];
+  const names: string[] = selected.match(SORT_TERM) ?? [];
+  return selected.includes('*') || terms.every((term) => names.includes(term) || NOT_A_COLUMN.test(term));
+}
+
+/** Whether the row that a repeatable query has found still meets its WHERE. It is then locked. */
 async function meetsCondition(read: Read, { tableId, columns, condition }: PrimaryKey): Promise<boolean> {
   const { text, values, rows } = read;
   const keys = rows.uncheckedKeys(tableId, columns);
   const [, [start, end]] = CONDITION.exec(codeOf(text))?.indices as [number, number][];
   const hasKey = condition.replace(/\$(\d+)/g, (_, number) => `$${Number(number) + values.length}`);
-  const narrowed = `${text.slice(0, start)} (${text.slice(start, end)}\n) AND ${hasKey} ${text.slice(end)}`;
+  const narrowed = `${text.slice(0, start)} (${text.slice(start, end)}\n) AND ${hasKey} ${text.slice(end)}\nFOR NO KEY UPDATE`;
   return keys !== undefined && ((await read.send(narrowed, [...values, ...keys])) as Result).rows.length > 0;
 }
 
@@ -190,7 +203,7 @@ export class UnlockedReads {
     }
     const key = await this.#keyOf(spelled, query);
     if (rows.startsLike(present, key.tableId, key.columns) === false)
-      rows.isDisplaced ||= !mayBeOwn && !(await meetsCondition(read, key));
+      rows.isDisplaced ||= !mayBeOwn && !(selectsItsOrder(text) && (await meetsCondition(read, key)));
     else {
       // A trigger of one of the handler's writes may have changed it. The fields come last, since ORDER BY may use numbers.
       const from = codeOf(text).search(/\bfrom\b/);
