@@ -82,6 +82,7 @@ public sealed class PostgresProxy : IDisposable
         await server.ConnectAsync(IPAddress.Loopback, serverPort);
         Plan? taken = null;
         CommitFinder finder = new();
+        RequestParser parser = new();
         await Task.WhenAny(
             CopyAsync(client, server, Request),
             CopyAsync(server, client, answer => taken is null || answer.Span.IndexOf("COMMIT\0"u8) < 0, () => Delay)
@@ -91,8 +92,7 @@ public sealed class PostgresProxy : IDisposable
 
         bool Request(ReadOnlyMemory<byte> bytes)
         {
-            // The client waits after a Sync message, or after a simple query, which ends with a zero.
-            if (bytes.Span.EndsWith("S\0\0\0\x04"u8) || bytes.Span is [(byte)'Q', .., 0])
+            if (parser.EndsRequest(bytes.Span))
                 Interlocked.Increment(ref roundTrips);
             if (finder.Commits(bytes.Span))
                 taken = Interlocked.Exchange(ref plan, null);
