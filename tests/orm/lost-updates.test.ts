@@ -422,7 +422,7 @@ for (const [name, open] of Object.entries(LIBRARIES))
     test("under a lock, a rival's newer row is no change of the one that was the latest", async () => {
       await other.query('CREATE TABLE ping (id integer PRIMARY KEY, n integer); INSERT INTO ping VALUES (1, 0)');
       const calls = await lockedCalls('INSERT INTO ping VALUES (2, 0)', async (rival) => {
-        const id = await value('SELECT id AS value FROM ping WHERE n = 0 OR n = 5 ORDER BY id DESC LIMIT 1');
+        const id = await value('SELECT id AS value FROM ping WHERE n = 0 OR n = 5 ORDER BY "ping"."id" DESC LIMIT 1');
         await rival();
         await run(`UPDATE ping SET n = 1 WHERE id = ${id}`);
       });
@@ -433,7 +433,9 @@ for (const [name, open] of Object.entries(LIBRARIES))
       await other.query(`CREATE TABLE agent (id integer PRIMARY KEY, turn integer, ticket integer);
         INSERT INTO agent VALUES (1, 1, 0), (2, 2, 0)`);
       const calls = await lockedCalls('UPDATE agent SET turn = 3, ticket = 7 WHERE id = 1', async (rival) => {
-        const id = await value('SELECT id AS value FROM agent WHERE id > 0 ORDER BY turn LIMIT 1');
+        const id = await value(
+          '/* by turn */ SELECT id AS value, 2 * id AS twice FROM agent WHERE id > 0 ORDER BY turn LIMIT 1',
+        );
         await rival();
         await run(`UPDATE agent SET turn = 4, ticket = 10 WHERE id = ${id}`);
       });

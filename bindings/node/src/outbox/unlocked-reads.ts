@@ -13,7 +13,7 @@ import { type Effort, ListedRows, type PrimaryKey, primaryKeyOf } from './listed
 import { IS_OWN, type Query, type Sent, VERSION, presentRows } from './present-rows.js';
 import { ReadRows, type Result, comparable } from './read-rows.js';
 import type { ReadableTables } from './readable-tables.js';
-import { codeOf } from './sql-text.js';
+import { COMMENT_OR_LITERAL, codeOf } from './sql-text.js';
 import type { Traits } from './statement-traits.js';
 import { type Targets, reloadedBy, tablesUpdatedBy, targetsOf } from './update-targets.js';
 
@@ -25,7 +25,8 @@ const SKIPS_EQUAL = /\bis\s+distinct\s+from\b/;
 const FIRST_IN_ORDER = /\border\s+by\b[^]*\b(?:limit|fetch)\b/;
 const CONDITION = /\bwhere\b([^]*?)(?:\b(?:order\s+by|limit|offset|fetch)\b|$)/d;
 const ORDER = /\border\s+by\b([^]*?)(?:\b(?:limit|offset|fetch)\b|$)/d;
-const SORT_TERM = /(?:"[^"]*"|[\w.\P{ASCII}])+/gu;
+const ALL_COLUMNS = /(?:\bselect|[,.])\s*\*/;
+const QUALIFIED_NAME = /(?:"[^"]*"|[\w.\P{ASCII}])+/gu;
 const NOT_A_COLUMN = /^(?:asc|desc|nulls|first|last|\d+)$/i;
 const INSUFFICIENT_PRIVILEGE = '42501';
 
@@ -50,14 +51,21 @@ function isRepeatable({ text, rows, mayRepeat }: Read): boolean {
 const isSame = (one: Sent, other: Sent): boolean =>
   one.text === other.text && comparable(one.values) === comparable(other.values);
 
+/** Without their table, since the query has only one. */
+const columnsIn = (clause: string): string[] =>
+  clause
+    .replace(COMMENT_OR_LITERAL, (found) => (found.startsWith('"') ? found : ' '))
+    .match(QUALIFIED_NAME)
+    ?.map((name) => name.slice(name.lastIndexOf('.') + 1).replaceAll('"', '')) ?? [];
+
 /** Whether its result shows every change of what it sorts by. */
 function selectsItsOrder(text: string): boolean {
   const code = codeOf(text);
-  const selected = text.slice(0, code.search(/\bfrom\b/));
+  const from = code.search(/\bfrom\b/);
+  if (ALL_COLUMNS.test(code.slice(0, from))) return true;
   const [, [start, end] = [0, 0]] = (ORDER.exec(code)?.indices ?? []) as [number, number][];
-  const terms = text.slice(start, end).match(SORT_TERM) ?? [];
-  const names: string[] = selected.match(SORT_TERM) ?? [];
-  return selected.includes('*') || terms.every((term) => names.includes(term) || NOT_A_COLUMN.test(term));
+  const selected = columnsIn(text.slice(0, from));
+  return columnsIn(text.slice(start, end)).every((name) => selected.includes(name) || NOT_A_COLUMN.test(name));
 }
 
 /** Whether the row that a repeatable query has found still meets its WHERE. It is then locked. */
