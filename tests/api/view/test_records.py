@@ -1,6 +1,6 @@
-# view: the CLI and the HTTP API show the same records, and neither loses what release 0.7.0 showed.
-"""released.json holds the output of 0.7.0 for the scenario below. To cover one more released record, add it to the scenario and run
-this file on a 0.7.0 program: TRILHA_RECORD_RELEASE=1 tools/test-python tests/api/view/test_records.py PROGRAM"""
+# view: the CLI and the HTTP API show the same records, and neither loses what release 0.8.0 showed.
+"""released.json holds the output of 0.8.0 for the scenario below. To cover one more released record, add it to the scenario and run
+this file on a 0.8.0 program: TRILHA_RECORD_RELEASE=1 tools/test-python tests/api/view/test_records.py PROGRAM"""
 import functools
 import json
 import os
