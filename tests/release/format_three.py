@@ -27,13 +27,17 @@ def event(tipo, name, **payload):
     return {"event_id": identifier(name), "tipo": tipo, "origem": "depot", "tenant_id": "acme", "payload": payload or {"name": name}}
 
 
-def enqueue(site, kind, name, payload=None, outbox="{shipping}", **more):
+def enqueue_sql(site, kind, name, payload=None, outbox="{shipping}", **more):
     """With `due_at`, the message is delayed."""
     row = {"tenant_id": "acme", "aggregate_type": "parcel", "aggregate_key": name, "message_type": kind, "version": "1.0.0", "origin": "depot",
-           "payload": json.dumps(payload or {"name": name}), "correlation_id": CORRELATION, "message_id": identifier(name), **more}
+           "payload": json.dumps(payload or {"name": name}, ensure_ascii=False), "correlation_id": CORRELATION, "message_id": identifier(name), **more}
     entry = outbox + ("outbox_enqueue_delayed" if "due_at" in row else "outbox_enqueue")
-    site.execute(f"SELECT {entry}({', '.join(f'{column} => {value!r}' for column, value in row.items())})" if site.postgres else
-                 f"INSERT INTO {entry} ({', '.join(row)}) VALUES ({', '.join(map(repr, row.values()))})", role="producer")
+    return (f"SELECT {entry}({', '.join(f'{column} => {value!r}' for column, value in row.items())})" if site.postgres else
+            f"INSERT INTO {entry} ({', '.join(row)}) VALUES ({', '.join(map(repr, row.values()))})")
+
+
+def enqueue(site, *message, **more):
+    site.execute(enqueue_sql(site, *message, **more), role="producer")
 
 
 def deliver(site, destination, *transport):

@@ -1,18 +1,18 @@
 # release: writes every kind of stored data, and checks that a program can go on with it.
 import json
 
-from release import format_five, format_four, format_seven, format_six, format_three, format_two, kafka_data, scenario
-from release.deployment import OUTBOX, RELEASES, Server, records
+from release import format_eight, format_five, format_four, format_seven, format_six, format_three, format_two, kafka_data, scenario
+from release.deployment import OUTBOX, Server, number, records
 from release.scenario import CONSUME, identifier, worker_for
 
 # The checks of the data that each release added, after those of 0.1.0. The last one erases and archives everything.
-CHECKS = (("0.3.0", format_three.use), ("0.3.0", kafka_data.use), ("0.4.0", format_four.use), ("0.4.0", kafka_data.use_moves), ("0.5.0", format_five.use),
-          ("0.6.0", format_six.use), ("0.7.0", format_seven.use), ("0.2.0", format_two.use))
+CHECKS = (("0.8.0", format_eight.use), ("0.3.0", format_three.use), ("0.3.0", kafka_data.use), ("0.4.0", format_four.use), ("0.4.0", kafka_data.use_moves),
+          ("0.5.0", format_five.use), ("0.6.0", format_six.use), ("0.7.0", format_seven.use), ("0.2.0", format_two.use))
 
 
 def populate(site):
     format_three.expire_ids(site)
-    for part in (scenario, format_two, format_three, kafka_data, format_four, format_five, format_six, format_seven):
+    for part in (scenario, format_two, format_three, kafka_data, format_four, format_five, format_six, format_seven, format_eight):
         part.populate(site)
 
 
@@ -84,6 +84,6 @@ def use(site, release, application):
     assert site.run(program=application, stdin="a\nb\n").stdout == "a ok\nb ok\n"
     assert site.query("SELECT count(*) AS n FROM {core}event_log WHERE origem = 'application'") == [{"n": 6}]
     for since, check in CHECKS:
-        if list(RELEASES).index(since) <= list(RELEASES).index(release):
+        if number(since) <= number(release):
             check(site)
     assert site.json("consumers", "retire", "D-4", "--reason", "after the upgrade", "--yes", role="operator")[0]["cursors"] > 0
