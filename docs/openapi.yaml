@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: Trilha, the operators' API
-  version: 0.8.0
+  version: 0.9.0
   description: >-
     Reads the event log and operates consumers, dead letters and registered outboxes. No route publishes an event or creates a message. Where
     `serve.access.tenant_claim` is set, events, traces, dead letters, consumers and the audit trail need a token for all tenants. A token with only
