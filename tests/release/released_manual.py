@@ -14,10 +14,7 @@ from support import tap
 FILES = ("README.md", "LEIA-ME.md", "bindings/dotnet/README.md", "bindings/node/README.md", "docs", "examples", "tests/docs",
          "bindings/dotnet/tests/Shared", "bindings/dotnet/tests/Trilha.Tests/Support")  # the tests of examples/dotnet use the last two
 # The changelog's upgrade steps that the manual's own programs need, by release: (files, pattern, replacement).
-UPGRADE_STEPS = {"0.7.0": [("examples/*.c", r"\.size = sizeof \w+,", ""),
-                           ("**/*.md", r"--version '10\.\*'", "--version '11.*'"),
-                           ("examples/dotnet/*.props", r"net10\.0", "net11.0"),
-                           ("examples/dotnet/**/*.*pro[jp]*", r'Version="10\.0\.\d+"', 'Version="11.*"')]}
+UPGRADE_STEPS: dict[str, list[tuple[str, str, str]]] = {}
 
 
 def follow_upgrade_steps(folder):

@@ -23,6 +23,8 @@ public class MigrationTests
     [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.6.0", "b14f2964183820f3")]
     [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.7.0", "41b19fe6c67ce6f4")]
     [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.7.0", "a485d14c3bbed684")]
+    [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.8.0", "560f5b2eed9b7ce2")]
+    [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.8.0", "dd43cc185764d763")]
     public void The_SQL_of_a_released_migration_never_changes(string provider, string release, string digest)
     {
         MigrationBuilder builder = new(provider);
