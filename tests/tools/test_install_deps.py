@@ -1,10 +1,12 @@
-# tools: what install-deps says on other systems. Each is a PATH without sudo, for a user who is not root, so nothing is installed.
+# tools: what install-deps says on other systems, and how it waits for apt. No case can install anything.
+import fcntl
+import os
 import pathlib
 import shutil
 import subprocess
 import tempfile
 
-from support import tap
+from support import tap, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = ("cc", "c++", "dirname", "dpkg", "head", "ls", "meson", "ninja", "pkg-config", "python3", "readelf", "sed", "xargs", "echo")
@@ -12,7 +14,7 @@ with_dpkg = tap.only_if(shutil.which("dpkg"))
 
 
 def install(groups: str, *, kernel: str = "Linux", libc: str = "", old_curl: bool = False, meson_flags: str = "") -> tuple[int, str]:
-    """With `libc`, the system has apt and no other package."""
+    """The system is a PATH without sudo, for a user who is not root. With `libc`, it has apt and no other package."""
     scripts = {"id": "echo 1000", "uname": f'[ "$1" = -s ] && echo {kernel} || echo x86_64'}
     if libc:
         scripts |= {"apt-get": "exit 1", "dpkg-query": f'[ "$4" = libc6 ] && echo {libc}'}
@@ -64,6 +66,40 @@ def test_apt_is_asked_only_for_packages_that_the_release_has() -> None:
     for libc, expected in (("2.36-9", {"chromium", *clang}), ("2.39-0ubuntu8", clang), ("2.41-12", {"chromium"})):
         asked = install("build test check dist roots wine", libc=libc)[1].partition("apt-get install")[2].split()
         assert {name for name in asked if name == "chromium" or "-1" in name} == expected, asked
+
+
+@with_dpkg
+def test_it_waits_for_each_lock_of_apt_and_meanwhile_lets_services_start() -> None:
+    """The real apt gets private state without sources, in which the package is already installed. /usr/sbin is private too."""
+    unshare = ["unshare", "--map-root-user", "--mount"]
+    if subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode:
+        tap.skip("this machine allows no user namespaces")
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        for each in ("bin", "sbin", "dpkg", "etc/apt.conf.d", "etc/preferences.d", "state/lists/partial", "cache/archives/partial", "log"):
+            (folder / each).mkdir(parents=True)
+        (folder / "dpkg/status").write_text("Package: patchelf\nStatus: install ok installed\nArchitecture: all\nVersion: 1\n")
+        (folder / "apt.conf").write_text(f'Dir {{ Etc "{folder}/etc"; State "{folder}/state"; State::status "{folder}/dpkg/status"; Cache "{folder}/cache";'
+                                         f' Log "{folder}/log"; }}; APT::Sandbox::User "root";\n')
+        (folder / "bin/dpkg-query").write_text('#!/bin/sh\n[ "$4" = libc6 ] && echo 2.36-9\n')
+        (folder / "bin/dpkg-query").chmod(0o755)
+        locks = [(folder / each).open("w") for each in ("state/lists/lock", "dpkg/lock-frontend", "cache/archives/lock")]
+        for lock in locks:
+            fcntl.lockf(lock, fcntl.LOCK_EX)
+        output = folder / "output"
+        script = f'mount --bind {folder}/sbin /usr/sbin && exec "$0" pack >{output} 2>&1'
+        output.touch()
+        with subprocess.Popen([*unshare, "sh", "-c", script, ROOT / "tools/install-deps"],
+                              env={"PATH": f"{folder}/bin:{os.environ['PATH']}", "APT_CONFIG": str(folder / "apt.conf")}) as process:
+            try:
+                for lock in locks:
+                    wait_until(lambda lock=lock: f"waiting for {lock.name}" in output.read_text(), output.read_text, process=process)
+                    assert lock is locks[-1] or not list((folder / "sbin").iterdir())
+                    lock.close()
+                assert process.wait() == 0, output.read_text()
+            finally:
+                process.kill()
+        assert output.read_text().endswith("installed: patchelf\n") and not list((folder / "sbin").iterdir())
 
 
 tap.run(globals())
