@@ -70,15 +70,19 @@ void trilha_template_create_log(const char *path) {
   close(fd);
 }
 
-static void install(const char *path) {
-  char url[URL_SIZE];
+void trilha_template_migrate_outbox(const char *url) {
   trilha_outbox *outbox = NULL;
   trilha_error err = {0};
-  (void)snprintf(url, sizeof url, "sqlite:%s", path);
   if (trilha_outbox_open(&(trilha_outbox_options){.url = url, .schema = "billing"}, &outbox, &err) != TRILHA_OK ||
       trilha_outbox_install(outbox, false, NULL, NULL, &err) != TRILHA_OK)
     fail_msg("install: %s: %s", err.code, err.text);
   trilha_outbox_close(outbox);
+}
+
+static void install(const char *path) {
+  char url[URL_SIZE];
+  (void)snprintf(url, sizeof url, "sqlite:%s", path);
+  trilha_template_migrate_outbox(url);
 }
 
 static int add_statement(void *script, int count, char **values, char **names) {

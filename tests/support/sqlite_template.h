@@ -7,5 +7,7 @@
 void trilha_template_create_log(const char *path);
 /* Installs the outbox `billing` in a file, which may be missing or have anything else. */
 void trilha_template_install_outbox(const char *path);
+/* Installs the outbox `billing` by its migrations, on either store. */
+void trilha_template_migrate_outbox(const char *url);
 
 #endif

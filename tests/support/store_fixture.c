@@ -108,19 +108,26 @@ static void make_database(const char *base, const char *name, const char *templa
   PQfinish(connection);
 }
 
-/* A migrated database that this process copies for each case, which takes a third of the time of migrating. */
-static struct {
+/* A migrated database that this process copies for each case, which takes a tenth of the time of migrating. */
+typedef struct template {
   char base[512], name[64];
   pid_t owner;
-} template;
+}
+template;
+static template log_template, outbox_template;
 
-static void drop_template(void) {
+static void drop_template(const template *t) {
   char sql[200];
-  if (template.owner != getpid()) return;
-  PGconn *connection = PQconnectdb(template.base); /* a test may have stopped this server */
-  snprintf(sql, sizeof sql, "DROP DATABASE IF EXISTS %s", template.name);
+  if (t->owner != getpid()) return;
+  PGconn *connection = PQconnectdb(t->base); /* a test may have stopped this server */
+  snprintf(sql, sizeof sql, "DROP DATABASE IF EXISTS %s", t->name);
   PQclear(PQexec(connection, sql));
   PQfinish(connection);
+}
+
+static void drop_templates(void) {
+  drop_template(&log_template);
+  drop_template(&outbox_template);
 }
 
 static void partition(const char *url) {
@@ -131,35 +138,42 @@ static void partition(const char *url) {
   PQfinish(connection);
 }
 
-static void make_template(const char *base) {
+static void make_template(template *t, const char *base) {
   char url[512];
   trilha_error err = {0};
-  drop_template();
-  snprintf(template.name, sizeof template.name, "trilha_template_%ld_%lld", (long)getpid(),
-           (long long)trilha_clock_monotonic_ns());
-  make_database(base, template.name, NULL);
-  url_of_database(base, template.name, url, sizeof url);
+  drop_template(t);
+  snprintf(t->name, sizeof t->name, "trilha_template_%ld_%lld", (long)getpid(), (long long)trilha_clock_monotonic_ns());
+  make_database(base, t->name, NULL);
+  url_of_database(base, t->name, url, sizeof url);
   if (trilha_migrate(&(trilha_options){.store_url = url}, false, NULL, NULL, &err) != TRILHA_OK)
     fail_msg("migrate: %s: %s", err.code, err.text);
   if (getenv("TRILHA_TEST_PARTITIONED") != NULL) partition(url);
-  snprintf(template.base, sizeof template.base, "%s", base);
+  if (t == &outbox_template) trilha_template_migrate_outbox(url);
+  snprintf(t->base, sizeof t->base, "%s", base);
   /* Registered after the first connection, so that it runs before OpenSSL's own exit handler. */
-  if (template.owner == 0) atexit(drop_template);
-  template.owner = getpid();
+  if (log_template.owner == 0 && outbox_template.owner == 0) atexit(drop_templates);
+  t->owner = getpid();
 }
 
 static void create_database(trilha_fixture *f) {
   const char *base = getenv("TRILHA_TEST_POSTGRES_URL");
   assert_non_null(base);
-  if (strcmp(template.base, base) != 0) make_template(base);
+  template *t = f->has_outbox ? &outbox_template : &log_template;
+  if (strcmp(t->base, base) != 0) make_template(t, base);
   char name[64];
   snprintf(name, sizeof name, "trilha_t_%ld_%lld", (long)getpid(), (long long)trilha_clock_monotonic_ns());
-  make_database(base, name, template.name);
+  make_database(base, name, t->name);
   url_of_database(base, name, f->url, sizeof f->url);
   PGconn *connection = server(f->url); /* or Trilha would report the copy as a restored database */
   run_sql(connection,
           "INSERT INTO core.restore_step (id, action, identity, user_name) "
           "VALUES (2, 'installed', core.restore_identity(), 'tests')");
+  if (f->has_outbox)
+    run_sql(connection,
+            "ALTER TABLE billing.outbox_restore_step DISABLE TRIGGER outbox_restore_step_insert_only; "
+            "UPDATE billing.outbox_restore_step SET identity = billing.outbox_restore_identity(), at = now(); "
+            "ALTER TABLE billing.outbox_restore_step ENABLE ALWAYS TRIGGER outbox_restore_step_insert_only; "
+            "UPDATE billing.outbox_state SET outbox_id = (random() * 1e18)::int8 + 1");
   PQfinish(connection);
 }
 
@@ -275,9 +289,10 @@ bool trilha_fixture_skips(void) {
   return true;
 }
 
-int trilha_fixture_setup(void **state) {
+static int set_up(void **state, bool with_outbox) {
   trilha_fixture *f = calloc(1, sizeof *f);
   assert_non_null(f);
+  f->has_outbox = with_outbox;
   const char *kind = getenv("TRILHA_TEST_STORE");
   f->is_postgres = kind != NULL && strcmp(kind, "postgresql") == 0;
   snprintf(f->folder, sizeof f->folder, "/tmp/trilha-test-XXXXXX");
@@ -291,11 +306,20 @@ int trilha_fixture_setup(void **state) {
   } else {
     snprintf(f->url, sizeof f->url, "sqlite:%s/log.db", f->folder);
     trilha_template_create_log(f->url + strlen("sqlite:"));
+    if (with_outbox) trilha_template_install_outbox(f->url + strlen("sqlite:"));
   }
   f->handle = open_with(f, f->keyring, true);
   f->failures_before = test_failures();
   *state = f;
   return 0;
+}
+
+int trilha_fixture_setup(void **state) {
+  return set_up(state, false);
+}
+
+int trilha_fixture_setup_outbox(void **state) {
+  return set_up(state, true);
 }
 
 int trilha_fixture_teardown(void **state) {

@@ -10,7 +10,8 @@ typedef struct trilha_fixture {
   char folder[128];  /* scratch folder of this test, removed at the end */
   char keyring[256]; /* "file:…" with one key, k1 */
   bool is_postgres;
-  trilha *handle; /* opened with keyring and the recording sink */
+  bool has_outbox; /* from its setup */
+  trilha *handle;  /* opened with keyring and the recording sink */
   struct trilha_recorded *recorded;
   unsigned failures_before; /* of this test: assertions of others */
 } trilha_fixture;
@@ -20,6 +21,8 @@ bool trilha_fixture_skips(void);
 
 /* cmocka setup and teardown; *state is a trilha_fixture *. */
 int trilha_fixture_setup(void **state);
+/* The store also has the outbox `billing`, without routes. Copying it is much faster than installing it in the case. */
+int trilha_fixture_setup_outbox(void **state);
 int trilha_fixture_teardown(void **state);
 
 /* Another handle on the same store, as another process would have. `keyring` NULL: none. */

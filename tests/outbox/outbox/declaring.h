@@ -88,6 +88,6 @@ static inline void stop(world *w, const char *worker) {
   CHECK(w->outbox->store->op->worker_end(w->outbox->store, &said, &err));
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 #endif

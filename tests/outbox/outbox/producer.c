@@ -39,11 +39,11 @@ trilha_outbox *trilha_producer_outbox(const trilha_fixture *f) {
 }
 
 static void install(const trilha_fixture *f) {
-  if (!f->is_postgres) trilha_template_install_outbox(f->url + strlen("sqlite:"));
+  if (!f->has_outbox && f->is_postgres) trilha_template_migrate_outbox(f->url);
+  if (!f->has_outbox && !f->is_postgres) trilha_template_install_outbox(f->url + strlen("sqlite:"));
   trilha_outbox *outbox = trilha_producer_outbox(f);
   trilha_error err = {0};
-  if ((f->is_postgres && trilha_outbox_install(outbox, false, NULL, NULL, &err) != TRILHA_OK) ||
-      trilha_outbox_route_add(outbox, TRILHA_TEXT("*"), TRILHA_TEXT("everything"), &err) != TRILHA_OK)
+  if (trilha_outbox_route_add(outbox, TRILHA_TEXT("*"), TRILHA_TEXT("everything"), &err) != TRILHA_OK)
     fail_msg("%s: %s", err.code, err.text);
   trilha_outbox_close(outbox);
 }

@@ -204,7 +204,7 @@ static void what_comes_again_after_a_restore_of_the_producer_is_a_duplicate(void
   trilha_producer_close(&p);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;

@@ -573,14 +573,15 @@ static void a_result_that_repeats_were_told_is_never_replaced(void **state) {
   trilha_producer_close(&p);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define WITHOUT_OUTBOX(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
-      TEST(install_is_repeatable_and_a_dry_run_changes_nothing),
+      WITHOUT_OUTBOX(install_is_repeatable_and_a_dry_run_changes_nothing),
       TEST(install_refuses_an_outbox_of_a_newer_version),
-      TEST(printed_sql_makes_the_outbox_that_install_finds_present),
+      WITHOUT_OUTBOX(printed_sql_makes_the_outbox_that_install_finds_present),
       TEST(a_schema_that_is_no_plain_name_is_refused),
       TEST(routes_are_added_once_listed_and_removed),
       TEST(a_message_exists_exactly_when_its_transaction_commits),
@@ -594,7 +595,7 @@ int main(void) {
       TEST(the_sql_door_enqueues_from_any_language_with_the_same_rules),
       TEST(messages_and_the_trail_cannot_be_changed),
       TEST(sequences_of_an_aggregate_have_no_gaps_under_concurrent_producers_and_rollbacks),
-      TEST(each_role_can_do_its_duty_and_nothing_else),
+      WITHOUT_OUTBOX(each_role_can_do_its_duty_and_nothing_else),
       TEST(an_effect_and_its_acceptance_commit_together_and_a_repeat_gets_the_stored_result),
       TEST(the_same_key_with_other_content_is_a_conflict_and_tells_no_result),
       TEST(an_ordered_consumer_holds_later_messages_until_the_gap_is_filled),

@@ -60,7 +60,7 @@ typedef struct process {
 } process;
 
 static inline int setup(void **state) {
-  const int failed = trilha_fixture_setup(state);
+  const int failed = trilha_fixture_setup_outbox(state);
   world *w = calloc(1, sizeof *w);
   assert_non_null(w);
   *w = (world){.fixture = *state, .refusal = TRILHA_CONFLICT, .lock = PTHREAD_MUTEX_INITIALIZER};

@@ -61,7 +61,7 @@ static void call(void *user, const trilha_envelope *envelope, trilha_sending *se
 }
 
 int handlers_setup(void **state) {
-  const int failed = trilha_fixture_setup(state);
+  const int failed = trilha_fixture_setup_outbox(state);
   handlers *h = calloc(1, sizeof *h);
   assert_non_null(h);
   h->fixture = *state;

@@ -243,7 +243,7 @@ static void the_history_checker_catches_what_is_lost_repeated_or_reordered(void 
   trilha_producer_close(&p);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(int argc, char **argv) {
   if (argc > 3 && strcmp(argv[1], "--role") == 0) return role_worker(argv[3]);

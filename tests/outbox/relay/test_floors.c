@@ -324,7 +324,7 @@ static void the_model_catches_floors_that_are_kept_for_ever(void **state) {
   end(m);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;

@@ -119,7 +119,7 @@ static void a_long_transaction_updates_the_counter_a_bounded_number_of_times(voi
   trilha_producer_close(&p);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;

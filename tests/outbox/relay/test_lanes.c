@@ -457,7 +457,7 @@ static void a_send_begins_under_a_lease_that_covers_its_timeout_and_the_margin(v
   trilha_producer_close(&w.p);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;

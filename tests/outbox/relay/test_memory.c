@@ -244,7 +244,7 @@ static void a_fetch_ends_with_the_message_that_reaches_its_limit(void **state) {
   trilha_producer_close(&s.producer);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;

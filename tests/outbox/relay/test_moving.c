@@ -641,7 +641,7 @@ static void killed_anywhere_an_import_goes_on_without_a_repeat_or_a_gap(void **s
 }
 #endif
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;

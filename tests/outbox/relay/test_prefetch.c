@@ -127,7 +127,7 @@ static void no_prefetched_lane_begins_after_a_handler_asks_for_a_pause(void **st
   stop(&a, SHARE, LANES - SHARE + 1);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;

@@ -140,7 +140,7 @@ static void resets_under_traffic_fail_nobody_and_reuse_no_sequence(void **state)
   trilha_producer_close(&a.producer);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;

@@ -332,7 +332,7 @@ static void from_enqueue_to_settlement_nothing_is_compiled_for_each_message(void
   close_strictly(&p);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   const struct CMUnitTest tests[] = {

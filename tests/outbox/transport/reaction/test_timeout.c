@@ -114,7 +114,8 @@ static void a_send_past_its_limit_has_failed_and_its_late_result_is_discarded(vo
   trilha_producer_close(&p);
 }
 
-#define ON_A_FRESH_STORE(test) cmocka_unit_test_setup_teardown(test, trilha_fixture_setup, trilha_fixture_teardown)
+#define ON_A_FRESH_STORE(test) \
+  cmocka_unit_test_setup_teardown(test, trilha_fixture_setup_outbox, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;
