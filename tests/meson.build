@@ -4,6 +4,15 @@ if get_option('tests')
     link_with : static_library('test_loud', 'support/loud.c', include_directories : include_tests))
   # For the env of a test that reads or changes server-wide state: support/skips starts a PostgreSQL server for it alone.
   own_server = ['TRILHA_TEST_OWN_SERVER=1']
+  # Splits a long program: parts[3] maps the suffixes -1, -2 and -3 to the env that selects a third of its cases.
+  parts = [{}, {'' : []}]
+  foreach count : range(2, 13)
+    split = {}
+    foreach part : range(1, count + 1)
+      split += {'-@0@'.format(part) : ['TRILHA_TEST_PART=@0@/@1@'.format(part, count)]}
+    endforeach
+    parts += split
+  endforeach
   # Python tests import the package `support`, and the tools' packages. Outside Meson, tools/test-python sets the same path.
   test_env = environment()
   test_env.prepend('PYTHONPATH', meson.project_source_root() / 'tests', meson.project_source_root() / 'tools')

@@ -76,11 +76,11 @@ if get_option('tests')
     ['package', ['sqlite'], ['node', 'processes']],
   ]
     foreach store : program[1]
-      test('node-@0@-@1@'.format(program[0], store), find_program('scripts/test'), args : [program[0], node_addon],
-        env : node_env + ['TRILHA_TEST_STORE=' + store] + (program[0] == 'tls' ? own_server : []),
-        protocol : 'tap', suite : program[2], depends : [exe_trilha, node_linger],
-        timeout : program[0] in ['crashes', 'routes', 'deployments'] ? 300 : 120,
-        priority : program[0] in ['limits', 'crashes', 'routes', 'deployments'] ? 1 : 0)
+      foreach suffix, part : parts[{'crashes' : 3, 'deployments' : 2}.get(program[0], 1)]
+        test('node-@0@-@1@@2@'.format(program[0], store, suffix), find_program('scripts/test'), args : [files('test' / program[0] + '.test.ts'), node_addon],
+          env : node_env + part + ['TRILHA_TEST_STORE=' + store] + (program[0] == 'tls' ? own_server : []),
+          protocol : 'tap', suite : program[2], depends : [exe_trilha, node_linger], timeout : program[0] in ['crashes', 'routes', 'deployments'] ? 300 : 120)
+      endforeach
     endforeach
   endforeach
   if import('fs').is_dir(node_headers) and get_option('b_sanitize') == 'none'

@@ -70,7 +70,7 @@ def cluster():
 
 @contextlib.contextmanager
 def proxy_port():
-    """Reserves the port of cluster()["proxy"]: the groups of cases run side by side, and the broker has only one."""
+    """Reserves the port of cluster()["proxy"]: programs may share a broker, which has only one."""
     with open(cluster()["folder"] / "proxy.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield

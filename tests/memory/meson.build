@@ -5,8 +5,10 @@ heap_wraps = ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc', '-
 memory_calls = executable('test_memory_calls', 'test_calls.c', '../support/failing_heap.c', dependencies : dep_store_fixture,
   link_args : heap_wraps)
 foreach store : stores_of_tests
-  test('memory-calls-' + store, memory_calls, protocol : 'tap', suite : 'memory', timeout : 300, priority : 1,
-    env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
+  foreach suffix, part : parts[store == 'sqlite' ? 3 : 1]
+    test('memory-calls-' + store + suffix, memory_calls, protocol : 'tap', suite : 'memory', timeout : 300,
+      env : part + ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
+  endforeach
 endforeach
 memory_volume = executable('test_memory_volume', 'test_volume.c', dependencies : dep_store_fixture)
 foreach store : stores_of_tests

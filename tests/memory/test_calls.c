@@ -15,6 +15,7 @@
 
 #include "base/text.h"
 #include "conformance/publishing.h"
+#include "support/cases.h"
 #include "support/failing_heap.h"
 #include "trilha/delivery.h"
 #include "trilha/private/bindings.h"
@@ -572,7 +573,7 @@ enum { CALLS = sizeof calls / sizeof calls[0] };
 static void every_failing_allocation_is_survived(void **state) {
   const char *only = getenv("TRILHA_TEST_CALL");
   for (unsigned i = 0; i < CALLS; i++)
-    if (only == NULL || strcmp(only, calls[i].name) == 0) exhaust(state, &calls[i], i);
+    if (trilha_test_part_has(i) && (only == NULL || strcmp(only, calls[i].name) == 0)) exhaust(state, &calls[i], i);
 }
 
 int main(void) {

@@ -1,13 +1,10 @@
-// The tests of the oldest versions, and the clients that are tested in one version only.
+// The clients that are tested in one version only.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { drizzle } from 'drizzle-orm/postgres-js';
 import postgres from 'postgres';
 import { createPool, sql } from 'slonik';
 import { Inbox, type QueryFunction, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
-import './typed.test.ts'; // before typeorm-transactional patches TypeORM
-import './oldest.test.ts';
-import './mikro-orm.test.ts';
 import { describeJoining } from './joining.test.ts';
 import { connect, insert } from './prisma8.ts';
 import { INBOX, Shop, ignore, keepsWorkTogether, message, received, undo } from './shop.ts';

@@ -1,4 +1,4 @@
-// The outbox, the inbox and atomic consumers with the real ORMs, and the NestJS example. One process: the imports are slow.
+// The outbox, the inbox and atomic consumers with the real ORMs, and the NestJS example.
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
@@ -19,11 +19,6 @@ import { type TestBusOptions, advanceOutboxTime, testBusOptions, waitForOutbox }
 import { describeFailedTransactions } from './failed-transactions.js';
 import { LIBRARIES, type Library, knowsOwn, quietPool } from './libraries.js';
 import { QUERY_LIBRARIES } from './query-functions.js';
-import './adapters.test.js';
-import './joining.test.js';
-import './lost-updates.test.js';
-import './recipes.test.js';
-import './sqlite.test.js';
 
 const SECRET = 'cpf-529.982.247-25';
 const server = process.env.TRILHA_TEST_POSTGRES_URL as string;

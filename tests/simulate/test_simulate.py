@@ -1,4 +1,4 @@
-"""The kept histories and some fixed seeds pass, and the simulator catches a program that is wrong.
+"""The kept histories pass, and the simulator catches a program that is wrong.
 
     test_simulate.py PROGRAM [ADDON]      on the store of TRILHA_TEST_STORE"""
 import functools
@@ -18,15 +18,13 @@ from support import tap
 from world import Setup
 
 STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
-SEEDS = {"sqlite": (11, 12, 13), "postgresql": (15, 16)}[STORE]
-STORAGE_SEEDS = {"sqlite": range(21, 28), "postgresql": (28,)}[STORE]  # these may also draw restores, the archive, lost keys and the owner's changes
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
 on_sqlite = tap.only_if(STORE == "sqlite")
 
 registry.load()
 # What needs a server of its own is left to `make simulate`.
 SERVERS = frozenset(option for each in registry.OPERATIONS.values() for option in each.options) - {"node", "old-events"}
-# SEEDS draw only from these files. After a change to an operation, or to this list, run all seeds twenty times on a busy machine.
+# The cases with a seed draw only from these files. After a change to an operation, or to this list, run them twenty times on a busy machine.
 PROVEN = {f"operations.{name}" for name in ("api", "checks", "deploys", "handlers", "node", "operators", "traffic")}
 UNPROVEN = SERVERS | {name for name, each in registry.OPERATIONS.items() if each.run.__module__ not in PROVEN}
 TIMED = {"start_service", "handler_hangs", "hosted_handler_has_a_bug"}  # their threads and time limits depend on the machine's load
@@ -44,10 +42,6 @@ def kept_history_passes(kept):
     if "bucket" in kept.setup.options and not installation.has_minio:
         tap.skip("MinIO is not installed: run tools/install-minio")
     passes(history.run_script(installation, kept))
-
-
-def seed_passes(seed):
-    passes(history.generate(installation, seed, (STORE,), excluded=UNPROVEN if seed in SEEDS else SERVERS | TIMED | {"begin_snapshot"}))
 
 
 def with_fault(subcommand, replacement, script):
@@ -232,8 +226,6 @@ for path in sorted(pathlib.Path(__file__).with_name("kept").glob("*.history")):
     parsed = history.parse(path.read_text())
     if parsed.setup.store == STORE and not parsed.setup.upgrades and "kafka" not in parsed.setup.options:  # tests/kafka runs those
         globals()[f"test_{path.stem}"] = functools.partial(kept_history_passes, parsed)
-for number in (*SEEDS, *STORAGE_SEEDS):
-    globals()[f"test_the_history_of_seed_{number}_passes"] = functools.partial(seed_passes, number)
 
 with installation:
     tap.run(globals())

@@ -1,7 +1,8 @@
 # support: tests written in Python print the Test Anything Protocol that Meson reads.
 """run(globals()) runs every function named test_*, in order of the source, and exits with 1 if one failed.
 
-A test fails by raising; skip("why") skips it when a tool or data is missing. TRILHA_TEST=part runs only tests whose name holds the part."""
+A test fails by raising; skip("why") skips it when a tool or data is missing. TRILHA_TEST=word runs only tests whose name holds the word.
+TRILHA_TEST_PART=2/3 runs every third test, starting with the second."""
 import os
 import sys
 import traceback
@@ -22,8 +23,9 @@ def only_if(condition):
 
 def selected(names):
     wanted = os.environ.get("TRILHA_TEST", "")
-    return [(name[5:], value) for name, value in names.items()
-            if name.startswith("test_") and callable(value) and wanted in name]
+    part, parts = map(int, os.environ.get("TRILHA_TEST_PART", "1/1").split("/"))
+    tests = [(name, value) for name, value in names.items() if name.startswith("test_") and callable(value)]
+    return [(name[5:], value) for name, value in tests[part - 1::parts] if wanted in name]
 
 
 def run(names):

@@ -5,10 +5,11 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import type { TestContext } from 'node:test';
 import { BAD, type Part, type Plan } from './crashing.js';
 import { enqueue } from './enqueue.js';
 import { PACKAGE, PATIENCE_MS, freshBus, freshOptions, onPostgres, publish, range, scratch, until } from './fixture.js';
+import { test } from './parts.js';
 
 const onWindows = process.platform === 'win32';
 const GOOD = range(5);

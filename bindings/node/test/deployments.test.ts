@@ -1,7 +1,6 @@
 // Handlers that are renamed, moved, retired and added beside other releases. tests/deploy generates such histories.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { test } from 'node:test';
 import { DeliveryError, openBus } from 'trilha';
 import { EventBusModule } from 'trilha/nestjs';
 import {
@@ -14,6 +13,7 @@ import {
 } from 'trilha/outbox/nestjs';
 import { testBusOptions, waitForOutbox } from 'trilha/testing';
 import { PATIENCE_MS, gate, onPostgres, range, sql, until } from './fixture.js';
+import { test } from './parts.js';
 import { type Method, openOutbox } from './releases.js';
 
 const BILLING: Method = ['Billing', 'placed', 'billing'];

@@ -12,8 +12,10 @@ foreach store : ['sqlite', 'postgresql']
     suite : store == 'sqlite' ? ['cli'] : ['cli', 'plain'], env : ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
   test('cli_retry_' + store, python, args : [files('test_retry.py'), exe_trilha], protocol : 'tap',
     suite : store == 'sqlite' ? ['cli'] : ['cli', 'plain'], env : ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
-  test('cli_advice_' + store, python, args : [files('test_advice.py'), exe_trilha, libs_trilha.get_shared_lib()], protocol : 'tap',
-    suite : ['cli', 'plain'], env : ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
+  foreach suffix, part : parts[2]
+    test('cli_advice_' + store + suffix, python, args : [files('test_advice.py'), exe_trilha, libs_trilha.get_shared_lib()], protocol : 'tap',
+      suite : ['cli', 'plain'], env : part + ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
+  endforeach
   test('cli_registry_applied_' + store, python, args : [files('test_registry_applied.py'), exe_trilha], protocol : 'tap',
     suite : store == 'sqlite' ? ['cli'] : ['cli', 'plain'], env : ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
   test('cli_shortcuts_' + store, python, args : [files('test_shortcuts.py'), exe_trilha], protocol : 'tap',

@@ -1,4 +1,4 @@
-// The console's pages in headless Chromium, on both stores: pages.mjs PROGRAM [POSTGRES_URL ADMIN_URL]. Prints TAP.
+// The console's pages in headless Chromium, on one store: pages.mjs PROGRAM GROUP [POSTGRES_URL ADMIN_URL]. Prints TAP.
 // With TRILHA_SCREENSHOTS=FOLDER it also saves every screen: light, dark, narrow, on a phone, and in Portuguese.
 // With TRILHA_ALL_CASES=1 the cases that test the pages more than the store run on PostgreSQL too. TRILHA_TEST=PATTERN picks cases.
 import assert from 'node:assert/strict';
@@ -9,7 +9,7 @@ import { createServer } from 'node:http';
 import { gzipSync } from 'node:zlib';
 import { CORRELATION, Site, TIMEOUT_MS, launchBrowser, psql, show, until, violations } from './site.mjs';
 
-const [program, postgresUrl, adminUrl] = process.argv.slice(2);
+const [program, group, postgresUrl, adminUrl] = process.argv.slice(2);
 const HOSTILE = `=1+1<img src=x onerror=alert(1)>"'&#/?%\u202eé`,
   BIG = '12345678901234567891';
 const BULK_LANES = 1010,
@@ -172,7 +172,7 @@ async function fill(site, page, text) {
   };
 }
 
-const cases = {
+const actions = {
   async a_blocked_lane_is_found_corrected_and_drains(site, page) {
     await show(page, '');
     await see(page, 'Nothing is stuck');
@@ -339,7 +339,9 @@ const cases = {
       () => site.run('outbox probe --destination erp'.split(' ')) && site.run('outbox lanes --json'.split(' ')) === '',
     );
   },
+};
 
+const reading = {
   async hostile_text_stays_text_on_every_screen_and_in_exports_and_axe_finds_nothing(site, page) {
     const routes = await fill(site, page, HOSTILE);
     const unmasked = HOSTILE.split(' onerror')[0]; // the server masks the rest in error texts
@@ -559,10 +561,12 @@ const cases = {
       await show(tenant, route);
       assert.equal(await tenant.locator('.failure').or(tenant.getByText('<img')).count(), 0, route);
     }
-    await see(tenant, 'invoice / 42');
+    await see(tenant, 'invoice / INV 7');
     await tenant.context().close();
   },
+};
 
+const operating = {
   async every_long_list_has_a_second_page(site, page) {
     site.addRows(BULK_LANES, PAGE_AND_MORE);
     for (const route of [
@@ -823,7 +827,7 @@ async function onlyAnOutbox() {
 }
 
 const ONLY_ON = { an_unreachable_database_is_named_and_the_page_recovers: 'postgresql' };
-for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys(cases))
+for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys({ ...actions, ...reading, ...operating }))
   if (
     /^(times_are|a_day_keeps|the_search|a_login_without|a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(
       name,
@@ -865,7 +869,7 @@ async function report(name, run) {
   }
 }
 
-await report('the_console_is_small_and_its_library_is_unchanged', () => {
+function checkFiles() {
   const files = readdirSync(source, { recursive: true }).filter((name) => /\.(js|css|html|svg)$/.test(name));
   const bytes = files.reduce((sum, name) => sum + gzipSync(readFileSync(new URL(name, source))).length, 0);
   console.log(`# ${bytes} bytes compressed`);
@@ -875,12 +879,12 @@ await report('the_console_is_small_and_its_library_is_unchanged', () => {
       readFileSync(new URL('../../../tools/node/node_modules/preact/dist/preact.mjs', import.meta.url)),
     ),
   );
-});
+}
 
-// The cases of a store build on each other, so the first failure ends them.
-for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
-  const site = Object.assign(new Site(program, url), { offences: [] }),
-    store = url ? 'postgresql' : 'sqlite';
+/** The cases of a group build on each other, so the first failure ends them. */
+async function runInOrder(cases) {
+  const site = Object.assign(new Site(program, postgresUrl), { offences: [] }),
+    store = postgresUrl ? 'postgresql' : 'sqlite';
   try {
     await site.start(process.env.TRILHA_SCREENSHOTS ? 'An invoice was issued to a customer' : HOSTILE);
     const page = await logIn(site, 'ana');
@@ -902,9 +906,13 @@ for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
     await site.stop();
   }
 }
-if ('only_an_outbox'.match(process.env.TRILHA_TEST))
-  await report('with_only_an_outbox_its_plots_show_and_failures_have_headlines', onlyAnOutbox);
-if ('fifty_sources'.match(process.env.TRILHA_TEST))
-  await report('fifty_sources_fit_on_a_screen_from_one_request_and_held_lanes_show_the_401', manySources);
+
+if (group === 'sources') {
+  await report('the_console_is_small_and_its_library_is_unchanged', checkFiles);
+  if ('only_an_outbox'.match(process.env.TRILHA_TEST))
+    await report('with_only_an_outbox_its_plots_show_and_failures_have_headlines', onlyAnOutbox);
+  if ('fifty_sources'.match(process.env.TRILHA_TEST))
+    await report('fifty_sources_fit_on_a_screen_from_one_request_and_held_lanes_show_the_401', manySources);
+} else await runInOrder({ actions, reading, operating }[group]);
 await browser.close();
 console.log(`1..${number}`);

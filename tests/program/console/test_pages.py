@@ -1,4 +1,5 @@
-# console: lends pages.mjs, which has the cases, a PostgreSQL database.
+# console: lends pages.mjs, which has the cases, a PostgreSQL database. Arguments: TRILHA GROUP.
+import os
 import pathlib
 import shutil
 import subprocess
@@ -9,8 +10,11 @@ from support import postgres_store, program
 if not shutil.which("node") or not (program.ROOT / "tools/node/node_modules/playwright-core").exists():
     print("1..0 # SKIP needs node and playwright-core (tools/install-tools test)")
     sys.exit()
-command = ["node", pathlib.Path(__file__).with_name("pages.mjs"), program.PROGRAM]
-if not postgres_store.SERVER:
+command = ["node", pathlib.Path(__file__).with_name("pages.mjs"), program.PROGRAM, sys.argv[2]]
+if os.environ.get("TRILHA_TEST_STORE") != "postgresql":
     sys.exit(subprocess.run(command, check=False).returncode)
+if not postgres_store.SERVER:
+    print("1..0 # SKIP there is no PostgreSQL server")
+    sys.exit()
 with postgres_store.Database() as database:
     sys.exit(subprocess.run([*command, database.url, postgres_store.SERVER], check=False).returncode)

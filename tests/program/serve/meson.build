@@ -1,19 +1,25 @@
 # Black-box tests: the built program as a service, spoken to over loopback.
 foreach store : ['sqlite', 'postgresql']
   # What sanitizers would find on the second store they find in the tests of its adapter.
-  serve_suites = store == 'sqlite' ? ['serve'] : ['serve', 'plain']
+  serve_suites = store == 'postgresql' ? ['serve'] : ['serve', 'plain']
   test('serve api ' + store, python, args : [files('test_api.py'), exe_trilha], protocol : 'tap', suite : serve_suites, depends : exe_trilha,
     env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   test('serve openapi ' + store, python, args : [files('test_openapi.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
-  test('serve alerts ' + store, python, args : [files('test_alerts.py'), exe_trilha], protocol : 'tap', suite : serve_suites, priority : 1,
-    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
-  test('serve health ' + store, python, args : [files('test_health.py'), exe_trilha], protocol : 'tap', suite : serve_suites, priority : 1,
-    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  foreach suffix, part : parts[2]
+    test('serve alerts ' + store + suffix, python, args : [files('test_alerts.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+      depends : exe_trilha, env : part + ['TRILHA_TEST_STORE=' + store], timeout : 300)
+  endforeach
+  foreach suffix, part : parts[2]
+    test('serve health ' + store + suffix, python, args : [files('test_health.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+      depends : exe_trilha, env : part + ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  endforeach
   test('serve tenants ' + store, python, args : [files('test_tenants.py'), exe_trilha], protocol : 'tap', suite : serve_suites, priority : 1,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
-  test('serve progress ' + store, python, args : [files('test_progress.py'), exe_trilha], protocol : 'tap', suite : ['serve', 'plain'], priority : 1,
-    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
+  foreach suffix, part : parts[store == 'sqlite' ? 3 : 5]
+    test('serve progress ' + store + suffix, python, args : [files('test_progress.py'), exe_trilha], protocol : 'tap', suite : ['serve', 'plain'],
+      depends : exe_trilha, env : part + ['TRILHA_TEST_STORE=' + store], timeout : 900)
+  endforeach
   test('serve outboxes ' + store, python, args : [files('test_outboxes.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve outbox routes ' + store, python, args : [files('test_outbox_routes.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
@@ -24,8 +30,9 @@ foreach store : ['sqlite', 'postgresql']
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve-without-log-' + store, python, args : [files('test_without_log.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
-  test('serve-deployments-' + store, python, args : [files('test_deployments.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
-    priority : 1, depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  foreach suffix, part : parts[3]
+    test('serve-deployments-' + store + suffix, python, args : [files('test_deployments.py'), exe_trilha], protocol : 'tap', suite : serve_suites, depends : exe_trilha, env : part + ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  endforeach
   test('serve-route-findings-' + store, python, args : [files('test_route_findings.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     priority : 1, depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   test('serve-operating-' + store, python, args : [files('test_operating.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
@@ -69,5 +76,5 @@ test('serve schemathesis', python, args : [files('test_schemathesis.py'), exe_tr
   timeout : 600)
 test('serve connections', python, args : [files('test_connections.py'), exe_trilha], protocol : 'tap', suite : ['serve', 'plain'],
   depends : exe_trilha, env : ['TRILHA_TEST_STORE=postgresql'], timeout : 300)
-test('serve hung parts', python, args : [files('test_hung_parts.py'), exe_trilha, shared_module('hung_disk', 'hung_disk.c', override_options : 'b_sanitize=none')],
+test('serve hung parts', python, args : [files('test_hung_parts.py'), exe_trilha, shared_module('hung_disk', 'hung_disk.c', 'fast_clock.c', override_options : 'b_sanitize=none')],
   protocol : 'tap', suite : ['serve', 'plain'], priority : 1, timeout : 900)

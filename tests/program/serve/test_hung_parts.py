@@ -1,4 +1,5 @@
-# serve: a purge or an archive run that hangs without an error is a problem after its own limit. Arguments: TRILHA HUNG_DISK_LIBRARY.
+# serve: a purge or an archive run that hangs without an error is a problem after its own limit. Arguments: TRILHA LIBRARY.
+# The library has hung_disk.c and fast_clock.c.
 import os
 import re
 import sys
@@ -8,6 +9,7 @@ from clinic import Clinic
 from support import tap
 
 LIMITS_S = {"purge/slow": 45, "archive/log": 315}
+CLOCK_SPEED = 5
 PATIENCE_S = 120
 
 
@@ -28,10 +30,10 @@ def test_a_purge_and_an_archive_run_on_a_hung_disk_are_stalled_until_it_answers(
         (path / "hang").touch()
         instance = site.start(LD_PRELOAD=os.path.abspath(sys.argv[2]))
         site.callback((path / "hang").unlink, missing_ok=True)
-        end = time.monotonic() + max(LIMITS_S.values()) + PATIENCE_S
+        end = time.monotonic() + max(LIMITS_S.values()) / CLOCK_SPEED + PATIENCE_S
         while (found := stalled(site)).keys() != LIMITS_S.keys():
             assert all(seconds >= LIMITS_S[part] for part, seconds in found.items()), found
-            time.sleep(10)
+            time.sleep(10 / CLOCK_SPEED)
             assert time.monotonic() < end and all(instance.parts()[part]["state"] == "running" for part in LIMITS_S), instance.parts()
         assert found["archive/log"] >= LIMITS_S["archive/log"]
         (path / "hang").unlink()
