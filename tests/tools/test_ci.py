@@ -1,4 +1,5 @@
 # tools: the gate chooses the tests of what changed, and a full run runs every program once.
+import collections
 import contextlib
 import fnmatch
 import io
@@ -8,8 +9,9 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import unittest.mock
 
-from ci_steps import catalogue, changes, durations, full, gate, linters, needs, runner, unavailable
+from ci_steps import catalogue, changes, durations, full, linters, names, needs, runner, unavailable
 from ci_steps.catalogue import Variant
 from ci_steps.changes import Program
 from support import tap
@@ -58,12 +60,12 @@ def affected():
     return [name for name in affects.ranked(changes.changed_files(), durations.of([*TESTS, "pack"])) if name != "pack"]
 
 
-def call(pack="echo pack >>build/ran", variants=(PLAIN,)):
+def call(pack="echo pack >>build/ran", variants=(PLAIN,), left_out=()):
     """A full run: what ran, the programs that did not pass, the totals and the summary."""
     write("build/ran", "")
     run, head = runner.Runner(), changes.head()
-    times, repeats = full.run(run, variants, {"pack": pack})
-    summary = full.finish(run, head, times, repeats)
+    times, repeats = full.run(run, variants, {"pack": pack}, left_out)
+    summary = full.finish(run, head, TESTS, times, repeats)
     return sorted(pathlib.Path("build/ran").read_text(encoding="utf-8").splitlines()), sorted(TESTS.keys() - times), (run.passed, run.failed), summary
 
 
@@ -85,11 +87,40 @@ def test_the_newest_change_comes_first_and_an_unknown_file_affects_everything_la
         assert affected() == ["relay slow", "relay", "log"]
 
 
-def test_a_narrow_rule_comes_before_a_wide_one_even_if_its_program_is_slow():
+def test_the_rules_of_a_file_share_the_time_and_its_folder_gets_the_most():
+    seconds = {f"{name}-{part}": 10 for name in ("relay", "node", "dotnet") for part in range(1, 9)} | {"workers": 25}
     with project():
-        write(".ci/affects", "src/*slow* : relay?slow\nsrc/* : relay log\n.ci/* : pack\n")
-        commit("src/log/deep/slow.c")
-        assert affected() == ["log", "relay slow", "relay"]
+        write(".ci/affects", "src/relay/* : node\nsrc/* : dotnet\nsrc/*claim* : workers\n")
+        affects = changes.Affects(Program(name, (f"tests/{name.partition('-')[0]}/test.c",)) for name in seconds)
+        first = [name.partition("-")[0] for name in affects.ranked({"src/relay/claim.c": 0}, seconds)[:13]]
+    assert collections.Counter(first) == {"relay": 8, "node": 2, "dotnet": 2, "workers": 1}, first
+
+
+def test_a_name_selects_its_parts_and_no_other_program():
+    programs = ["soak", "soak-1", "soak-12", "soak-recovery", "soak-recovery-1", "soak_18"]
+    assert names.matching(programs, "soak") == programs[:3]
+    assert names.matching(programs, "*-recovery") == programs[3:5]
+    assert names.matching(programs, "soak-1") == ["soak-1"]
+
+
+def test_the_parts_of_a_python_program_run_each_case_once():
+    cases = {f"test_{number}": print for number in range(7)} | {"test_unregistered": None}
+    chosen = []
+    for part in (1, 2, 3):
+        with unittest.mock.patch.dict(os.environ, TRILHA_TEST_PART=f"{part}/3", TRILHA_TEST=""):
+            chosen.append("".join(name for name, _ in tap.selected(cases)))
+    assert chosen == ["036", "14", "25"]
+
+
+def test_a_program_waits_for_a_release_unless_its_sources_have_changed():
+    with project():
+        write(full.BEFORE_RELEASE, "# a comment\n\nrelay?slow : packaging/*\nlog\n")
+        affects = changes.Affects([*changes.programs_of("build").values(), Program("pack")])
+        assert full.left_to_release(affects, ["src/log/append.c"]) == {"relay slow", "log"}
+        assert full.left_to_release(affects, ["packaging/Dockerfile"]) == {"log"}
+        assert full.left_to_release(affects, [TESTS["log"]]) == {"relay slow"}
+        assert call(left_out={"log"})[0] == ["pack", "relay", "relay slow"] and verified() == changes.head()
+        assert durations.read()["log"] == 1
 
 
 def test_without_the_verified_commit_everything_has_changed():
@@ -109,8 +140,9 @@ def test_each_pattern_of_the_rules_matches_a_file():
     if not (ROOT / ".git").exists():
         tap.skip("this copy has no git history")
     with contextlib.chdir(ROOT):
-        files, lines = changes.files(), changes.AFFECTS.read_text(encoding="utf-8").splitlines()
-    patterns = [pattern for line in lines if not line.startswith("#") for pattern in line.partition(" : ")[0].split()]
+        files = changes.files()
+        patterns = [pattern for path, side in ((changes.AFFECTS, 0), (full.BEFORE_RELEASE, 2)) for line in path.read_text(encoding="utf-8").splitlines()
+                    if not line.startswith("#") for pattern in line.partition(" : ")[side].split()]
     assert not (unmatched := [pattern for pattern in patterns if not fnmatch.filter(files, pattern)]), unmatched
 
 
@@ -156,13 +188,6 @@ def test_a_full_run_fails_if_the_commit_changes_meanwhile():
     with project():
         before = verified()
         assert call(pack="git reset --soft HEAD~")[2] == (7, 1) and verified() == before
-
-
-def test_a_slow_serial_program_still_fits_the_gate():
-    with project():
-        durations.write({"broker": 500, "soak": 500})
-        programs = [Program("broker", parallel=False), Program("soak"), Program("new")]
-        assert durations.fill(programs, gate.charged_seconds(programs), gate.BUDGET_S) == ["broker", "new"]
 
 
 def test_a_build_folder_that_accepts_warnings_is_recognised():

@@ -40,8 +40,9 @@ RELEASE_STEPS = {
     "portable": "make test-portable",
     "postgresql-18": f"{BUILT} && tools/test-on-postgres 18 {BUILD}",
     # The group kafka fails without Apache Kafka, and the tests use their mock only if that group fails.
-    "real-kafka": "tools/install-deps test && tools/install-tools kafka orm && make test T='kafka kafka-first-start kafka-identity kafka-outages'",
+    "real-kafka": "tools/install-deps test && tools/install-tools kafka orm && make test T='kafka-*'",
     "all-gcc": "make test-all",
+    "every-case": "TRILHA_TEST_THOROUGH=1 make test-all T='dotnet-* deploy-*' RUN_FLAGS=--times=40",
     "all-address": f"{ALL_TOOLS} && {ADDRESS.command}",
     "all-thread": f"{ALL_TOOLS} && {THREAD.command}",
     "year-ahead": f"{BUILT} && tools/test-ahead {BUILD}",

@@ -1,7 +1,7 @@
 """What changed since the last full run, and which test programs each file affects."""
 import dataclasses
 import fnmatch
-import functools
+import itertools
 import json
 import math
 import os
@@ -9,7 +9,10 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
+from .names import matching
+
 AFFECTS, VERIFIED = Path(".ci/affects"), Path(".ci/verified")
+FOLDER_SHARES = 4  # of the gate's time: the tests of a file's own folder get this many, and each line of AFFECTS gets one
 
 
 @dataclasses.dataclass(frozen=True)
@@ -64,7 +67,7 @@ def programs_of(build: str) -> dict[str, Program]:
     found = {}
     for test in tests:
         paths = [os.path.relpath(path) for word in test["cmd"] if os.path.isabs(word) for path in compiled.get(os.path.normpath(word), [word])]
-        found[test["name"]] = Program(test["name"], tuple(path for path in paths if path.startswith("tests/")), test["is_parallel"])
+        found[test["name"]] = Program(test["name"], tuple(path for path in paths if path.startswith(("tests/", "bindings/node/test/"))), test["is_parallel"])
     return found
 
 
@@ -76,32 +79,33 @@ class Affects:
         self.folders = {program.folder for program in self.programs}
         lines = [line.split(" : ") for line in AFFECTS.read_text(encoding="utf-8").splitlines() if line and not line.startswith("#")]
         self.rules = [(patterns.split(), {name for target in targets.split() for name in self.named(target)}) for patterns, targets in lines]
-        self.of_file = functools.cache(self.distances_from)
 
     def named(self, target: str) -> list[str]:
-        names = [each.name for each in self.programs if f"{each.folder}/".startswith(target) or fnmatch.fnmatchcase(each.name, target)]
+        names = [each.name for each in self.programs if f"{each.folder}/".startswith(target) or matching([each.name], target)]
         if not names:
-            raise LookupError(f"'{target}' matches no test program or step: correct it in {AFFECTS} or tools/ci_steps")
+            raise LookupError(f"'{target}' matches no test program or step: correct it in .ci or tools/ci_steps")
         return names
 
-    def distances_from(self, path: str) -> dict[str, float]:
-        """The affected programs, each with its distance: the number of programs in the narrowest rule that names it.
-
-        The distance is 0 for a program's own source, and infinite if no rule covers the file."""
-        groups = [names for patterns, names in self.rules if any(fnmatch.fnmatchcase(path, pattern) for pattern in patterns)]
+    def groups_of(self, path: str) -> list[tuple[set[str], float]]:
+        """The affected programs of each rule that covers the file, with the rule's shares of the time."""
+        groups = [(names, 1.0) for patterns, names in self.rules if any(fnmatch.fnmatchcase(path, pattern) for pattern in patterns)]
         top, _, rest = path.partition("/")
         if top in ("src", "tests") and not path.endswith(".md"):
             nearest = next((str(folder) for folder in Path("tests", rest).parents if str(folder) in self.folders), None)
-            groups.append({each.name for each in self.programs if each.folder == nearest})
-        distances: dict[str, float] = {name: len(names) for names in sorted(groups, key=len, reverse=True) for name in names}
-        distances = distances or {each.name: math.inf for each in self.programs}
-        return distances | {each.name: 0 for each in self.programs if path in each.sources}
+            groups.append(({each.name for each in self.programs if each.folder == nearest}, FOLDER_SHARES))
+        groups.append(({each.name for each in self.programs if path in each.sources}, math.inf))
+        return [group for group in groups if group[0]]
 
     def ranked(self, ages: dict[str, int], seconds: dict[str, float]) -> list[str]:
-        """The affected programs: those of the newest change first, then the closest, then the shortest. Files without a rule come last."""
+        """The affected programs, those of the newest change first. A file without a rule affects all, and comes last.
+
+        The rules of one change advance together, each from its shortest program. Every prefix of the list thus divides its time among them."""
         ranks: dict[str, tuple[bool, int, float]] = {}
         for path, age in ages.items():
-            for name, distance in self.of_file(path).items():
-                rank = (distance == math.inf, age, distance)
-                ranks[name] = min(rank, ranks.get(name, rank))
+            groups = self.groups_of(path)
+            for names, shares in groups or [(set(seconds), 1)]:
+                in_order = sorted(names, key=lambda name: (seconds[name], name))
+                for name, spent_s in zip(in_order, itertools.accumulate(seconds[name] for name in in_order), strict=True):
+                    rank = (not groups, age, spent_s / shares)
+                    ranks[name] = min(rank, ranks.get(name, rank))
         return sorted(ranks, key=lambda name: (ranks[name], seconds[name], name))

@@ -8,11 +8,13 @@ from .needs import Need
 FILE = Path(".ci/durations")
 AT_ONCE = 5  # programs that tools/run-tests runs side by side on two cores
 UNRECORDED_S = 30.0
+LIMIT_S = 120  # a longer program has to be shortened or split
 COMPILATION_S = 0.5  # of a test program in C
 
 
 def read() -> dict[str, float]:
-    lines = [line.split("\t") for line in FILE.read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
+    text = FILE.read_text(encoding="utf-8") if FILE.exists() else ""
+    lines = [line.split("\t") for line in text.splitlines() if not line.startswith("#")]
     return {name: float(seconds) for name, seconds in lines}
 
 
@@ -27,7 +29,7 @@ def of(names: Iterable[str]) -> dict[str, float]:
 
 
 def fill(programs: Iterable[Program], seconds: dict[str, float], budget_s: float, needed: dict[str, set[Need]] | None = None) -> list[str]:
-    """Takes, in their order, the programs that still fit the budget. Returns the longest first, so that they start early.
+    """Takes, in their order, the programs that still fit the budget.
 
     A need is charged to the first program that has it."""
     chosen, left_s = [], budget_s
@@ -40,4 +42,4 @@ def fill(programs: Iterable[Program], seconds: dict[str, float], budget_s: float
             chosen.append(program.name)
             prepared |= new
             left_s -= cost_s
-    return sorted(chosen, key=lambda name: -seconds[name])
+    return chosen

@@ -1,32 +1,24 @@
-"""The short gate: what always runs, and as many affected programs as fit the budgets."""
-import math
-
+"""The short gate: what always runs, and as many affected programs as fit the budget."""
 from . import catalogue, changes, durations, linters, needs
-from .catalogue import ADDRESS, BUILD, GCC, THREAD
+from .catalogue import BUILD, GCC
 from .changes import Program
 from .runner import LOGS, Runner
 
 # Beside the programs of `make test`.
-ALWAYS = ("release-frozen", "release-upgrade-*", "release-manual-c", "release-manual-commands-sqlite", "release-manual-*-readme",
+ALWAYS = ("release-frozen", "release-upgrade-*", "release-manual-c", "release-manual-commands-sqlite", "release-manual-nestjs-readme",
           "outbox-schema-*", "routines", "docs-readme", "docs-reference", "fuzz_*")
-BUDGET_S = 330  # for the affected programs, with their installations and builds
-SANITIZER_BUDGET_S = 30  # for its programs; building the library with it takes about a minute more
-SERIAL_MAX_S = 200
+BUDGET_S = 150  # for the affected programs, with their installations and builds
 
 
-def charged_seconds(programs: list[Program]) -> dict[str, float]:
-    """The recorded times. That of a serial program is capped, or one slow recording would keep Kafka's tests out of every gate."""
-    seconds = durations.of(each.name for each in programs)
-    return seconds | {each.name: min(seconds[each.name], SERIAL_MAX_S) for each in programs if not each.parallel}
-
-
-def run_sanitizer(runner: Runner, candidates: list[Program], seconds: dict[str, float]) -> None:
-    """There is time for one more build: that of the share which has the first candidate."""
-    shares = {variant: runner.listed(variant.name, GCC.command, f"--share={variant.name} --part=") for variant in (ADDRESS, THREAD)}
-    variant = next((variant for each in candidates for variant, share in shares.items() if each.name in share), None)
-    if variant and runner.step("sanitizers", "tools/install-deps sanitize"):
-        share = runner.listed(variant.name, variant.command, f"--share={variant.name}")
-        runner.programs(variant.name, variant.command, durations.fill((each for each in candidates if each.name in share), seconds, SANITIZER_BUDGET_S))
+def choose(affects: changes.Affects, changed: dict[str, int], core: list[str]) -> tuple[list[str], list[str]]:
+    """The programs to run, and the affected ones that do not fit."""
+    programs = {each.name: each for each in affects.programs if each.name not in catalogue.RELEASE_STEPS}
+    fixed = list(dict.fromkeys(core + [name for pattern in ALWAYS for name in affects.named(pattern)]))
+    # What runs anyway takes none of a rule's time.
+    seconds = durations.of(programs) | dict.fromkeys([*fixed, *catalogue.RELEASE_STEPS], 0.0)
+    affected = [name for name in affects.ranked(changed, seconds) if name in programs and name not in fixed]
+    fitting = durations.fill((programs[name] for name in affected), seconds, BUDGET_S, needs.by_program(affects))
+    return fixed + fitting, [name for name in affected if name not in fitting]
 
 
 def run(runner: Runner) -> str:
@@ -34,14 +26,12 @@ def run(runner: Runner) -> str:
     core = runner.listed("core", GCC.command)
     programs = changes.programs_of(BUILD)
     affects = changes.Affects([*programs.values(), *map(Program, catalogue.RELEASE_STEPS)])
-    seconds, needed, changed = charged_seconds(affects.programs), needs.by_program(affects), changes.changed_files()
-    affected = [programs[name] for name in affects.ranked(changed, seconds) if name in programs]
-    always = [name for pattern in ALWAYS for name in affects.named(pattern) if name not in core]
-    chosen = always + durations.fill((each for each in affected if each.name not in core + always), seconds, BUDGET_S, needed)
+    needed, changed = needs.by_program(affects), changes.changed_files()
+    chosen, deferred = choose(affects, changed, core)
 
     paths = linters.files_to_check(changed)
     runner.step("install-linters", linters.installation(paths))
-    if not runner.collect(runner.start("build", GCC.command, f"{runner.only('build', core + chosen)} --build-only")):
+    if not runner.collect(runner.start("build", GCC.command, f"{runner.only('build', chosen)} --build-only")):
         return "no test ran"
     if compilation := linters.compilation(paths):
         runner.step("compile-changes", compilation)
@@ -51,19 +41,15 @@ def run(runner: Runner) -> str:
 
     # Tests wait much of their time, and the linters run meanwhile.
     started = [runner.start(name, command, background=True) for name, command in linters.commands(paths).items()]
-    runner.step("test", "make test")
-    runner.programs("release-and-affected", GCC.command, sorted(chosen, key=lambda name: -seconds[name]))
+    runner.programs("test", GCC.command, chosen)
     if analysis := linters.dotnet_analysis(paths):
         runner.step("dotnet-lint", analysis)
-    if any(path.endswith(linters.C_SUFFIXES) for path in paths):
-        run_sanitizer(runner, [each for each in affected if each.is_compiled and not needed[each.name]], seconds)
     for linter in started:
         runner.collect(linter)
 
-    left = set(programs) - {*core, *chosen}
-    deferred = [each.name for each in affected if each.name in left]
     (LOGS / "deferred").write_text("".join(f"{name}\n" for name in deferred), encoding="utf-8")
-    summary = f"left to .ci/run --full: {len(left)} of {len(programs)} test programs, of which the changes affect {len(deferred)} (listed in {LOGS}/deferred)"
-    if steps := [step for step in catalogue.RELEASE_STEPS if any(affects.of_file(path).get(step, math.inf) < math.inf for path in changed)]:
+    summary = f"ran {len(chosen)} of {len(programs)} test programs; the changes affect {len(deferred)} more (listed in {LOGS}/deferred)"
+    named = {name for path in changed for names, _ in affects.groups_of(path) for name in names}
+    if steps := [step for step in catalogue.RELEASE_STEPS if step in named]:
         summary += f"\nthe sources of these checks have changed: .ci/run --release {' '.join(steps)}"
     return summary
