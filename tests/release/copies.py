@@ -1,5 +1,7 @@
 # release: two copies of one database, as 0.8.0 left them. One holds what it inherited, and the other went on without the erasure ledger.
 """copies.py FOLDER PROGRAM records them. It made 0.8.0/copy and 0.8.0/copy-without-ledger, with 0.8.0."""
+import datetime
+import json
 import pathlib
 import shutil
 import sys
@@ -98,6 +100,19 @@ def use_held(site):
     assert list(sent[scenario.identifier("mentions")]) == ["trilha_apagado"] and sent[scenario.identifier("another word")]["text"] == TEXTS["another word"], sent
     site.run(*READ)
     assert [each["payload"] for each in records(site.read("calls"))] == [{"name": "inherited"}]
+
+
+def use_whole_text_line(site):
+    """0.8.0/copy also has the only line that 0.7.0 wrote for such an erasure. It reaches no word inside a text, and no other subject's message."""
+    use_ledger(site)
+    enqueue(site, "note.taken", "whole", {"contact": "Á" + PERSON[1:].upper()}, outbox="{p}")
+    enqueue(site, "complaint.received", "another's", {"citizen": "carl", "text": PERSON}, outbox="{p}")
+    *earlier, _as_word, as_text = records(site.read("erasures"))
+    later = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=1)  # an erasure reaches only earlier messages
+    site.write("erasures", "".join(json.dumps(line) + "\n" for line in (*earlier, as_text | {"erased_at": f"{later:%Y-%m-%dT%H:%M:%S.%f}"[:-3] + "Z"})))
+    site.run("subject", "reapply")
+    emptied = site.query("SELECT message_id FROM {p}outbox_message WHERE CAST(payload AS text) LIKE '%trilha_apagado%'")
+    assert {row["message_id"] for row in emptied} == ids("erased before the copy", "whole"), emptied
 
 
 def use_without_ledger(site):

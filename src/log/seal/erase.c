@@ -16,15 +16,12 @@ typedef struct target {
 
 typedef struct erasing {
   const trilha_subject_request *request;
-  trilha_erasures list;  /* what this call has put into the ledger */
-  trilha_buffer targets; /* sorted */
-  trilha_buffer keyless; /* the targets that had no live key when they were recorded */
-  int64_t recorded_ms;   /* when the last of those was, by the key store's clock */
-  /* If the messages that mention the subject are erased too: as a word, and as a whole text. Each gets a ledger line.
-   * The first covers the second, which is all that release 0.7.0 can apply. */
-  trilha_mention mentions[2];
-  size_t mention_count;
-  int64_t strangers; /* subjects with neither a key nor a recorded erasure */
+  trilha_erasures list;   /* what this call has put into the ledger */
+  trilha_buffer targets;  /* sorted */
+  trilha_buffer keyless;  /* the targets that had no live key when they were recorded */
+  int64_t recorded_ms;    /* when the last of those was, by the key store's clock */
+  trilha_mention mention; /* as a word, if the messages that mention the subject are erased too */
+  int64_t strangers;      /* subjects with neither a key nor a recorded erasure */
   bool any_live;
 } erasing;
 
@@ -219,10 +216,8 @@ static trilha_status add_erasure(erasing *e, const target *t, const trilha_buffe
   if (status != TRILHA_OK) return status;
   trilha_erasure_item *item = trilha_erasures_at(&e->list, trilha_erasures_size(&e->list) - 1);
   item->key_left = true;
-  for (size_t i = 0; i == 0 || i < e->mention_count; i++) {
-    item->entry.mention = e->mentions[i];
-    trilha_ledger_format(lines, &item->entry);
-  }
+  item->entry.mention = e->mention;
+  trilha_ledger_format(lines, &item->entry);
   return TRILHA_OK;
 }
 
@@ -230,9 +225,8 @@ static trilha_status store_mentions(const erasing *e, size_t first, trilha_error
   trilha_status status = TRILHA_OK;
   for (size_t i = first; status == TRILHA_OK && i < trilha_erasures_size(&e->list); i++) {
     const trilha_ledger_entry *entry = &trilha_erasures_at(&e->list, i)->entry;
-    for (size_t k = 0; status == TRILHA_OK && k < e->mention_count; k++)
-      status = trilha_mention_store(e->list.keys,
-                                    &(trilha_erased_mention){e->mentions[k], entry->name, entry->erased_ms}, err);
+    status =
+        trilha_mention_store(e->list.keys, &(trilha_erased_mention){e->mention, entry->name, entry->erased_ms}, err);
   }
   return status;
 }
@@ -252,7 +246,7 @@ static trilha_status record_batch(erasing *e, const target *targets, size_t coun
   if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.before_ledger")) status = fault(err);
   if (status == TRILHA_OK) status = trilha_ledger_append(sealer, &lines, err);
   if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.after_ledger")) status = fault(err);
-  if (status == TRILHA_OK) status = store_mentions(e, first, err);
+  if (status == TRILHA_OK && e->mention.size != 0) status = store_mentions(e, first, err);
   if (status == TRILHA_OK) status = trilha_erasures_destroy(&e->list, first, false, err);
   if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.after_key")) status = fault(err);
   return status == TRILHA_OK && e->keyless.size != keyless ? read_clock(e->list.keys, &e->recorded_ms, err) : status;
@@ -327,9 +321,8 @@ trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_re
   if (status == TRILHA_OK) status = trilha_erasures_open(&e.list, sealer, err);
   if (status == TRILHA_OK) status = survey(&e, ret_erasure, err);
   if (status == TRILHA_OK) status = trilha_ledger_need(sealer, err);
-  e.mention_count = with_mentions ? sizeof e.mentions / sizeof e.mentions[0] : 0;
-  for (size_t i = 0; status == TRILHA_OK && i < e.mention_count; i++)
-    status = trilha_mention_of(sealer, request->tenant_id, request->subject, i == 0, &e.mentions[i], err);
+  if (status == TRILHA_OK && with_mentions)
+    status = trilha_mention_of(sealer, request->tenant_id, request->subject, true, &e.mention, err);
   if (status == TRILHA_OK)
     status =
         request->dry_run ? trilha_erasures_examine(&e.list, NULL, err) : erase(&e, &tenant, cursor, ret_erasure, err);

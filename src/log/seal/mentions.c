@@ -4,8 +4,8 @@
  * line and in the key store. A restored outbox is searched by hashing its texts. Message ids would not do: a backup may
  * have messages that were purged before the erasure.
  *
- * One hash stands for the value as a whole text, and another for it as a word in any text. An erasure of release 0.7.0
- * has only the first, and must not reach the messages that its report did not list. */
+ * The hash stands for the value as a word in any text. An erasure of release 0.7.0 has another, for the value as a
+ * whole text, and must not reach the messages that its report did not list. */
 #include <stdlib.h>
 #include <utf8proc.h>
 

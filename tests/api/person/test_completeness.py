@@ -176,24 +176,6 @@ def test_an_id_inside_a_text_is_a_mention_if_it_is_a_whole_word() -> None:
         assert emptied(log) == set().union(*expected.values()), "the ledger finds the same words"
 
 
-def test_an_erasure_of_mentions_by_release_0_7_0_reaches_only_whole_values() -> None:
-    with Scene() as scene:
-        log = installed(scene)
-        enqueue(log.db, {"contact": "C-17"}, key="whole", tipo="unregistered")
-        enqueue(log.db, {"note": "call c-17"}, key="word", tipo="unregistered")
-        enqueue(log.db, {"who": "bia", "text": "c-17"}, key="anothers")
-        copy = scene.backup()
-        log.erase("c-17", *ACME, "--mentions")
-        assert emptied(log) == {"whole", "word", "anothers"}
-        ledger = log.folder.path / "keys.erasures"
-        *earlier, as_word, as_text = ledger.read_text().splitlines(keepends=True)
-        assert "mention" in as_word
-        ledger.write_text("".join(earlier) + as_text)
-        log.db = copy
-        log.run("subject", "reapply")
-        assert emptied(log) == {"whole"}
-
-
 def test_exact_says_that_the_same_id_in_another_tenant_or_kind_is_another_person() -> None:
     with Scene() as scene:
         log, person = installed(scene), {"who": "17", "text": SECRET}

@@ -144,7 +144,7 @@ def test_a_ledger_without_the_mentions_is_incomplete_and_a_rebuild_copies_them()
         moved = scene.database("ledger")
         moved.run("init")
         for place in (str(ledger), moved.url):
-            assert "ledger: 2\n" in log.run("subject", "ledger", "--rebuild", *WHY, TRILHA_ERASURE_LEDGER=place).out
+            assert "ledger: 1\n" in log.run("subject", "ledger", "--rebuild", *WHY, TRILHA_ERASURE_LEDGER=place).out
             assert log.keys(TRILHA_ERASURE_LEDGER=place)["ledger_state"] == "ok"
         log.db = copy
         log.run("subject", "reapply", TRILHA_ERASURE_LEDGER=moved.url)
