@@ -10,8 +10,8 @@ FEW = 100
 WHERE = (*BILLING, "--destination", "erp", "--reason", "test")
 COMMANDS = {"causes": ("outbox", "lanes", *BILLING, "--by-cause"),
             "count a discard": ("outbox", "discard", *WHERE, "--cause", TAX),
-            "count a retry": ("outbox", "retry", *WHERE, "--cause", PERIOD),
-            "retry": ("outbox", "retry", *WHERE, "--cause", PERIOD, "--allow-old", "--yes"),
+            "count a retry": ("retry", *WHERE, "--cause", PERIOD),
+            "retry": ("retry", *WHERE, "--cause", PERIOD, "--allow-old", "--yes"),
             "discard": ("outbox", "discard", *WHERE, "--cause", TAX, "--override", "--yes"),
             "discard what the log refused": ("outbox", "discard", *WHERE, "--cause", "none", "--yes"),
             "resend": ("outbox", "resend", *WHERE, "--since", "100d", "--allow-old", "--yes")}

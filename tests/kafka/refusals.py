@@ -64,7 +64,7 @@ def test_a_refused_record_is_a_dead_letter_and_nothing_behind_it_reaches_the_top
             assert sequences(topic, "k") == list(range(1, at)) and len(topic.records()) == at - 1 + 60
             assert "kafka.held" not in log and "breaker_open" not in log and name in problems(s), log + problems(s)
             proxy.rule = lambda produce: None
-            s.ok("outbox", "retry", "--destination", "kafka", "--schema", "billing", "--code", lane["error_code"], "--reason", "allowed", "--yes")
+            s.ok("retry", "--destination", "kafka", "--schema", "billing", "--code", lane["error_code"], "--reason", "allowed", "--yes")
             s.ok(*WORKER, "--once")
             assert sequences(topic, "k") == list(range(1, 301))
 

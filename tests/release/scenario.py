@@ -86,7 +86,7 @@ def accept(site, name, digest="a"):
 
 
 def operate(site, action, name, *words):
-    return site.run("outbox", action, identifier(name), *OUTBOX, *words, role="operator")
+    return site.run(*["outbox"] * (action != "retry"), action, identifier(name), *OUTBOX, *words, role="operator")
 
 
 def make_lanes_due(site, where="true", year=2000):

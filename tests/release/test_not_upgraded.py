@@ -57,7 +57,7 @@ def test_a_single_run_and_the_repairs_name_the_command_and_change_nothing() -> N
     with outdated() as site:
         before = contents(site)
         refused(site, *worker_for(site, "erp"), "--once", "--stdout", role="relay")
-        for words in (("outbox", "retry", dead, *ERP), ("outbox", "discard", dead, *ERP, "--reconciliation", "erp does not know it"),
+        for words in (("retry", dead, *ERP), ("outbox", "discard", dead, *ERP, "--reconciliation", "erp does not know it"),
                       ("outbox", "correct", dead, site.write("fixed.json", "{}")), ("outbox", "resend", identifier("dispatched"), *ERP, "--yes"),
                       ("outbox", "probe", *ERP), ("outbox", "pause", *ERP), ("outbox", "resume", *ERP),
                       ("purge", "run", "--messages", "1s", "--restore", "1s")):

@@ -143,7 +143,7 @@ def test_a_message_that_is_refused_under_a_new_number_too_gets_its_own_back():
         [lane] = lanes(app)
         assert len(offered) == 2 and offered[0] == 1 and offered[1] > CLOCK, offered
         del receiver.receive
-        app.run("outbox", "retry", lane["message_id"], *BILLING, "--destination", "erp", "--reason", "test")
+        app.run("retry", lane["message_id"], *BILLING, "--destination", "erp", "--reason", "test")
         deliver(app, *receiver.worker)
         assert [sequence for _, _, sequence in receiver.booked()] == [1, 2]
 

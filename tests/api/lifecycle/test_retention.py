@@ -95,7 +95,7 @@ def test_an_inbox_that_forgot_too_early_holds_the_message_until_the_producer_pur
         assert receiver.names() == ["a1"] and len(lanes(app)) == 1
         assert purge(app, "--messages", "1h", "--aggregates", "1h") == {"messages": 1, "aggregates": 0}
         if lanes(app)[0]["status"] == "DeadLettered":
-            app.run("outbox", "retry", message_id(app, "a2"), *BILLING, "--destination", "erp", *WHY)
+            app.run("retry", message_id(app, "a2"), *BILLING, "--destination", "erp", *WHY)
         app.sql("DELETE FROM {p}outbox_breaker", "DELETE FROM {p}outbox_tenant_breaker")
         wait_until(lambda: deliver(app, *receiver.worker) and lanes(app) == [], "the delivery")
         assert sequences(receiver) == {"a1": 1, "a2": 2}
@@ -373,7 +373,7 @@ def test_a_destination_gives_up_its_slot_once_its_messages_are_purged():
         app.enqueue("old1", "old2")
         consume(app, "epr", refuse=True)
         old = message_id(app, "old1")
-        app.run("outbox", "retry", old, *BILLING, "--destination", "epr", *WHY)
+        app.run("retry", old, *BILLING, "--destination", "epr", *WHY)
         consume(app, "epr")
         app.run("outbox", "pause", *BILLING, "--destination", "epr", *WHY)
         route = ("outbox", "route", *BILLING, "*")

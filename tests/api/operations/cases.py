@@ -22,6 +22,7 @@ class Case:
     previewed: tuple[str, ...] = ()  # the members that its dry run predicts
     entries: int = 1  # that it adds to the audit trail
     from_text: Callable[[str], Arguments] | None = None  # reads a command that prints no record
+    refusals_of_programs: list[tuple[Arguments, str]] = dataclasses.field(default_factory=list)  # of the route and the job only
 
 
 WHY = {"reason": "ticket 12"}
@@ -50,7 +51,7 @@ REPAIRS = [
          {"message_id": "<sent-1>", "destination": "OWN", "fact": "Applied", "operation_id": "77", "note": "ticket 12"},
          {"recorded": True}, [NO_MESSAGE, ({"fact": "Liked"}, "FACT_UNKNOWN")], from_text=lambda text: {"recorded": "already" not in text}),
     Case("probeDestination", "outbox probe", f"POST {OUTBOX}/probe", TO, {"asked": True}, [NO_DESTINATION]),
-    Case("retryDeadMessage", "outbox retry {message_id}", MESSAGE + "retry", {"message_id": "<dead-1>", **TO}, {"done": "retried"},
+    Case("retryDeadMessage", "retry {message_id}", MESSAGE + "retry", {"message_id": "<dead-1>", **TO}, {"done": "retried"},
          [NO_REASON, NO_MESSAGE, ({"message_id": "<sent-1>"}, "LANE_NOT_DEAD")], ("message_id",)),
     Case("discardMessage", "outbox discard {message_id}", MESSAGE + "discard",
          {"message_id": "<failing>", "reconciliation": "it has none", **TO}, {"done": "discarded"},
@@ -58,10 +59,10 @@ REPAIRS = [
     Case("discardMessages", "outbox discard", f"POST {OUTBOX}/discard", {"before": "<second batch>", "override": True, **TO},
          {"done": 2, "rows": 2}, [NO_REASON, ({"before": None}, "MISSING"), ({"override": None}, "RECONCILIATION_MISSING")],
          ("selected", "done", "rows"), entries=2),
-    Case("retryMessages", "outbox retry", f"POST {OUTBOX}/retry", {"code": "COMMAND_REFUSED", "tenant": "acme", **TO}, {"done": 0},
+    Case("retryMessages", "retry", f"POST {OUTBOX}/retry", {"code": "COMMAND_REFUSED", "tenant": "acme", **TO}, {"done": 0},
          previewed=("selected", "done"), entries=0),
-    Case("retryMessages", "outbox retry", f"POST {OUTBOX}/retry", {"code": "COMMAND_REFUSED", "tenant": "beta", **TO}, {"done": 3, "rows": 3},
-         [NO_REASON, ({"code": None}, "MISSING")], ("selected", "done", "rows"), entries=3),
+    Case("retryMessages", "retry", f"POST {OUTBOX}/retry", {"code": "COMMAND_REFUSED", "tenant": "beta", **TO}, {"done": 3, "rows": 3},
+         [NO_REASON], ("selected", "done", "rows"), entries=3, refusals_of_programs=[({"code": None}, "MISSING")]),
     Case("resendMessages", "outbox resend {message_id}", DESTINATION + "resend", {"message_id": "<sent-1>", **TO}, {"messages": 1},
          [NO_REASON, NO_MESSAGE, NO_DESTINATION, ({"message_id": "<dead-1>"}, "MESSAGE_NOT_DELIVERED")], ("messages", "lanes")),
     Case("resendMessages", "outbox resend", DESTINATION + "resend", {"since": "1h", "tenant": "beta", **TO}, {"messages": 2},

@@ -36,10 +36,12 @@ ROWS = read_rows()
 
 class Refused(Exception):
     """Has the error's code. Each interface has its own for a missing argument, which all become MISSING."""
+    # `trilha retry` searches for its id first, and explains these two without a code.
+    IN_WORDS = (("is required|name one message", "MISSING"), ("no message or dead letter matches", "MESSAGE_NOT_FOUND"), ("nothing to retry", "LANE_NOT_DEAD"))
 
     def __init__(self, code: str, text: str) -> None:
         super().__init__(code, text)
-        self.code = "MISSING" if re.search("is required|name one message", text) else code
+        self.code = next((own for pattern, own in self.IN_WORDS if re.search(pattern, text)), code)
 
 
 class Site(contextlib.ExitStack):

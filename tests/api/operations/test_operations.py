@@ -57,7 +57,7 @@ def preview_of(site: Site, interface: str, case: Case) -> cases.Arguments:
 
 
 def outcome_of(site: Site, interface: str, case: Case) -> Any:
-    for changes, code in case.refusals:
+    for changes, code in case.refusals + case.refusals_of_programs * (interface != "command"):
         found = refusal(site, case, site.call, interface, case, **changes)
         assert found == code, (interface, case.operation, changes, found)
     preview = preview_of(site, interface, case) if case.previewed else {}

@@ -129,14 +129,14 @@ def test_an_old_message_that_was_only_ever_refused_is_retried_unless_it_was_rese
             wait_until(lambda: send(db, REFUSE) or statuses(db) == ["DeadLettered"] * 2, "both are dead")
 
         refuse()
-        db.run("outbox", "retry", *ERP, old, *WHY)
+        db.run("retry", *ERP, old, *WHY)
         refuse()
         db.run("retry", *ERP, *WHY, "--yes")
         assert statuses(db) == ["Pending"] * 2
         wait_until(lambda: send(db, "cat >/dev/null") or statuses(db) == ["Dispatched"] * 2, "both are delivered")
         db.run(*RESEND, "--yes", "--allow-old")
         refuse()
-        assert "MESSAGE_TOO_OLD" in db.run("outbox", "retry", *ERP, old, *WHY, status=1).err
+        assert "MESSAGE_TOO_OLD" in db.run("retry", *ERP, old, *WHY, status=1).err
 
 
 def test_erased_messages_that_an_inbox_has_block_no_resend():

@@ -92,7 +92,7 @@ class Scenario:
     def bulk_operations(self):
         words = ("--destination", "erp", "--reason", "repaired", "--before", FUTURE, *self.where)
         body = {"destination": "erp", "reason": "repaired", "before": FUTURE}
-        *lanes, tally = self.cli("outbox", "retry", *words)
+        *lanes, tally = self.cli("retry", *words)
         answer = self.http(BASE + "/retry", body)
         self.add("selected lane", *(sorted(rows, key=lambda row: row.get("aggregate_key", "")) for rows in (lanes, answer.pop("linhas"))))
         self.add("tally", [tally], [answer])
@@ -103,7 +103,7 @@ class Scenario:
     def single_operations(self, ids):
         first, second, third, fourth = (f"{BASE}/messages/{message_id}" for message_id in ids)
         why, correction = ("--reason", "repaired", *self.where), {"payload": '{"state": 1}', "reason": "repaired"}
-        self.add("retried", self.cli("outbox", "retry", ids[2], "--destination", "erp", *why),
+        self.add("retried", self.cli("retry", ids[2], "--destination", "erp", *why),
                  [self.http(fourth + "/retry", {"destination": "erp", "reason": "repaired"})])
         self.add("corrected", self.cli("outbox", "correct", ids[1], "-", *why, stdin=correction["payload"]), [self.http(first + "/correct", correction)])
         self.http(first + "/receipts", {"destination": "erp", "fact": "Refused", "operation_id": "op-7", "note": "by phone"})

@@ -87,7 +87,7 @@ def test_a_configuration_in_another_encoding_is_refused_also_if_it_is_not_named(
 
 
 def test_a_configuration_in_another_encoding_is_refused_by_commands_that_can_do_without_one():
-    own_store, retry = ("--store", "sqlite:trilha.db"), ("outbox", "retry", "--destination", "erp", "--code", "X", "--reason", "r")
+    own_store, retry = ("--store", "sqlite:trilha.db"), ("retry", "--destination", "erp", "--code", "X", "--reason", "r")
     with Store() as store:
         ok(store.run("outbox", "install"))
         store.write("trilha.yaml", "kafka: {brokers: ['127.0.0.1:9']}\n".encode("utf-16"))

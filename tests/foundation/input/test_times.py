@@ -28,7 +28,7 @@ def test_dates_and_durations_mean_the_same_in_every_command():
         assert parsed(ok(store.run("audit", "list", "--json", "--from", "1d")).out)
         assert not parsed(ok(store.run("audit", "list", "--json", "--to", "1d")).out)
         ok(store.run("outbox", "install"))
-        ok(store.run("outbox", "retry", "--destination", "erp", "--before", "1h", "--dry-run", "--reason", "x"))
+        ok(store.run("retry", "--destination", "erp", "--before", "1h", "--dry-run", "--reason", "x"))
 
 
 def test_time_that_is_refused_names_the_flag_and_the_cause():

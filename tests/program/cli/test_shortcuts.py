@@ -93,9 +93,9 @@ def test_lanes_fit_100_columns_and_the_ids_shown_repair_them():
         shown = sorted(line.split()[-1] for line in lines if line.startswith("DeadLettered"))
         assert shown == [f"{one[:8]}-{one[-8:]}" for one in IDS]
         assert len(ok(store, "outbox", "lanes", "--wide").splitlines()) == 4
-        assert IDS[2] in ok(store, "outbox", "retry", shown[2], "-d", "erp", "-r", "fixed")
+        assert IDS[2] in ok(store, "retry", shown[2], "-d", "erp", "-r", "fixed")
         assert ok(store, "outbox", "show", "ABCD2") == ok(store, "outbox", "show", IDS[2])
-        ambiguous = store.run("outbox", "retry", "abcd1111", "-d", "erp", "-r", "fixed")
+        ambiguous = store.run("outbox", "discard", "abcd1111", "-d", "erp", "-r", "fixed", "--override")
         assert ambiguous.status == 2 and IDS[0] in ambiguous.err and IDS[1] in ambiguous.err and IDS[2] not in ambiguous.err, ambiguous
         assert len(parsed(ok(store, "outbox", "lanes", "--status", "DeadLettered", "--json"))) == 2
         assert "no message" in store.run("outbox", "show", "abcd3").err

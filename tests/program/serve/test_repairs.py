@@ -109,7 +109,7 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
 
         outbox.ask(f"""UPDATE {{p}}outbox_message SET payload = '{{{{"trilha_apagado":{{{{}}}}}}}}' WHERE message_id = '{binary}'""")  # as an erasure does
         assert reveal(binary)["answers"] == [] and len(reveal(refused)["answers"]) == 1
-        ok(server, "outbox", "retry", "-d", "erp", "--before", "2999-01-01", "--reason", "fixed", "--yes")
+        ok(server, "retry", "-d", "erp", "--before", "2999-01-01", "--reason", "fixed", "--yes")
         ok(server, "outbox", "probe", "--destination", "erp")  # the last message may still be in its backoff
         outbox.work("--stdout")
         ok(server, "purge", "run", "--messages", "0s", "--restore", "0s", "--reason", "done")
@@ -157,12 +157,12 @@ def test_dismissed_dead_letters_are_closed_until_one_is_retried():
         ok(server, "dlq", "reprocess", "-c", "a", "--each", *handling)
         assert not (server.store.path / "handled").exists()
 
-        ok(server, "dlq", "retry", "1", "--reason", "it was real")
+        assert "is pending again" in server.store.run("retry", "1", "--reason", "it was real").err
         assert post(server, "/api/v1/dead-letters/2/retry")["reason"] == "no live listener" and "2" in letters(server, "dismissed")
-        ok(server, "dlq", "retry", "2", "--reason", "it was real too")
+        assert "is pending again" in server.store.run("retry", "2", "--reason", "it was real too").err
         ok(server, "dlq", "reprocess", "-c", "a", "--each", *handling)
         assert letters(server, "dismissed") == ["3", "4"] and letters(server, "resolved") == ["1", "2", "3", "4"]
-        assert server.store.run("dlq", "retry", "1", "--reason", "it succeeded").status == 1
+        assert server.store.run("retry", "1", "--reason", "it succeeded").status == 1
 
 
 def test_a_dead_letter_whose_retry_was_killed_can_be_dismissed_and_is_by_retiring():
@@ -235,7 +235,7 @@ def test_the_api_counts_and_resends_only_the_callers_tenant_in_order():
         counted = post(server, path, token=acme, message_id=ids[1])
         assert (counted["selected"], counted["messages"], counted["dry_run"], outbox.trail()) == (1, 2, True, []), counted
         assert "answers the others as duplicates" in ok(server, "outbox", "resend", ids[1], "-d", "erp")
-        assert "outbox resend" in server.store.run("outbox", "retry", ids[1], "-d", "erp", "--reason", "lost").err
+        assert "outbox resend" in server.store.run("retry", ids[1], "-d", "erp", "--reason", "lost").err
         for selection, first in (({"message_id": ids[1]}, 1), ({"since": "1h"}, 0)):
             receiver.requests.clear()
             assert post(server, path, token=acme, dry_run=False, **selection)["messages"] == 3 - first

@@ -64,7 +64,7 @@ def outbox_actions(scene):
     scene.store.write("new.json", '{"total": 2}\n')
     yield "trilha.outbox-message.corrected", command(scene, "outbox", "correct", message, "new.json", *REASON, *OUTBOX)
     scene.verb("worker", "run", "--destination", "erp", "--once", "--exec", "sh", "-c", "exit 65")
-    yield "trilha.outbox-message.retried", command(scene, "outbox", "retry", *at)
+    yield "trilha.outbox-message.retried", command(scene, "retry", *at)
     scene.verb("worker", "run", "--destination", "erp", "--once", "--exec", "sh", "-c", "exit 65")
     yield "trilha.outbox-message.discarded", command(scene, "outbox", "discard", *at, "--reconciliation", "erp does not know it")
     yield "trilha.outbox-delayed.cancelled", command(scene, "outbox", "cancel", scene.delayed_message(), *REASON, *OUTBOX)
@@ -120,7 +120,7 @@ def delivery_actions(scene):
     yield "trilha.dead-letter-queue.retry-refused", ask
     scene.server.until(lambda: attempt() and parsed(scene.run("dlq", "list", "--json").out)[0]["status"] == "failed_permanent")
     letter = parsed(scene.run("dlq", "list", "--json").out)[0]
-    yield "trilha.dead-letter.retried", command(scene, "dlq", "retry", letter["id"], *REASON)
+    yield "trilha.dead-letter.retried", lambda: "is pending again" in scene.run("retry", letter["id"], *REASON).err
     yield "trilha.consumer.paused", command(scene, "consumers", "pause", "--colony", "D-4", *REASON)
     yield "trilha.consumer.resumed", command(scene, "consumers", "resume", "--colony", "D-4", *REASON)
     yield "trilha.consumer.repositioned", command(scene, "consumers", "repair", "--colony", "D-4", "--type", "pedido.criado", "--after", "start", *REASON)

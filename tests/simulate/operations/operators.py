@@ -43,7 +43,7 @@ def discard(world, destination, item):
 def retry_messages(world, outbox):
     """Retries every dead message."""
     for destination, item in (heads := some_dead_heads(world, outbox)):
-        world.run("outbox", "retry", item.id, "--source", outbox, "--destination", destination, *ANY_AGE, may_fail=bool(world.services))
+        world.run("retry", item.id, "--source", outbox, "--destination", destination, *ANY_AGE, may_fail=bool(world.services))
     return None if heads else IDLE
 
 

@@ -106,7 +106,6 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(dlq_list) \
   X(dlq_show) \
   X(dlq_reprocess) \
-  X(dlq_retry) \
   X(dlq_dismiss) \
   X(dlq_purge) \
   X(registry_apply) \
@@ -147,7 +146,6 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(outbox_guarantees) \
   X(guarantees) \
   X(outbox_show) \
-  X(outbox_retry) \
   X(outbox_discard) \
   X(outbox_correct) \
   X(outbox_reconcile) \

@@ -14,11 +14,17 @@ static void spell(trilha_buffer *out, const trilha_argument *a) {
   trilha_buffer_add_format(out, "%s%s", out->size > 0 ? " / --" : "", option_of(a));
 }
 
+static trilha_outbox_options outbox_of(const trilha_cli_operation *o, const trilha_cli_args *args) {
+  trilha_outbox_options where = trilha_cli_outbox_options(o->cli, args);
+  if (o->schema != NULL) where.schema = o->schema;
+  return where;
+}
+
 static void read_arguments(trilha_cli_operation *o, const trilha_cli_args *args) {
   trilha_arguments *in = &o->call.in;
   for (const trilha_argument *a = NULL; (a = trilha_operation_next(o->call.operation, a)) != NULL;) {
     const char *name = option_of(a);
-    if (strcmp(a->name, "retry_ms") == 0) in->retry_ms = trilha_cli_retry_ms(o->cli, args);
+    if (strcmp(a->name, "retry_ms") == 0) in->retry_ms = trilha_cli_retry_ms(o->cli, outbox_of(o, args));
     if (trilha_cli_has(args, name))
       trilha_operation_set(&o->call, a, trilha_cli_text(args, name),
                            a->type == TRILHA_ARGUMENT_NUMBER ? trilha_cli_number(args, name, 0) : 1);
@@ -85,7 +91,7 @@ static trilha_status report(trilha_cli_operation *o, trilha_error *error) {
 }
 
 static trilha_status open_outbox(trilha_cli_operation *o, const trilha_cli_args *args, trilha_error *error) {
-  const trilha_outbox_options where = trilha_cli_outbox_options(o->cli, args);
+  const trilha_outbox_options where = outbox_of(o, args);
   return trilha_outbox_open(&where, &o->call.outbox, error);
 }
 

@@ -17,6 +17,7 @@ typedef struct trilha_cli_operation {
   void (*warn)(struct trilha_cli_operation *o);
   void *context;
   const char *operand;                /* the argument that its first operand is; NULL: message_id */
+  const char *schema;                 /* of the outbox; NULL: that of --schema */
   bool prints_json;                   /* `print` is called with --json too */
   int exit_status;                    /* after a success; `warn` may set it */
   trilha_operation_call call;         /* with a `log`, it opens none */

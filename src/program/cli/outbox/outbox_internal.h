@@ -12,6 +12,11 @@ trilha_status trilha_cli_outbox_ask(trilha_cli *cli, const trilha_cli_args *args
 trilha_status trilha_cli_outbox_ask_fact(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                          trilha_text id, const char **ret_fact, trilha_error *error);
 
+/* outbox_operate.c: retries one message in the store of `cli`, or without an id the destination's dead heads that the
+ * options select. `schema` may be NULL. Returns the exit status. */
+int trilha_cli_retry_messages(trilha_cli *cli, const trilha_cli_args *args, const char *schema, const char *destination,
+                              const char *id);
+
 /* backfill.c: `outbox route --from`, and a hint for each backfill that has not ended. */
 trilha_status trilha_cli_route_from(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                     trilha_error *error);

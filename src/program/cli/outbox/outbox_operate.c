@@ -95,18 +95,31 @@ static void print_tally(trilha_cli_operation *o) {
                     "pode haver mais; acrescente --all para incluir todas");
 }
 
-static int operate(trilha_cli *cli, const trilha_cli_args *args, const char *on_one, const char *on_many) {
+int trilha_cli_retry_messages(trilha_cli *cli, const trilha_cli_args *args, const char *schema, const char *destination,
+                              const char *id) {
+  trilha_cli_args options = *args;
+  options.operand_count = 0; /* the operand may be a short id */
+  trilha_cli_operation o = {cli,
+                            id == NULL ? print_tally : print_one,
+                            print_selected,
+                            warn_of_old,
+                            .schema = schema,
+                            .call.in = {.message_id = trilha_text_of(id),
+                                        .destination = trilha_text_of(destination),
+                                        .reason = TRILHA_TEXT("backoff ended"), /* a count stores none */
+                                        .before = trilha_text_of(id == NULL ? "9999-01-01T00:00:00Z" : NULL),
+                                        .all = trilha_cli_has(args, "cause")}};
+  return trilha_cli_operate(&o, &options, id == NULL ? "retryMessages" : "retryDeadMessage");
+}
+
+static int discard_heads(trilha_cli *cli, const trilha_cli_args *args) {
   const bool selects = trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") || trilha_cli_has(args, "before");
   if ((args->operand_count > 0) == selects || (!selects && trilha_cli_has(args, "tenant")))
     return trilha_cli_usage(cli, "name one message, or select dead ones by --cause, --code or --before",
                             "indique uma mensagem, ou selecione dead letters com --cause, --code ou --before");
-  trilha_cli_operation o = {cli, selects ? print_tally : print_one, print_selected, warn_of_old,
+  trilha_cli_operation o = {cli, selects ? print_tally : print_one, print_selected,
                             .call.in.all = trilha_cli_has(args, "cause")};
-  return trilha_cli_operate(&o, args, selects ? on_many : on_one);
-}
-
-static int trilha_cli_run_outbox_retry(trilha_cli *cli, const trilha_cli_args *args) {
-  return operate(cli, args, "retryDeadMessage", "retryMessages");
+  return trilha_cli_operate(&o, args, selects ? "discardMessages" : "discardMessage");
 }
 
 static trilha_status discard_type(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
@@ -123,8 +136,7 @@ static trilha_status discard_type(trilha_cli *cli, const trilha_cli_args *args, 
 
 static int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const needed[] = {"all-of-type", "reason"};
-  if (!trilha_cli_has(args, "all-of-type") && !trilha_cli_has(args, "type-version"))
-    return operate(cli, args, "discardMessage", "discardMessages");
+  if (!trilha_cli_has(args, "all-of-type") && !trilha_cli_has(args, "type-version")) return discard_heads(cli, args);
   const int status = check_needed(cli, args, needed, 2);
   if (status != TRILHA_EXIT_OK) return status;
   if (args->operand_count > 0 || trilha_cli_has(args, "cause") || trilha_cli_has(args, "code") ||
@@ -213,32 +225,6 @@ static int trilha_cli_run_outbox_applied(trilha_cli *cli, const trilha_cli_args 
 }
 
 /* clang-format off */
-#define OF_TENANT \
-  {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"with --cause, --code or --before: only this tenant's", "com --cause, --code ou --before: só as deste tenant"}}
-
-static const trilha_cli_option outbox_retry_options[] = {
-    SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatório)"), REASON, SELECTION, OF_TENANT, ALLOW_OLD, TRILHA_CLI_OPTIONS_END};
-
-const trilha_cli_verb trilha_cli_verb_outbox_retry =
-  {.noun = "outbox",
-   .name = "retry",
-   .summary = {"send a dead letter again", "reenviar uma dead letter"},
-   .explains = {"Sends a lane's dead head again under the same id, with its attempts reset. A failed head that waits for its next attempt becomes due now. User and reason are audited.",
-                "Reenvia a dead letter do início de uma faixa com o mesmo id e as tentativas zeradas. Uma mensagem que falhou e espera a próxima tentativa fica pronta agora. "
-                "Usuário e motivo são auditados."},
-   .manual = "--code and --before select up to 1,000 dead heads of the destination, or with --all every one. --cause takes every dead or failed head of an exception. `trilha outbox lanes --by-cause` lists the causes.",
-   .operands = "[MESSAGE-ID]",
-   .operand_kind = TRILHA_CLI_TEXT,
-   .operands_min = 0,
-   .operands_max = 1,
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
-   .options = outbox_retry_options,
-   .examples = {{"trilha outbox retry 01a2b0fb-1bdad6a5 --schema billing --destination erp --reason 'ERP fixed'",
-                 {"one message", "uma mensagem"}},
-                {"trilha outbox retry --schema billing --destination erp --code WEBHOOK_REFUSED --reason 'ERP fixed' --yes",
-                 {"all that the receiver refused", "todas as que o receptor recusou"}}},
-   .run = trilha_cli_run_outbox_retry};
-
 static const trilha_cli_option outbox_discard_options[] = {
     SCHEMA, DESTINATION("for which destination (required, except with --all-of-type)", "para qual destino (obrigatório, exceto com --all-of-type)"), REASON,
     {"all-of-type", 0, TRILHA_CLI_TEXT, false, 0, "TYPE",
@@ -248,7 +234,9 @@ static const trilha_cli_option outbox_discard_options[] = {
      {"what the destination knows of the message; default: a receipt recorded since the failure", "o que o destino sabe da mensagem; padrão: um recibo registrado após a falha"}},
     {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"discard it without checking what the destination has", "descartar sem conferir o que o destino tem"}},
-    SELECTION, OF_TENANT, TRILHA_CLI_OPTIONS_END};
+    SELECTION,
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"with --cause, --code or --before: only this tenant's", "com --cause, --code ou --before: só as deste tenant"}},
+    TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_discard =
   {.noun = "outbox",

@@ -73,8 +73,7 @@ trilha_config *trilha_cli_load_sources_quietly(const trilha_cli *cli) {
   return trilha_config_load(&from, &config, NULL) == TRILHA_OK ? config : NULL;
 }
 
-int64_t trilha_cli_retry_ms(trilha_cli *cli, const trilha_cli_args *args) {
-  const trilha_outbox_options where = trilha_cli_outbox_options(cli, args);
+int64_t trilha_cli_retry_ms(trilha_cli *cli, trilha_outbox_options where) {
   trilha_config *config = trilha_cli_load_sources_quietly(cli);
   size_t count = 0;
   const trilha_config_source *all = config == NULL ? NULL : trilha_config_outboxes(config, &count), *found = NULL;

@@ -4,6 +4,7 @@
 
 #include "cli/core/cli_internal.h"
 #include "config/config.h"
+#include "trilha/outbox.h"
 
 typedef struct trilha_cli_sources {
   trilha_config *config; /* whose the sources are; NULL: none was asked for */
@@ -21,6 +22,6 @@ bool trilha_cli_source_serves(const trilha_config_source *source, trilha_text de
 /* The section `sources`; NULL if there is no file, or it has a fault. */
 trilha_config *trilha_cli_load_sources_quietly(const trilha_cli *cli);
 /* The retry_days of the outbox that the command works on, in milliseconds; 0 if it is not registered. */
-int64_t trilha_cli_retry_ms(trilha_cli *cli, const trilha_cli_args *args);
+int64_t trilha_cli_retry_ms(trilha_cli *cli, trilha_outbox_options where);
 
 #endif

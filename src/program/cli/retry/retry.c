@@ -6,6 +6,7 @@
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/outbox/operation.h"
+#include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/retry/targets.h"
@@ -41,20 +42,9 @@ static bool only_counts(const trilha_cli *cli, const trilha_cli_args *args) {
 /* Without an id: the destination's dead heads. */
 static int retry_messages(trilha_cli *cli, const trilha_cli_args *args, const trilha_cli_outbox_address *outbox,
                           const char *destination, const char *id) {
-  const char *reason = trilha_cli_value(args, "reason"), *store_url = cli->store_url;
-  const option_value values[] = {{"schema", outbox->schema},
-                                 {"destination", destination},
-                                 {"reason", reason == NULL ? "backoff ended" : reason}, /* a count stores none */
-                                 {"code", trilha_cli_value(args, "code")},
-                                 {"cause", trilha_cli_value(args, "cause")},
-                                 {"tenant", trilha_cli_value(args, "tenant")},
-                                 {"all", trilha_cli_value(args, "all")},
-                                 {"before", id == NULL ? "9999-01-01T00:00:00Z" : NULL},
-                                 {"allow-old", trilha_cli_value(args, "allow-old")},
-                                 {"yes", trilha_cli_value(args, "yes")},
-                                 {NULL, NULL}};
+  const char *store_url = cli->store_url;
   cli->store_url = outbox->url;
-  const int code = delegate(cli, "outbox", "retry", id, values);
+  const int code = trilha_cli_retry_messages(cli, args, outbox->schema, destination, id);
   cli->store_url = store_url;
   return code;
 }
@@ -88,11 +78,35 @@ static void print_dead_letters(trilha_cli_operation *o) {
                     trilha_cli_result(o, "succeeded"), trilha_cli_result(o, "failed"));
 }
 
+/* No consumer runs. `dlq reprocess` can take its place, but only for pending dead letters. */
+static int leave_to_reprocess(const trilha_cli_operation *o) {
+  const trilha_cli_target *one = o->context;
+  const char *colony = o->call.in.colonia.data;
+  trilha_error error = {0};
+  if (one != NULL && strcmp(one->status, "pendente") != 0) {
+    if (trilha_dead_letter_retry(o->call.log, one->number, o->call.in.user, o->call.in.reason, &error) != TRILHA_OK)
+      return trilha_cli_fail(o->cli, &error);
+    trilha_cli_say(o->cli, "dead letter %lld is pending again", "a dead letter %lld está pendente de novo",
+                   (long long)one->number);
+  }
+  trilha_cli_say(
+      o->cli,
+      "no consumer of %s is running: start it and retry again, or use `trilha dlq reprocess --colony %s "
+      "--exec PROGRAM`",
+      "nenhum consumidor de %s está em execução: inicie-o e repita, ou use `trilha dlq reprocess --colony %s "
+      "--exec PROGRAMA`",
+      colony, colony);
+  if (one == NULL)
+    trilha_cli_hint(o->cli, "for that, first reopen each failed_permanent one with `trilha retry ID --reason TEXT`",
+                    "para isso, reabra antes cada uma em falha definitiva com `trilha retry ID --reason TEXTO`");
+  return TRILHA_EXIT_FAILED;
+}
+
 /* Says what is left to do, and returns the exit status. */
 static int advise_on_dead_letters(const trilha_cli_operation *o) {
   trilha_cli *cli = o->cli;
   const char *colony = o->call.in.colonia.data;
-  const int64_t number = *(const int64_t *)o->context;
+  const trilha_cli_target *one = o->context;
   const trilha_json_value *reason = trilha_json_member(o->result, "reason");
   const long long selected = trilha_cli_result(o, "selected"), succeeded = trilha_cli_result(o, "succeeded"),
                   failed = trilha_cli_result(o, "failed");
@@ -101,9 +115,9 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
   if (trilha_cli_result(o, "more"))
     trilha_cli_hint(cli, "there are more; run the command again, with --all for all of them",
                     "há mais; execute o comando de novo, com --all para todas");
-  if (number != 0 && selected == 0) {
+  if (one != NULL && selected == 0) {
     trilha_cli_say(cli, "dead letter %lld is resolved, or its retry is running",
-                   "a dead letter %lld está resolvida, ou sua repetição está em andamento", (long long)number);
+                   "a dead letter %lld está resolvida, ou sua repetição está em andamento", (long long)one->number);
     return TRILHA_EXIT_FAILED;
   }
   if (o->call.in.dry_run || succeeded == selected) return TRILHA_EXIT_OK;
@@ -111,18 +125,11 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
     trilha_cli_hint(cli, "`trilha dlq list --colony %s` shows the errors",
                     "`trilha dlq list --colony %s` mostra os erros", colony);
   if (succeeded + failed == selected) return TRILHA_EXIT_FAILED;
+  if (trilha_json_is(reason, "no live listener")) return leave_to_reprocess(o);
   if (trilha_json_is(reason, "colony paused"))
     trilha_cli_say(cli, "%s is paused: run `trilha consumers resume --colony %s --reason TEXT`, and retry again",
                    "%s está pausada: execute `trilha consumers resume --colony %s --reason TEXT` e repita", colony,
                    colony);
-  else if (trilha_json_is(reason, "no live listener"))
-    trilha_cli_say(
-        cli,
-        "no consumer of %s is running: start it and retry again. Or reopen each failed_permanent or dismissed dead "
-        "letter with `trilha dlq retry ID --reason TEXT`, and use `trilha dlq reprocess --colony %s --exec PROGRAM`",
-        "nenhum consumidor de %s está em execução: inicie-o e repita. Ou reabra cada dead letter failed_permanent ou "
-        "dispensada com `trilha dlq retry ID --reason TEXTO` e use `trilha dlq reprocess --colony %s --exec PROGRAMA`",
-        colony, colony);
   else
     trilha_cli_say(cli, "the consumer of %s has not finished; `trilha dlq list` shows the result later",
                    "o consumidor de %s não terminou; `trilha dlq list` mostra o resultado depois", colony);
@@ -133,23 +140,23 @@ static void warn_of_dead_letters(trilha_cli_operation *o) {
   o->exit_status = advise_on_dead_letters(o);
 }
 
-/* `number` 0: those of the colony. */
+/* Without `one`: those of the colony. */
 static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *log, const char *colony,
-                              int64_t number) {
+                              trilha_cli_target *one) {
   char id[24];
-  snprintf(id, sizeof id, "%lld", (long long)number);
-  trilha_cli_operation o = {cli, print_dead_letters, .warn = warn_of_dead_letters, .context = &number,
+  if (one != NULL) snprintf(id, sizeof id, "%lld", (long long)one->number);
+  trilha_cli_operation o = {cli, print_dead_letters, .warn = warn_of_dead_letters, .context = one,
                             .call = {.log = log,
                                      .in = {.colonia = trilha_text_of(colony),
-                                            .id = trilha_text_of(number == 0 ? NULL : id),
+                                            .id = trilha_text_of(one == NULL ? NULL : id),
                                             .all = trilha_cli_has(args, "cause")}}};
-  return trilha_cli_operate(&o, args, number == 0 ? "runDeadLetters" : "runDeadLetter");
+  return trilha_cli_operate(&o, args, one == NULL ? "runDeadLetters" : "runDeadLetter");
 }
 
 static int retry_colony(trilha_cli_targets *t, const char *colony) {
   t->cli->keyring = NULL; /* the colony's own consumer opens sealed fields */
   const int code = trilha_cli_open(t->cli, &t->log);
-  return code == TRILHA_EXIT_OK ? retry_dead_letters(t->cli, t->args, t->log, colony, 0) : code;
+  return code == TRILHA_EXIT_OK ? retry_dead_letters(t->cli, t->args, t->log, colony, NULL) : code;
 }
 
 /* --- Kafka records ------------------------------------------------------------------------------------------------ */
@@ -240,10 +247,10 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
     trilha_cli_hint(cli, "`trilha status` shows what has failed", "`trilha status` mostra o que falhou");
     return TRILHA_EXIT_FAILED;
   }
-  const trilha_cli_target *chosen = NULL;
+  trilha_cli_target *chosen = NULL;
   bool ambiguous = false, any_dead = false;
   for (const trilha_cli_target *one = t->first; one != NULL; one = one->next) any_dead |= one->failed;
-  for (const trilha_cli_target *one = t->first; one != NULL; one = one->next) {
+  for (trilha_cli_target *one = t->first; one != NULL; one = one->next) {
     const bool eligible = any_dead ? one->failed : one->in_backoff;
     ambiguous |= strcmp(one->id, t->first->id) != 0 || (eligible && chosen != NULL);
     if (eligible) chosen = one;
@@ -269,7 +276,7 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
         "espera "
         "de um breaker",
         chosen->receiver);
-  return chosen->outbox == NULL ? retry_dead_letters(cli, t->args, t->log, chosen->receiver, chosen->number)
+  return chosen->outbox == NULL ? retry_dead_letters(cli, t->args, t->log, chosen->receiver, chosen)
                                 : retry_messages(cli, t->args, chosen->outbox, chosen->receiver, chosen->id);
 }
 
@@ -286,6 +293,8 @@ static int check_options(trilha_cli *cli, const trilha_cli_args *args, const cha
   if (id != NULL && trilha_cli_has(args, "error")) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "error");
   if (trilha_cli_has(args, "tenant") && (id != NULL || trilha_cli_has(args, "colony")))
     return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "tenant");
+  if (trilha_cli_has(args, "before") && (id != NULL || trilha_cli_has(args, "colony")))
+    return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "before");
   if (!of_kafka && trilha_cli_has(args, "code") && (id != NULL || trilha_cli_has(args, "colony")))
     return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "code");
   if (id == NULL && !trilha_cli_has(args, "colony") && !trilha_cli_has(args, "destination"))
@@ -323,6 +332,7 @@ static const trilha_cli_option retry_options[] = {
     {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"only this colony; without ID, all its open dead letters", "só esta colônia; sem ID, todas as suas dead letters abertas"}},
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE", {"of many messages or Kafka records, those with this error code", "de várias mensagens ou registros do Kafka, os que têm este código de erro"}},
     {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"of a destination's messages, only this tenant's", "das mensagens de um destino, só as deste tenant"}},
+    {"before", 0, TRILHA_CLI_TEXT, false, 0, "TIME", {"of a destination's messages, those from before this time", "das mensagens de um destino, as anteriores a este horário"}},
     {"error", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"of a colony's dead letters, those with this error text", "das dead letters de uma colônia, as que têm este texto de erro"}},
     {"yes", 'y', TRILHA_CLI_FLAG, false, 0, NULL, {"retry many; without it they are only counted", "repetir várias; sem esta opção, só contar"}},
     WHOLE_GROUP,
@@ -334,9 +344,9 @@ const trilha_cli_verb trilha_cli_verb_retry =
   {.name = "retry",
    .summary = {"retry a failed message, a dead letter or a Kafka record", "repetir uma mensagem, uma dead letter ou um registro do Kafka"},
    .explains = {"Runs something that has failed again. ID is a message's or an event's id or short id, a dead letter's number, or a set-aside record as kafka:TOPIC/PARTITION/OFFSET. The log and every source are searched, or without sources the outboxes in the store. If several things match, they are listed and nothing changes.\n"
-                "A dead message is queued for its workers, with its attempts reset. One that waits for its next attempt becomes due now. A dead letter is run by its colony's consumer, also after its last attempt; the command waits up to 30 seconds, and exits with 1 unless it is resolved. A record is read again by its consumer. User and reason are audited. To send a delivered message again, use 'trilha outbox resend'.",
+                "A dead message is queued for its workers, with its attempts reset. One that waits for its next attempt becomes due now. A dead letter is run by its colony's consumer, also after its last attempt; the command waits up to 30 seconds, and exits with 1 unless it is resolved. If no consumer runs, a dead letter that ID names becomes pending, for 'trilha dlq reprocess'. A record is read again by its consumer. User and reason are audited. To send a delivered message again, use 'trilha outbox resend'.",
                 "Executa de novo algo que falhou. ID é o id ou id curto de uma mensagem ou de um evento, o número de uma dead letter, ou um registro posto de lado, como kafka:TÓPICO/PARTIÇÃO/OFFSET. A busca cobre o log e todas as fontes ou, sem fontes, os outboxes do banco. Se há várias correspondências, elas são listadas e nada muda.\n"
-                "Uma mensagem morta volta aos seus workers, com as tentativas zeradas. Uma que espera a próxima tentativa fica pronta agora. Uma dead letter é executada pelo consumidor da sua colônia, mesmo após a última tentativa; o comando espera até 30 segundos, e sai com 1 se ela não for resolvida. Um registro é lido de novo pelo seu consumidor. Usuário e motivo são auditados. Para enviar de novo uma mensagem entregue, use 'trilha outbox resend'."},
+                "Uma mensagem morta volta aos seus workers, com as tentativas zeradas. Uma que espera a próxima tentativa fica pronta agora. Uma dead letter é executada pelo consumidor da sua colônia, mesmo após a última tentativa; o comando espera até 30 segundos, e sai com 1 se ela não for resolvida. Sem consumidor em execução, a dead letter indicada por ID fica pendente, para 'trilha dlq reprocess'. Um registro é lido de novo pelo seu consumidor. Usuário e motivo são auditados. Para enviar de novo uma mensagem entregue, use 'trilha outbox resend'."},
    .operands = "[ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_max = 1,
