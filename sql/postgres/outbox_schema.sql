@@ -127,9 +127,6 @@ CREATE FUNCTION billing.outbox_attempt_add(p_destination smallint, p_aggregate b
     LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_attempt_add(p_destination smallint, p_aggregate bigint, p_head bigint, p_at timestamp with time zone, p_worker text, p_code text, p_text text, p_cause text[]) RETURNS void
     LANGUAGE plpgsql;
-CREATE FUNCTION billing.outbox_attempt_causes(p_message uuid) RETURNS TABLE(destination text, attempt bigint, at timestamp with time zone, worker text, error_code text, error_text text, cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_attempts(p_message uuid, p_destination text DEFAULT NULL::text) RETURNS TABLE(destination text, attempt bigint, at timestamp with time zone, worker text, error_code text, error_text text, cause text, error_class text, error_location text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -213,12 +210,6 @@ CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint, p_by_cause
     SET enable_seqscan TO 'on'
     SET enable_hashjoin TO 'on'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_blocked_causes(p_tenant text, p_limit bigint, p_by_cause boolean) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone, cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_blocked_groups(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone)
-    LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_breaker_forget_lane() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -273,17 +264,6 @@ CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner tex
     SET enable_mergejoin TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_probe_ms bigint, p_ends_expired boolean) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
-CREATE FUNCTION billing.outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_share bigint, p_share_tenants text[], p_shares bigint[], p_ends_expired boolean) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'off'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_claim_probed(p_destination smallint, p_lease_end timestamp with time zone) RETURNS void
     LANGUAGE sql;
 CREATE FUNCTION billing.outbox_claim_room(p_destination smallint, p_max_in_flight bigint, p_throttled boolean) RETURNS bigint
@@ -313,8 +293,6 @@ CREATE FUNCTION billing.outbox_counter_catch_up() RETURNS trigger
     SET enable_seqscan TO 'off'
     SET enable_sort TO 'off'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_crashes_allowed(p_worker text) RETURNS integer
-    LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_debts_follow() RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -486,9 +464,6 @@ CREATE FUNCTION billing.outbox_handler_declare(p_destination text, p_guarantee t
 CREATE FUNCTION billing.outbox_handler_places() RETURNS TABLE(module text, message_type text, handler text, destination text, moving_from text, fault text, fault_age_s bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_handler_places_put(p_places jsonb) RETURNS void
-    LANGUAGE sql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_handlers() RETURNS TABLE(destination text, guarantee text, because text, worker text, declared_at timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -607,9 +582,6 @@ CREATE FUNCTION billing.outbox_jump_rule_set(p_distance bigint, p_announce_ms bi
 CREATE FUNCTION billing.outbox_jump_target(p_highest bigint) RETURNS bigint
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_lane_causes(p_tenant text, p_destination text, p_state text, p_code text, p_before timestamp with time zone, p_limit bigint, p_after bigint, p_cause text) RETURNS TABLE(destination text, tenant_id text, aggregate_type text, aggregate_key text, status text, head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamp with time zone, owner text, error_code text, error_text text, behind bigint, head_at timestamp with time zone, failed_at timestamp with time zone, place bigint, held text, cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_lane_groups(p_tenant text, p_with_plain boolean) RETURNS TABLE(destination smallint, tenant_id text, state "char", attempts integer, due_at timestamp with time zone, failed_at timestamp with time zone, failing_since timestamp with time zone, error_code text, error_text text, lanes bigint)
     LANGUAGE sql STABLE
     SET enable_seqscan TO 'on'
@@ -639,13 +611,6 @@ CREATE FUNCTION billing.outbox_last_purged(p_destination smallint, p_aggregate b
     LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_lease_expired(p_destination smallint, p_aggregate bigint, p_head bigint, p_at timestamp with time zone, p_worker text, p_attempts integer) RETURNS integer
     LANGUAGE plpgsql;
-CREATE FUNCTION billing.outbox_lease_new_lane(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_lease_report(p_destination smallint, p_tenant text, p_aggregate bigint, p_type text, p_key text, p_head bigint, p_token bigint, p_until timestamp with time zone, p_place tid, p_is_free boolean, p_bytes bigint) RETURNS text
     LANGUAGE plpgsql STABLE;
 CREATE FUNCTION billing.outbox_lease_state(p_destination smallint, p_tenant text, p_at timestamp with time zone) RETURNS TABLE(paused boolean, probe_at timestamp with time zone, failing boolean, outage_since timestamp with time zone, tenant_paused boolean, has_breaker boolean, throttled boolean, attended boolean, is_free boolean)
@@ -686,9 +651,6 @@ CREATE FUNCTION billing.outbox_message_get(p_message uuid) RETURNS TABLE(tenant_
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_message_id() RETURNS uuid
     LANGUAGE sql;
-CREATE FUNCTION billing.outbox_message_search(p_low uuid, p_high uuid, p_limit bigint, p_tenant text, p_type text, p_key text, p_message_type text, p_correlation uuid, p_destination text, p_status text, p_from bigint, p_to bigint, p_ids jsonb, p_aggregate bigint, p_after bigint) RETURNS TABLE(message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text, correlation_id uuid, created_at timestamp with time zone, deliveries text)
-    LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_messages(p_low uuid, p_high uuid, p_limit bigint, p_tenant text, p_type text, p_key text, p_message_type text, p_correlation uuid, p_destination text, p_aggregate bigint, p_after bigint, p_status text DEFAULT NULL::text, p_from bigint DEFAULT NULL::bigint, p_to bigint DEFAULT NULL::bigint, p_ids jsonb DEFAULT NULL::jsonb) RETURNS TABLE(message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text, correlation_id uuid, created_at timestamp with time zone, deliveries text)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -720,11 +682,6 @@ CREATE FUNCTION billing.outbox_next_suspect(p_destination text, p_failed_before_
     SET enable_seqscan TO 'off'
     SET enable_sort TO 'off'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_numbering(p_aggregates bigint[]) RETURNS bigint
-    LANGUAGE plpgsql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_occurrence_runs(p_message uuid) RETURNS boolean
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -735,9 +692,6 @@ CREATE FUNCTION billing.outbox_only_refused(p_destination text, p_messages jsonb
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text, p_override boolean) RETURNS void
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text, p_override boolean, p_due timestamp with time zone) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -996,9 +950,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_head_was_refused(smallint, bigint, bigint, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_id_revision(smallint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_head_cause(smallint, bigint, bigint, timestamptz)', '', 'EXECUTE', ''),
-    ('function', 'outbox_attempt_causes(uuid)', 'operator,reader', 'EXECUTE', ''),
-    ('function', 'outbox_blocked_causes(text, bigint, boolean)', 'operator,reader', 'EXECUTE', ''),
-    ('function', 'outbox_lane_causes(text, text, text, text, timestamptz, bigint, bigint, text)', 'operator,reader', 'EXECUTE', ''),
     ('table', 'outbox_backfill', '', 'SELECT', ''),
     ('table', 'outbox_backfill_type', '', 'SELECT', ''),
     ('table', 'outbox_backfill_unrouted', '', 'SELECT', ''),
@@ -1035,7 +986,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_route_wanted', '', 'SELECT', ''),
     ('table', 'outbox_handler_count', '', 'SELECT', ''),
     ('table', 'outbox_route_named', '', 'SELECT', ''),
-    ('table', 'outbox_destination_undeclared', '', 'SELECT', ''),
     ('table', 'outbox_known_as', '', 'SELECT', ''),
     ('table', 'outbox_handler_end_due', '', 'SELECT', ''),
     ('table', 'outbox_retiring', '', 'SELECT', ''),
@@ -1094,10 +1044,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_claim_skip(smallint, text, text, bigint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_lease_state(smallint, text, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_lease_report(smallint, text, bigint, text, text, bigint, bigint, timestamptz, tid, boolean, bigint)', '', 'EXECUTE', ''),
-    ('function', 'outbox_lease_new_lane(text, uuid, text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_saved_lease(text, uuid, text, bigint)', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_claim_lanes(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_claim_lanes(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[], boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, jsonb, bigint)', 'relay', 'EXECUTE', ''),
@@ -1132,8 +1079,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'inbox_keep_lanes(uuid)', '', 'EXECUTE', ''),
     ('table', 'outbox_handler_place', '', 'SELECT', ''),
     ('function', 'outbox_handler_places()', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_handler_places_put(jsonb)', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_waiting_only_at(text, text, text, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_is_served(text)', 'relay', 'EXECUTE', ''),
     ('table', 'outbox_attempt', '', 'SELECT', ''),
     ('table', 'outbox_pause', '', 'SELECT', ''),
@@ -1160,8 +1105,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_lane_groups(text, boolean)', '', 'EXECUTE', ''),
     ('function', 'outbox_backlogs(boolean)', '', 'EXECUTE', ''),
     ('function', 'outbox_outages()', 'relay,operator', 'EXECUTE', ''),
-    ('function', 'outbox_blocked_groups(text, bigint)', 'operator', 'EXECUTE', ''),
-    ('function', 'outbox_tenant_backlogs(text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_tenant_states(text, bigint)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_set_tenant_paused(text, text, boolean, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_hung_workers()', 'operator', 'EXECUTE', ''),
@@ -1283,8 +1226,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_outages()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_hung_workers()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_stalls()', 'reader', 'EXECUTE', ''),
-    ('function', 'outbox_blocked_groups(text, bigint)', 'reader', 'EXECUTE', ''),
-    ('function', 'outbox_tenant_backlogs(text, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_tenant_states(text, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_workers()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_handlers()', 'reader', 'EXECUTE', ''),
@@ -1345,7 +1286,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_jump_target(bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_newest_write()', '', 'EXECUTE', ''),
     ('table', 'outbox_renumbered', 'operator', 'SELECT', ''),
-    ('function', 'outbox_numbering(bigint[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_sent_sequence(smallint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_is_conflict(text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_renumber(smallint, bigint, bigint)', '', 'EXECUTE', ''),
@@ -1406,7 +1346,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_schedules(bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_aggregates_of_key(text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_messages_in_state(text, bigint)', 'operator,reader', 'EXECUTE', ''),
-    ('function', 'outbox_message_search(uuid, uuid, bigint, text, text, text, text, uuid, text, text, bigint, bigint, jsonb, bigint, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_story_messages(jsonb, jsonb)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_story_purged_before()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_story_start(text, text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
@@ -1429,15 +1368,12 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_next_suspect(text, bigint, text, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_suspect(smallint, text, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_suspect_accompanied(text, bigint, bigint)', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_crashes_allowed(text)', '', 'EXECUTE', ''),
-    ('function', 'outbox_suspects_apart(tid[], text)', '', 'EXECUTE', ''),
     ('function', 'outbox_space_crashes(smallint, bigint, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_suspects()', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_audit_write(text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', ''),
     ('function', 'outbox_require_standby()', 'producer,consumer', 'EXECUTE', ''),
     ('function', 'outbox_report_transaction()', 'producer,consumer', 'EXECUTE', ''),
-    ('function', 'outbox_tenant_audit_write(text, text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', ''),
-    ('function', 'outbox_try_lease(text, uuid, text, bigint)', 'producer', 'EXECUTE', '')),
+    ('function', 'outbox_tenant_audit_write(text, text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         false AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'outbox_migration' WHERE n.nspname = 'billing'),
@@ -1755,13 +1691,8 @@ CREATE FUNCTION billing.outbox_suspects() RETURNS TABLE(destination text, messag
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_suspects_apart(p_rows tid[], p_worker text) RETURNS tid[]
-    LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_tenant_backlogs(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
-    LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_tenant_holds(p_destination text) RETURNS jsonb
     LANGUAGE sql STABLE
@@ -1783,11 +1714,6 @@ CREATE FUNCTION billing.outbox_tenants(p_tenant text, p_limit bigint, p_destinat
 CREATE FUNCTION billing.outbox_text_behind(beginning text) RETURNS text
     LANGUAGE plpgsql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean, p_started timestamp with time zone, p_failed_before timestamp with time zone) RETURNS TABLE(tenant_id text, version bigint, state text, failing_since timestamp with time zone, slow boolean, probe_due boolean)
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET jit TO 'off';
 CREATE FUNCTION billing.outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean, p_started timestamp with time zone, p_failed_before timestamp with time zone, p_recovering_from timestamp with time zone, p_failing_from timestamp with time zone) RETURNS TABLE(tenant_id text, version bigint, state text, failing_since timestamp with time zone, slow boolean, probe_due boolean, served_at timestamp with time zone, skipped bigint)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1831,16 +1757,11 @@ CREATE FUNCTION billing.outbox_transition_withdraw(p_destination text, p_message
     SET enable_bitmapscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_try_lease(p_destination text, p_message uuid, p_owner text, p_lease_ms bigint) RETURNS text
-    LANGUAGE plpgsql;
 CREATE FUNCTION billing.outbox_unreconciled(p_destination text, p_messages jsonb, OUT unknown bigint, OUT refused bigint) RETURNS record
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET jit TO 'off';
-CREATE FUNCTION billing.outbox_waiting_only_at(p_type text, p_destination text, p_other text, p_routed boolean) RETURNS TABLE(message_id uuid, total bigint)
-    LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_wake_failed_heads(p_destination text, p_limit bigint) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2320,29 +2241,6 @@ CREATE VIEW billing.outbox_delivered AS
    FROM (billing.outbox_delivery y
      JOIN billing.outbox_message m ON (((m.aggregate_id = y.aggregate_id) AND ((m.aggregate_sequence >= y.sequence_from) AND (m.aggregate_sequence <= y.sequence_to)))))
   WHERE (((m.destinations >> (y.destination)::integer) & (1)::bigint) = 1);
-CREATE TABLE billing.outbox_worker (
-    worker text NOT NULL,
-    destinations text NOT NULL,
-    threads bigint NOT NULL,
-    started_at timestamp with time zone NOT NULL,
-    seen_at timestamp with time zone NOT NULL,
-    expected_by timestamp with time zone NOT NULL,
-    drain_at timestamp with time zone,
-    drain_user text,
-    drain_reason text,
-    holds jsonb DEFAULT '{}'::jsonb NOT NULL,
-    tenant_quota bigint,
-    quota_per_thread boolean,
-    hung_calls jsonb,
-    has_ledger boolean,
-    build text
-)
-WITH (fillfactor='50');
-CREATE VIEW billing.outbox_destination_undeclared AS
- SELECT t.name AS destination_name
-   FROM (billing.outbox_worker w
-     JOIN billing.outbox_destination t ON ((t.name = ANY (string_to_array(w.destinations, ', '::text)))))
-  WHERE (w.build IS NULL);
 CREATE TABLE billing.outbox_lost (
     destination smallint NOT NULL,
     aggregate_id bigint NOT NULL,
@@ -2363,6 +2261,24 @@ CREATE TABLE billing.outbox_service_change (
     CONSTRAINT outbox_service_change_action_known CHECK ((action = ANY (ARRAY['trilha.service-grant.granted'::text, 'trilha.service-grant.revoked'::text]))),
     CONSTRAINT outbox_service_change_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
+CREATE TABLE billing.outbox_worker (
+    worker text NOT NULL,
+    destinations text NOT NULL,
+    threads bigint NOT NULL,
+    started_at timestamp with time zone NOT NULL,
+    seen_at timestamp with time zone NOT NULL,
+    expected_by timestamp with time zone NOT NULL,
+    drain_at timestamp with time zone,
+    drain_user text,
+    drain_reason text,
+    holds jsonb DEFAULT '{}'::jsonb NOT NULL,
+    tenant_quota bigint,
+    quota_per_thread boolean,
+    hung_calls jsonb,
+    has_ledger boolean,
+    build text
+)
+WITH (fillfactor='50');
 CREATE VIEW billing.outbox_destination_unused AS
  SELECT d.destination
    FROM billing.outbox_destination d
@@ -2443,8 +2359,7 @@ CREATE VIEW billing.outbox_handler_end_due AS
              LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move))))
           WHERE ((d.type_pattern = k.type_pattern) AND (COALESCE(m.destination_name, d.name) = k.name) AND (d.role = ANY (ARRAY['listener'::text, 'retired'::text]))))) AND (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_known_as a
-          WHERE ((a.type_pattern = k.type_pattern) AND (a.known_name = k.name) AND (a.known_place = k.place) AND (a.role = ANY (ARRAY['handler'::text, 'listener'::text])))))) AND (NOT (k.name IN ( SELECT u.destination_name
-           FROM billing.outbox_destination_undeclared u))));
+          WHERE ((a.type_pattern = k.type_pattern) AND (a.known_name = k.name) AND (a.known_place = k.place) AND (a.role = ANY (ARRAY['handler'::text, 'listener'::text])))))));
 CREATE TABLE billing.outbox_handler_place (
     module text NOT NULL,
     message_type text NOT NULL,
@@ -2598,9 +2513,7 @@ CREATE VIEW billing.outbox_move_due AS
            FROM billing.outbox_declared older
           WHERE ((older.type_pattern = m.type_pattern) AND (older.role = ANY (ARRAY['handler'::text, 'listener'::text, 'retired'::text])) AND ((older.name = c.destination_name) OR (older.move = m.move)) AND (NOT (EXISTS ( SELECT 1
                    FROM billing.outbox_declared d
-                  WHERE ((d.build = older.build) AND (d.type_pattern = m.type_pattern) AND (d.move = m.move) AND (d.name = m.destination_name))))))))) AND (NOT (c.destination_name IN ( SELECT u.destination_name
-           FROM billing.outbox_destination_undeclared u))) AND (NOT (m.destination_name IN ( SELECT u.destination_name
-           FROM billing.outbox_destination_undeclared u))) AND (NOT (EXISTS ( SELECT 1
+                  WHERE ((d.build = older.build) AND (d.type_pattern = m.type_pattern) AND (d.move = m.move) AND (d.name = m.destination_name))))))))) AND (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_pause p
           WHERE (p.destination = former.destination)))) AND (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_backfill k
@@ -2639,8 +2552,7 @@ CREATE VIEW billing.outbox_move_obstacle AS
      JOIN billing.outbox_build b ON ((b.build = d.build)))
      JOIN billing.outbox_move_current c ON (((c.type_pattern = m.type_pattern) AND (c.move = m.move) AND (c.step = (m.step - 1)))))
      LEFT JOIN billing.outbox_destination former ON ((former.name = c.destination_name)))
-  WHERE ((m.since IS NULL) AND (NOT (c.destination_name IN ( SELECT u.destination_name
-           FROM billing.outbox_destination_undeclared u))));
+  WHERE (m.since IS NULL);
 ALTER TABLE billing.outbox_operation ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME billing.outbox_operation_id_seq
     START WITH 1
@@ -2843,10 +2755,9 @@ CREATE VIEW billing.outbox_route_due AS
              LEFT JOIN billing.outbox_move m ON (((m.type_pattern = d.type_pattern) AND (m.move = d.move) AND (m.since IS NOT NULL))))
           WHERE (((d.role = ANY (ARRAY['retired'::text, 'owner'::text])) AND (d.label IS NULL)) OR ((d.role = 'handler'::text) AND (d.move IS NOT NULL)))) asked
      JOIN billing.outbox_route_named r ON (((r.destination_name = asked.destination_name) AND (asked.every_type OR (r.type_pattern = asked.type_pattern)))))
-  WHERE ((NOT (EXISTS ( SELECT 1
+  WHERE (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_route_wanted w
-          WHERE ((w.type_pattern = r.type_pattern) AND (w.destination_name = r.destination_name))))) AND (NOT (r.destination_name IN ( SELECT u.destination_name
-           FROM billing.outbox_destination_undeclared u))));
+          WHERE ((w.type_pattern = r.type_pattern) AND (w.destination_name = r.destination_name)))));
 CREATE VIEW billing.outbox_route_missing AS
  SELECT w.build,
     w.type_pattern,
@@ -2878,8 +2789,7 @@ CREATE VIEW billing.outbox_route_surplus AS
            FROM billing.outbox_route_wanted w
           WHERE ((w.type_pattern = r.type_pattern) AND (w.destination_name = r.destination_name))))) AND (NOT (EXISTS ( SELECT 1
            FROM billing.outbox_move n
-          WHERE ((n.type_pattern = r.type_pattern) AND (n.destination_name = r.destination_name) AND (n.since IS NULL))))) AND (NOT (r.destination_name IN ( SELECT u.destination_name
-           FROM billing.outbox_destination_undeclared u))));
+          WHERE ((n.type_pattern = r.type_pattern) AND (n.destination_name = r.destination_name) AND (n.since IS NULL))))));
 CREATE TABLE billing.outbox_routing (
     lowest text NOT NULL COLLATE pg_catalog."C",
     destinations bigint,

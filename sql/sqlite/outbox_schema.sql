@@ -607,12 +607,6 @@ CREATE VIEW billing_outbox_destination_name AS
 SELECT f.destination, f.name, f.retired_us AS until_us FROM billing_outbox_former_destination f
 UNION ALL SELECT d.destination, d.name, 9223372036854775807 FROM billing_outbox_destination d;
 
-CREATE VIEW billing_outbox_destination_undeclared AS
-SELECT t.name AS destination_name
-FROM billing_outbox_worker w
-JOIN billing_outbox_destination t ON instr(', ' || w.destinations || ', ', ', ' || t.name || ', ') > 0
-WHERE w.build IS NULL;
-
 CREATE VIEW billing_outbox_destination_unused AS
 SELECT d.destination FROM billing_outbox_destination d
 WHERE NOT EXISTS (SELECT 1 FROM billing_outbox_route r WHERE r.destination = d.destination)
@@ -892,8 +886,7 @@ WHERE k.ended_us IS NULL
         SELECT 1
         FROM billing_outbox_known_as a
         WHERE a.type_pattern = k.type_pattern AND a.known_name = k.name AND a.known_place = k.place
-            AND a.role IN ('handler', 'listener'))
-    AND k.name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u);
+            AND a.role IN ('handler', 'listener'));
 
 CREATE TABLE billing_outbox_handler_place (
     module       TEXT NOT NULL,
@@ -998,22 +991,6 @@ CREATE INDEX billing_outbox_lane_due ON billing_outbox_lane (destination, tenant
 CREATE INDEX billing_outbox_lane_leased ON billing_outbox_lane (destination, tenant_id) WHERE state = 'L';
 
 CREATE INDEX billing_outbox_lane_soonest ON billing_outbox_lane (destination, due_us) WHERE state <> 'X';
-
-CREATE TRIGGER billing_outbox_lane_dispatch_held BEFORE UPDATE OF lease_token ON billing_outbox_lane
-WHEN NEW.state = 'L'
-    AND ((SELECT s.dispatch_held FROM billing_outbox_state s WHERE s.id = 1)
-        OR NEW.destination IN (SELECT p.destination FROM billing_outbox_pause p)
-        OR NEW.destination IN (SELECT h.destination FROM billing_outbox_backfill_held h)) BEGIN
-    SELECT RAISE(ABORT,
-        'DISPATCH_HELD: dispatch is held for a restore; start this worker again after `trilha restore finish`')
-    FROM billing_outbox_state s
-    WHERE s.dispatch_held;
-    SELECT RAISE(ABORT, 'DESTINATION_PAUSED: the destination is getting stored messages; start this worker again later')
-    FROM billing_outbox_backfill_held h
-    WHERE h.destination = NEW.destination;
-    SELECT RAISE(ABORT,
-        'DESTINATION_PAUSED: the destination is paused; start this worker again after `trilha outbox resume`');
-END;
 
 CREATE TRIGGER billing_outbox_lane_hides_error_text AFTER UPDATE OF error_text ON billing_outbox_lane
 WHEN NEW.error_text IS NOT NULL AND NEW.error_text <> coalesce((SELECT printf(c.cause, CAST(substr(NEW.error_text, c.number_at) AS INTEGER)) FROM billing_outbox_public_cause c
@@ -1244,8 +1221,6 @@ WHERE m.since_us IS NULL
                 FROM billing_outbox_declared d
                 WHERE d.build = older.build AND d.type_pattern = m.type_pattern AND d.move = m.move
                     AND d.name = m.destination_name))
-    AND c.destination_name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u)
-    AND m.destination_name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u)
     AND NOT EXISTS (SELECT 1 FROM billing_outbox_pause p WHERE p.destination = former.destination)
     AND NOT EXISTS (
         SELECT 1 FROM billing_outbox_backfill k WHERE k.destination_name = c.destination_name AND k.state <> 'ended')
@@ -1282,8 +1257,7 @@ JOIN billing_outbox_declared d ON d.type_pattern = m.type_pattern AND d.move = m
 JOIN billing_outbox_build b ON b.build = d.build
 JOIN billing_outbox_move_current c ON c.type_pattern = m.type_pattern AND c.move = m.move AND c.step = m.step - 1
 LEFT JOIN billing_outbox_destination former ON former.name = c.destination_name
-WHERE m.since_us IS NULL
-    AND c.destination_name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u);
+WHERE m.since_us IS NULL;
 
 CREATE TABLE billing_outbox_operation (
     id                 INTEGER NOT NULL PRIMARY KEY,
@@ -1696,8 +1670,7 @@ JOIN billing_outbox_route_named r
 WHERE NOT EXISTS (
         SELECT 1
         FROM billing_outbox_route_wanted w
-        WHERE w.type_pattern = r.type_pattern AND w.destination_name = r.destination_name)
-    AND r.destination_name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u);
+        WHERE w.type_pattern = r.type_pattern AND w.destination_name = r.destination_name);
 
 CREATE TABLE billing_outbox_route_history (
     type_pattern     TEXT NOT NULL,
@@ -1781,8 +1754,7 @@ WHERE NOT b.changes_routes AND (d.role IN ('retired', 'owner') OR (d.role = 'han
     AND NOT EXISTS (
         SELECT 1
         FROM billing_outbox_move n
-        WHERE n.type_pattern = r.type_pattern AND n.destination_name = r.destination_name AND n.since_us IS NULL)
-    AND r.destination_name NOT IN (SELECT u.destination_name FROM billing_outbox_destination_undeclared u);
+        WHERE n.type_pattern = r.type_pattern AND n.destination_name = r.destination_name AND n.since_us IS NULL);
 
 CREATE VIEW billing_outbox_route_wanted AS
 SELECT d.build, d.type_pattern, d.destination_name

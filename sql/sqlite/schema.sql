@@ -16,10 +16,6 @@ CREATE TABLE core_archive_claim (
 
 CREATE INDEX core_archive_claim_confirmed_idx ON core_archive_claim (confirmed);
 
-CREATE TABLE core_archive_clearance (
-    id INTEGER PRIMARY KEY CONSTRAINT core_archive_clearance_single CHECK (id = 1)
-) STRICT;
-
 CREATE TABLE core_archive_fingerprint (
     last_sequence INTEGER NOT NULL REFERENCES core_archive_part ON DELETE CASCADE,
     first_bucket  INTEGER NOT NULL,
@@ -530,10 +526,6 @@ CREATE TRIGGER core_event_type_version_updated AFTER UPDATE ON core_event_type_v
 BEGIN
     UPDATE core_registry_revision SET applied = '' WHERE applied <> '';
 END;
-
-CREATE TABLE core_expiry_clearance (
-    id INTEGER PRIMARY KEY CONSTRAINT core_expiry_clearance_single CHECK (id = 1)
-) STRICT;
 
 CREATE TABLE core_fencing (
     id    INTEGER PRIMARY KEY CONSTRAINT core_fencing_one_row CHECK (id = 1),

@@ -109,16 +109,5 @@ def test_a_discard_of_ten_times_the_lanes_reads_about_ten_times_as_much_of_their
         assert costs[1] <= 12 * costs[0]
 
 
-@on_postgresql
-def test_the_claim_of_an_older_worker_does_not_scan_lanes_that_were_analysed_while_empty() -> None:
-    with Scene() as scene:
-        app = scene.app
-        app.install()
-        app.sql("ANALYZE {p}outbox_lane")
-        claim = "{p}outbox_claim_lanes(0::smallint, 'w', '', 1, NULL, 1000, '{}', '{}', '{}', NULL, now(), NULL, 1, '{}', '{}', false)"
-        scans = app.sql(f"DO $$ BEGIN PERFORM FROM {claim}; END $$", "SELECT pg_stat_get_xact_numscans('{p}outbox_lane'::regclass)")
-        assert scans == [("0",)], scans
-
-
 if __name__ == "__main__":
     tap.run(globals())

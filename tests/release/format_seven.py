@@ -1,6 +1,5 @@
 # release: the data that 0.7.0 added: the causes of failures, erasures of mentions, handlers' places, and the times of Kafka's anchors.
 """populate() follows format_six.populate(). It made the fixtures with 0.7.0."""
-import json
 import shutil
 
 from release import scenario
@@ -28,7 +27,8 @@ def populate_causes(site):
         scenario.publish(site, event("parcel.inspected", f"{name} in the log") | {"payload": {"name": name}})
     process = site.start("inspecting", site.write("inspect.js", APPLICATION), str(site.package), program=shutil.which("node"))
     queries = ["SELECT * FROM {shipping}outbox_attempt WHERE cause IS NOT NULL", "SELECT * FROM {core}dead_letter_cause"]
-    wait_until(lambda: process.poll() is not None or all(len(rows) == len(BUGS) for rows in site.queries(queries)), "every failure has its cause")
+    wait_until(lambda: process.poll() is not None or all(len(rows) == len(BUGS) for rows in site.queries(queries)), "every failure has its cause",
+               pause_s=0.2)
     assert process.poll() is None, site.read("inspecting.err")
     process.kill()
     process.wait()
@@ -44,8 +44,7 @@ def populate_mention(site):
 def populate(site):
     populate_causes(site)
     populate_mention(site)
-    site.execute(f"SELECT {{shipping}}outbox_handler_places_put('{json.dumps([list(PLACE.values())])}')" if site.postgres else
-                 f"INSERT INTO {{shipping}}outbox_handler_place ({', '.join(PLACE)}) VALUES ({', '.join(map(repr, PLACE.values()))})")
+    site.execute(f"INSERT INTO {{shipping}}outbox_handler_place ({', '.join(PLACE)}) VALUES ({', '.join(map(repr, PLACE.values()))})")
 
 
 def causes(groups):

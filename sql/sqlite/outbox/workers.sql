@@ -114,7 +114,6 @@ SELECT CASE
         FROM {{p}}outbox_build b
         WHERE coalesce(b.starts_us, 0) <= ?3 AND NOT EXISTS (
             SELECT 1 FROM {{p}}outbox_worker w WHERE w.build = b.build AND (NOT ?2 OR w.expected_us > ?3))) THEN 1
-    WHEN EXISTS (SELECT 1 FROM {{p}}outbox_worker w WHERE ?2 AND w.build IS NULL AND w.expected_us <= ?3) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_move_due) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_route_due) THEN 1
     WHEN EXISTS (SELECT 1 FROM {{p}}outbox_retiring) AND EXISTS (SELECT 1 FROM {{p}}outbox_handler_end_due) THEN 1

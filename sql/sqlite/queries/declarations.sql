@@ -189,9 +189,6 @@ DELETE FROM {{p}}outbox_route_history WHERE type_pattern = char(1);
 
 -- name: follow_builds
 -- Under the write lock, on the same tables.
-UPDATE {{p}}outbox_worker
-SET build = ''
-WHERE ?1 AND build IS NULL AND expected_us <= ?20;
 INSERT INTO {{p}}outbox_ended_listener (type_pattern, destination_name, build, place, lineage, move, label, ended_us)
 SELECT r.type_pattern, r.destination_name, r.build, r.place, r.lineage, r.move, r.label,
     min(b.ended_us, coalesce(k.ended_us, ?20))

@@ -94,6 +94,9 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20270104220000_retry_reason.sql',
     '../../../sql/postgres/migrations/20270104230000_routines.sql',
     '../../../sql/postgres/migrations/20270104235959_needs_0_7_0.sql',
+    '../../../sql/postgres/migrations/20270109230000_routines.sql',
+    '../../../sql/postgres/migrations/20270109231000_drop_replaced.sql',
+    '../../../sql/postgres/migrations/20270109235959_needs_0_8_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -198,6 +201,10 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20270104230000_outbox_routines.sql',
     '../../../sql/postgres/outbox/20270104231000_outbox_drop_old_relay.sql',
     '../../../sql/postgres/outbox/20270104235959_needs_0_7_0.sql',
+    '../../../sql/postgres/outbox/20270109120000_outbox_known_workers.sql',
+    '../../../sql/postgres/outbox/20270109230000_outbox_routines.sql',
+    '../../../sql/postgres/outbox/20270109231000_outbox_drop_replaced.sql',
+    '../../../sql/postgres/outbox/20270109235959_needs_0_8_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -81,6 +81,8 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20270104200000_rewinds.sql',
     '../../../sql/sqlite/migrations/20270104220000_retry_reason.sql',
     '../../../sql/sqlite/migrations/20270104235959_needs_0_7_0.sql',
+    '../../../sql/sqlite/migrations/20270109120000_drop_clearances.sql',
+    '../../../sql/sqlite/migrations/20270109235959_needs_0_8_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -162,6 +164,9 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20270104196000_outbox_retry_window.sql',
     '../../../sql/sqlite/outbox/20270104200000_outbox_schedules.sql',
     '../../../sql/sqlite/outbox/20270104235959_needs_0_7_0.sql',
+    '../../../sql/sqlite/outbox/20270109120000_outbox_known_workers.sql',
+    '../../../sql/sqlite/outbox/20270109121000_outbox_drop_claim_guard.sql',
+    '../../../sql/sqlite/outbox/20270109235959_needs_0_8_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -572,7 +572,7 @@ static void another_application_may_have_a_class_of_the_same_name(void **state) 
   world w = begin(state);
   const trilha_declaration *other = BUILD(ITEM(HANDLER, "b", "A.on", ));
   const trilha_handler_declaration served = {
-      .destination = TRILHA_TEXT("b"), .guarantee = TRILHA_TEXT("durable"), .worker = TRILHA_TEXT("of 0.7.0")};
+      .destination = TRILHA_TEXT("b"), .guarantee = TRILHA_TEXT("durable"), .worker = TRILHA_TEXT("undeclared")};
   start(&w, "1", BUILD(ITEM(HANDLER, "a", "A.on", )));
   CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("b"), &err));
   assert_true(refuses(&w, other, "HANDLER_RENAMED", "another application"));
@@ -587,7 +587,7 @@ static void two_readers_of_an_outbox_may_have_the_same_listener(void **state) {
   world w = begin(state);
   const trilha_declaration *other = BUILD(ITEM(LISTENER, "b", "Index", ));
   const trilha_handler_declaration served = {
-      .destination = TRILHA_TEXT("b"), .guarantee = TRILHA_TEXT("durable"), .worker = TRILHA_TEXT("of 0.7.0")};
+      .destination = TRILHA_TEXT("b"), .guarantee = TRILHA_TEXT("durable"), .worker = TRILHA_TEXT("undeclared")};
   CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("a"), &err));
   CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("b"), &err));
   start(&w, "1", BUILD(ITEM(LISTENER, "a", "Index", ), ITEM(LISTENER, "a", "Mail", )));

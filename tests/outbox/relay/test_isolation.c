@@ -73,7 +73,7 @@ static void a_correction_a_discard_and_a_purge_abort_no_transaction(void **state
   trilha_producer_run(&admin,
                       "SELECT {p}outbox_correct(message_id, 1, '{}', '[]', 'ana', 'wrong') FROM {p}outbox_message");
   trilha_producer_run(&admin,
-                      "SELECT {p}outbox_operate(message_id, 'everything', true, 'ana', 'cancelled', NULL, true) "
+                      "SELECT {p}outbox_operate(message_id, 'everything', true, 'ana', 'cancelled', NULL, true, NULL) "
                       "FROM {p}outbox_message");
   assert_int_equal(
       trilha_producer_count(&admin, "SELECT purged FROM {p}outbox_purge_messages(0, 0, 0, 10, false, 'ana', 'old')"),

@@ -119,9 +119,10 @@ static void B19_a_session_that_was_ended_is_followed_by_one_that_listens(void **
 
 static void whatever_an_operator_does_to_let_a_lane_go_on_gives_a_hint(void **state) {
   static const char *const repairs[] = {
-      "SELECT {p}outbox_operate(message_id, 'everything', false, 'ana', 'de novo', NULL, false) FROM {p}outbox_message",
+      "SELECT {p}outbox_operate(message_id, 'everything', false, 'ana', 'de novo', NULL, false, NULL) FROM "
+      "{p}outbox_message",
       "SELECT {p}outbox_correct(message_id, 1, '{}', '[]', 'ana', 'valor') FROM {p}outbox_message",
-      "SELECT {p}outbox_operate(message_id, 'everything', true, 'ana', 'fim', NULL, true) FROM {p}outbox_message",
+      "SELECT {p}outbox_operate(message_id, 'everything', true, 'ana', 'fim', NULL, true, NULL) FROM {p}outbox_message",
       "SELECT {p}outbox_path_take('velho.*', false, 'ana', 'parado')"};
   trilha_producer p = trilha_producer_open(*state, true);
   wake_ups *store = listener(&p);

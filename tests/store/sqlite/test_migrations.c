@@ -117,7 +117,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
   fixture_migrate(f);
   fixture_run(f->path,
               "DROP VIEW core_archive_horizon; DROP VIEW core_archive_awaited; DROP VIEW core_dead_letter_purgeable;"
-              "DROP TABLE core_archive_fingerprint; DROP TABLE core_expiry_clearance;"
+              "DROP TABLE core_archive_fingerprint;"
               "DROP INDEX core_dead_letter_queue_resolved_idx; DROP VIEW core_audit_write;"
               "DROP VIEW core_tenant_audit_write; DROP TABLE core_audit_tenant;"
               "DROP TABLE core_audit_log; DROP TABLE core_fencing; DROP TABLE core_colony_schema; DROP TABLE "
@@ -142,7 +142,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_kafka_forward_hold; DROP TABLE core_console_login; DROP TABLE core_service_instance;"
               "DROP TRIGGER core_dead_letter_queue_resolve_erased; DROP TRIGGER core_dead_letter_queue_insert_erased;"
               "DROP VIEW core_event_position; DROP TABLE core_archived_event; DROP TABLE core_archive_part;"
-              "DROP TABLE core_archive_clearance; DROP VIEW core_log_attachment;"
+              "DROP VIEW core_log_attachment;"
               "DROP TABLE core_archive_claim; DROP TABLE core_copy_detached;"
               "ALTER TABLE core_event_log DROP COLUMN sealed;"
               "DELETE FROM core_trilha_migration WHERE name > '20261130010200'",

@@ -316,17 +316,6 @@ BEGIN
 END
 $$;
 
--- The same without a reason.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text,
-    p_sequence bigint, p_failures bigint, p_ms bigint) RETURNS boolean
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    RETURN core.lease_set_retry(p_colonia, p_grupo, p_token, p_tipo, p_sequence, p_failures, p_ms, NULL, NULL, NULL,
-        NULL);
-END
-$$;
-
 -- Asks each live consumer of a colony to reprocess its dead letters. `listening` is false if there is none.
 CREATE OR REPLACE FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$

@@ -206,8 +206,7 @@ END
 $$;
 
 -- The statements that give a new core.event_log what the present one has. They are read before the rename, and so name
--- the new table. Stage 7 moves a statistics object that only the archiver of release 0.7.0 creates (replaced in:
--- 0.8.0). That archiver fails if it stays on the first partition.
+-- the new table.
 CREATE OR REPLACE FUNCTION core.partition_parent_statements() RETURNS text[]
     LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
     WITH log AS (
@@ -274,13 +273,7 @@ CREATE OR REPLACE FUNCTION core.partition_parent_statements() RETURNS text[]
             JOIN pg_publication p ON p.oid = r.prpubid
             WHERE r.prrelid = l.oid
             UNION ALL
-            SELECT 7,
-                format('DROP STATISTICS core.%I; %s; ALTER STATISTICS core.%1$I SET STATISTICS 0', x.stxname,
-                    pg_get_statisticsobjdef(x.oid))
-            FROM pg_statistic_ext x
-            WHERE x.stxrelid = l.oid AND x.stxname = 'event_log_older_readers'
-            UNION ALL
-            SELECT 8, format('COMMENT ON TABLE core.event_log IS %L', obj_description(l.oid, 'pg_class'))) s
+            SELECT 7, format('COMMENT ON TABLE core.event_log IS %L', obj_description(l.oid, 'pg_class'))) s
             (stage, statement)
 $$;
 

@@ -421,21 +421,3 @@ BEGIN
         SELECT NULL::text, NULL::bigint, NULL::text, NULL::timestamptz, NULL::boolean, NULL::boolean, begun, in_vain;
 END
 $$;
-
--- The same for the workers of 0.7.0, with both kinds in one order.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean,
-    p_started timestamptz, p_failed_before timestamptz)
-    RETURNS TABLE (tenant_id text, version bigint, state text, failing_since timestamptz, slow boolean,
-        probe_due boolean)
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan
-    SET jit = off AS $$
-BEGIN
-    RETURN QUERY
-        SELECT t.tenant_id, t.version, t.state, t.failing_since, t.slow, t.probe_due
-        FROM {{p}}outbox_throttled_tenants(p_destination, p_limit, p_with_slow, p_started, p_failed_before, NULL,
-            NULL) t
-        WHERE t.tenant_id IS NOT NULL
-        ORDER BY t.served_at;
-END
-$$;

@@ -1,14 +1,5 @@
 -- Blocked lanes, by cause.
 
--- The name under which 0.7.0 calls outbox_attempts.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_attempt_causes(p_message uuid)
-    RETURNS TABLE (destination text, attempt bigint, at timestamptz, worker text, error_code text, error_text text,
-        cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT a.* FROM {{p}}outbox_attempts(p_message) a
-$$;
-
 -- A message's failed attempts with their causes, oldest first; with p_destination, only those there.
 -- One row of NULLs if it has none; no row if there is no such message.
 -- No locks. Index: the unique one on message_id, then outbox_attempt_pkey.
@@ -178,27 +169,6 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint, p_
     LIMIT p_limit
 $$;
 
--- The name under which 0.7.0 calls outbox_blocked with p_by_cause.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_causes(p_tenant text, p_limit bigint, p_by_cause boolean)
-    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
-        tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz,
-        cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT g.* FROM {{p}}outbox_blocked(p_tenant, p_limit, p_by_cause) g
-$$;
-
--- The name under which 0.7.0 calls outbox_blocked without p_by_cause.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit bigint)
-    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text,
-        tenants bigint, tenant_id text, message_type text, failing_since timestamptz, next_at timestamptz)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT g.destination, g.state, g.code, g.lanes, g.since, g.error_text, g.tenants, g.tenant_id, g.message_type,
-        g.failing_since, g.next_at
-    FROM {{p}}outbox_blocked(p_tenant, p_limit) g
-$$;
-
 -- The cause of a lane: that of the attempt which gave the lane its error code. An expired lease leaves that code as it
 -- is. It has no settings, so that the planner inlines it. The caller has set the search path. No locks.
 -- Index: outbox_attempt_pkey.
@@ -230,19 +200,6 @@ BEGIN
     END IF;
     RETURN NEW;
 END
-$$;
-
--- The name under which 0.7.0 calls outbox_lanes.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_lane_causes(p_tenant text, p_destination text, p_state text, p_code text,
-    p_before timestamptz, p_limit bigint, p_after bigint, p_cause text)
-    RETURNS TABLE (destination text, tenant_id text, aggregate_type text, aggregate_key text, status text,
-        head_sequence bigint, message_id uuid, message_type text, attempts bigint, due_at timestamptz, owner text,
-        error_code text, error_text text, behind bigint, head_at timestamptz, failed_at timestamptz, place bigint,
-        held text, cause text, error_class text, error_location text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT l.*
-    FROM {{p}}outbox_lanes(p_tenant, p_destination, p_state, p_code, p_before, p_limit, p_after, p_cause) l
 $$;
 
 -- The lanes, with those that differ only in their aggregates and times merged into one row, which has the earliest of

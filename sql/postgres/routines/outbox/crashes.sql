@@ -124,20 +124,6 @@ BEGIN
 END
 $$;
 
--- The most expired leases that a lane may have for this worker to claim it now. A lane with two or more runs beside no
--- other that has any. The caller has set the search path. No locks.
--- Index: outbox_lane_leased.
--- Only a claim of 0.7.0 that began before the migration still calls it.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_crashes_allowed(p_worker text) RETURNS integer LANGUAGE plpgsql AS $$
-BEGIN
-    RETURN (
-        SELECT CASE coalesce(max(l.expired_leases), 0) WHEN 0 THEN 2147483647 WHEN 1 THEN 1 ELSE 0 END
-        FROM {{p}}outbox_lane l
-        WHERE l.state = 'L' AND l.lease_owner = p_worker AND l.due_at > clock_timestamp());
-END
-$$;
-
 -- Ends a destination's expired leases, and returns how many they were. Their owners may be alive, so those keep their
 -- other leases and their heartbeats.
 -- Locks: the breaker's row, then lanes, skipping locked ones. A late owner that settles locks in the same order.
@@ -339,31 +325,4 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_suspects()
         ORDER BY h.aggregate_sequence
         LIMIT 1) m
     ORDER BY l.expired_leases DESC, l.aggregate_id
-$$;
-
--- Of the lanes that a claim has locked, those that the worker may lease together, by the rule of
--- outbox_crashes_allowed. Earlier ones win. The caller has set the search path. No further locks. Reads the lanes by
--- their addresses. Only a claim of 0.7.0 that began before the migration still calls it.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_suspects_apart(p_rows tid[], p_worker text) RETURNS tid[] LANGUAGE plpgsql AS $$
-DECLARE
-    kept tid[] := '{}';
-    row_at tid;
-    crashes integer;
-    allowed integer;
-BEGIN
-    FOREACH row_at IN ARRAY p_rows LOOP
-        SELECT CASE WHEN l.attempts > 0 THEN l.expired_leases END
-        INTO crashes
-        FROM {{p}}outbox_lane l
-        WHERE l.ctid = row_at;
-        IF crashes > 0 THEN
-            allowed := coalesce(allowed, {{p}}outbox_crashes_allowed(p_worker));
-            CONTINUE WHEN crashes > allowed;
-            allowed := CASE crashes WHEN 1 THEN 1 ELSE 0 END;
-        END IF;
-        kept := kept || row_at;
-    END LOOP;
-    RETURN kept;
-END
 $$;

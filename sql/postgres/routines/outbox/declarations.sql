@@ -302,9 +302,6 @@ BEGIN
         EXCEPTION WHEN lock_not_available THEN RETURN;
         END;
     END IF;
-    UPDATE {{p}}outbox_worker w
-    SET build = ''
-    WHERE p_steady AND w.build IS NULL AND w.expected_by <= statement_timestamp();
     WITH gone AS (
         DELETE FROM {{p}}outbox_build b
         WHERE b.build IN (SELECT {{p}}outbox_builds_gone(p_steady))
@@ -390,7 +387,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_handler_declare(p_destination text, p_gua
     WHERE (h.guarantee, h.because) IS DISTINCT FROM (excluded.guarantee, excluded.because)
 $$;
 
--- Lists where the handlers of .NET modules ran last.
+-- Lists where the handlers of .NET modules ran last under release 0.7.0, whose unfinished moves a relay completes.
 -- No locks. Reads one row for each handler and message type.
 CREATE OR REPLACE FUNCTION {{p}}outbox_handler_places()
     RETURNS TABLE (module text, message_type text, handler text, destination text, moving_from text, fault text,
@@ -399,27 +396,6 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_handler_places()
     SELECT h.module, h.message_type, h.handler, h.destination, h.moving_from, h.fault,
         extract(epoch FROM now() - h.fault_at)::bigint
     FROM {{p}}outbox_handler_place h
-$$;
-
--- Records where handlers of .NET modules run.
--- p_places is an array of [module, message type, handler, destination, moving_from, fault]. One without a destination
--- removes its row. Of replicas that start together, only the first changes a row.
--- Locks the rows that it changes. Index: outbox_handler_place_pkey.
-CREATE OR REPLACE FUNCTION {{p}}outbox_handler_places_put(p_places jsonb) RETURNS void
-    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    DELETE FROM {{p}}outbox_handler_place h
-    USING jsonb_array_elements(p_places) e
-    WHERE e ->> 3 IS NULL AND (h.module, h.message_type, h.handler) = (e ->> 0, e ->> 1, e ->> 2);
-    INSERT INTO {{p}}outbox_handler_place AS h
-        (module, message_type, handler, destination, moving_from, fault, fault_at)
-    SELECT e ->> 0, e ->> 1, e ->> 2, e ->> 3, e ->> 4, e ->> 5, CASE WHEN e ->> 5 IS NOT NULL THEN now() END
-    FROM jsonb_array_elements(p_places) e
-    WHERE e ->> 3 IS NOT NULL
-    ORDER BY 1, 2, 3
-    ON CONFLICT (module, message_type, handler) DO UPDATE
-    SET destination = excluded.destination, moving_from = excluded.moving_from,
-        fault = coalesce(excluded.fault, h.fault), fault_at = coalesce(excluded.fault_at, h.fault_at)
-    WHERE (h.destination, h.moving_from) <> (excluded.destination, excluded.moving_from)
 $$;
 
 -- Every destination; guarantee NULL: no relay has served it yet.
@@ -441,31 +417,6 @@ BEGIN
 END
 $$;
 
--- Lists the first 100 messages of a type that wait at one destination and not at another, with their total.
--- p_routed chooses those that the other destination has finished, or else those that were never routed to it.
--- No locks. Reads the destination's lanes and their waiting messages, by the primary keys.
-CREATE OR REPLACE FUNCTION {{p}}outbox_waiting_only_at(p_type text, p_destination text, p_other text, p_routed boolean)
-    RETURNS TABLE (message_id uuid, total bigint)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT m.message_id, count(*) OVER ()
-    FROM {{p}}outbox_destination d
-    JOIN {{p}}outbox_lane l ON l.destination = d.destination
-    JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
-        AND m.aggregate_sequence >= l.head_sequence
-        AND (m.destinations >> d.destination) & 1 = 1
-    LEFT JOIN {{p}}outbox_destination o ON o.name = p_other AND (m.destinations >> o.destination) & 1 = 1
-    WHERE d.name = p_destination
-        AND m.message_type = p_type
-        AND (o.name IS NOT NULL) = p_routed
-        AND NOT EXISTS (
-            SELECT FROM {{p}}outbox_lane x
-            WHERE x.destination = o.destination
-                AND x.aggregate_id = m.aggregate_id
-                AND x.head_sequence <= m.aggregate_sequence)
-    ORDER BY m.message_id
-    LIMIT 100
-$$;
-
 -- Part of a heartbeat: records the worker's build. Returns 2 if that build must be declared again, 1 if
 -- outbox_follow_builds has work, and otherwise 0. Writes only at a worker's first heartbeat.
 CREATE OR REPLACE FUNCTION {{p}}outbox_worker_build(p_worker text, p_build text, p_steady boolean) RETURNS bigint
@@ -481,12 +432,7 @@ BEGIN
         WHERE b.build = p_build;
     END IF;
     IF p_build <> '' AND NOT EXISTS (SELECT FROM {{p}}outbox_build b WHERE b.build = p_build) THEN RETURN 2; END IF;
-    IF EXISTS (SELECT FROM {{p}}outbox_builds_gone(p_steady)) OR EXISTS (
-            SELECT
-            FROM {{p}}outbox_worker w
-            WHERE p_steady AND w.build IS NULL AND w.expected_by <= statement_timestamp()) THEN
-        RETURN 1;
-    END IF;
+    IF EXISTS (SELECT FROM {{p}}outbox_builds_gone(p_steady)) THEN RETURN 1; END IF;
     -- The small tests first: a session plans the large views only during a deployment.
     IF EXISTS (SELECT FROM {{p}}outbox_move m WHERE m.since IS NULL) THEN
         IF EXISTS (SELECT FROM {{p}}outbox_move_due) THEN RETURN 1; END IF;

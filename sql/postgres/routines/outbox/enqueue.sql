@@ -269,15 +269,17 @@ $$;
 -- outbox_save (each t or f). The server sends INFO at once, whatever client_min_messages says. No locks.
 CREATE OR REPLACE PROCEDURE {{p}}outbox_report_transaction()
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    may_save constant boolean := has_function_privilege('{{p}}outbox_save(text, text, text, text, text, text, text, '
+        'uuid, uuid, text, uuid, text, timestamptz, text[], bigint, text, bigint)'::regprocedure, 'EXECUTE');
 BEGIN
     RAISE INFO SQLSTATE 'TL900'
         USING MESSAGE = concat_ws(' ', pg_current_xact_id(), extract(epoch FROM pg_postmaster_start_time()),
             pg_backend_pid(), current_setting('synchronous_standby_names') <> '',
-            has_function_privilege('{{p}}outbox_try_lease(text, uuid, text, bigint)'::regprocedure, 'EXECUTE')
+            may_save
                 AND has_function_privilege('{{p}}outbox_saved_lease(text, uuid, text, bigint)'::regprocedure,
                     'EXECUTE'),
-            has_function_privilege('{{p}}outbox_save(text, text, text, text, text, text, text, uuid, uuid, text, '
-                'uuid, text, timestamptz, text[], bigint, text, bigint)'::regprocedure, 'EXECUTE'));
+            may_save);
 END
 $$;
 

@@ -230,17 +230,6 @@ BEGIN
 END
 $$;
 
--- The same without the due time.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text,
-    p_reason text, p_reconciliation text, p_override boolean)
-    RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    PERFORM {{p}}outbox_operate(p_message, p_destination, p_discard, p_user, p_reason, p_reconciliation, p_override,
-        NULL);
-END
-$$;
-
 -- Empties the outbox and the inbox, for an application's tests. Configuration, workers and the audit trail stay. Only
 -- for the outbox's owner. Sequences and lease tokens are not reused, so neither a delivery in flight nor a receiver can
 -- mistake a new message for a deleted one. Producers, relays and handlers lock these tables in different orders. An

@@ -350,15 +350,6 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_status()
     ORDER BY b.destination
 $$;
 
--- The name under which 0.7.0 calls outbox_tenants.
--- replaced in: 0.8.0
-CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_backlogs(p_tenant text, p_limit bigint)
-    RETURNS TABLE (tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint,
-        failing bigint, paused boolean)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT t.* FROM {{p}}outbox_tenants(p_tenant, p_limit) t
-$$;
-
 -- Why the lanes of single tenants are held at a destination, as an object by tenant. An entry takes precedence over
 -- outbox_hold, so there is none while that has a stronger reason. Read it through a scalar subquery: as a column of a
 -- join, a sort would copy it for each lane. The caller has set the search path.
