@@ -154,22 +154,29 @@ def test_proxied_providers_work_on_postgresql() -> None:
         use_the_other_providers("postgresql", DATABASE_URL=site.url())
 
 
-def test_the_files_of_the_guide_compile_and_pass_its_test() -> None:
+def follow_the_guide(kind: str) -> None:
     files = re.findall(r"(?s)```ts\n// (\S+)\n(.*?)```", (MANUAL / "docs/guide/nestjs.md").read_text(encoding="utf-8"))
     shop = [line for name, text in files if ".spec." not in name for line in text.splitlines() if line]
     assert len(shop) < 100, len(shop)
     files.append(("src/shop.spec.ts", (HERE / "shop.spec.ts.txt").read_text(encoding="utf-8")))
     specs = [name for name, _ in files if ".spec." in name]
     assert specs[0] == "src/orders.spec.ts", specs
-    for kind in ("esm", "cjs"):
-        app = generate(f"guide-{kind}", f"--type {kind}")
-        for name, text in files:
-            (app / name).write_text(text if kind == "esm" else text.replace(".js'", "'"), encoding="utf-8")
-        shell("npm run build", app)
-        with Deployment("postgresql", sys.argv[1]) as site:
-            run_the_shop(app, specs, site.url())
-        edit(app / "src/shop.module.ts", "type: 'postgres', url", "type: 'better-sqlite3', database: 'shop.db'")
-        run_the_shop(app, specs, "sqlite:shop.db")
+    app = generate(f"guide-{kind}", f"--type {kind}")
+    for name, text in files:
+        (app / name).write_text(text if kind == "esm" else text.replace(".js'", "'"), encoding="utf-8")
+    shell("npm run build", app)
+    with Deployment("postgresql", sys.argv[1]) as site:
+        run_the_shop(app, specs, site.url())
+    edit(app / "src/shop.module.ts", "type: 'postgres', url", "type: 'better-sqlite3', database: 'shop.db'")
+    run_the_shop(app, specs, "sqlite:shop.db")
+
+
+def test_the_files_of_the_guide_compile_and_pass_its_test_as_esm() -> None:
+    follow_the_guide("esm")
+
+
+def test_the_files_of_the_guide_compile_and_pass_its_test_as_cjs() -> None:
+    follow_the_guide("cjs")
 
 
 threading.Thread(target=COLLECTOR.serve_forever, daemon=True).start()

@@ -60,7 +60,9 @@ def application(steps: str) -> Path:
         tap.skip("the addon or the ORMs are missing: run tools/install-tools orm")
     ENV.update(PATH=shell("tools/install-node --find", ROOT).strip() + ":" + ENV["PATH"], npm_config_offline="true", no_proxy="*")
     app = Path(tempfile.mkdtemp(dir=SCRATCH.name))
-    subprocess.run([PACKAGE / "scripts/pack", sys.argv[2], app / "trilha-node.tgz", sys.argv[1]], env=ENV, check=True)
+    if not (packed := app.with_name("trilha-node.tgz")).exists():
+        subprocess.run([PACKAGE / "scripts/pack", sys.argv[2], packed, sys.argv[1]], env=ENV, check=True)
+    shutil.copy(packed, app)
     (app / "package.json").write_text('{"type": "module"}')
     (app / "tsconfig.json").write_text(json.dumps({"compilerOptions": COMPILER, "include": ["src"]}))
     shell("npm install --no-audit --no-fund --cache=npm-cache ./trilha-node.tgz", app)

@@ -1,5 +1,8 @@
 # release: builds and runs the .NET application of a release's folder, on any version of the packages.
 """The application's source is in 0.5.0/dotnet. Each later release adds the migrations that its packages generated, and its databases."""
+import contextlib
+import fcntl
+import hashlib
 import os
 import pathlib
 import shutil
@@ -31,6 +34,35 @@ def pack(build):
     return build / "nuget"
 
 
+@contextlib.contextmanager
+def kept_folder(build, name, *sources):
+    """Yields a folder of the build, this tree's packages, and whether the caller must first build in that folder.
+
+    Several programs then share one build, until the packages or a file below `sources` change. One lock covers all, because they share NuGet's cache."""
+    use_sdk()
+    packages, folder = pack(build), build / "release-dotnet" / name
+    files = sorted(path for source in sources for path in source.rglob("*") if path.is_file())
+    stamp = hashlib.sha256(repr([sorted(os.listdir(packages)), *map(pathlib.Path.read_bytes, files)]).encode()).hexdigest()
+    with (build / "release-dotnet.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if is_stale := not (folder / stamp).exists():
+            shutil.rmtree(folder, ignore_errors=True)
+            folder.mkdir(parents=True)
+        yield folder, packages, is_stale
+        (folder / stamp).touch()
+
+
+def forget_other_packs(cache, version):
+    """Only a pack with a build number has a version of its own."""
+    for unpacked in cache.glob("trilha*/*"):
+        if unpacked.name != version or version.count(".") < 3:
+            shutil.rmtree(unpacked)
+
+
+def version_of(packages):
+    return next(packages.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
+
+
 def connection_string(site):
     if not site.postgres:
         return f"Data Source={site.path}/trilha.db"
@@ -41,24 +73,28 @@ def connection_string(site):
 class Application:
     """A copy in `scratch`, built on `packages`. NuGet never unpacks a version twice, so `cache` must be the application's own."""
 
-    def __init__(self, release, packages, scratch, cache, source=None):
+    def __init__(self, release, packages, scratch, cache, source=None, is_built=False):
         """`source` is a folder with other code for the same project file."""
         self.folder, self.cache = pathlib.Path(scratch, "Depot"), cache
+        if is_built:
+            self.use(packages)
+            return
         for each in [source] if source else [HERE / each / "dotnet" for each in RECORDED[:RECORDED.index(release) + 1]]:
             shutil.copytree(each, self.folder, dirs_exist_ok=True)
-        for stale in cache.glob("trilha*"):
-            shutil.rmtree(stale)
+        forget_other_packs(cache, version_of(packages))
         self.build_on(packages)
+
+    def use(self, packages):
+        self.framework = next(zipfile.Path(next(packages.glob("Trilha.Relay.*.nupkg")), "lib/").iterdir()).name
+        self.output, self.ef = self.folder / "bin/Debug" / self.framework, self.cache / f".ef-{self.framework}/dotnet-ef"
+        self.variables = {"TRILHA_PACKAGES": str(packages), "TrilhaVersion": version_of(packages), "NUGET_PACKAGES": str(self.cache)}
 
     def build_on(self, packages):
         """Also moves the project to the major version of .NET and EF Core that these packages have."""
-        relay = next(packages.glob("Trilha.Relay.*.nupkg"))
-        framework = next(zipfile.Path(relay, "lib/").iterdir()).name
-        versions = framework.removeprefix("net").replace(".0", ".*")
+        self.use(packages)
+        versions = self.framework.removeprefix("net").replace(".0", ".*")
         project = (HERE / RECORDED[0] / "dotnet/Depot.csproj").read_text()
-        (self.folder / "Depot.csproj").write_text(project.replace("net10.0", framework).replace("10.*", versions))
-        self.output, self.ef = self.folder / "bin/Debug" / framework, self.cache / f".ef-{framework}/dotnet-ef"
-        self.variables = {"TRILHA_PACKAGES": str(packages), "TrilhaVersion": relay.stem.removeprefix("Trilha.Relay."), "NUGET_PACKAGES": str(self.cache)}
+        (self.folder / "Depot.csproj").write_text(project.replace("net10.0", self.framework).replace("10.*", versions))
         if not self.ef.exists():
             self.command("dotnet", "tool", "install", "dotnet-ef", "--version", versions, "--tool-path", self.ef.parent)
         self.command("dotnet", "build")

@@ -28,7 +28,7 @@ def restart_until(site, destination, query):
     """Restarts the application after each crash, and kills it once the query has a row."""
     for _ in range(CRASHES_MAX):
         process = site.start("crashing", "-e", APPLICATION, str(site.package), destination, program=shutil.which("node"))
-        wait_until(lambda process=process: site.query(query) or process.poll() is not None, query)
+        wait_until(lambda process=process: site.query(query) or process.poll() is not None, query, pause_s=0.2)
         process.kill()
         assert process.wait() < 0, site.read("crashing.err")
         if site.query(query):

@@ -51,7 +51,7 @@ def consumer(colony, tipo):
 def kill_when(site, query, *words):
     """Kills the command once the query has a row, and ends its lease."""
     process = site.start("killed", *words)
-    wait_until(lambda: site.query(query) or process.poll() is not None, query)
+    wait_until(lambda: site.query(query) or process.poll() is not None, query, pause_s=0.2)
     assert process.poll() is None, site.read("killed.err")
     process.kill()
     process.wait()

@@ -13,11 +13,12 @@ A handler fails at a message whose name begins with `jammed`, and at every repor
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 import tempfile
 
-from release import dotnet_application
 from release.deployment import HERE, LAST, ROOT, TIMEOUT_S, Deployment
+from release.dotnet_application import Application, connection_string, kept_folder
 from release.format_three import enqueue
 from release.format_two import WHY
 from release.scenario import identifier
@@ -31,6 +32,7 @@ class Nest:
 
     def __init__(self, addon, scratch):
         package = ROOT / "bindings/node"
+        subprocess.run([package / "scripts/compile"], check=True)
         pathlib.Path(scratch, "trilha").symlink_to(package)
         self.variables = {"NODE_PATH": f"{scratch}:{package}/node_modules", "TRILHA_NODE_ADDON": str(pathlib.Path(addon).resolve())}
 
@@ -49,12 +51,12 @@ class Dotnet:
               3: [("add", "order.paid", "forecast"), ("remove", "order.paid", "budget"), ("add", "order.placed", "search"), ("add", "report.due", "reports")],
               4: [("add", "order.shipped", "carrier"), ("remove", "order.shipped", "tracking")]}
 
-    def __init__(self, build, scratch, cache):
-        dotnet_application.use_sdk()
-        self.application = dotnet_application.Application(LAST, dotnet_application.pack(build), scratch, cache, source=HERE / "shop")
+    def __init__(self, build):
+        with kept_folder(build, "shop", HERE / "shop") as (folder, packages, is_stale):
+            self.application = Application(LAST, packages, folder, build / "release-nuget-cache", source=HERE / "shop", is_built=not is_stale)
 
     def start(self, site, build):
-        site.variables |= {"Database": dotnet_application.connection_string(site), "DOTNET_ROOT": os.environ["DOTNET_ROOT"]}
+        site.variables |= {"Database": connection_string(site), "DOTNET_ROOT": os.environ["DOTNET_ROOT"]}
         return site.start(f"build-{build}", str(build), program=self.application.output / "Depot")
 
     def migrate(self, site, build):
@@ -190,7 +192,7 @@ def use(site, host):
 
 def record(folder, build):
     with tempfile.TemporaryDirectory() as scratch:
-        for host in (Nest(build / "bindings/node/trilha.node", scratch), Dotnet(build, scratch, build / "release-nuget-cache")):
+        for host in (Nest(build / "bindings/node/trilha.node", scratch), Dotnet(build)):
             (folder / f"{host.name}-handlers").mkdir(parents=True, exist_ok=True)
             for store in ("sqlite", "postgresql"):
                 with Deployment(store, build / "trilha") as site:

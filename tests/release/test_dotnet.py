@@ -1,25 +1,23 @@
 # release: a .NET application with the migrations that each release generated, and each release's databases, goes on with this tree's packages.
-"""test_dotnet.py BUILD_FOLDER"""
+"""test_dotnet.py BUILD_FOLDER STORE"""
 import functools
-import itertools
 import pathlib
 import sys
-import tempfile
 
-from release.deployment import Deployment
-from release.dotnet_application import CONTEXTS, RECORDED, Application, pack, use_sdk
+from release.deployment import HERE, Deployment
+from release.dotnet_application import RECORDED, Application, kept_folder
 from support import tap
 
-BUILD = pathlib.Path(sys.argv[1]).resolve()
+BUILD, STORE = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2]
 ITEMS = 16
-SCRATCH = tempfile.TemporaryDirectory()
 
 
 @functools.cache
 def updated():
-    use_sdk()
-    application = Application(RECORDED[-1], pack(BUILD), SCRATCH.name, BUILD / "release-nuget-cache")
-    application.add_migrations("Update")
+    with kept_folder(BUILD, "updated", *(HERE / each / "dotnet" for each in RECORDED)) as (folder, packages, is_stale):
+        application = Application(RECORDED[-1], packages, folder, BUILD / "release-nuget-cache", is_built=not is_stale)
+        if is_stale:
+            application.add_migrations("Update")
     return application
 
 
@@ -30,17 +28,19 @@ def messages(site):
     return sorted(sorted(row.items()) for row in rows)
 
 
-def its_migrations_and_a_save_give_the_recorded_aggregates_and_payloads(release, store):
-    with Deployment(store, BUILD / "trilha") as recorded, Deployment(store, BUILD / "trilha") as new:
-        recorded.load_fixture(f"{release}/dotnet")
-        updated().run(new, "create")
-        assert len(messages(recorded)) == ITEMS and messages(new) == messages(recorded), messages(new)
+@functools.cache
+def new_messages():
+    """Of a database that all the migrations have made, after one save."""
+    with Deployment(STORE, BUILD / "trilha") as site:
+        updated().run(site, "create")
+        return messages(site)
 
 
-def new_messages_follow_the_stored_ones_in_the_same_aggregates(release, store):
-    with Deployment(store, BUILD / "trilha") as site:
+def go_on_with(release):
+    with Deployment(STORE, BUILD / "trilha") as site:
         site.load_fixture(f"{release}/dotnet")
         first = messages(site)
+        assert len(first) == ITEMS and new_messages() == first, new_messages()
         if site.postgres:  # a loaded dump holds the messages that it inherited
             updated().migrate(site)
             site.run("restore", "acknowledge", "--schema", "outbox_depot", "--reason", "loaded from a dump")
@@ -51,8 +51,6 @@ def new_messages_follow_the_stored_ones_in_the_same_aggregates(release, store):
         assert effects == [{"Step": step, "Content": "10.50 Friday 2027-01-02 ação <b>"} for step in (1, 2)] * ITEMS, effects
 
 
-for check in (its_migrations_and_a_save_give_the_recorded_aggregates_and_payloads, new_messages_follow_the_stored_ones_in_the_same_aggregates):
-    for each in itertools.product(RECORDED, CONTEXTS):
-        globals()[f"test_{check.__name__}_of_{'_on_'.join(each)}"] = functools.partial(check, *each)
-with SCRATCH:
-    tap.run(globals())
+for each in RECORDED:
+    globals()[f"test_a_database_of_{each}_has_the_aggregates_and_payloads_of_today_and_new_messages_follow_them"] = functools.partial(go_on_with, each)
+tap.run(globals())

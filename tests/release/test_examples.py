@@ -1,5 +1,5 @@
 # release: the last release's examples and C samples build on this tree's library and packages, and do what they did.
-"""test_examples.py BUILD_FOLDER LANGUAGE, under released_manual.py."""
+"""test_examples.py BUILD_FOLDER LANGUAGE [FILTER], under released_manual.py. FILTER selects tests of the .NET example."""
 import functools
 import os
 import pathlib
@@ -10,7 +10,7 @@ import sys
 
 from docs.c_samples import compile_samples
 from release.deployment import ROOT, TIMEOUT_S, Deployment
-from release.dotnet_application import pack, use_sdk
+from release.dotnet_application import forget_other_packs, kept_folder, version_of
 from support import tap
 from support.manual import MANUAL
 
@@ -62,12 +62,14 @@ def test_the_nestjs_example_builds_and_runs():
 
 @tap.only_if(LANGUAGE == "dotnet")
 def test_the_dotnet_example_builds_and_passes_its_own_tests():
-    use_sdk()
-    cache = BUILD / "released-example-cache"
-    for stale in cache.glob("trilha*"):  # each pack has a new version
-        shutil.rmtree(stale)
-    said = run("dotnet", "test", "Tests", folder=EXAMPLES / "dotnet", TRILHA_PACKAGES=str(pack(BUILD)), NUGET_PACKAGES=str(cache),
-               TRILHA_PROGRAM=str(BUILD / "trilha"))
+    with kept_folder(BUILD, "example", EXAMPLES / "dotnet") as (folder, packages, is_stale):
+        example, cache = folder / "examples/dotnet", BUILD / "release-nuget-cache"
+        variables = {"TRILHA_PACKAGES": str(packages), "NUGET_PACKAGES": str(cache), "TRILHA_PROGRAM": str(BUILD / "trilha")}
+        if is_stale:
+            shutil.copytree(MANUAL, folder, dirs_exist_ok=True)
+            forget_other_packs(cache, version_of(packages))
+            run("dotnet", "build", "Tests", folder=example, **variables)
+    said = run("dotnet", "test", "Tests", "--no-build", "--filter", sys.argv[3], folder=example, **variables)
     assert re.search(r"Failed: +0, Passed: +[1-9]", said), said[-4000:]
 
 
