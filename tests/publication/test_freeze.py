@@ -37,7 +37,8 @@ def repository() -> Iterator[None]:
             path.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / path, path)
         Path("CHANGELOG.md").write_text("# Changelog\n\n## 0.2.0 - unreleased\n\n- New.\n\n## 0.1.0 - 2026-12-25\n")
-        shell(f"tools/release renumber 90.9.0 && echo Trilha.Added >>{API}.Unshipped.txt && git init && git config user.name test && "
+        shell(f"tools/release renumber 90.9.0 && echo Trilha.Added >>{API}.Unshipped.txt && echo Trilha.Gone >>{API}.Shipped.txt && "
+              f"echo '*REMOVED*Trilha.Gone' >>{API}.Unshipped.txt && git init && git config user.name test && "
               "git config user.email test@localhost && git add . && git commit -m Start")
         yield
 
@@ -50,6 +51,7 @@ def test_a_freeze_tags_the_release_and_begins_the_next_version() -> None:
         assert shell("git grep -lF 90.9.0").split() == ["CHANGELOG.md", "tests/release/releases.txt"]
         assert shell("tail -n 1 tests/release/releases.txt") == "90.9.0 " + shell("git rev-parse v90.9.0^{}")
         assert shell("git grep -l Trilha.Added") == f"{API}.Shipped.txt"
+        assert shell("git grep -l Trilha.Gone", 1) == ""
         assert "its tag is v90.10.0" in shell("tools/release check-tag v90.9.0", 1)
         assert "not a version after 90.9.0" in shell("tools/release renumber 90.9.0", 1)
         shell("git checkout v90.9.0 && tools/release check-tag v90.9.0")

@@ -14,6 +14,7 @@ FROZEN_SQL = DOTNET / "src/Trilha/Sql/Releases"
 # What a release's packages are built from.
 PRODUCT = ("bindings/dotnet/src", "bindings/node/native", "bindings/node/src", "console", "include", "meson.build", "sql", "src")
 API_HEADING = "#nullable enable"
+REMOVED = "*REMOVED*"  # precedes a shipped member that the release no longer has
 
 
 def lines_of(path: Path) -> list[str]:
@@ -49,7 +50,8 @@ def unshipped_members() -> dict[Path, set[str]]:
 def ship_members() -> None:
     for unshipped, members in unshipped_members().items():
         shipped = unshipped.with_name("PublicAPI.Shipped.txt")
-        write_lines(shipped, [API_HEADING, *sorted(members | set(lines_of(shipped)) - {API_HEADING, ""})])
+        removed = {line for member in members if member.startswith(REMOVED) for line in (member, member.removeprefix(REMOVED))}
+        write_lines(shipped, [API_HEADING, *sorted((members | set(lines_of(shipped))) - removed - {API_HEADING, ""})])
         write_lines(unshipped, [API_HEADING])
 
 
