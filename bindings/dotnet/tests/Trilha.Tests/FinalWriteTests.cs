@@ -267,6 +267,7 @@ public sealed class FinalWriteTests : IDisposable
         TestDatabase.Create(app.Host.Services);
         var (db, order) = await SaveFirstAsync(app);
         server.Set(("synchronous_commit", "local"), ("synchronous_standby_names", "absent"));
+        server.Database.ClearPool(toServer.Settings);
         Change(order);
         await CancelLockWaitAsync(app, db);
 

@@ -200,6 +200,7 @@ public class ProcessTests
         await app.Db().Save(Order.Approved("a")).FailsWith("COMMIT_UNKNOWN");
 
         server.Set(("synchronous_commit", "local"), ("synchronous_standby_names", "absent"));
+        server.Database.ClearPool(proxy.Settings);
         var save = app.Db().Save(Order.Approved("b"));
         await app.UntilAsync(() =>
             save.IsCompleted
@@ -357,7 +358,8 @@ public class ProcessTests
             );
             Run("crash");
             Run("resume");
-            NpgsqlConnection.ClearAllPools();
+            Database.ClearPool();
+            Database.ClearPool(";Enlist=false");
         }
 
         /// <summary>Returns the file of the certificate that clients must trust.</summary>

@@ -114,6 +114,15 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
         return [.. connection.Query(own).Select(row => string.Join('|', ((IDictionary<string, object>)row).Values))];
     }
 
+    /// <summary>Closes the idle connections that have these settings. ClearAllPools would also close those of other tests, which may be counting round trips.</summary>
+    public void ClearPool(string settings = "")
+    {
+        if (Store == Store.Sqlite)
+            SqliteConnection.ClearPool(new(ConnectionString + settings));
+        else
+            NpgsqlConnection.ClearPool(new(ConnectionString + settings));
+    }
+
     public void Dispose()
     {
         if (OperatingSystem.IsWindows() && Store == Store.Sqlite)
