@@ -1,31 +1,8 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using Microsoft.EntityFrameworkCore.Storage;
-using Xunit.Sdk;
 
 namespace Trilha.Tests;
-
-/// <summary>Runs a theory with every combination of its enum and bool parameters.</summary>
-public sealed class EveryCaseAttribute : DataAttribute
-{
-    public override IEnumerable<object[]> GetData(MethodInfo testMethod) =>
-        testMethod
-            .GetParameters()
-            .Aggregate(
-                (IEnumerable<object[]>)
-                    [
-                        [],
-                    ],
-                (rows, parameter) =>
-                    rows.SelectMany(
-                        _ =>
-                            parameter.ParameterType.IsEnum
-                                ? Enum.GetValues(parameter.ParameterType).Cast<object>()
-                                : [false, true],
-                        (row, value) => (object[])[.. row, value]
-                    )
-            );
-}
 
 public static class Cases
 {
