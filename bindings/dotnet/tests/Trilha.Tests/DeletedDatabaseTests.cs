@@ -10,7 +10,7 @@ namespace Trilha.Tests;
 ]
 public class DeletedDatabaseTests
 {
-    [Fact]
+    [Fact, Trait("Tier", "core"), Trait("Platform", "Linux")]
     public void No_other_class_clears_the_pools_of_the_whole_process() =>
         Assert.Equal(
             [$"{nameof(DeletedDatabaseTests)}.cs"],
@@ -45,6 +45,7 @@ public class DeletedDatabaseTests
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("a"));
         await app.DeliveredAsync();
+        app.Database.ClearQueryPool();
         app.Db().Database.EnsureDeleted();
         TestDatabase.Create(app.Host.Services);
         await app.SendAsync(new Approved("b"));

@@ -271,10 +271,11 @@ public class EarlierReadTests
 
     private static App Create()
     {
-        App app = new(Store.Postgres) { Register = services => services.AddTrilhaTesting() };
+        var app = App.Uninstalled(Store.Postgres);
+        app.Register = services => services.AddTrilhaTesting();
         StatsDb.AddTo(app);
-        var db = app.Get<StatsDb>();
-        db.Create();
+        var db = app.Install<StatsDb>();
+        db.Seed();
         db.Add(new Stat { Count = 50 });
         db.SaveChanges();
         return app;

@@ -256,6 +256,13 @@ public class LostUpdateTests
         Assert.DoesNotContain(app.Log, line => line.StartsWith("Warning") && line.Contains("essage"));
     }
 
+    [Theory, Trait("Tier", "core")]
+    [InlineData("property")]
+    [InlineData("jsonb")]
+    [InlineData("row version")]
+    public Task A_handler_loses_no_update_in_the_usual_forms(string name) =>
+        A_handler_loses_no_update_and_repeats_only_for_a_reason(name);
+
     [Theory, MemberData(nameof(Names))]
     public async Task Without_a_rival_only_the_first_uncomparable_write_costs_calls(string name)
     {
@@ -270,7 +277,7 @@ public class LostUpdateTests
         );
     }
 
-    [Theory]
+    [Theory, Trait("Tier", "core")]
     [InlineData("plain", false, 1)]
     [InlineData("plain", true, 2)]
     [InlineData("json", false, 2)]
@@ -341,7 +348,7 @@ public class LostUpdateTests
         Assert.Equal((2, 1), (app.Get<StatsDb>().Revised.Single().Count, app.Calls.Count));
     }
 
-    [Fact]
+    [Fact, Trait("Tier", "core")]
     public async Task Writes_to_other_columns_and_Trilha_s_own_repeat_no_handler()
     {
         await using var app = Create();
@@ -472,9 +479,11 @@ public class LostUpdateTests
 
     private static App Create(Action<TrilhaBuilder<StatsDb>>? configure = null, string settings = "")
     {
-        App app = new(Store.Postgres) { Settings = settings, Register = services => services.AddTrilhaTesting() };
+        var app = App.Uninstalled(Store.Postgres);
+        app.Settings = settings;
+        app.Register = services => services.AddTrilhaTesting();
         StatsDb.AddTo(app, configure);
-        app.Get<StatsDb>().Create();
+        app.Install<StatsDb>().Seed();
         return app;
     }
 

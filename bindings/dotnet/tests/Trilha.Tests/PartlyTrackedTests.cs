@@ -1,6 +1,3 @@
-using Microsoft.EntityFrameworkCore.Infrastructure;
-using Microsoft.EntityFrameworkCore.Storage;
-
 namespace Trilha.Tests;
 
 /// <summary>Entities whose state EF Core knows only in part: those with a complex collection, or with a column that queries leave out.</summary>
@@ -578,7 +575,7 @@ public class PartlyTrackedTests
 
     private static App Create(Store store, bool retries = true, string? tenant = null)
     {
-        App app = new(store);
+        var app = App.Uninstalled(store);
         app.Register = services =>
             services
                 .AddTrilhaTesting()
@@ -597,8 +594,7 @@ public class PartlyTrackedTests
                         .Message<Approved>("scanned")
                         .Handle<Approved, Scripted>()
                 );
-        var db = app.Get<FilesDb>();
-        db.GetService<IRelationalDatabaseCreator>().CreateTables();
+        var db = app.Install<FilesDb>();
         db.Add(
             new Folder
             {

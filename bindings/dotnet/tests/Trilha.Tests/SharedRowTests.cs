@@ -6,7 +6,7 @@ public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
     [Theory, EveryCase]
     public async Task Two_hundred_increments_give_two_hundred(bool isTracked)
     {
-        await using App app = new(Store.Postgres);
+        await using var app = App.Uninstalled(Store.Postgres);
         await RunAsync(app, 200, async (db, _) =>
         {
             var row = await (isTracked ? db.Accounts : db.Accounts.AsNoTracking()).SingleAsync();
@@ -19,7 +19,7 @@ public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
     [Theory, EveryCase]
     public async Task Handlers_that_lock_first_give_distinct_numbers_in_one_call_each(bool isAdvisory)
     {
-        await using App app = new(Store.Postgres);
+        await using var app = App.Uninstalled(Store.Postgres);
         await RunAsync(app, 60, (db, _) => NumberAsync(db), isAdvisory ? RequestsAsync : null);
         var expected = isAdvisory ? 120 : 60;
         Assert.Equal(expected, app.Get<StatsDb>().Tickets.Select(each => each.Number).Distinct().Count());
@@ -47,7 +47,7 @@ public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
     [Theory, EveryCase]
     public async Task ExecuteUpdate_of_one_row_takes_one_call_each(bool readsItAfterwards)
     {
-        await using App app = new(Store.Postgres);
+        await using var app = App.Uninstalled(Store.Postgres);
         await RunAsync(app, 60, async (db, _) =>
         {
             await db.Stats.ExecuteUpdateAsync(set => set.SetProperty(each => each.Count, each => each.Count + 1));
@@ -60,7 +60,7 @@ public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
     [Fact]
     public async Task Separate_rows_take_one_call_each_while_another_destination_settles()
     {
-        await using App app = new(Store.Postgres);
+        await using var app = App.Uninstalled(Store.Postgres);
         app.Register = services =>
             services.AddTrilha<StatsDb>("stats", t =>
                 t.Message<Approved>("counted", to: "idle").Transport<Idle>("idle")
@@ -80,9 +80,10 @@ public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
     {
         StatsDb.AddTo(app);
         app.Handle = call => handle(StatsDb.Of(call), int.Parse(call.Note));
-        await app.StartRelayAsync(options => options.MaxAttempts = 1);
-        var db = app.Get<StatsDb>();
-        db.Create();
+        app.AddRelay(options => options.MaxAttempts = 1);
+        var db = app.Install<StatsDb>();
+        db.Seed();
+        await app.Host.StartAsync();
         if (messages == 200)
             db.AddRange(Enumerable.Range(0, messages).Select(_ => new Ticket()));
         await db.SendAsync(messages);

@@ -3,9 +3,7 @@ using System.Data;
 using System.Text.Json;
 using Dapper;
 using Microsoft.EntityFrameworkCore.ChangeTracking;
-using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata.Builders;
-using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Storage.ValueConversion;
 
 namespace Trilha.Tests;
@@ -442,7 +440,8 @@ public class UnrelatedLockTests
         int batchSize = 1000
     )
     {
-        App app = new(Store.Postgres) { Settings = settings };
+        var app = App.Uninstalled(Store.Postgres);
+        app.Settings = settings;
         app.Register = services =>
             services
                 .AddTrilhaTesting()
@@ -458,8 +457,7 @@ public class UnrelatedLockTests
                         .OnFailure((_, error) => app.Failures.Enqueue(error));
                     configure?.Invoke(t);
                 });
-        var db = app.Get<SheetsDb>();
-        db.GetService<IRelationalDatabaseCreator>().CreateTables();
+        var db = app.Install<SheetsDb>();
         db.AddRange(
             new Sheet
             {

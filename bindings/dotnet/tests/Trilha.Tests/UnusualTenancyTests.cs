@@ -1,8 +1,6 @@
 using System.Net;
 using System.Text;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.EntityFrameworkCore.Infrastructure;
-using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha.Tests;
 
@@ -115,13 +113,14 @@ public class UnusualTenancyTests
     private static App Create<T>(Action<TrilhaBuilder<T>> configure, Action<WebApplication>? map = null)
         where T : DbContext
     {
-        App app = new(Store.Sqlite) { Map = map };
+        var app = App.Uninstalled(Store.Sqlite);
+        app.Map = map;
         app.Register = services =>
             services
                 .AddTrilhaTesting()
                 .AddDbContext<T>(options => options.UseSqlite(app.Database.ConnectionString))
                 .AddTrilha<T>("office", t => configure(t.Message<Approved>("filed").Handle<Approved, Scripted>()));
-        app.Get<T>().GetService<IRelationalDatabaseCreator>().CreateTables();
+        app.Install<T>();
         return app;
     }
 

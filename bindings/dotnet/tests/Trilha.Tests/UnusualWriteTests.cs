@@ -2,8 +2,6 @@ using System.ComponentModel.DataAnnotations;
 using System.ComponentModel.DataAnnotations.Schema;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
-using Microsoft.EntityFrameworkCore.Infrastructure;
-using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha.Tests;
@@ -232,7 +230,7 @@ public class UnusualWriteTests
 
     private static App Create(Action<OddDb, string> handle, bool isAudited = false)
     {
-        App app = new(Store.Postgres, isAudited);
+        var app = App.Uninstalled(Store.Postgres);
         app.Handle = call =>
         {
             handle(call.Context.Services.GetRequiredService<OddDb>(), call.Note);
@@ -250,7 +248,7 @@ public class UnusualWriteTests
                         .Message<Approved>("counted")
                         .Handle<Approved, Scripted>()
                 );
-        app.Get<OddDb>().GetService<IRelationalDatabaseCreator>().CreateTables();
+        app.Install<OddDb>();
         app.Database.Query(
             """
             INSERT INTO "Rows" VALUES (1, 0);

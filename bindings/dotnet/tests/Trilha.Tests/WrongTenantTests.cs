@@ -1,6 +1,4 @@
 using Dapper;
-using Microsoft.EntityFrameworkCore.Infrastructure;
-using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha.Tests;
 
@@ -80,7 +78,7 @@ public class WrongTenantTests
         AssertUntouched(app);
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_handler_that_has_its_tenant_passes(bool fallsBack, bool hasTenantFrom)
     {
         foreach (var how in new[] { "middleware", "sets", "looks up", "explicit", "e-mail" })
@@ -129,7 +127,7 @@ public class WrongTenantTests
         Assert.Equal(["0"], app.Events);
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_second_context_needs_the_tenant_too(bool fallsBack)
     {
         await using var app = Create(Store.Sqlite, fallsBack, configure: t => t.Use<RestoreTenant>());
@@ -146,7 +144,7 @@ public class WrongTenantTests
         Assert.Empty(app.Events);
     }
 
-    [Fact]
+    [Fact, Trait("Tier", "core")]
     public async Task A_pooled_context_does_not_pass_with_the_tenant_of_its_last_user()
     {
         await using App app = new(Store.Sqlite)
@@ -275,15 +273,13 @@ public class WrongTenantTests
     [Fact]
     public async Task A_module_that_has_no_tenants_handles_a_tenant_s_message()
     {
-        await using App app = new(Store.Postgres)
-        {
-            Purchasing = t => t.TenantFrom(_ => "main"),
-            Register = services => services.AddTrilhaTesting(),
-        };
+        await using var app = App.Uninstalled(Store.Postgres);
+        app.Purchasing = t => t.TenantFrom(_ => "main");
+        app.Register = services => services.AddTrilhaTesting();
         StatsDb.AddTo(app);
         app.Handle = async call => (await StatsDb.Of(call).Stats.SingleAsync()).Count++;
-        var db = app.Get<StatsDb>();
-        db.Create();
+        var db = app.Install<StatsDb>();
+        db.Seed();
         db.Enqueue(new Approved("a"), new AggregateKey("stat", "1"), new() { TenantId = "acme" });
         await db.SaveChangesAsync();
         await app.Tester.DeliverAsync();
@@ -299,8 +295,9 @@ public class WrongTenantTests
     )
     {
         Fallback fallback = new(fallsBack ? "main" : null);
+        var app = App.Uninstalled(store);
         // Where the consumer has no TenantFrom, only the producer declares one.
-        App app = new(store) { Purchasing = t => t.TenantFrom(_ => fallback.Tenant) };
+        app.Purchasing = t => t.TenantFrom(_ => fallback.Tenant);
         app.Register =
             register
             + (
@@ -322,7 +319,7 @@ public class WrongTenantTests
                             configure?.Invoke(t);
                         })
             );
-        app.Get<ShopDb>().GetService<IRelationalDatabaseCreator>().CreateTables();
+        app.Install<ShopDb>();
         app.Database.Query(
             """INSERT INTO "Items" ("Tenant", "Name") VALUES ('main', 'of main'), ('acme', 'of acme')"""
         );

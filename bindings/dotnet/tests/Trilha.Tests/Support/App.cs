@@ -19,11 +19,14 @@ public record Call(string Note, MessageContext Context, CancellationToken Token)
 public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvider, ILogger
 {
     private readonly ConcurrentBag<AsyncServiceScope> scopes = [];
-    private readonly bool ownsDatabase;
+    private bool ownsDatabase;
     private IHost? host;
 
     public App(Store store, bool audited = false)
         : this(TestDatabase.Installed(store, audited)) => ownsDatabase = true;
+
+    /// <summary>For an application with a third module. Its database exists only after <see cref="Install"/>.</summary>
+    public static App Uninstalled(Store store) => new(TestDatabase.Missing(store)) { ownsDatabase = true };
 
     public TestDatabase Database => database;
     public string Settings { get; set; } = "";
@@ -123,14 +126,17 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
         }
     }
 
-    public Task StartRelayAsync(Action<RelayOptions>? configure = null)
-    {
+    public void AddRelay(Action<RelayOptions>? configure = null) =>
         Register += services =>
             services.AddTrilhaRelay(options =>
             {
                 options.InitialBackoff = options.MaxBackoff = TimeSpan.FromMilliseconds(20);
                 configure?.Invoke(options);
             });
+
+    public Task StartRelayAsync(Action<RelayOptions>? configure = null)
+    {
+        AddRelay(configure);
         return Host.StartAsync();
     }
 
@@ -140,6 +146,14 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
         var scope = Host.Services.CreateAsyncScope();
         scopes.Add(scope);
         return scope.ServiceProvider.GetRequiredService<T>();
+    }
+
+    /// <summary>Creates the database with all three modules, and returns a context of the third.</summary>
+    public T Install<T>()
+        where T : DbContext
+    {
+        Templates.With(Get<T>(), database.Store).CopyTo(database);
+        return Get<T>();
     }
 
     public PurchasingDb Db() => Get<PurchasingDb>();

@@ -1,6 +1,4 @@
 using System.ComponentModel.DataAnnotations;
-using Microsoft.EntityFrameworkCore.Infrastructure;
-using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha.Tests;
 
@@ -128,9 +126,8 @@ public class StatsDb(DbContextOptions<StatsDb> options) : DbContext(options)
 
     public static StatsDb Of(Call call) => call.Context.Services.GetRequiredService<StatsDb>();
 
-    public void Create()
+    public void Seed()
     {
-        this.GetService<IRelationalDatabaseCreator>().CreateTables();
         AddRange(
             new Stat(),
             new Document(),

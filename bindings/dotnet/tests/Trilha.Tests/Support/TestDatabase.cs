@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Data.Common;
 using System.Diagnostics;
 using System.Reflection;
@@ -19,7 +18,10 @@ public enum Store
 /// <summary>A database of one test, on the private server or in a temporary folder.</summary>
 public sealed record TestDatabase(Store Store, string ConnectionString) : IDisposable
 {
-    private static readonly ConcurrentDictionary<(Store, bool Audited), Lazy<TestDatabase>> Templates = new();
+    // Each of these gives Query a pool of its own.
+    private const string SqliteReader = ";Mode=ReadWrite",
+        PostgresObserver = ";Enlist=false";
+
     private static readonly Lock CompletingModels = new();
 
     public static string Server =>
@@ -62,14 +64,8 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
     /// <summary>Copies a database that has both modules of <see cref="App"/>.</summary>
     public static TestDatabase Installed(Store store, bool audited = false)
     {
-        var (template, copy) = (
-            Templates.GetOrAdd((store, audited), _ => new(() => Template(store, audited))).Value,
-            Missing(store)
-        );
-        if (store == Store.Sqlite)
-            File.Copy(template.Name, copy.Name);
-        else
-            OnServer($"CREATE DATABASE {copy.Name} TEMPLATE {template.Name}");
+        var copy = Missing(store);
+        Templates.OfApp(store, audited).CopyTo(copy);
         return copy;
     }
 
@@ -78,12 +74,15 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
         using var scope = services.CreateScope();
         scope.ServiceProvider.GetRequiredService<PurchasingDb>().Database.EnsureCreated();
         scope.ServiceProvider.GetRequiredService<BudgetDb>().GetService<IRelationalDatabaseCreator>().CreateTables();
-        // EF Core completes a model at its first use. Of the tests that waited for a template, one could then fail with "must be finalized".
+        CompleteModel(scope.ServiceProvider.GetRequiredService<PurchasingDb>());
+        CompleteModel(scope.ServiceProvider.GetRequiredService<BudgetDb>());
+    }
+
+    /// <summary>EF Core completes a model at its first use. Of the tests that waited for a template, one could then fail with "must be finalized".</summary>
+    public static void CompleteModel(DbContext db)
+    {
         lock (CompletingModels)
-        {
-            scope.ServiceProvider.GetRequiredService<PurchasingDb>().Model.GetRelationalModel();
-            scope.ServiceProvider.GetRequiredService<BudgetDb>().Model.GetRelationalModel();
-        }
+            db.Model.GetRelationalModel();
     }
 
     /// <summary>The checkout's folder ("Root") or that of the C build ("Build").</summary>
@@ -103,16 +102,31 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
     public DbConnection Connect() =>
         Store == Store.Sqlite
             ? new SqliteConnection(ConnectionString + ";Pooling=False")
-            : new NpgsqlConnection(ConnectionString + ";Enlist=false");
+            : new NpgsqlConnection(ConnectionString + PostgresObserver);
 
     /// <summary>Runs SQL in which `outbox_NAME.` stands for an outbox's schema or prefix.</summary>
     public List<string> Query(string sql)
     {
-        using var connection = Connect();
+        // A new SQLite connection parses the outboxes' schemas, which costs far more than a query.
+        using var connection =
+            Store == Store.Sqlite && sql.StartsWith("SELECT ")
+                ? new SqliteConnection(ConnectionString + SqliteReader)
+                : Connect();
         var own =
             Store == Store.Sqlite ? System.Text.RegularExpressions.Regex.Replace(sql, @"(outbox_\w+)\.", "$1_") : sql;
         return [.. connection.Query(own).Select(row => string.Join('|', ((IDictionary<string, object>)row).Values))];
     }
+
+    public void CopyTo(TestDatabase missing)
+    {
+        if (Store == Store.Sqlite)
+            File.Copy(Name, missing.Name);
+        else
+            OnServer($"CREATE DATABASE {missing.Name} TEMPLATE {Name} STRATEGY FILE_COPY"); // the default also writes it to the WAL
+    }
+
+    /// <summary>Closes the idle connections of <see cref="Query"/>, before a file is deleted or after a server has restarted.</summary>
+    public void ClearQueryPool() => ClearPool(Store == Store.Sqlite ? SqliteReader : PostgresObserver);
 
     /// <summary>Closes the idle connections that have these settings. ClearAllPools would also close those of other tests, which may be counting round trips.</summary>
     public void ClearPool(string settings = "")
@@ -125,6 +139,7 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
 
     public void Dispose()
     {
+        ClearQueryPool();
         if (OperatingSystem.IsWindows() && Store == Store.Sqlite)
             return; // pooled connections keep the file open, so it goes with the Wine prefix
         if (Store == Store.Sqlite)
@@ -135,17 +150,4 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
 
     private static void OnServer(string sql) =>
         new TestDatabase(Store.Postgres, Server + ";Command Timeout=300").Query(sql);
-
-    private static TestDatabase Template(Store store, bool audited)
-    {
-        var template = Missing(store);
-        using var host = new App(template)
-        {
-            Settings = ";Pooling=False",
-            Purchasing = t => _ = audited ? t.WithAudit() : t,
-        }.Build();
-        Create(host.Services);
-        AppDomain.CurrentDomain.ProcessExit += (_, _) => template.Dispose();
-        return template;
-    }
 }
