@@ -1,21 +1,56 @@
-# The tests of the .NET packages. Each builds its project with the SDK, into dotnet/ of the build folder.
+# The tests of the .NET packages: see tests/README.md. The first program that needs a project builds it, into dotnet/ of the build folder.
 if get_option('tests') and get_option('b_sanitize') == 'none'
-  foreach name, arguments : {
-    # Its cases mostly wait, so xUnit's default of one at a time for each core leaves the cores idle.
-    'core' : ['Trilha.Tests', 'Suite!=processes', 'Suite!=rabbitmq', 'Suite!=setups', 'xUnit.MaxParallelThreads=3x'],
-    'processes' : ['Trilha.Tests', 'Suite=processes'],
+  # The classes of Trilha.Tests, without their suffix. Their cases with the trait Tier=core run in dotnet-core, and unlisted classes in dotnet-setups.
+  topics = {
+    'saves' : ['Save', 'Transaction', 'Retry', 'RawSavepoint', 'ManagedWork', 'Lock', 'Audit', 'Allocation', 'RoundTrip'],
+    'careless-saves' : ['CarelessSave', 'FailedWork', 'UndoneWork', 'RetryShape'],
+    'correct-saves' : ['CorrectSave', 'UsualSave'],
+    'tracking' : ['EventState', 'InterceptedSave', 'PartlyTracked'],
+    'commits' : ['FinalWrite', 'PreparedStatement', 'SaveLease'],
+    'tenants' : ['TenantSwitch', 'WrongTenant', 'UnusualTenancy'],
+    'handlers' : ['Handler', 'MissingWork', 'HandlerPause', 'SqliteWriter', 'SharedSlot', 'HostLifetime'],
+    'inbox' : ['LateInboxRow', 'InboxGuard', 'Webhook'],
+    'lost-updates' : ['LostUpdate', 'EarlierRead'],
+    'row-checks' : ['UnrelatedLock', 'UnusualWrite'],
+    'conflicts' : ['ConflictModel', 'ConflictQueue', 'Contention', 'LastingConflict', 'SharedConflict', 'SharedRow', 'LoserLoad'],
+    'relay' : ['Relay', 'Schedule', 'Operator', 'Repair', 'Cause', 'Erasure'],
+    'health' : ['Readiness', 'Monitoring', 'DelayedTrace', 'Growth', 'Unhandled'],
+    'migrations' : ['Migration', 'ReplicaMigration'],
+    'outboxes' : ['SharedOutbox', 'Destination'],
+    'deployments' : ['Deployment'],
+    'processes' : ['Process'],
+    'rabbitmq' : ['Rabbit'],
+  }
+  # The cases mostly wait, so xUnit's default of one at a time for each core leaves the cores idle.
+  main_tests = ['Trilha.Tests', 'xUnit.MaxParallelThreads=3x']
+  programs = {'core' : [main_tests, 'Tier=core']}
+  unlisted = []
+  foreach topic, classes : topics
+    listed = []
+    foreach class : classes
+      other = 'FullyQualifiedName!~.@0@Tests.'.format(class)
+      assert(other not in unlisted, class + 'Tests is in two topics')
+      unlisted += other
+      listed += 'FullyQualifiedName~.@0@Tests.'.format(class)
+    endforeach
+    programs += {topic : [main_tests, 'Tier!=core', '|'.join(listed)]}
+  endforeach
+  programs += {
+    'setups' : [main_tests, 'Tier!=core', unlisted],
+    'simulation-sqlite' : ['Trilha.Simulation.Tests', 'FullyQualifiedName~OnSqlite'],
+    'simulation-postgresql' : ['Trilha.Simulation.Tests', 'FullyQualifiedName~OnPostgres'],
+    'simulation-requests' : ['Trilha.Simulation.Tests', 'FullyQualifiedName!~OnSqlite', 'FullyQualifiedName!~OnPostgres'],
     'purchasing' : ['Purchasing'],
-    'rabbitmq' : ['Trilha.Tests', 'Suite=rabbitmq'],
-    'setups' : ['Trilha.Tests', 'Suite=setups'],
-    'simulation' : ['Trilha.Simulation.Tests'],
     # EF Core skips that one case itself.
     'specification' : ['Trilha.Specification.Tests', 'DisplayName!~Concurrency_issue_where_a_complex_type_nested_member_is_the_concurrency_token'],
   }
-    test('dotnet-' + name, find_program('scripts/test'), args : [meson.project_build_root(), arguments], env : own_server,
+  foreach name, arguments : programs
+    test('dotnet-' + name, find_program('scripts/test'), args : [meson.project_build_root(), arguments],
       protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 600, priority : 2)
   endforeach
   foreach name : ['package', 'shared', 'update']
     test('dotnet-' + name, python, args : [files('../../tests/dotnet/test_' + name + '.py'), meson.project_build_root()],
+      env : ['RunAnalyzers=false'], # they compile applications many times, and check no analyser's warning
       protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 900, priority : 2)
   endforeach
 endif

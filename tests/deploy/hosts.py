@@ -1,7 +1,6 @@
 # deploy: starts a build as a process of NestJS, .NET or trilha serve.
 import contextlib
 import dataclasses
-import fcntl
 import json
 import os
 import pathlib
@@ -91,14 +90,10 @@ class Dotnet:
     line = 'movingFrom: "{}"'
 
     def __init__(self, build: pathlib.Path, scratch: pathlib.Path) -> None:
-        """It shares the packages' build, and so its lock, with the tests of bindings/dotnet."""
         use_sdk()
-        with (build / "dotnet.lock").open("w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            built = subprocess.run(["dotnet", "build", HERE / "dotnet", "--disable-build-servers", f"-p:TrilhaBuild={build}",
-                                    f"-p:ArtifactsPath={build}/dotnet"], capture_output=True, text=True, check=False)
-            assert built.returncode == 0, built.stdout[-4000:]
-            self.programs = {number: self.compiled_again(build / "dotnet/bin/Shop/debug", scratch / f"shop-{number}", number) for number in (1, 2, 3)}
+        built = subprocess.run([ROOT / "bindings/dotnet/scripts/build", build, HERE / "dotnet"], capture_output=True, text=True, check=False)
+        assert built.returncode == 0, built.stdout[-4000:]
+        self.programs = {number: self.compiled_again(build / "dotnet/bin/Shop/debug", scratch / f"shop-{number}", number) for number in (1, 2, 3)}
 
     @staticmethod
     def compiled_again(output: pathlib.Path, folder: pathlib.Path, number: int) -> pathlib.Path:

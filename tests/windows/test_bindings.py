@@ -45,8 +45,7 @@ def node_tests_pass(name: str, store: str) -> None:
 def dotnet_tests() -> pathlib.Path:
     servers.turn_scram_off()
     dotnet = pathlib.Path(on_linux("tools/install-dotnet").strip(), "dotnet")
-    on_linux("flock", BUILD / "dotnet.lock", dotnet, "build", "bindings/dotnet/tests/Trilha.Tests", "--disable-build-servers", f"-p:TrilhaBuild={BUILD}",
-             f"-p:ArtifactsPath={BUILD}/dotnet", DOTNET_CLI_TELEMETRY_OPTOUT="1")
+    on_linux("bindings/dotnet/scripts/build", BUILD, "bindings/dotnet/tests/Trilha.Tests")
     folder = shutil.copytree(BUILD / "dotnet/bin/Trilha.Tests/debug", checkout() / "bin")
     shutil.copytree(checkout() / NATIVE, folder, dirs_exist_ok=True)
     on_linux(dotnet, "build", shutil.copytree(ROOT / "tests/windows/runner", checkout() / "runner"), "--disable-build-servers", "--output", folder,
@@ -58,7 +57,7 @@ def dotnet_tests_pass(part: int) -> None:
     folder = dotnet_tests()
     output = run("dotnet", "exec", "--depsfile", "Trilha.Tests.deps.json", "--runtimeconfig", "Trilha.Tests.runtimeconfig.json", "Runner.dll",
                  str(part), str(DOTNET_PARTS), *left_out("dotnet"), cwd=folder, TRILHA_TEST_Root=windows_path(checkout()) + "/",
-                 TRILHA_TEST_Build=folder, ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS=folder)
+                 TRILHA_TEST_Build=folder, ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS=folder, TRILHA_TEST_THOROUGH="1")
     passed, failed = re.search(r"[1-9]\d* ran, 0 failed, 0 skipped", output), re.findall(r"(?m)^failed: .{,1000}", output)
     assert passed, "\n".join(failed) or output[-4000:]
     print(f"# {passed[0]}")

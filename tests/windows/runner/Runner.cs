@@ -11,7 +11,7 @@ framework.GetDiscoverer(new ReflectionAssemblyInfo(assembly)).Find(false, sink, 
 await sink.Discovered.Task;
 var (part, parts) = (int.Parse(args[0], null), int.Parse(args[1], null));
 var chosen = sink
-    .Cases.Where(test => !args[2..].Any(test.DisplayName.Contains) && !test.Traits.ContainsKey("Suite"))
+    .Cases.Where(test => !args[2..].Any(test.DisplayName.Contains) && !test.Traits.ContainsKey("Platform"))
     .OrderBy(test => test.DisplayName, StringComparer.Ordinal)
     .Where((_, index) => index % parts == part);
 

@@ -28,7 +28,7 @@ public class AllocationTests(ITestOutputHelper output)
         }
     }
 
-    [Theory, EveryCase, Trait("Suite", "processes")]
+    [Theory, EveryCase, Trait("Platform", "Linux")]
     public async Task The_same_holds_for_queried_entities_and_an_interceptor_that_reads_them(bool hasInterceptor)
     {
         const int Rows = 2000;

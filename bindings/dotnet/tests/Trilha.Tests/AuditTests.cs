@@ -9,7 +9,7 @@ public class AuditTests
 {
     private const string Granted = NexioAuditActions.Granted;
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task An_entry_shares_the_fate_of_its_save(Store store, bool async)
     {
         await using var app = Audited(store);

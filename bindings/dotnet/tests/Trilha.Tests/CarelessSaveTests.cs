@@ -27,7 +27,7 @@ public class CarelessSaveTests
         await AssertRefused(app, db);
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_catch_block_that_stores_failed_is_refused_until_it_clears(Store store, Channel channel)
     {
         await using App app = new(store);

@@ -7,7 +7,7 @@ namespace Trilha.Tests;
 /// <summary>Conflicts of an entity that keeps no original values, and whose key and token are objects that each read creates again.</summary>
 public class ConflictModelTests
 {
-    [Fact]
+    [Fact, Trait("Tier", "core")]
     public async Task A_race_is_repeated_until_the_handler_wins()
     {
         await using var app = await PrepareAsync(Store.Postgres);
@@ -22,7 +22,7 @@ public class ConflictModelTests
         Assert.Equal(["1"], app.Database.Query("SELECT \"Total\" FROM counter"));
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task An_outdated_token_gets_three_calls(Store store, bool removes)
     {
         await using var app = await PrepareAsync(store);

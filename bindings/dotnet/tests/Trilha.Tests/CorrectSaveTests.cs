@@ -233,7 +233,7 @@ public class CorrectSaveTests
         AssertQuiet(app, db);
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task An_insert_that_collides_is_corrected_or_becomes_an_update(Store store, bool updates)
     {
         await using App app = new(store);

@@ -21,7 +21,7 @@ public class EventStateTests
         RemovedChild,
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_catch_block_does_not_send_the_event_of_the_failed_work(Store store, bool changesRow)
     {
         await using App app = new(store);

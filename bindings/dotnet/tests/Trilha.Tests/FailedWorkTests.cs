@@ -5,7 +5,7 @@ namespace Trilha.Tests;
 /// <summary>A retry that leaves out its message is refused, or gets a warning if it writes in bulk.</summary>
 public class FailedWorkTests
 {
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_change_that_is_repeated_after_Clear_is_refused_without_its_message(
         bool isSame,
         bool enqueuesAgain

@@ -7,7 +7,7 @@ using Npgsql;
 namespace Trilha.Tests;
 
 /// <summary>Saves that send their messages with COMMIT. An application's first save does not, so each test makes one before.</summary>
-[Trait("Suite", "processes")]
+[Trait("Platform", "Linux")]
 public sealed class FinalWriteTests : IDisposable
 {
     private const string ReportRight = "EXECUTE ON PROCEDURE outbox_purchasing.outbox_report_transaction";

@@ -9,7 +9,7 @@ namespace Trilha.Tests;
 
 public class HandlerTests
 {
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task Effect_inbox_row_and_next_message_commit_together(Store store, bool retries)
     {
         await using App app = new(store) { Retries = retries };
@@ -39,7 +39,7 @@ public class HandlerTests
         Assert.Equal(["a"], app.Reservations);
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task Only_the_module_that_failed_repeats_and_later_messages_wait(Store store)
     {
         await using App app = new(store);
@@ -83,7 +83,7 @@ public class HandlerTests
         Assert.Equal(["a"], app.Reservations);
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_message_that_is_sent_again_has_no_second_effect(Store store, bool ordered)
     {
         await using App app = new(store) { Budget = t => _ = ordered ? t.UseOrderedInbox() : t };
@@ -111,7 +111,7 @@ public class HandlerTests
         Assert.Equal(["a", "b"], app.Reservations);
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task Each_delivery_has_a_new_scope_with_its_tenant(Store store)
     {
         await using App app = new(store) { Budget = t => t.Use<SetTenant>().Use<RequireTenant>() };
@@ -315,7 +315,7 @@ public class HandlerTests
             );
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_message_that_cannot_be_read_is_a_dead_letter_at_once(Store store, bool renamed)
     {
         await using App app = new(store)
@@ -337,7 +337,7 @@ public class HandlerTests
         Assert.False(app.Logged("secret"));
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_transport_gets_messages_in_order_and_without_a_transaction(Store store)
     {
         await using App app = new(store);

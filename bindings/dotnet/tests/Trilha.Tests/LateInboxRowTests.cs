@@ -78,7 +78,7 @@ public sealed class LateInboxRowTests : IDisposable
         Assert.Equal(Backlog, app.Calls.Count);
     }
 
-    [Theory]
+    [Theory, Trait("Tier", "core")]
     [InlineData(IsolationLevel.Unspecified, false)]
     [InlineData(IsolationLevel.Unspecified, true)]
     [InlineData(IsolationLevel.RepeatableRead, false)]
@@ -102,7 +102,7 @@ public sealed class LateInboxRowTests : IDisposable
         AssertNoFailure(app);
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_lost_request_or_answer_gives_one_effect(Cut cut, bool writes, bool raises)
     {
         await using var app = NewApp(async call =>
@@ -322,7 +322,7 @@ public sealed class LateInboxRowTests : IDisposable
         AssertNoFailure(app);
     }
 
-    [Fact, Trait("Suite", "processes")]
+    [Fact, Trait("Platform", "Linux")]
     public async Task The_row_comes_first_behind_PgBouncer()
     {
         using ProcessTests.OwnServer server = new("--pgbouncer");
@@ -336,7 +336,7 @@ public sealed class LateInboxRowTests : IDisposable
         Assert.Equal(Backlog, app.Calls.Count);
     }
 
-    [Fact, Trait("Suite", "processes")]
+    [Fact, Trait("Platform", "Linux")]
     public async Task The_commit_waits_for_the_standby_even_after_its_connection_is_lost()
     {
         const string Waiters = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'";

@@ -4,7 +4,7 @@ using Dapper;
 
 namespace Trilha.Tests;
 
-[Trait("Suite", "processes")]
+[Trait("Platform", "Linux")]
 public class LoserLoadTests(Xunit.Abstractions.ITestOutputHelper output)
 {
     [Fact]

@@ -14,7 +14,7 @@ public class MigrationTests
 {
     private static readonly string Current = typeof(TrilhaException).Assembly.GetName().Version!.ToString(3);
 
-    [Theory]
+    [Theory, Trait("Tier", "core")]
     [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.4.0", "e20f80db9cfc6152")]
     [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.4.0", "e9d3496ae002a7ad")]
     [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.5.0", "85f3792a32d4c472")]
@@ -48,7 +48,7 @@ public class MigrationTests
         );
     }
 
-    [Fact]
+    [Fact, Trait("Tier", "core")]
     public void Every_release_since_the_first_embedded_one_has_its_SQL_frozen()
     {
         var releases = Directory
@@ -70,7 +70,7 @@ public class MigrationTests
         );
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task An_outbox_is_upgraded_and_a_revert_keeps_its_messages(Store store, bool byScript)
     {
         using var database = TestDatabase.Empty(store);

@@ -9,7 +9,7 @@ public class NativeLayoutTests
 {
     private static readonly Type Native = typeof(TrilhaRelay).Assembly.GetType("Trilha.Native", throwOnError: true)!;
 
-    [Fact]
+    [Fact, Trait("Tier", "core")]
     public void The_structs_and_enums_of_the_relay_match_the_headers()
     {
         var facts = Native

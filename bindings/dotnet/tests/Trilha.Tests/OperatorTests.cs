@@ -5,7 +5,7 @@ namespace Trilha.Tests;
 
 public class OperatorTests
 {
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_tenant_repairs_its_own_dead_letters_and_sees_no_others(Store store)
     {
         await using App app = new(store)

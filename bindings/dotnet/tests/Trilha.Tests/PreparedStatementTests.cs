@@ -52,7 +52,7 @@ public sealed class PreparedStatementTests : IDisposable
         Assert.Equal(Warmups, app.Messages.Count);
     }
 
-    [Fact, Trait("Suite", "processes")]
+    [Fact, Trait("Platform", "Linux")]
     public async Task Nothing_is_prepared_behind_PgBouncer()
     {
         using ProcessTests.OwnServer server = new("--pgbouncer");

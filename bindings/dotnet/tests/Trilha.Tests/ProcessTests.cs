@@ -9,7 +9,7 @@ using Npgsql;
 namespace Trilha.Tests;
 
 /// <summary>Tests that need a process or a server of their own.</summary>
-[Trait("Suite", "processes")]
+[Trait("Platform", "Linux")]
 public class ProcessTests
 {
     [Theory]
@@ -359,7 +359,7 @@ public class ProcessTests
             Run("crash");
             Run("resume");
             Database.ClearPool();
-            Database.ClearPool(";Enlist=false");
+            Database.ClearQueryPool();
         }
 
         /// <summary>Returns the file of the certificate that clients must trust.</summary>

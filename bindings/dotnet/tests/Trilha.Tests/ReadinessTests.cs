@@ -12,7 +12,7 @@ public class ReadinessTests
     private const string NewRoute = "order.approved to \"erp\"";
     private static readonly AggregateKey Key = new("order", "1");
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_route_that_was_never_installed_refuses_only_its_message(Store store, bool inTransaction)
     {
         using var database = TestDatabase.Installed(store);

@@ -46,7 +46,7 @@ public class RelayTests
         Assert.Single(app.Database.Query("SELECT 1 FROM outbox_budget.inbox_message"));
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_message_without_a_handler_waits_for_a_process_that_has_one(Store store)
     {
         await using App old = new(store);
@@ -95,7 +95,7 @@ public class RelayTests
         await app.DeliveredAsync();
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_delayed_message_can_be_replaced_and_cancelled(Store store)
     {
         await using App app = new(store);
@@ -128,7 +128,7 @@ public class RelayTests
         Assert.Equal(["l"], app.Database.Query("SELECT delay_key FROM outbox_purchasing.outbox_delayed"));
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_handler_is_cancelled_at_its_time_limit_and_rolls_back(Store store)
     {
         await using App app = new(store);

@@ -8,7 +8,7 @@ using Microsoft.EntityFrameworkCore.Migrations;
 namespace Trilha.Tests;
 
 /// <summary>Migrations that hold both an upgrade of Trilha's and a change of the application's data.</summary>
-[Trait("Suite", "processes")]
+[Trait("Platform", "Linux")]
 public class ReplicaMigrationTests
 {
     private const string Schema = "outbox_shop";

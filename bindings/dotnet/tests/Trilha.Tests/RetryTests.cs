@@ -63,7 +63,7 @@ public class RetryTests
         Assert.Empty(app.Messages);
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_connection_that_breaks_at_the_commit_gives_one_row_and_one_message(
         bool async,
         Cut cut,

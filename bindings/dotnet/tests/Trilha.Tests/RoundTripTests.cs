@@ -2,7 +2,7 @@ namespace Trilha.Tests;
 
 public class RoundTripTests
 {
-    [Theory]
+    [Theory, Trait("Tier", "core")]
     [InlineData(0, false, 1)]
     [InlineData(1, false, 2)]
     [InlineData(100, false, 2)]
@@ -53,7 +53,7 @@ public class RoundTripTests
         Assert.Equal(["a", "b"], app.Messages);
     }
 
-    [Fact]
+    [Fact, Trait("Tier", "core")]
     public async Task A_handler_that_reads_and_updates_takes_four_round_trips()
     {
         using PostgresProxy proxy = new(TestDatabase.Server);

@@ -6,7 +6,7 @@ using Npgsql;
 namespace Trilha.Tests;
 
 /// <summary>Saves that lease their lanes for the local relay. Leases last an hour here, so one that is left behind fails its test.</summary>
-[Trait("Suite", "processes")]
+[Trait("Platform", "Linux")]
 public sealed class SaveLeaseTests : IDisposable
 {
     // The table's sequence also counts the leases that roll back.

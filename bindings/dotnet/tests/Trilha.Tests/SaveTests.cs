@@ -7,7 +7,7 @@ public class SaveTests
 {
     private static readonly AggregateKey Key = new("order", "1");
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_row_and_its_message_are_stored_together_or_not_at_all(
         Store store,
         bool async,
@@ -32,7 +32,7 @@ public class SaveTests
         app.AssertSaved("a");
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_mapper_sees_generated_values_and_a_failed_save_takes_them_back(Store store, bool async)
     {
         var fails = true;
@@ -65,7 +65,7 @@ public class SaveTests
         static string Describe(Order order) => $"{order.Id} {order.Lines[0].OrderId} {order.Status} {order.Stamp}";
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_save_that_changes_no_row_stores_its_messages_in_the_order_raised(Store store, bool async)
     {
         await using App app = new(store);
@@ -115,7 +115,7 @@ public class SaveTests
         );
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task An_unsaved_message_is_forgotten_with_a_warning(Store store, bool pooled, bool byClear)
     {
         await using App app = new(store) { Pooled = pooled };
@@ -200,7 +200,7 @@ public class SaveTests
         Assert.False(app.Logged("ççç"));
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task Text_is_stored_as_it_is(Store store)
     {
         const string Text = "João's \"{a,b}\" \\ @p0; NULL 😀\n";
@@ -230,7 +230,7 @@ public class SaveTests
         await app.Db().Save(Order.With(new Derived("a", 1))).IsRefused("would lose its own properties");
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_pooled_context_keeps_nothing_of_the_previous_tenant(Store store, bool async)
     {
         await using App app = new(store)
@@ -299,7 +299,7 @@ public class SaveTests
         Assert.True(app.Logged("NESTED_TOO_DEEP"));
     }
 
-    [Fact]
+    [Fact, Trait("Tier", "core")]
     public async Task Saves_that_name_aggregates_in_opposite_orders_do_not_deadlock()
     {
         await using App app = new(Store.Postgres);

@@ -15,7 +15,7 @@ public class ScheduleTests
         File.ReadAllText(TestDatabase.Folder("Root") + "tests/schedules/cases.json")
     );
 
-    [Fact]
+    [Fact, Trait("Tier", "core")]
     public void The_times_are_those_of_the_cases_that_Node_shares()
     {
         foreach (var each in Shared.GetProperty("occurrences").EnumerateArray())
@@ -72,7 +72,7 @@ public class ScheduleTests
         }
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task Three_replicas_enqueue_each_occurrence_once_and_a_process_without_a_relay_none(Store store)
     {
         await using App web = new(store)

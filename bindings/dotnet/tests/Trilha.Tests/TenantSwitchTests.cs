@@ -65,7 +65,7 @@ public class TenantSwitchTests
         Assert.Empty(app.Messages);
     }
 
-    [Fact]
+    [Fact, Trait("Tier", "core")]
     public async Task A_row_that_was_changed_before_the_tenant_is_restored_is_refused()
     {
         await using var app = WithAccounts();
@@ -104,7 +104,7 @@ public class TenantSwitchTests
         await db.SaveChangesAsync().IsRefused("another company");
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_context_may_save_once_for_each_tenant(Store store, bool loadsFirst, bool queriesBeforeSave)
     {
         await using var app = await WithOrdersAsync(store);
@@ -185,7 +185,7 @@ public class TenantSwitchTests
         AssertOwnTenants(app, "main");
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task Enqueue_and_Audit_take_the_tenant_of_their_call(Store store)
     {
         await using App app = new(store, audited: true) { Purchasing = t => t.TenantFrom(db => db.Tenant).WithAudit() };

@@ -8,7 +8,7 @@ public class TransactionTests
 {
     private const string Undelivered = "Events of type Approved are not delivered to AfterCommit";
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_commit_is_refused_until_what_was_enqueued_in_it_is_saved(Store store)
     {
         await using App app = new(store);
@@ -42,7 +42,7 @@ public class TransactionTests
         app.AssertSaved();
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task Only_the_saves_that_survive_have_messages_and_events(Store store, bool async, bool savepoints)
     {
         await using App app = new(store);
@@ -98,7 +98,7 @@ public class TransactionTests
         Assert.Single(app.Database.Query("SELECT 1 FROM outbox_budget.outbox_message"));
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_failed_nested_call_dooms_the_transaction(Store store)
     {
         await using App app = new(store);
@@ -145,7 +145,7 @@ public class TransactionTests
         app.AssertSaved();
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task In_a_TransactionScope_messages_share_the_fate_of_the_rows(bool async, bool completes)
     {
         await using App app = new(Store.Postgres);

@@ -4,7 +4,7 @@ namespace Trilha.Tests;
 
 public class UndoneWorkTests
 {
-    [Theory]
+    [Theory, Trait("Tier", "core")]
     [InlineData(Store.Sqlite, false, false)]
     [InlineData(Store.Sqlite, true, false)]
     [InlineData(Store.Postgres, false, false)]

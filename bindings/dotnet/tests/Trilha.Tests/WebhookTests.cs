@@ -14,7 +14,7 @@ public class WebhookTests
         "subject":"1","aggregatetype":"order","sequence":"1","previoussequence":"0","correlationid":"019b5469-0000-7000-8000-000000000002","tenantid":"acme","data":{"note":"a"}}
         """;
 
-    [Theory, EveryCase]
+    [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_message_that_came_by_webhook_is_a_duplicate_for_a_relay(Store store)
     {
         await using var receiver = await StartReceiverAsync(store);

@@ -2,7 +2,7 @@ using MediatR;
 
 namespace Trilha.Tests;
 
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class AdoptionPageTests
 {
     [Theory, EveryCase]

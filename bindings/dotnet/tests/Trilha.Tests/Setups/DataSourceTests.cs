@@ -3,7 +3,7 @@ using Npgsql;
 
 namespace Trilha.Tests;
 
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class DataSourceTests
 {
     public enum Form

@@ -3,7 +3,7 @@ using Npgsql;
 namespace Trilha.Tests;
 
 /// <summary>Several builds of one application on one database. Each message's note is its aggregate and its number.</summary>
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class DeploymentTests
 {
     public enum Move

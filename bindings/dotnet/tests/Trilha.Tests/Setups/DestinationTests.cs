@@ -2,7 +2,7 @@ using Microsoft.Data.Sqlite;
 
 namespace Trilha.Tests;
 
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class DestinationTests
 {
     /// <summary>A move in three deployments, as the guide of release 0.7.0 has it.</summary>

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Trilha.Tests;
 
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class GrowthTests
 {
     private const string Restart = "restart the processes that have a relay";

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 namespace Trilha.Tests;
 
 /// <summary>Runs the code of the .NET pages, as scripts/guide-snippets has compiled it.</summary>
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class GuideTests
 {
     [Theory, EveryCase]

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Trilha.Tests;
 
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class InMemoryTests
 {
     private static readonly AggregateKey Key = new("order", "1");

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Trilha.Tests;
 
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class InboxGuardTests
 {
     private static readonly (InboxAction, string?) Acknowledged = (InboxAction.Acknowledge, null);

@@ -9,7 +9,7 @@ using RabbitMQ.Client;
 namespace Trilha.Tests;
 
 /// <summary>Runs the code of docs/guide/dotnet-brokers.md. The tests add only middleware and a second handler, which cause the faults.</summary>
-[Trait("Suite", "rabbitmq")]
+[Trait("Platform", "Linux")]
 public sealed class RabbitTests : IDisposable
 {
     private const string FaultVariable = "TRILHA_TEST_RECEIVER_FAULT";

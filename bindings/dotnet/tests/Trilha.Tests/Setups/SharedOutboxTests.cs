@@ -7,7 +7,7 @@ using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha.Tests;
 
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class SharedOutboxTests
 {
     private const string SharedOrder = "each have a table orders";

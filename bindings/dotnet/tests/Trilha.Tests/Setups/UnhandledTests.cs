@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 namespace Trilha.Tests;
 
 /// <summary>What an outbox still holds after a rollback of the application, or the removal of a message.</summary>
-[Trait("Suite", "setups")]
+[Trait("Platform", "Linux")]
 public class UnhandledTests
 {
     private const string Route = "Warning: outbox_purchasing routes order.new to budget";
