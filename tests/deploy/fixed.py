@@ -55,15 +55,3 @@ FIXED: dict[str, tuple[str, History]] = {
         ((*LEDGER, MAIL, STOCK_LIKE_MAIL), (*LEDGER, dataclasses.replace(MAIL, refactored=True), STOCK_LIKE_MAIL)),
         "start a1; start b2; jam order.placed; send 20; stop a1; unjam; drain; start c1; stop b2")),
 }
-
-# The share of `make test`: each fault that a host once had, on one store, and a generated history. Starts of Node and .NET take most of its time.
-QUICK = (
-    "seed_1_in_serve_on_sqlite",
-    "seed_1_in_serve_on_postgresql",
-    "a_second_handler_of_a_message_gets_all_that_its_build_is_owed_in_dotnet_on_postgresql",
-    "a_handler_that_moves_in_one_deployment_gets_its_backlog_first_in_dotnet_on_sqlite",
-    "a_build_that_returns_restores_the_route_that_an_operator_removed_in_dotnet_on_sqlite",
-    "a_retiring_release_that_fails_at_its_start_takes_no_message_from_the_old_replica_in_nestjs_on_sqlite",
-    "a_handler_that_is_renamed_beside_an_old_replica_gets_each_message_once_in_nestjs_on_postgresql",
-    "an_old_instance_that_restarts_leaves_a_new_route_in_serve_on_postgresql",
-)

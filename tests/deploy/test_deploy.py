@@ -1,6 +1,6 @@
-"""test_deploy.py BUILD HOST,... STORE,... SEEDS [ADDON]: the fixed histories of these hosts, and the generated ones of seeds such as 1-4,9.
+"""test_deploy.py BUILD HOST SEEDS [ADDON]: the fixed histories of this host, and the generated ones of seeds such as 1-4,9.
 
-With `quick` for the seeds, it runs the share that fixed.py names. See README.md."""
+NestJS and .NET start slowly, so they run only each fixed history on one store, unless TRILHA_TEST_THOROUGH=1. See README.md."""
 import concurrent.futures
 import functools
 import os
@@ -12,31 +12,32 @@ import tempfile
 import threading
 
 from deploy.driver import Run
-from deploy.fixed import FIXED, LEDGER, QUICK
+from deploy.fixed import FIXED, LEDGER
 from deploy.histories import PAID, PLACED, Handler, History, generated
 from deploy.hosts import Dotnet, Host, Nest, Serve
 from deploy.oracle import Effect, Message, Oracle
 from support import tap
 
-BUILD, HOSTS, STORES = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2].split(","), sys.argv[3].split(",")
-ASKED = os.environ.get("TRILHA_DEPLOY_SEEDS", sys.argv[4])
-SPANS = [span.split("-") for span in ASKED.replace("quick", "1").split(",")]
+BUILD, HOST = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2]
+STORES = ("postgresql", "sqlite")
+RUNS_ALL = HOST == "serve" or os.environ.get("TRILHA_TEST_THOROUGH") == "1" or "TRILHA_DEPLOY_SEEDS" in os.environ
+SPANS = [span.split("-") for span in os.environ.get("TRILHA_DEPLOY_SEEDS", sys.argv[3]).split(",")]
 SEEDS = [seed for span in SPANS for seed in range(int(span[0]), int(span[-1]) + 1)]
 AT_ONCE = int(os.environ.get("TRILHA_DEPLOY_JOBS", "5"))  # a history mostly waits for heartbeats
 SCRATCH = tempfile.TemporaryDirectory(prefix="trilha-deploy-")
-PREPARING = {host: threading.Lock() for host in HOSTS}
+PREPARING = threading.Lock()
 
 
 @functools.cache
-def prepared(host: str) -> Host:
-    if host == "nestjs":
-        return Nest(sys.argv[5] if sys.argv[5:] else None, pathlib.Path(SCRATCH.name))
-    return Dotnet(BUILD, pathlib.Path(SCRATCH.name)) if host == "dotnet" else Serve(BUILD / "trilha")
+def prepared() -> Host:
+    if HOST == "nestjs":
+        return Nest(sys.argv[4] if sys.argv[4:] else None, pathlib.Path(SCRATCH.name))
+    return Dotnet(BUILD, pathlib.Path(SCRATCH.name)) if HOST == "dotnet" else Serve(BUILD / "trilha")
 
 
-def check(name: str, host: str, store: str, history: History) -> None:
-    with PREPARING[host]:
-        application = prepared(host)
+def check(name: str, store: str, history: History) -> None:
+    with PREPARING:
+        application = prepared()
     folder = pathlib.Path(SCRATCH.name, name)
     folder.mkdir()
     with Run(history, application, store, BUILD / "trilha", folder) as run:
@@ -61,15 +62,16 @@ def test_the_oracle_finds_a_lost_a_repeated_and_a_reordered_effect() -> None:
 
 
 def main() -> None:
-    histories = [(f"seed_{seed}", host, generated(host, seed)) for seed in SEEDS for host in HOSTS]
-    histories += [(name, host, history) for name, (host, history) in FIXED.items() if host in HOSTS]
-    cases = {f"{name}_in_{host}_on_{store}": (host, store, history) for name, host, history in histories for store in STORES}
-    if ASKED == "quick":
-        cases = {name: cases[name] for name in QUICK}
+    histories = {f"seed_{seed}": generated(HOST, seed) for seed in SEEDS if RUNS_ALL}
+    histories |= {name: history for name, (host, history) in FIXED.items() if host == HOST}
+    cases = {}
+    for number, (title, history) in enumerate(histories.items()):
+        for store in STORES if RUNS_ALL else [STORES[number % len(STORES)]]:
+            name = f"{title}_in_{HOST}_on_{store}"
+            cases[f"test_{name}"] = functools.partial(check, name, store, history)
     signal.signal(signal.SIGTERM, lambda *_: (SCRATCH.cleanup(), os._exit(143)))  # the replicas end with the threads that started them
     with SCRATCH, concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        running = {f"test_{name}": pool.submit(check, name, *case).result for name, case in cases.items() if os.environ.get("TRILHA_TEST", "") in name}
-        tap.run(globals() | running)
+        tap.run({f"test_{name}": pool.submit(case).result for name, case in tap.selected(cases | globals())})
 
 
 main()
