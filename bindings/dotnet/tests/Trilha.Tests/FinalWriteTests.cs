@@ -240,7 +240,7 @@ public sealed class FinalWriteTests : IDisposable
     [Fact]
     public async Task The_same_holds_behind_PgBouncer()
     {
-        using ProcessTests.OwnServer server = new("--pgbouncer");
+        using OwnServer server = new("--pgbouncer");
         using PostgresProxy toPooler = new(TestDatabase.FromUrl(File.ReadAllText($"{server.Folder}/pooler-url")));
         await using App app = new(server.Database) { Settings = toPooler.Settings + ";No Reset On Close=true" };
         TestDatabase.Create(app.Host.Services);
@@ -261,7 +261,7 @@ public sealed class FinalWriteTests : IDisposable
     [Theory, EveryCase]
     public async Task Neither_a_token_nor_a_lost_connection_ends_the_wait_for_the_standby(bool losesConnection)
     {
-        using ProcessTests.OwnServer server = new();
+        using OwnServer server = new();
         using PostgresProxy toServer = new(server.Database.ConnectionString);
         await using App app = new(server.Database) { Settings = toServer.Settings };
         TestDatabase.Create(app.Host.Services);

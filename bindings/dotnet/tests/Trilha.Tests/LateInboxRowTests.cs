@@ -325,7 +325,7 @@ public sealed class LateInboxRowTests : IDisposable
     [Fact, Trait("Platform", "Linux")]
     public async Task The_row_comes_first_behind_PgBouncer()
     {
-        using ProcessTests.OwnServer server = new("--pgbouncer");
+        using OwnServer server = new("--pgbouncer");
         var pooler = TestDatabase.FromUrl(File.ReadAllText($"{server.Folder}/pooler-url"));
         await using var app = NewApp(_ => Task.CompletedTask, server.Database);
         app.Settings = $";Port={new NpgsqlConnectionStringBuilder(pooler).Port};No Reset On Close=true";
@@ -340,7 +340,7 @@ public sealed class LateInboxRowTests : IDisposable
     public async Task The_commit_waits_for_the_standby_even_after_its_connection_is_lost()
     {
         const string Waiters = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
-        using ProcessTests.OwnServer server = new();
+        using OwnServer server = new();
         server.Set(("synchronous_commit", "local"));
         using PostgresProxy toServer = new(server.Database.ConnectionString);
         App? app = null;

@@ -55,7 +55,7 @@ public sealed class PreparedStatementTests : IDisposable
     [Fact, Trait("Platform", "Linux")]
     public async Task Nothing_is_prepared_behind_PgBouncer()
     {
-        using ProcessTests.OwnServer server = new("--pgbouncer");
+        using OwnServer server = new("--pgbouncer");
         using PostgresProxy toPooler = new(TestDatabase.FromUrl(File.ReadAllText($"{server.Folder}/pooler-url")));
         await using App app = new(server.Database) { Settings = toPooler.Settings + ";No Reset On Close=true" };
         TestDatabase.Create(app.Host.Services);

@@ -35,7 +35,7 @@ public class ReplicaMigrationTests
     [Fact]
     public async Task The_same_holds_behind_PgBouncer()
     {
-        using ProcessTests.OwnServer server = new("--pgbouncer");
+        using OwnServer server = new("--pgbouncer");
         var pooler = TestDatabase.FromUrl(File.ReadAllText($"{server.Folder}/pooler-url"));
         await ApplyAndRevertAsync(
             Prepare(server.Database, "route outbox prices audit"),
