@@ -2,9 +2,9 @@
 if get_option('tests') and get_option('b_sanitize') == 'none' and host_machine.system() == 'linux'
   # Each host with its seeds and its number of programs.
   foreach host, plan : {'serve' : ['1-11', 3], 'nestjs' : ['1-6', 1], 'dotnet' : ['1,13-14', 5]}
-    foreach part : range(1, plan[1] + 1)
-      test('deploy-' + host + (plan[1] > 1 ? '-@0@'.format(part) : ''), python, args : [files('test_deploy.py'), meson.project_build_root(), host, plan[0], node_addon],
-        env : ['TRILHA_TEST_PART=@0@/@1@'.format(part, plan[1])], depends : [exe_trilha, libs_trilha.get_shared_lib()],
+    foreach suffix, part : parts[plan[1]]
+      test('deploy-' + host + suffix, python, args : [files('test_deploy.py'), meson.project_build_root(), host, plan[0], node_addon],
+        env : part, depends : [exe_trilha, libs_trilha.get_shared_lib()],
         protocol : 'tap', suite : ['deploy', 'processes', 'plain'], timeout : 900, priority : 1)
     endforeach
   endforeach
