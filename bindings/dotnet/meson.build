@@ -35,6 +35,9 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     'crashes' : ['Crash'],
     'crash-loops' : ['CrashLoop'],
     'servers' : ['Server'],
+    'payloads' : ['Payload', 'PayloadName'],
+    'testing' : ['TestSupport', 'DeletedDatabase', 'InMemory'],
+    'guides' : ['Guide', 'AdoptionPage', 'DataSource', 'Ado'],
     'rabbitmq' : ['Rabbit'],
   }
   # The cases mostly wait, so xUnit's default of one at a time for each core leaves the cores idle.
