@@ -54,7 +54,14 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     endforeach
     programs += {topic : [main_tests, 'Tier!=core', '|'.join(listed)]}
   endforeach
+  # Each row of this theory migrates dozens of times.
+  cut_theory = 'ReplicaMigrationTests.A_connection_that_ends_at_any_step'
+  cut_cases = [programs['replica-migrations'], 'FullyQualifiedName~' + cut_theory]
   programs += {
+    'replica-migrations' : [programs['replica-migrations'], 'FullyQualifiedName!~' + cut_theory],
+    'cut-migrations-1' : [cut_cases, 'DisplayName~retries: True'],
+    'cut-migrations-2' : [cut_cases, 'DisplayName!~retries: True', 'DisplayName~outbox audit'],
+    'cut-migrations-3' : [cut_cases, 'DisplayName!~retries: True', 'DisplayName!~outbox audit'],
     'setups' : [main_tests, 'Tier!=core', unlisted],
     'simulation-sqlite' : ['Trilha.Simulation.Tests', 'FullyQualifiedName~OnSqlite'],
     'simulation-postgresql' : ['Trilha.Simulation.Tests', 'FullyQualifiedName~OnPostgres'],
