@@ -64,14 +64,14 @@ def test_the_oracle_finds_a_lost_a_repeated_and_a_reordered_effect() -> None:
 def main() -> None:
     histories = {f"seed_{seed}": generated(HOST, seed) for seed in SEEDS if RUNS_ALL}
     histories |= {name: history for name, (host, history) in FIXED.items() if host == HOST}
-    cases = {}
+    cases = dict(globals())
     for number, (title, history) in enumerate(histories.items()):
         for store in STORES if RUNS_ALL else [STORES[number % len(STORES)]]:
             name = f"{title}_in_{HOST}_on_{store}"
             cases[f"test_{name}"] = functools.partial(check, name, store, history)
     signal.signal(signal.SIGTERM, lambda *_: (SCRATCH.cleanup(), os._exit(143)))  # the replicas end with the threads that started them
     with SCRATCH, concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        tap.run({f"test_{name}": pool.submit(case).result for name, case in tap.selected(cases | globals())})
+        tap.run(cases | {f"test_{name}": pool.submit(case).result for name, case in tap.selected(cases)})
 
 
 main()
