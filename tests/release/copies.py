@@ -70,7 +70,8 @@ def record(folder, store, program):
         note(held, "behind", aggregate_key="another word")
         note(held, "of the copy")
         assert deliver(held).keys() == ids("of the copy")
-        assert held.query("SELECT * FROM {p}outbox_lane WHERE error_code = 'COPY_HELD'") and held.query("SELECT * FROM {p}outbox_ledger_check WHERE epoch IS NOT NULL")
+        assert held.query("SELECT * FROM {p}outbox_lane WHERE error_code = 'COPY_HELD'")
+        assert held.query("SELECT * FROM {p}outbox_ledger_check WHERE epoch IS NOT NULL")
         save(held, folder / "copy")
         # Only the ledger has this erasure.
         original.json("subject", "erase", PERSON, "--tenant", "acme", "--kind", "customer", "--mentions", "--force", "--yes", *WHY)
@@ -97,7 +98,8 @@ def use_held(site):
     site.run("restore", "acknowledge", *WHY)
     sent = deliver(site)
     assert sent.keys() == ids(*TEXTS, "behind", "delayed"), sent
-    assert list(sent[scenario.identifier("mentions")]) == ["trilha_apagado"] and sent[scenario.identifier("another word")]["text"] == TEXTS["another word"], sent
+    assert list(sent[scenario.identifier("mentions")]) == ["trilha_apagado"], sent
+    assert sent[scenario.identifier("another word")]["text"] == TEXTS["another word"], sent
     site.run(*READ)
     assert [each["payload"] for each in records(site.read("calls"))] == [{"name": "inherited"}]
 
@@ -106,7 +108,7 @@ def use_whole_text_line(site):
     """0.8.0/copy also has the only line that 0.7.0 wrote for such an erasure. It reaches no word inside a text, and no other subject's message."""
     use_ledger(site)
     enqueue(site, "note.taken", "whole", {"contact": "Á" + PERSON[1:].upper()}, outbox="{p}")
-    enqueue(site, "complaint.received", "another's", {"citizen": "carl", "text": PERSON}, outbox="{p}")
+    enqueue(site, "complaint.received", "of another subject", {"citizen": "carl", "text": PERSON}, outbox="{p}")
     *earlier, _as_word, as_text = records(site.read("erasures"))
     later = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=1)  # an erasure reaches only earlier messages
     site.write("erasures", "".join(json.dumps(line) + "\n" for line in (*earlier, as_text | {"erased_at": f"{later:%Y-%m-%dT%H:%M:%S.%f}"[:-3] + "Z"})))

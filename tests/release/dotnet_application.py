@@ -35,16 +35,23 @@ def pack(build):
 
 
 @contextlib.contextmanager
+def locked(path):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with path.with_name(path.name + ".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+@contextlib.contextmanager
 def kept_folder(build, name, *sources):
     """Yields a folder of the build, this tree's packages, and whether the caller must first build in that folder.
 
-    Several programs then share one build, until the packages or a file below `sources` change. One lock covers all, because they share NuGet's cache."""
+    Several programs then share one build, until the packages or a file below `sources` change."""
     use_sdk()
     packages, folder = pack(build), build / "release-dotnet" / name
     files = sorted(path for source in sources for path in source.rglob("*") if path.is_file())
     stamp = hashlib.sha256(repr([sorted(os.listdir(packages)), *map(pathlib.Path.read_bytes, files)]).encode()).hexdigest()
-    with (build / "release-dotnet.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with locked(folder):
         if is_stale := not (folder / stamp).exists():
             shutil.rmtree(folder, ignore_errors=True)
             folder.mkdir(parents=True)
@@ -56,7 +63,7 @@ def forget_other_packs(cache, version):
     """Only a pack with a build number has a version of its own."""
     for unpacked in cache.glob("trilha*/*"):
         if unpacked.name != version or version.count(".") < 3:
-            shutil.rmtree(unpacked)
+            shutil.rmtree(unpacked, ignore_errors=True)  # another program may be removing it too
 
 
 def version_of(packages):
@@ -95,8 +102,9 @@ class Application:
         versions = self.framework.removeprefix("net").replace(".0", ".*")
         project = (HERE / RECORDED[0] / "dotnet/Depot.csproj").read_text()
         (self.folder / "Depot.csproj").write_text(project.replace("net10.0", self.framework).replace("10.*", versions))
-        if not self.ef.exists():
-            self.command("dotnet", "tool", "install", "dotnet-ef", "--version", versions, "--tool-path", self.ef.parent)
+        with locked(self.ef.parent):
+            if not self.ef.exists():
+                self.command("dotnet", "tool", "install", "dotnet-ef", "--version", versions, "--tool-path", self.ef.parent)
         self.command("dotnet", "build")
 
     def command(self, *words, timeout=None, **variables):

@@ -113,7 +113,8 @@ def populate_stops(site):
 def populate_backfill(site):
     """It comes last, because any worker would finish it."""
     route(site, "parcel.stacked", "stacker")
-    site.execute(";".join(enqueue_sql(site, "parcel.stacked", name, aggregate_key=f"stack {number % 3}") for number, name in enumerate(STACKED)), role="producer")
+    site.execute(";".join(enqueue_sql(site, "parcel.stacked", name, aggregate_key=f"stack {number % 3}") for number, name in enumerate(STACKED)),
+                 role="producer")
     assert len(deliver(site, "stacker", "--stdout")) == len(STACKED)
     site.variables["TRILHA_FAULT"] = "outbox.backfill.stepped=kill:2"
     route(site, "parcel.stacked", "index", "--from", "start", status=-9)

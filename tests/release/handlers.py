@@ -143,7 +143,8 @@ def populate(site, host):
         process.wait()
     assert site.query(f"SELECT * FROM {{shop}}outbox_move WHERE destination_name = 'carrier' AND {'since' if site.postgres else 'since_us'} IS NULL")
     if host.has_classes:
-        assert site.query("SELECT * FROM {shop}outbox_debt b JOIN {shop}outbox_destination d ON d.name = b.destination_name JOIN {shop}outbox_lane USING (destination)")
+        assert site.query("SELECT * FROM {shop}outbox_debt b JOIN {shop}outbox_destination d ON d.name = b.destination_name "
+                          "JOIN {shop}outbox_lane USING (destination)")
         assert len(site.query("SELECT * FROM {shop}inbox_message WHERE consumer LIKE '%:owed'")) == 2
 
 
@@ -160,7 +161,8 @@ def use(site, host):
     if site.postgres:
         site.run("restore", "acknowledge", *SHOP, "--reason", "loaded from a dump")
     end_waits(site)
-    awaited, = site.query("SELECT CAST(m.payload AS text) AS payload FROM {shop}outbox_schedule s JOIN {shop}outbox_message m ON m.message_id = s.awaited_message_id")
+    awaited, = site.query("SELECT CAST(m.payload AS text) AS payload FROM {shop}outbox_schedule s "
+                          "JOIN {shop}outbox_message m ON m.message_id = s.awaited_message_id")
     site.write("repaired", "")
     if host.has_classes:
         # Only its inbox row that ends in `:owed` shows that Billing's commit of this message left Mail out.
@@ -174,7 +176,8 @@ def use(site, host):
     for kind, aggregate in (("placed", "a"), ("paid", "c"), ("cancelled", "d"), ("shipped", "e")):
         send(site, kind, aggregate, f"{kind} after the upgrade")
     wait_for(site, application, "SELECT 1 AS done FROM effects WHERE handler = 'Report' GROUP BY handler HAVING count(*) >= 3")
-    wait_for(site, application, "SELECT 1 AS done WHERE NOT EXISTS (SELECT 1 FROM {shop}producer_outbox WHERE aggregate_type = 'order' AND status <> 'Dispatched')")
+    wait_for(site, application, "SELECT 1 AS done WHERE NOT EXISTS (SELECT 1 FROM {shop}producer_outbox "
+                                "WHERE aggregate_type = 'order' AND status <> 'Dispatched')")
     stop(application)
 
     found = effects(site)
