@@ -397,7 +397,8 @@ int main(void) {
       TEST(B11_two_copies_of_a_message_at_the_same_instant_have_one_effect),
       ON_POSTGRES(TEST(lanes_are_handled_at_once_each_on_a_connection_of_its_own)),
       TEST(options_that_cannot_work_are_refused_before_any_message),
-      TEST(without_an_inbox_a_message_is_tried_again_and_the_text_says_what_to_run),
+      cmocka_unit_test_setup_teardown(without_an_inbox_a_message_is_tried_again_and_the_text_says_what_to_run,
+                                      trilha_fixture_setup, trilha_fixture_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
