@@ -348,7 +348,7 @@ def test_two_bugs_are_found_and_repaired_through_the_console() -> None:
 
 
 def test_a_rename_and_its_rollback_keep_every_effect_and_the_idle_cost() -> None:
-    """It comes last, because the handler keeps its new destination."""
+    """It is the last that uses the system, because the handler keeps its new destination."""
     system = running()
     first = (new_accounts(system).start // MODULES + 1) * MODULES
     producer, renamed = application().modules[:2]
