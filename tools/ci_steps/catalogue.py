@@ -24,7 +24,7 @@ SHARES = (GCC, Variant(ADDRESS.name, f"TRILHA_POSTGRES_BIN=$(tools/install-postg
 FULL_STEPS = {
     "dotnet-deployment": f"TRILHA_TEST_MESSAGES=0 TRILHA_TEST_EXITS=3 tools/test-python tests/dotnet/test_deployment.py {BUILD}",
     "partitioned": "make test-partitioned",
-    "records-a-year-ahead": f"tools/test-ahead {BUILD} release-upgrade-{{sqlite,postgresql}}",
+    "records-a-year-ahead": f"tools/test-ahead {BUILD} 'release-upgrade-*' 'release-older-*'",
     "fresh-histories": "make simulate",
 }
 

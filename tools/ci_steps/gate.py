@@ -5,8 +5,8 @@ from .changes import Program
 from .runner import LOGS, Runner
 
 # Beside the programs of `make test`.
-ALWAYS = ("release-frozen", "release-upgrade-*", "release-manual-c", "release-manual-commands-sqlite", "release-manual-nestjs-readme",
-          "outbox-schema-*", "routines", "docs-readme", "docs-reference", "fuzz_*")
+ALWAYS = ("release-frozen", "release-upgrade-*", "release-older-*", "release-manual-c", "release-manual-commands-sqlite",
+          "release-manual-nestjs-readme", "outbox-schema-*", "routines", "docs-readme", "docs-reference", "fuzz_*")
 BUDGET_S = 150  # for the affected programs, with their installations and builds
 
 

@@ -2,6 +2,7 @@
 import fnmatch
 import json
 import os
+import re
 import shlex
 from collections.abc import Collection
 from pathlib import Path
@@ -60,7 +61,6 @@ def commands(paths: list[str]) -> dict[str, str]:
 
 
 def dotnet_analysis(paths: list[str]) -> str | None:
-    """The analysers run in every build. `make test` builds the libraries and their main tests, which leaves these projects."""
-    projects = ("src/Trilha.Tool", "tests/Trilha.Simulation.Tests", "tests/Trilha.Specification.Tests")
-    changed = [project for project in projects if any(path.startswith(f"bindings/dotnet/{project}/") for path in paths)]
+    """The tests' builds leave out the analysers."""
+    changed = sorted({"/".join(Path(path).parts[2:4]) for path in paths if re.match(r"bindings/dotnet/(src|tests)/Trilha[^/]*/", path)})
     return shlex.join(["bindings/dotnet/scripts/lint", BUILD, *changed]) if changed else None
