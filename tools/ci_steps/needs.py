@@ -25,14 +25,14 @@ NEEDS = (
     Need("python-packages", "tools/install-deps test && tools/install-tools python", 25,
          "tests/standards/ archive-bucket archive-reads-* cli_generators cli_typescript serve?schemathesis"),
     Need("orms", "tools/install-tools orm", 35, "tests/orm/ tests/nest-new/ tests/node-hosts/ release-manual-nestjs-* node-failover kafka-sending grown-*nestjs"),
-    Need("nest-generator", "tools/install-tools nest-new", 25, "tests/nest-new/ release-manual-nestjs-guide"),
+    Need("nest-generator", "tools/install-tools nest-new", 25, "tests/nest-new/ release-manual-nestjs-guide-*"),
     Need("node-hosts", "tools/install-tools node-hosts", 45, "tests/node-hosts/"),
     Need("mounted-hosts", "tools/install-tools mounted", 15, "mounted-express-* mounted-fastify-*"),
     Need("npm-registry", "tools/install-tools registry", 15, "publication-publish"),
     Need("postgres-18", "tools/install-postgres 18", 0, "postgres_*_18 connection-tls"),
     Need("minio", "tools/install-minio", 5, "archive-bucket node-archive tests/simulate/"),
     Need("nuget-packages", f"bindings/dotnet/scripts/pack {BUILD} {BUILD}/nuget", 30,
-         "tests/dotnet/ dotnet-purchasing* mounted-aspnet-* release-*dotnet* grown-*dotnet"),
+         "tests/dotnet/ dotnet-purchasing mounted-aspnet-* release-*dotnet* grown-*dotnet"),
 )
 
 
