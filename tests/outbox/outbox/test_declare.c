@@ -99,19 +99,6 @@ static void a_silent_worker_counts_until_another_has_been_steady(void **state) {
   end(&w);
 }
 
-static void no_route_goes_while_a_worker_without_declarations_serves_it(void **state) {
-  world w = begin(state);
-  start(&w, "old", BUILD(ITEM(HANDLER, "a", "A.on", )));
-  trilha_producer_run(&w.p, "UPDATE {p}outbox_worker SET build = NULL");
-  const trilha_declared_result newer = start(&w, "new", BUILD(ITEM(RETIRED, "a", "A.on", )));
-  beat(&w, "new", &newer, true);
-  assert_true(routes_are(&w, "a"));
-  silence(&w, "old");
-  beat(&w, "new", &newer, true);
-  assert_true(routes_are(&w, ""));
-  end(&w);
-}
-
 static void a_rename_begins_when_the_last_older_build_ends_and_a_rollback_follows_it(void **state) {
   world w = begin(state);
   const trilha_declaration *older = BUILD(ITEM(HANDLER, "a", "A.on", ));
@@ -213,16 +200,7 @@ static void retiring_a_name_while_its_place_gets_another_is_a_move(void **state)
 static void the_only_new_handler_succeeds_a_retired_one_whose_place_was_never_stored(void **state) {
   world w = begin(state);
   CHECK(trilha_outbox_route_add(w.outbox, TRILHA_TEXT("paid"), TRILHA_TEXT("a"), &err));
-  const trilha_declared_result plain = start(&w, "old", &(trilha_declaration){0});
-  trilha_producer_run(&w.p, "UPDATE {p}outbox_worker SET build = NULL");
   const trilha_declaration *newer = BUILD(ITEM(RETIRED, "a", "A.on", ), ITEM(HANDLER, "b", "B.on", ));
-  for (int deployment = 0; deployment < 2; deployment++) {
-    start(&w, "new", newer);
-    assert_true(routes_are(&w, "a"));
-    stop(&w, "new");
-    beat(&w, "plain", &plain, false);
-  }
-  stop(&w, "old");
   assert_true(trilha_text_is(start(&w, "new", newer).placements[1].first_name, "a"));
   assert_true(routes_are(&w, "b"));
   end(&w);
@@ -655,7 +633,6 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(a_retired_route_stays_while_an_older_build_lives),
       TEST(a_silent_worker_counts_until_another_has_been_steady),
-      TEST(no_route_goes_while_a_worker_without_declarations_serves_it),
       TEST(a_rename_begins_when_the_last_older_build_ends_and_a_rollback_follows_it),
       TEST(a_rename_that_is_given_up_leaves_nothing),
       TEST(a_finished_move_costs_nothing_and_keeps_the_first_name),

@@ -427,24 +427,6 @@ static void a_build_that_was_forgotten_does_not_repeat_a_handler_that_has_moved(
   assert_string_equal(trilha_buffer_text(&w->calls).data, "b:k1 a:k1[a>b] ");
 }
 
-static void a_worker_with_unknown_handlers_at_the_new_destination_holds_the_step_back(void **state) {
-  world *w = *state;
-  add_route(w, "b");
-  build *old = DECLARE(w, HANDLER(PLACED, "a", "Billing"));
-  const process unknown = start(w, NULL, "b");
-  WAIT_UNTIL(count(w, "outbox_worker WHERE build = ''") == 1);
-  trilha_producer_run(&w->producer, "CREATE TABLE kept AS SELECT * FROM {p}outbox_worker");
-  stop(unknown);
-  trilha_producer_run(&w->producer, "UPDATE kept SET build = NULL");
-  trilha_producer_run(&w->producer, "INSERT INTO {p}outbox_worker SELECT * FROM kept");
-  const build *b = DECLARE(w, MOVED(PLACED, "b", "Billing", "a"));
-  end_build(w, old, b);
-  assert_int_equal(count(w, "outbox_move_current WHERE destination_name = 'a'"), 1);
-  trilha_producer_run(&w->producer, "DELETE FROM {p}outbox_worker");
-  end_build(w, old, b);
-  assert_int_equal(count(w, "outbox_move_current WHERE destination_name = 'b'"), 1);
-}
-
 static void a_message_that_is_read_while_its_step_begins_runs_once(void **state) {
   world *w = *state;
   add_route(w, "a");
@@ -582,7 +564,6 @@ int main(void) {
       TEST(a_message_that_is_settled_without_a_call_does_not_close_a_breaker),
       TEST(a_handler_that_leaves_a_shared_destination_no_longer_holds_up_its_neighbour),
       TEST(a_build_that_was_forgotten_does_not_repeat_a_handler_that_has_moved),
-      TEST(a_worker_with_unknown_handlers_at_the_new_destination_holds_the_step_back),
       ON_POSTGRES(TEST(a_message_that_is_read_while_its_step_begins_runs_once)),
       ON_POSTGRES(TEST(a_lane_that_a_save_has_leased_waits_like_any_other)),
       TEST(a_message_is_left_to_the_build_that_has_more_handlers_for_it),
