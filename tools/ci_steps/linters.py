@@ -62,5 +62,6 @@ def commands(paths: list[str]) -> dict[str, str]:
 
 def dotnet_analysis(paths: list[str]) -> str | None:
     """The tests' builds leave out the analysers."""
-    changed = sorted({"/".join(Path(path).parts[2:4]) for path in paths if re.match(r"bindings/dotnet/(src|tests)/Trilha[^/]*/", path)})
+    projects = (re.match(r"bindings/dotnet/(src|tests)/Trilha[^/]*(?=/)|tests/deploy/dotnet(?=/)", path) for path in paths)
+    changed = sorted({os.path.relpath(project[0], "bindings/dotnet") for project in projects if project})
     return shlex.join(["bindings/dotnet/scripts/lint", BUILD, *changed]) if changed else None

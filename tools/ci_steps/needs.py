@@ -17,7 +17,7 @@ class Need:
 NEEDS = (
     Need("servers", "tools/install-deps test", 0,
          "tests/failover/ tests/kafka/ tests/model/ tests/mounted/ tests/program/console/ tests/simulate/ tests/standards/ tests/tools/ "
-         "dotnet-servers grown-nestjs grown-operations-* lifecycle-old-sessions "
+         "dotnet-commits dotnet-round-trips dotnet-inbox dotnet-replica-migrations grown-nestjs grown-operations-* lifecycle-old-sessions "
          "*pooler* dotnet-rabbitmq lifecycle-unattended person-ledger-* release-gives-way cli_manual"),
     Need("checkers", "tools/install-deps check", 0, "tests/program/serve/ tests/program/console/ tools_lint"),
     Need("valgrind", "tools/install-deps valgrind", 0, "tests/costs/ input_sizes"),
