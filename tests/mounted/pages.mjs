@@ -99,7 +99,7 @@ async function retryTwoBugs(store) {
   const firsts = await Promise.all(ids.slice(taxes.length).map(firstFailure));
   assert.ok(Date.parse(found[1].since) <= Math.min(...firsts.map(Date.parse)), `${found[1].since} ${firsts}`);
   assert.ok(found[0].fix.includes('trilha retry') && found[0].fix.endsWith(`--cause ${found[0].cause_id}`), found[0].fix);
-  assert.match(database.outbox(`retry -d shop --cause ${found[0].cause_id} --reason count`), /\b8\b/);
+  assert.match(database.run(`retry --schema outbox_shop -d shop --cause ${found[0].cause_id} --reason count`), /\b8\b/);
   await inPage(app, OPERATOR, async (page) => {
     const issues = page.locator('li.issue', { has: button(page, 'Retry all') });
     await issues.nth(1).waitFor();
@@ -123,7 +123,7 @@ async function retryTwoBugs(store) {
     assert.deepEqual([audited.slice(0, taxes.length).includes(1), audited.filter(Boolean).length], [false, Number(retried)]);
   });
   for (const key of ranges) writeFileSync(`fixed-${key}`, '');
-  database.outbox(`retry -d shop --cause ${found[1].cause_id} --reason fixed --yes`);
+  database.run(`retry --schema outbox_shop -d shop --cause ${found[1].cause_id} --reason fixed --yes`);
   await until(() => records(database, 'lanes').length === taxes.length);
   assert.deepEqual((await findings()).map(({ count, cause_id: cause }) => [count, cause]), [[8, found[0].cause_id]]);
 }

@@ -26,6 +26,9 @@ class Producer(Folder):
     def outbox(self, verb, *words, **env):
         return self.run("outbox", verb, *words, *STORE, **env)
 
+    def retry(self, *words):
+        return self.run("retry", *words, *STORE)
+
     def say(self, key="42", kind="invoice.issued", payload=None):
         """One message in a transaction of the business program's own."""
         with sqlite3.connect(self.path / "app.db", isolation_level="IMMEDIATE") as db:
@@ -112,11 +115,11 @@ def test_a_program_that_refuses_blocks_the_lane_until_an_operator_retries():
         assert "DeadLettered" in table and "exit status 65" in table and "no such customer" not in table
         message = lane["message_id"]
         assert "exit status 65: no such customer" in producer.outbox("show", message, "--errors", "--reason", "why").out
-        assert producer.outbox("retry", message, "--destination", "erp").status == 2  # a reason is needed
-        told = producer.outbox("retry", message, "--destination", "erp", "--reason", "customer made", "--dry-run")
+        assert producer.retry(message, "--destination", "erp").status == 2  # a reason is needed
+        told = producer.retry(message, "--destination", "erp", "--reason", "customer made", "--dry-run")
         assert told.status == 0 and "would be changed" in told.out and producer.lanes("--status", "DeadLettered") == [lane]
-        assert producer.outbox("retry", message, "--destination", "erp", "--reason", "customer made").status == 0
-        assert producer.outbox("retry", message, "--destination", "erp", "--reason", "twice").status == 1
+        assert producer.retry(message, "--destination", "erp", "--reason", "customer made").status == 0
+        assert producer.retry(message, "--destination", "erp", "--reason", "twice").status == 1
         sent = parsed(producer.work("erp", "--exec", "cat").out)
         assert [line["aggregate_sequence"] for line in sent] == ["1", "2"] and sent[0]["message_id"] == message
         assert producer.lanes("--destination", "erp") == []
@@ -242,11 +245,11 @@ def test_many_dead_messages_are_listed_before_any_is_touched():
         for key in ("1", "2", "3"):
             producer.say(key=key)
         producer.work("erp", *REFUSING)
-        words = ("retry", "--destination", "erp", "--reason", "repaired", "--code", "COMMAND_REFUSED")
-        told = producer.outbox(*words)
+        words = ("--destination", "erp", "--reason", "repaired", "--code", "COMMAND_REFUSED")
+        told = producer.retry(*words)
         assert told.status == 0 and "3 would be changed" in told.out and len(producer.lanes("--status", "DeadLettered")) == 3
-        assert "0 changed" in producer.outbox(*words, "--before", "2020-01-01T00:00:00Z", "--yes").out
-        assert "3 changed" in producer.outbox(*words, "--yes").out and producer.lanes("--status", "DeadLettered") == []
+        assert "0 changed" in producer.retry(*words, "--before", "2020-01-01T00:00:00Z", "--yes").out
+        assert "3 changed" in producer.retry(*words, "--yes").out and producer.lanes("--status", "DeadLettered") == []
         producer.work("erp", *REFUSING)
         words = ("discard", "--destination", "erp", "--reason", "shut down", "--code", "COMMAND_REFUSED", "--yes")
         dead = [lane["message_id"] for lane in producer.lanes("--status", "DeadLettered")]
@@ -256,7 +259,7 @@ def test_many_dead_messages_are_listed_before_any_is_touched():
         tally = parsed(producer.outbox(*words, "--json").out)[-1]
         assert (tally["selected"], tally["done"], tally["failed"], tally["untried"]) == (2, 0, 2, 0) and tally["first_failed"] == dead[0]
         assert "2 changed" in producer.outbox(*words, "--override").out
-        assert producer.outbox("retry", "--destination", "erp", "--reason", "nothing named").status == 2
+        assert producer.outbox("discard", "--destination", "erp", "--reason", "nothing named").status == 2
 
 
 def test_a_program_that_fails_hangs_or_cannot_be_run_is_tried_again():
@@ -333,7 +336,7 @@ def test_a_closed_outbox_sends_only_what_a_service_may_dispatch():
         lane, = producer.lanes("--destination", "erp")
         assert lane["status"] == "DeadLettered" and lane["error_code"] == "SERVICE_FORBIDDEN" and "trilha service grant" in lane["error_text"], lane
         assert service(producer, "grant").status == 0
-        retried = producer.outbox("retry", "--destination", "erp", "--code", "SERVICE_FORBIDDEN", "--reason", "granted", "--yes")
+        retried = producer.retry("--destination", "erp", "--code", "SERVICE_FORBIDDEN", "--reason", "granted", "--yes")
         assert retried.status == 0, retried
         assert len(parsed(producer.work("erp", "--stdout", "--service", "billing-relay").out)) == 1
         producer.say()
