@@ -2,9 +2,8 @@
 import json
 
 from release import format_eight, format_five, format_four, format_seven, format_six, format_three, format_two, kafka_data, scenario
-from release.deployment import OUTBOX, TIMEOUT_S, Server, number, records
+from release.deployment import OUTBOX, Server, number, records
 from release.scenario import CONSUME, identifier, worker_for
-from support import wait_until
 
 # The checks of the data that each release added, after those of 0.1.0. The last one erases and archives everything.
 CHECKS = (("0.8.0", format_eight.use), ("0.3.0", format_three.use), ("0.3.0", kafka_data.use), ("0.4.0", format_four.use), ("0.4.0", kafka_data.use_moves),
@@ -37,11 +36,7 @@ def use_log(site):
     assert [letter["status"] for letter in letters] == ["pendente", "resolved", "failed_permanent"], letters
     site.run(*CONSUME, "--once", "--each", "--shell", "cat >>handled", role="writer")
     assert [event["payload"]["order"] for event in records(site.read("handled"))] == ["unread", "new"]
-    consumer = site.start("consumer", *CONSUME, "--each", "--shell", "cat >/dev/null", role="writer")
-    wait_until(lambda: site.json("consumers", "list", "--colony", "D-4", role="operator")[0]["holder"], "the consumer runs", process=consumer)
-    site.run("retry", str(letters[2]["id"]), "--colony", "D-4", "--reason", "after the upgrade", role="operator")
-    consumer.terminate()
-    assert consumer.wait(TIMEOUT_S) == 0
+    site.run("dlq", "retry", str(letters[2]["id"]), "--reason", "after the upgrade", role="operator")
     site.run("dlq", "reprocess", "--colony", "D-4", "--each", "--shell", "cat >/dev/null", role="writer")
     assert [letter["status"] for letter in site.json("dlq", "list", "--colony", "D-4", role="operator")] == ["resolved"] * 3
     assert "after the upgrade" in site.run("audit", "list", "--json", role="operator").stdout

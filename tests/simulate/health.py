@@ -90,7 +90,7 @@ def check(world):
 def reprocess_dead_letters(world, colony):
     """What a retry advises while the colony has no running consumer."""
     for row in world.read("dlq", "list", "--colony", colony, "--status", "failed_permanent"):
-        world.run("retry", row["id"], "--reason", "handler fixed", may_fail=True)  # it only reopens
+        world.run("dlq", "retry", row["id"], "--reason", "handler fixed")
     if not world.services:
         world.run("dlq", "reprocess", "--colony", colony, *world.handler(colony), may_fail=True)
 
@@ -110,7 +110,7 @@ def follow(world, finding):
             result = world.run(*words[1:], "--allow-old", may_fail=True, variables=variables)
         if result.returncode:
             world.commands.append(f"  failed: {' '.join(result.stderr.split())[-300:]}")
-            if "`trilha dlq reprocess --colony" in " ".join(result.stderr.split()):
+            if "`trilha dlq retry ID" in " ".join(result.stderr.split()):
                 reprocess_dead_letters(world, words[words.index("--colony") + 1])
         elif words[2:3] == ["resume"]:
             value = dict(zip(words, words[1:], strict=False))

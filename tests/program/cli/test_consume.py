@@ -216,6 +216,7 @@ def test_wrong_command_lines_are_refused_before_the_store_is_touched():
              ("dlq", "reprocess"): "option --colony is required",
              ("dlq", "reprocess", "--colony", "D-4", "--id", "1"): "option --id needs --exec",
              ("dlq", "reprocess", "--colony", "D-4", "--wait", "1", "--exec", "cat"): "cannot be given together",
+             ("dlq", "retry", "1"): "option --reason is required",
              ("dlq", "show"): "missing argument: ID"}
     for words, reason in cases.items():
         outcome = run(*words)
@@ -425,14 +426,12 @@ def test_given_up_dead_letter_gets_another_chance_with_a_reason():
         row, = letters(store, "--status", "failed_permanent")
         assert row["tentativas"] == 5 and row["resolvido_em"]
         assert json.loads(store.run("dlq", "stats", "--json").out)["total_pendentes"] == 0
-        dry = store.run("retry", row["id"], "--reason", "mended", "--dry-run")
+        dry = store.run("dlq", "retry", row["id"], "--reason", "mended", "--dry-run")
         assert dry.status == 0 and letters(store)[0]["status"] == "failed_permanent"
-        assert "option --reason is required" in store.run("retry", row["id"]).err
-        reopened = store.run("retry", row["id"], "--reason", "mended")
-        assert reopened.status == 1 and "is pending again" in reopened.err and "trilha dlq reprocess --colony D-4" in reopened.err, reopened
+        assert store.run("dlq", "retry", row["id"], "--reason", "mended").status == 0
         assert letters(store)[0]["status"] == "pendente" and letters(store)[0]["resolvido_em"] is None
-        refused = store.run("retry", row["id"], "--reason", "mended")
-        assert refused.status == 1 and "no consumer of D-4 is running" in refused.err and "pending again" not in refused.err, refused
+        refused = store.run("dlq", "retry", row["id"], "--reason", "mended")
+        assert refused.status == 1 and "only a failed_permanent one" in refused.err
         outcome = store.run("dlq", "reprocess", "--colony", "D-4", "--exec", PYTHON, "handler.py", REPAIRED="refuse")
         assert outcome.status == 0 and letters(store)[0]["status"] == "resolved"
 

@@ -155,7 +155,8 @@ def given_up_succeeds(scene):
 def operator_retries(scene):
     scene.give_up()
     scene.retry("bad")
-    assert "is pending again" in scene.run("retry", scene.letter()["id"], "--reason", "mended").err
+    outcome = scene.run("dlq", "retry", scene.letter()["id"], "--reason", "mended", "--json")
+    assert json.loads(outcome.out)["status"] == "pendente"
 
 
 DRIVERS = {
@@ -202,14 +203,14 @@ def test_closed_dead_letters_stay_as_they_are_and_a_retry_takes_only_pending_one
         scene.retry("good")
         scene.deliver("good")
         assert scene.letter() == given_up
-        assert "is pending again" in scene.run("retry", given_up["id"], "--reason", "mended").err
+        assert scene.run("dlq", "retry", given_up["id"], "--reason", "mended").status == 0
         scene.retry("good")
         resolved = scene.letter()
         assert resolved["status"] == "resolved"
         scene.retry("bad")
         scene.deliver("bad")
         assert scene.letter() == resolved
-        assert scene.run("retry", resolved["id"], "--reason", "again").status == 1 and scene.letter() == resolved
+        assert scene.run("dlq", "retry", resolved["id"], "--reason", "again").status == 1 and scene.letter() == resolved
 
 
 if __name__ == "__main__":

@@ -122,6 +122,7 @@ MISTAKES = [
     (["dlq", "reprocess", "--colony", "D-9"], "", 1, "no live listener", "start the colony's consumer, or give the handler here with --exec"),
     (["dlq", "show", "7"], "", 1, "there is no dead letter 7", "'trilha dlq list' lists the dead letters"),
     (["dlq", "show", "seven"], "", 2, "is not a dead letter id", "see 'trilha dlq show --help'"),
+    (["dlq", "retry", "7"], "", 2, "option --reason is required", "see 'trilha dlq retry --help'"),
     (["retry", "--colony", "D-4", "--yes"], "", 2, "option --reason is required", "see 'trilha retry --help'"),
     # The outbox.
     (["outbox", "lanes", "--schema", "shop"], "", 1, "has no outbox", "run `trilha outbox install --schema shop`"),

@@ -157,12 +157,12 @@ def test_dismissed_dead_letters_are_closed_until_one_is_retried():
         ok(server, "dlq", "reprocess", "-c", "a", "--each", *handling)
         assert not (server.store.path / "handled").exists()
 
-        assert "is pending again" in server.store.run("retry", "1", "--reason", "it was real").err
+        ok(server, "dlq", "retry", "1", "--reason", "it was real")
         assert post(server, "/api/v1/dead-letters/2/retry")["reason"] == "no live listener" and "2" in letters(server, "dismissed")
-        assert "is pending again" in server.store.run("retry", "2", "--reason", "it was real too").err
+        ok(server, "dlq", "retry", "2", "--reason", "it was real too")
         ok(server, "dlq", "reprocess", "-c", "a", "--each", *handling)
         assert letters(server, "dismissed") == ["3", "4"] and letters(server, "resolved") == ["1", "2", "3", "4"]
-        assert server.store.run("retry", "1", "--reason", "it succeeded").status == 1
+        assert server.store.run("dlq", "retry", "1", "--reason", "it succeeded").status == 1
 
 
 def test_a_dead_letter_whose_retry_was_killed_can_be_dismissed_and_is_by_retiring():

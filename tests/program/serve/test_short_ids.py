@@ -89,7 +89,7 @@ def test_digits_name_a_dead_letter_by_its_number_and_never_by_its_event():
         assert server.store.ndjson([order(1, event_id="12345678-0000-4000-8000-000087654321")]).status == 0
         ok(server, "consume", "-c", "a", "-t", "pedido.criado", "--from", "start", "--once", "--each", "--exec", "false")
         for number in ("12345678", "87654321"):
-            assert server.store.run("dlq", "dismiss", number, "-r", "fixed").status == 1 and server.get("/api/v1/dead-letters/" + number).status == 404
+            assert server.store.run("dlq", "retry", number, "-r", "fixed").status == 1 and server.get("/api/v1/dead-letters/" + number).status == 404
         for form in ("12345678-", "…87654321", "12345678-87654321"):
             assert json.loads(ok(server, "dlq", "show", form, "--json"))["id"] == "1"
         assert server.store.run("retry", "1", "-n").status == 0 and server.store.run("retry", "01", "-n").status == 1

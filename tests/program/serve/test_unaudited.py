@@ -120,7 +120,7 @@ def delivery_actions(scene):
     yield "trilha.dead-letter-queue.retry-refused", ask
     scene.server.until(lambda: attempt() and parsed(scene.run("dlq", "list", "--json").out)[0]["status"] == "failed_permanent")
     letter = parsed(scene.run("dlq", "list", "--json").out)[0]
-    yield "trilha.dead-letter.retried", lambda: "is pending again" in scene.run("retry", letter["id"], *REASON).err
+    yield "trilha.dead-letter.retried", command(scene, "dlq", "retry", letter["id"], *REASON)
     yield "trilha.consumer.paused", command(scene, "consumers", "pause", "--colony", "D-4", *REASON)
     yield "trilha.consumer.resumed", command(scene, "consumers", "resume", "--colony", "D-4", *REASON)
     yield "trilha.consumer.repositioned", command(scene, "consumers", "repair", "--colony", "D-4", "--type", "pedido.criado", "--after", "start", *REASON)

@@ -62,6 +62,16 @@
 #define SAY_LETTERS_MORE     "next page: --after %lld", "próxima página: --after %lld"
 #define SAY_LETTER_NOT_FOUND "there is no dead letter %lld", "não há a dead letter %lld"
 #define SAY_LETTERS_TOTAL    "total: %lld", "total: %lld"
+#define SAY_LETTER_REOPENED                                                     \
+  "dead letter %lld is pending again; `trilha retry ID --reason TEXT` runs it", \
+      "a dead letter %lld está pendente de novo; `trilha retry ID --reason TEXT` a executa"
+#define SAY_LETTER_WOULD_REOPEN \
+  "dead letter %lld (%s) would be pending again", "a dead letter %lld (%s) ficaria pendente de novo"
+#define SAY_LETTER_NOT_GIVEN_UP                                                                                      \
+  "dead letter %lld is %s; only a failed_permanent one can be reopened, and `trilha retry ID --reason TEXT` runs a " \
+  "pending one",                                                                                                     \
+      "a dead letter %lld está %s; só uma falha definitiva pode ser reaberta, e `trilha retry ID --reason TEXT` "  \
+      "executa uma pendente"
 #define SAY_ID_INVALID                                          \
   "'%s' is not a dead letter id; 'trilha dlq list' shows them", \
       "'%s' não é o id de uma dead letter; 'trilha dlq list' os mostra"

@@ -1,4 +1,4 @@
-/* cli/consumer/dlq: `trilha dlq stats|list|show`: the dead letters as an operator sees them. */
+/* cli/consumer/dlq: `trilha dlq stats|list|show|retry`: the dead letters as an operator sees them. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -233,6 +233,59 @@ static int trilha_cli_run_dlq_show(trilha_cli *cli, const trilha_cli_args *args)
   return status;
 }
 
+/* --- an operator's second chance
+ * -------------------------------------------------------------------------------------- */
+
+static trilha_status note_dismissed(void *user, const trilha_dismissal *dismissal) {
+  *(bool *)user = true;
+  return TRILHA_OK;
+}
+
+static int retry_letter(trilha_cli *cli, trilha *handle, const trilha_dead_letter *letter, trilha_text reason) {
+  TRILHA_BUFFER_SCOPED state = {0};
+  trilha_cli_add_state(cli, &state, trilha_text_of(letter->status));
+  char user[256];
+  trilha_error error = {0};
+  bool dismissed = false;
+  if (trilha_dead_letter_dismissals(handle, &letter->id, 1, note_dismissed, &dismissed, &error) != TRILHA_OK)
+    return trilha_cli_fail(cli, &error);
+  if (!dismissed && strcmp(letter->status, "failed_permanent") != 0) {
+    trilha_cli_say(cli, SAY_LETTER_NOT_GIVEN_UP, (long long)letter->id, trilha_buffer_text(&state).data);
+    return TRILHA_EXIT_FAILED;
+  }
+  if (!cli->dry_run &&
+      trilha_dead_letter_retry(handle, letter->id, trilha_cli_user(user, sizeof user), reason, &error) != TRILHA_OK)
+    return trilha_cli_fail(cli, &error);
+  if (cli->json) {
+    TRILHA_BUFFER_SCOPED json = {0};
+    trilha_json_put_sequence(&json, "id", letter->id);
+    trilha_json_put_string(&json, "status", cli->dry_run ? letter->status : "pendente");
+    trilha_json_put_bool(&json, "dry_run", cli->dry_run);
+    trilha_cli_put_members(cli, &json);
+    return TRILHA_EXIT_OK;
+  }
+  if (cli->dry_run)
+    trilha_cli_tell(cli, SAY_LETTER_WOULD_REOPEN, (long long)letter->id, trilha_buffer_text(&state).data);
+  else
+    trilha_cli_tell(cli, SAY_LETTER_REOPENED, (long long)letter->id);
+  trilha_cli_puts(&cli->out, "\n");
+  return TRILHA_EXIT_OK;
+}
+
+static int trilha_cli_run_dlq_retry(trilha_cli *cli, const trilha_cli_args *args) {
+  trilha *handle = NULL;
+  trilha_dead_letters *letters = NULL;
+  trilha_text reason = trilha_cli_text(args, "reason");
+  if (reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  int status = trilha_cli_open(cli, &handle);
+  if (status != TRILHA_EXIT_OK) return status;
+  status = find_letter(cli, handle, args->operands[0], &letters);
+  if (status == TRILHA_EXIT_OK) status = retry_letter(cli, handle, &letters->items[0], reason);
+  trilha_dead_letters_free(letters);
+  trilha_close(handle);
+  return status;
+}
+
 /* clang-format off */
 const trilha_cli_verb trilha_cli_verb_dlq_stats =
   {.noun = "dlq",
@@ -321,4 +374,32 @@ const trilha_cli_verb trilha_cli_verb_dlq_show =
    .options = dlq_show_options,
    .examples = {{"trilha dlq show 7", {"by its number", "pelo número"}}},
    .run = trilha_cli_run_dlq_show};
+
+static const trilha_cli_option dlq_retry_options[] = {
+    {"reason",
+     'r',
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "TEXT",
+     {"the reason, for the audit trail (required)", "o motivo, para a trilha de auditoria (obrigatório)"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_dlq_retry =
+  {.noun = "dlq",
+   .name = "retry",
+   .summary = {"reopen a dead letter that has used all its attempts", "reabrir uma dead letter que esgotou as tentativas"},
+   .explains = {"Sets a failed_permanent or dismissed dead letter back to pending, so that the next reprocess tries it. "
+                "User and reason are audited.",
+                "Devolve uma dead letter failed_permanent ou dispensada ao status pendente, para que o próximo reprocess a "
+                "tente. Usuário e motivo são auditados."},
+   .operands = "ID",
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = dlq_retry_options,
+   .examples = {{"trilha dlq retry 7 --reason 'address service is back'",
+                 {"after fixing the cause", "depois de corrigir a causa"}}},
+   .run = trilha_cli_run_dlq_retry};
 /* clang-format on */

@@ -106,6 +106,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(dlq_list) \
   X(dlq_show) \
   X(dlq_reprocess) \
+  X(dlq_retry) \
   X(dlq_dismiss) \
   X(dlq_purge) \
   X(registry_apply) \

@@ -78,35 +78,11 @@ static void print_dead_letters(trilha_cli_operation *o) {
                     trilha_cli_result(o, "succeeded"), trilha_cli_result(o, "failed"));
 }
 
-/* No consumer runs. `dlq reprocess` can take its place, but only for pending dead letters. */
-static int leave_to_reprocess(const trilha_cli_operation *o) {
-  const trilha_cli_target *one = o->context;
-  const char *colony = o->call.in.colonia.data;
-  trilha_error error = {0};
-  if (one != NULL && strcmp(one->status, "pendente") != 0) {
-    if (trilha_dead_letter_retry(o->call.log, one->number, o->call.in.user, o->call.in.reason, &error) != TRILHA_OK)
-      return trilha_cli_fail(o->cli, &error);
-    trilha_cli_say(o->cli, "dead letter %lld is pending again", "a dead letter %lld está pendente de novo",
-                   (long long)one->number);
-  }
-  trilha_cli_say(
-      o->cli,
-      "no consumer of %s is running: start it and retry again, or use `trilha dlq reprocess --colony %s "
-      "--exec PROGRAM`",
-      "nenhum consumidor de %s está em execução: inicie-o e repita, ou use `trilha dlq reprocess --colony %s "
-      "--exec PROGRAMA`",
-      colony, colony);
-  if (one == NULL)
-    trilha_cli_hint(o->cli, "for that, first reopen each failed_permanent one with `trilha retry ID --reason TEXT`",
-                    "para isso, reabra antes cada uma em falha definitiva com `trilha retry ID --reason TEXTO`");
-  return TRILHA_EXIT_FAILED;
-}
-
 /* Says what is left to do, and returns the exit status. */
 static int advise_on_dead_letters(const trilha_cli_operation *o) {
   trilha_cli *cli = o->cli;
   const char *colony = o->call.in.colonia.data;
-  const trilha_cli_target *one = o->context;
+  const int64_t number = *(const int64_t *)o->context;
   const trilha_json_value *reason = trilha_json_member(o->result, "reason");
   const long long selected = trilha_cli_result(o, "selected"), succeeded = trilha_cli_result(o, "succeeded"),
                   failed = trilha_cli_result(o, "failed");
@@ -115,9 +91,9 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
   if (trilha_cli_result(o, "more"))
     trilha_cli_hint(cli, "there are more; run the command again, with --all for all of them",
                     "há mais; execute o comando de novo, com --all para todas");
-  if (one != NULL && selected == 0) {
+  if (number != 0 && selected == 0) {
     trilha_cli_say(cli, "dead letter %lld is resolved, or its retry is running",
-                   "a dead letter %lld está resolvida, ou sua repetição está em andamento", (long long)one->number);
+                   "a dead letter %lld está resolvida, ou sua repetição está em andamento", (long long)number);
     return TRILHA_EXIT_FAILED;
   }
   if (o->call.in.dry_run || succeeded == selected) return TRILHA_EXIT_OK;
@@ -125,11 +101,18 @@ static int advise_on_dead_letters(const trilha_cli_operation *o) {
     trilha_cli_hint(cli, "`trilha dlq list --colony %s` shows the errors",
                     "`trilha dlq list --colony %s` mostra os erros", colony);
   if (succeeded + failed == selected) return TRILHA_EXIT_FAILED;
-  if (trilha_json_is(reason, "no live listener")) return leave_to_reprocess(o);
   if (trilha_json_is(reason, "colony paused"))
     trilha_cli_say(cli, "%s is paused: run `trilha consumers resume --colony %s --reason TEXT`, and retry again",
                    "%s está pausada: execute `trilha consumers resume --colony %s --reason TEXT` e repita", colony,
                    colony);
+  else if (trilha_json_is(reason, "no live listener"))
+    trilha_cli_say(
+        cli,
+        "no consumer of %s is running: start it and retry again. Or reopen each failed_permanent or dismissed dead "
+        "letter with `trilha dlq retry ID --reason TEXT`, and use `trilha dlq reprocess --colony %s --exec PROGRAM`",
+        "nenhum consumidor de %s está em execução: inicie-o e repita. Ou reabra cada dead letter failed_permanent ou "
+        "dispensada com `trilha dlq retry ID --reason TEXTO` e use `trilha dlq reprocess --colony %s --exec PROGRAMA`",
+        colony, colony);
   else
     trilha_cli_say(cli, "the consumer of %s has not finished; `trilha dlq list` shows the result later",
                    "o consumidor de %s não terminou; `trilha dlq list` mostra o resultado depois", colony);
@@ -140,23 +123,23 @@ static void warn_of_dead_letters(trilha_cli_operation *o) {
   o->exit_status = advise_on_dead_letters(o);
 }
 
-/* Without `one`: those of the colony. */
+/* `number` 0: those of the colony. */
 static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *log, const char *colony,
-                              trilha_cli_target *one) {
+                              int64_t number) {
   char id[24];
-  if (one != NULL) snprintf(id, sizeof id, "%lld", (long long)one->number);
-  trilha_cli_operation o = {cli, print_dead_letters, .warn = warn_of_dead_letters, .context = one,
+  snprintf(id, sizeof id, "%lld", (long long)number);
+  trilha_cli_operation o = {cli, print_dead_letters, .warn = warn_of_dead_letters, .context = &number,
                             .call = {.log = log,
                                      .in = {.colonia = trilha_text_of(colony),
-                                            .id = trilha_text_of(one == NULL ? NULL : id),
+                                            .id = trilha_text_of(number == 0 ? NULL : id),
                                             .all = trilha_cli_has(args, "cause")}}};
-  return trilha_cli_operate(&o, args, one == NULL ? "runDeadLetters" : "runDeadLetter");
+  return trilha_cli_operate(&o, args, number == 0 ? "runDeadLetters" : "runDeadLetter");
 }
 
 static int retry_colony(trilha_cli_targets *t, const char *colony) {
   t->cli->keyring = NULL; /* the colony's own consumer opens sealed fields */
   const int code = trilha_cli_open(t->cli, &t->log);
-  return code == TRILHA_EXIT_OK ? retry_dead_letters(t->cli, t->args, t->log, colony, NULL) : code;
+  return code == TRILHA_EXIT_OK ? retry_dead_letters(t->cli, t->args, t->log, colony, 0) : code;
 }
 
 /* --- Kafka records ------------------------------------------------------------------------------------------------ */
@@ -247,10 +230,10 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
     trilha_cli_hint(cli, "`trilha status` shows what has failed", "`trilha status` mostra o que falhou");
     return TRILHA_EXIT_FAILED;
   }
-  trilha_cli_target *chosen = NULL;
+  const trilha_cli_target *chosen = NULL;
   bool ambiguous = false, any_dead = false;
   for (const trilha_cli_target *one = t->first; one != NULL; one = one->next) any_dead |= one->failed;
-  for (trilha_cli_target *one = t->first; one != NULL; one = one->next) {
+  for (const trilha_cli_target *one = t->first; one != NULL; one = one->next) {
     const bool eligible = any_dead ? one->failed : one->in_backoff;
     ambiguous |= strcmp(one->id, t->first->id) != 0 || (eligible && chosen != NULL);
     if (eligible) chosen = one;
@@ -276,7 +259,7 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
         "espera "
         "de um breaker",
         chosen->receiver);
-  return chosen->outbox == NULL ? retry_dead_letters(cli, t->args, t->log, chosen->receiver, chosen)
+  return chosen->outbox == NULL ? retry_dead_letters(cli, t->args, t->log, chosen->receiver, chosen->number)
                                 : retry_messages(cli, t->args, chosen->outbox, chosen->receiver, chosen->id);
 }
 
@@ -344,9 +327,9 @@ const trilha_cli_verb trilha_cli_verb_retry =
   {.name = "retry",
    .summary = {"retry a failed message, a dead letter or a Kafka record", "repetir uma mensagem, uma dead letter ou um registro do Kafka"},
    .explains = {"Runs something that has failed again. ID is a message's or an event's id or short id, a dead letter's number, or a set-aside record as kafka:TOPIC/PARTITION/OFFSET. The log and every source are searched, or without sources the outboxes in the store. If several things match, they are listed and nothing changes.\n"
-                "A dead message is queued for its workers, with its attempts reset. One that waits for its next attempt becomes due now. A dead letter is run by its colony's consumer, also after its last attempt; the command waits up to 30 seconds, and exits with 1 unless it is resolved. If no consumer runs, a dead letter that ID names becomes pending, for 'trilha dlq reprocess'. A record is read again by its consumer. User and reason are audited. To send a delivered message again, use 'trilha outbox resend'.",
+                "A dead message is queued for its workers, with its attempts reset. One that waits for its next attempt becomes due now. A dead letter is run by its colony's consumer, also after its last attempt; the command waits up to 30 seconds, and exits with 1 unless it is resolved. A record is read again by its consumer. User and reason are audited. To send a delivered message again, use 'trilha outbox resend'.",
                 "Executa de novo algo que falhou. ID é o id ou id curto de uma mensagem ou de um evento, o número de uma dead letter, ou um registro posto de lado, como kafka:TÓPICO/PARTIÇÃO/OFFSET. A busca cobre o log e todas as fontes ou, sem fontes, os outboxes do banco. Se há várias correspondências, elas são listadas e nada muda.\n"
-                "Uma mensagem morta volta aos seus workers, com as tentativas zeradas. Uma que espera a próxima tentativa fica pronta agora. Uma dead letter é executada pelo consumidor da sua colônia, mesmo após a última tentativa; o comando espera até 30 segundos, e sai com 1 se ela não for resolvida. Sem consumidor em execução, a dead letter indicada por ID fica pendente, para 'trilha dlq reprocess'. Um registro é lido de novo pelo seu consumidor. Usuário e motivo são auditados. Para enviar de novo uma mensagem entregue, use 'trilha outbox resend'."},
+                "Uma mensagem morta volta aos seus workers, com as tentativas zeradas. Uma que espera a próxima tentativa fica pronta agora. Uma dead letter é executada pelo consumidor da sua colônia, mesmo após a última tentativa; o comando espera até 30 segundos, e sai com 1 se ela não for resolvida. Um registro é lido de novo pelo seu consumidor. Usuário e motivo são auditados. Para enviar de novo uma mensagem entregue, use 'trilha outbox resend'."},
    .operands = "[ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_max = 1,
