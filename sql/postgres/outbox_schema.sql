@@ -566,9 +566,6 @@ CREATE FUNCTION billing.outbox_inherited_until() RETURNS timestamp with time zon
 CREATE FUNCTION billing.outbox_is_conflict(p_code text, p_text text) RETURNS boolean
     LANGUAGE sql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp';
-CREATE FUNCTION billing.outbox_is_served(p_destination text) RETURNS boolean
-    LANGUAGE sql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp';
 CREATE FUNCTION billing.outbox_is_usual(p_company text, p_trace text, p_occurred timestamp with time zone) RETURNS boolean
     LANGUAGE sql STABLE;
 CREATE FUNCTION billing.outbox_is_usual(p_tenant text, p_type text, p_key text, p_name text, p_version text, p_payload text, p_origin text, p_correlation uuid) RETURNS boolean
@@ -1079,7 +1076,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'inbox_keep_lanes(uuid)', '', 'EXECUTE', ''),
     ('table', 'outbox_handler_place', '', 'SELECT', ''),
     ('function', 'outbox_handler_places()', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_is_served(text)', 'relay', 'EXECUTE', ''),
     ('table', 'outbox_attempt', '', 'SELECT', ''),
     ('table', 'outbox_pause', '', 'SELECT', ''),
     ('function', 'outbox_attempt_add(smallint, bigint, bigint, timestamptz, text, text, text)', '', 'EXECUTE', ''),

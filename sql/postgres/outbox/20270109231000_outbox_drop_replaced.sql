@@ -8,6 +8,7 @@ DROP FUNCTION {{p}}outbox_throttled_tenants(smallint, bigint, boolean, timestamp
     {{p}}outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint, boolean),
     {{p}}outbox_claim_lanes(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[],
         timestamptz, timestamptz, bigint, bigint, text[], bigint[], boolean),
+    {{p}}outbox_is_served(text),
     {{p}}outbox_numbering(bigint[]),
     {{p}}outbox_crashes_allowed(text),
     {{p}}outbox_suspects_apart(tid[], text),
