@@ -66,7 +66,9 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     'simulation-sqlite' : ['Trilha.Simulation.Tests', 'FullyQualifiedName~OnSqlite'],
     'simulation-postgresql' : ['Trilha.Simulation.Tests', 'FullyQualifiedName~OnPostgres'],
     'simulation-requests' : ['Trilha.Simulation.Tests', 'FullyQualifiedName!~OnSqlite', 'FullyQualifiedName!~OnPostgres'],
-    'purchasing' : ['Purchasing'],
+    'purchasing-1' : ['Purchasing', 'FullyQualifiedName~DeliveryTests'],
+    'purchasing-2' : ['Purchasing', 'FullyQualifiedName~RecoveryTests|FullyQualifiedName~AdoptionTests'],
+    'purchasing-3' : ['Purchasing', 'FullyQualifiedName!~DeliveryTests', 'FullyQualifiedName!~RecoveryTests', 'FullyQualifiedName!~AdoptionTests'],
     # EF Core skips that one case itself.
     'specification' : ['Trilha.Specification.Tests', 'DisplayName!~Concurrency_issue_where_a_complex_type_nested_member_is_the_concurrency_token'],
   }

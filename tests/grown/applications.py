@@ -11,6 +11,7 @@ import urllib.parse
 from collections.abc import Callable
 
 from grown.container import Image
+from release.dotnet_application import forget_other_packs, version_of
 from support import tap
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -62,11 +63,10 @@ def npgsql(url: str) -> str:
 
 def dotnet(count: int, folder: pathlib.Path, packages: pathlib.Path, cache: pathlib.Path) -> Application:
     """Needs the SDK on PATH and in DOTNET_ROOT. Each pack has a new version, so `cache` is cleared of the earlier ones."""
-    for stale in cache.glob("trilha*"):
-        shutil.rmtree(stale)
+    version = version_of(packages)
+    forget_other_packs(cache, version)
     source = shutil.copytree(HERE / "dotnet", folder / "source")
     (source / "Modules.cs").write_text(dotnet_modules(count))
-    version = next(packages.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
     built = subprocess.run(["dotnet", "publish", f"-p:TrilhaVersion={version}", "--output", folder / "app"], cwd=source, capture_output=True, text=True,
                            env=os.environ | {"TRILHA_PACKAGES": str(packages), "NUGET_PACKAGES": str(cache)}, check=False)
     assert built.returncode == 0, built.stdout[-4000:]

@@ -62,6 +62,8 @@ def commands(paths: list[str]) -> dict[str, str]:
 
 def dotnet_analysis(paths: list[str]) -> str | None:
     """The tests' builds leave out the analysers."""
+    if any(re.fullmatch(r"bindings/dotnet/(.*\.props|\.editorconfig|tests/Shared/.*)", path) for path in paths):
+        return f"bindings/dotnet/scripts/lint {BUILD}"
     projects = (re.match(r"bindings/dotnet/(src|tests)/Trilha[^/]*(?=/)|tests/deploy/dotnet(?=/)", path) for path in paths)
     changed = sorted({os.path.relpath(project[0], "bindings/dotnet") for project in projects if project})
     return shlex.join(["bindings/dotnet/scripts/lint", BUILD, *changed]) if changed else None

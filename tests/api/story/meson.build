@@ -1,4 +1,4 @@
 foreach store : ['sqlite', 'postgresql']
   test('story-' + store, python, args : [files('test_story.py'), exe_trilha], protocol : 'tap', depends : exe_trilha,
-    suite : store == 'sqlite' ? ['serve'] : ['serve', 'plain'], env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+    suite : store == 'postgresql' ? ['serve'] : ['serve', 'plain'], env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
 endforeach

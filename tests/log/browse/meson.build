@@ -2,6 +2,6 @@
 foreach store : ['sqlite', 'postgresql']
   foreach name : ['log', 'outbox', 'rewind']
     test('browse ' + name + ' ' + store, python, args : [files('test_' + name + '.py'), exe_trilha], protocol : 'tap', depends : exe_trilha,
-      suite : store == 'sqlite' ? ['serve'] : ['serve', 'plain'], env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+      suite : store == 'postgresql' ? ['serve'] : ['serve', 'plain'], env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   endforeach
 endforeach

@@ -154,7 +154,7 @@ public class EventStateTests
         Assert.False(app.Logged("Warning"));
     }
 
-    [Theory, EveryCase]
+    [Theory, EveryCase(AllCombinations = true)]
     public async Task Requests_that_end_with_unsaved_rows_share_one_warning(Unsaved unsaved, bool enqueues, bool clears)
     {
         await using App app = new(Store.Sqlite);

@@ -6,10 +6,14 @@ namespace Trilha.Tests;
 /// <summary>Runs a theory with every pair of values of its enum and bool parameters. With TRILHA_TEST_THOROUGH=1, it runs every combination.</summary>
 public sealed class EveryCaseAttribute : DataAttribute
 {
+    /// <summary>For a theory whose expected result depends on three values together.</summary>
+    public bool AllCombinations { get; set; }
+
     public override IEnumerable<object[]> GetData(MethodInfo testMethod)
     {
         var all = Combinations(testMethod.GetParameters().Select(parameter => parameter.ParameterType));
-        return Environment.GetEnvironmentVariable("TRILHA_TEST_THOROUGH") == "1" ? all : CoverPairs(all);
+        var isThorough = Environment.GetEnvironmentVariable("TRILHA_TEST_THOROUGH") == "1";
+        return AllCombinations || isThorough ? all : CoverPairs(all);
     }
 
     internal static List<object[]> Combinations(IEnumerable<Type> types)
