@@ -76,9 +76,11 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     test('dotnet-' + name, find_program('scripts/test'), args : [meson.project_build_root(), arguments],
       protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 600, priority : 2)
   endforeach
-  foreach name : ['package', 'shared', 'update']
-    test('dotnet-' + name, python, args : [files('../../tests/dotnet/test_' + name + '.py'), meson.project_build_root()],
-      env : ['RunAnalyzers=false'], # they compile applications many times, and check no analyser's warning
-      protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 900, priority : 2)
+  foreach name, count : {'package' : 4, 'shared' : 1, 'update' : 2}
+    foreach suffix, part : parts[count]
+      test('dotnet-' + name + suffix, python, args : [files('../../tests/dotnet/test_' + name + '.py'), meson.project_build_root()],
+        env : part + ['RunAnalyzers=false'], # they compile applications many times, and check no analyser's warning
+        protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 900)
+    endforeach
   endforeach
 endif

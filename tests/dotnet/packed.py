@@ -5,12 +5,12 @@ import os
 import pathlib
 import re
 import secrets
-import shutil
 import subprocess
 import sys
 import tempfile
 import urllib.parse
 
+from release.dotnet_application import forget_other_packs, version_of
 from support import postgres, tap, wait_until
 from support.manual import MANUAL
 
@@ -41,12 +41,11 @@ def packages():
         subprocess.run([ROOT / "bindings/dotnet/scripts/pack", BUILD, folder], stdout=sys.stderr, check=True)
     # Each pack has a new version, which would pile up in the user's cache.
     cache = BUILD / "nuget-cache"
-    for stale in cache.glob("trilha*"):
-        shutil.rmtree(stale)
+    forget_other_packs(cache, version_of(folder))
     os.environ.update(PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, TRILHA_PACKAGES=str(folder), NUGET_PACKAGES=str(cache),
                       DOTNET_CLI_HOME=str(cache / "home"), DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_NOLOGO="1", DOTNET_GENERATE_ASPNET_CERTIFICATE="false",
                       MSBUILDDISABLENODEREUSE="1", UseSharedCompilation="false", DOTNET_BUNDLE_EXTRACT_BASE_DIR=SCRATCH.name)
-    os.environ["TRILHA_VERSION"] = next(folder.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
+    os.environ["TRILHA_VERSION"] = version_of(folder)
     return folder
 
 
