@@ -564,6 +564,32 @@ const reading = {
     await see(tenant, 'invoice / INV 7');
     await tenant.context().close();
   },
+
+  async an_unreachable_database_is_named_and_the_page_recovers(site, page) {
+    const name = psql(site.url, 'SELECT current_database()').trim();
+    await show(page, 'dead-letters');
+    psql(
+      adminUrl,
+      `ALTER DATABASE "${name}" ALLOW_CONNECTIONS false; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '${name}'`,
+    );
+    try {
+      await refresh(page, 'The database is unavailable.');
+      await see(page.locator('.stale'), 'ledger');
+      await show(page, '');
+      await see(page.locator('.verdict'), /Cannot tell|STORE_UNAVAILABLE/);
+    } finally {
+      psql(adminUrl, `ALTER DATABASE "${name}" ALLOW_CONNECTIONS true`);
+    }
+    await page.locator('.banner').waitFor({ state: 'detached' });
+    await see(page.locator('.verdict'), 'billing → erp');
+  },
+
+  async a_stopped_server_is_named(site, page) {
+    await show(page, '');
+    site.server.kill();
+    await refresh(page, 'Trilha does not answer.');
+    await see(page.locator('.verdict h2'), 'Cannot tell');
+  },
 };
 
 const operating = {
@@ -711,32 +737,6 @@ const operating = {
     await see(page, 'This link was already used');
     await capture(page, 'login-local');
     await page.context().close();
-  },
-
-  async an_unreachable_database_is_named_and_the_page_recovers(site, page) {
-    const name = psql(site.url, 'SELECT current_database()').trim();
-    await show(page, 'dead-letters');
-    psql(
-      adminUrl,
-      `ALTER DATABASE "${name}" ALLOW_CONNECTIONS false; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '${name}'`,
-    );
-    try {
-      await refresh(page, 'The database is unavailable.');
-      await see(page.locator('.stale'), 'ledger');
-      await show(page, '');
-      await see(page.locator('.verdict'), /Cannot tell|STORE_UNAVAILABLE/);
-    } finally {
-      psql(adminUrl, `ALTER DATABASE "${name}" ALLOW_CONNECTIONS true`);
-    }
-    await page.locator('.banner').waitFor({ state: 'detached' });
-    await see(page.locator('.verdict'), 'billing → erp');
-  },
-
-  async a_stopped_server_is_named(site, page) {
-    await show(page, '');
-    site.server.kill();
-    await refresh(page, 'Trilha does not answer.');
-    await see(page.locator('.verdict h2'), 'Cannot tell');
   },
 };
 

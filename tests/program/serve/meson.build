@@ -16,7 +16,7 @@ foreach store : ['sqlite', 'postgresql']
   endforeach
   test('serve tenants ' + store, python, args : [files('test_tenants.py'), exe_trilha], protocol : 'tap', suite : serve_suites, priority : 1,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
-  foreach suffix, part : parts[store == 'sqlite' ? 3 : 5]
+  foreach suffix, part : parts[store == 'sqlite' ? 3 : 7]
     test('serve progress ' + store + suffix, python, args : [files('test_progress.py'), exe_trilha], protocol : 'tap', suite : ['serve', 'plain'],
       depends : exe_trilha, env : part + ['TRILHA_TEST_STORE=' + store], timeout : 900)
   endforeach
