@@ -96,6 +96,15 @@ def test_the_rules_of_a_file_share_the_time_and_its_folder_gets_the_most():
     assert collections.Counter(first) == {"relay": 8, "node": 2, "dotnet": 2, "workers": 1}, first
 
 
+def test_an_affected_test_with_the_name_of_the_file_comes_early():
+    sources = {f"node-{number}": f"node/{number}.test.ts" for number in range(5)} | {"node-retry": "node/retry.test.ts", "c-retry": "c/test_retry.c"}
+    with project():
+        write(".ci/affects", "bindings/* : node-*\n")
+        affects = changes.Affects(Program(name, (source,)) for name, source in sources.items())
+        ranked = affects.ranked({"bindings/retry.ts": 0}, dict.fromkeys(sources, 10) | {"node-retry": 50})
+    assert ranked[:2] == ["node-0", "node-retry"] and "c-retry" not in ranked, ranked
+
+
 def test_a_name_selects_its_parts_and_no_other_program():
     programs = ["soak", "soak-1", "soak-12", "soak-recovery", "soak-recovery-1", "soak_18"]
     assert names.matching(programs, "soak") == programs[:3]

@@ -12,7 +12,7 @@ from pathlib import Path
 from .names import matching
 
 AFFECTS, VERIFIED = Path(".ci/affects"), Path(".ci/verified")
-FOLDER_SHARES = 4  # of the gate's time: the tests of a file's own folder get this many, and each line of AFFECTS gets one
+FOLDER_SHARES = 4  # of the gate's time: a file's own folder and its namesakes each get this many, and each line of AFFECTS one
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,6 +28,11 @@ class Program:
     @property
     def is_compiled(self) -> bool:
         return bool(self.sources) and self.sources[0].endswith(".c")
+
+
+def subject_of(path: str) -> str:
+    """The same for retry.c, test_retry.py and retry.test.ts."""
+    return os.path.basename(path).partition(".")[0].removeprefix("test_")
 
 
 def git(*words: str) -> list[str]:
@@ -93,6 +98,9 @@ class Affects:
         if top in ("src", "tests") and not path.endswith(".md"):
             nearest = next((str(folder) for folder in Path("tests", rest).parents if str(folder) in self.folders), None)
             groups.append(({each.name for each in self.programs if each.folder == nearest}, FOLDER_SHARES))
+        if groups and not path.endswith(".md"):
+            namesakes = {each.name for each in self.programs if each.sources and subject_of(each.sources[0]) == subject_of(path)}
+            groups.append((namesakes & set().union(*(names for names, _ in groups)), FOLDER_SHARES))
         groups.append(({each.name for each in self.programs if path in each.sources}, math.inf))
         return [group for group in groups if group[0]]
 
@@ -105,7 +113,7 @@ class Affects:
             groups = self.groups_of(path)
             for names, shares in groups or [(set(seconds), 1)]:
                 in_order = sorted(names, key=lambda name: (seconds[name], name))
-                for name, spent_s in zip(in_order, itertools.accumulate(seconds[name] for name in in_order), strict=True):
-                    rank = (not groups, age, spent_s / shares)
+                for name, spent_s in zip(in_order, itertools.accumulate((seconds[name] for name in in_order), initial=0.0), strict=False):
+                    rank = (not groups, age, spent_s / shares if shares < math.inf else -1)
                     ranks[name] = min(rank, ranks.get(name, rank))
         return sorted(ranks, key=lambda name: (ranks[name], seconds[name], name))
