@@ -67,6 +67,10 @@ CREATE FUNCTION billing.inbox_list(p_tenant text, p_consumer text, p_message uui
     SET enable_hashjoin TO 'off'
     SET enable_mergejoin TO 'off'
     SET jit TO 'off';
+CREATE FUNCTION billing.inbox_lock_pattern() RETURNS text
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
 CREATE FUNCTION billing.inbox_mark_purged() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
@@ -1064,6 +1068,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'inbox_accept_all(text, text, uuid[], text[])', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_accept_runs(text, text, uuid[], text[], text[], text[], bigint[], bigint[], bigint[])', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_lacks(text[], text, uuid[])', 'consumer', 'EXECUTE', ''),
+    ('function', 'inbox_lock_pattern()', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_take(text, text, uuid, text)', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_finish(text, text, uuid, text)', 'consumer', 'EXECUTE', ''),
     ('function', 'inbox_list(text, text, uuid, bigint, timestamptz, text, text, uuid)', 'operator', 'EXECUTE', ''),

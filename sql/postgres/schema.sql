@@ -564,6 +564,10 @@ CREATE FUNCTION core.lease_set_limit(p_colonia text, p_grupo text, p_token bigin
 CREATE FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint, p_error text, p_cause text, p_error_class text, p_error_location text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp';
+CREATE FUNCTION core.lock_pattern() RETURNS text
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off';
 CREATE FUNCTION core.log_attachments(p_operation text) RETURNS TABLE(kind text, relation regclass, finding text)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1125,6 +1129,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'lease_holder_died(text, text, text)', 'writer', 'EXECUTE', ''),
     ('function', 'consumer_suspects()', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'audit_write(text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'lock_pattern()', 'writer,colony', 'EXECUTE', ''),
     ('function', 'require_standby()', 'writer,operator,colony', 'EXECUTE', ''),
     ('function', 'tenant_audit_write(text, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'watcher_answers(integer[], text[], text[], text[], bigint[])', 'reader,writer,operator', 'EXECUTE', ''),
@@ -2090,6 +2095,7 @@ REVOKE ALL ON FUNCTION core.lease_refuse_paused() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_set_limit(p_colonia text, p_grupo text, p_token bigint, p_ms bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint, p_error text, p_cause text, p_error_class text, p_error_location text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.lock_pattern() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.log_attachments(p_operation text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.log_emptied_partition() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.log_has_relayed() FROM PUBLIC;

@@ -145,7 +145,7 @@ def test_every_kind_of_drift_is_reported_and_repaired():
         c.install()
         c.trilha("owner", "grant", "app", "--duty", "writer")
         c.trilha("owner", "outbox", "grant", "app", *SHOP, "--duty", "producer")
-        c.sql("owner", f"GRANT USAGE ON SCHEMA core TO colony; GRANT EXECUTE ON FUNCTION {ADVANCE}, core.delivery_confirm, "
+        c.sql("owner", f"GRANT USAGE ON SCHEMA core TO colony; GRANT EXECUTE ON FUNCTION {ADVANCE}, core.delivery_confirm, core.lock_pattern, "
               "core.kafka_step, core.kafka_finish, core.event_finish, core.require_standby TO colony; GRANT USAGE ON SCHEMA shop TO anon")
         right = c.privileges()
         c.sql("owner", grant_everything("PUBLIC") + grant_everything("anon WITH GRANT OPTION") + """

@@ -12,6 +12,7 @@ const LANE_STATUS = new Map([
   ['lanes_dead', 'DeadLettered'],
   ['lanes_failing', 'Failed'],
   ['no_handler', 'Failed'],
+  ['handler_refused', 'Failed'],
   ['topic_failing', 'Failed'],
 ]);
 const ABOUT_WORKERS = new Set([

@@ -295,7 +295,8 @@ SET state = ?4, attempts = CASE WHEN head_sequence = ?5 THEN attempts ELSE 0 END
     failing_since_us = coalesce(iif(head_sequence = ?5 AND attempts > expired_leases, failing_since_us, NULL), ?10),
     spared = ?10 AND NOT ?6,
     expired_leases = iif(head_sequence = ?5
-        AND (?8 IS NULL OR ?8 = 'NO_HANDLER' OR ?8 = 'GIVEN_BACK' OR ?8 = 'LEASES_RAN_OUT' OR ?8 = 'HANDLER_MOVING'),
+        AND (?8 IS NULL OR ?8 = 'NO_HANDLER' OR ?8 = 'GIVEN_BACK' OR ?8 = 'LEASES_RAN_OUT' OR ?8 = 'HANDLER_MOVING'
+            OR ?8 = 'ISOLATION_LEVEL_REQUIRED'),
         expired_leases, 0)
 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
 

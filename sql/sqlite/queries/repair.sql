@@ -288,5 +288,5 @@ WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d
             AND l.failed_us IS NOT NULL
             AND coalesce(l.expired_leases, 0) = 0
             AND (t.retry_us > ?20) IS NOT TRUE
-            AND (l.spared IS NOT TRUE OR t.state = 'open' OR l.error_code = 'NO_HANDLER')
+            AND (l.spared IS NOT TRUE OR t.state = 'open' OR l.error_code IN ('NO_HANDLER', 'ISOLATION_LEVEL_REQUIRED'))
         LIMIT ?2 + 0);

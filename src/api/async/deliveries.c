@@ -397,7 +397,7 @@ trilha_status trilha_async_ack(trilha_async *async, uint64_t delivery, const tri
   trilha_async_failure own = failure != NULL ? *failure : (trilha_async_failure){0};
   trilha_async_ended ended = {0};
   trilha_status status = trilha_async_check(async, true, "", error);
-  if (status == TRILHA_OK && (unsigned)own.outcome > TRILHA_ASYNC_NO_HANDLER)
+  if (status == TRILHA_OK && (unsigned)own.outcome > TRILHA_ASYNC_LEVEL_REQUIRED)
     status = trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "outcome must be a trilha_async_outcome");
   if (status != TRILHA_OK) return status;
   pthread_mutex_lock(&async->mutex);

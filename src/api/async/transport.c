@@ -76,6 +76,11 @@ static void describe_failure(const trilha_async_delivery *d, trilha_send_result 
   if (trilha_masked_words_new(d->content->envelope->payload, (trilha_text){0}, &words, NULL) == TRILHA_OK)
     trilha_scrub(&text, trilha_buffer_text(&d->message), words, TRILHA_ERROR_TEXT_MAX - 1);
   trilha_masked_words_free(words);
+  if (d->outcome == TRILHA_ASYNC_LEVEL_REQUIRED) {
+    result->status =
+        trilha_error_set(&result->error, TRILHA_IO, "ISOLATION_LEVEL_REQUIRED", "%s", trilha_buffer_text(&text).data);
+    return;
+  }
   const trilha_status transient = d->retry_after_ms > 0 ? TRILHA_UNAVAILABLE : TRILHA_IO;
   result->retry_after_ms = d->retry_after_ms;
   result->status =
@@ -97,6 +102,9 @@ static void set_scope(const trilha_async_delivery *d) {
     case TRILHA_ASYNC_NO_HANDLER:
       trilha_sending_set_unhandled(d->sending);
       break;
+    case TRILHA_ASYNC_LEVEL_REQUIRED:
+      trilha_sending_set_refused(d->sending);
+      break;
   }
 }
 
@@ -105,7 +113,7 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
   if (d->ending == TRILHA_ASYNC_FAILED) {
     describe_failure(d, &result);
     set_scope(d);
-    if (d->outcome != TRILHA_ASYNC_NO_HANDLER) trilha_sending_set_cause(d->sending, d->cause);
+    if (d->outcome < TRILHA_ASYNC_NO_HANDLER) trilha_sending_set_cause(d->sending, d->cause);
   }
   if (d->ending == TRILHA_ASYNC_TIMED_OUT) result.status = trilha_bus_timed_out(d->timeout_ms, &result.error);
   if (result.held)

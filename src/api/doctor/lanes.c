@@ -380,6 +380,19 @@ static void report_failing(survey *s, const trilha_outbox_blocked_group *group, 
       (long long)group->lanes, TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(brief_cause(&d->about)));
 }
 
+/* No wait ends it, so it is a problem at once. */
+static void report_refused(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
+  d->about.kind = "handler_refused";
+  add_waiting(d);
+  fix_for(d, "outbox lanes");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "a handler at %.*s must name its isolation level (ISOLATION_LEVEL_REQUIRED). Its messages wait "
+                       "until you deploy that: the application's log has the line to write",
+                       "um handler em %.*s precisa indicar seu nível de isolamento (ISOLATION_LEVEL_REQUIRED). Suas "
+                       "mensagens esperam até que você implante isso: o log da aplicação tem a linha a escrever",
+                       TEXT_ARGUMENTS(group->destination));
+}
+
 static void report_held(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
   add_waiting(d);
   if (trilha_text_is(group->code, "DESTINATION_PAUSED")) {
@@ -472,6 +485,8 @@ static void check_group(survey *s, const trilha_outbox_blocked_group *group) {
     (void)!trilha_outbox_backfills(d->outbox, check_backfill, d, NULL);
   else if (is_held)
     report_held(d, group);
+  else if (trilha_text_is(group->code, "ISOLATION_LEVEL_REQUIRED"))
+    report_refused(d, group);
   else
     report_failing(s, group, to);
 }

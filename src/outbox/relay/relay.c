@@ -223,6 +223,7 @@ void trilha_relay_release(trilha_relay *take_relay) {
   free(r->schema);
   free(r->credential);
   trilha_buffer_done(&r->build);
+  trilha_arena_done(&r->refusals.arena);
   pthread_mutex_destroy(&r->lock);
   free(r);
 }

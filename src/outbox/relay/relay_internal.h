@@ -9,6 +9,7 @@
 #include "base/diagnostics.h"
 #include "base/owner_file.h"
 #include "base/suspects.h"
+#include "base/table.h"
 #include "os/os.h"
 #include "policy/batching.h"
 #include "policy/policy.h"
@@ -43,6 +44,7 @@ enum {
   TRILHA_RELAY_RUN_MS = 1000,         /* a lane that was claimed this long ago is given back after its current send */
   TRILHA_RELAY_PREFETCH_MS = 500,     /* the longest that a prefetched lane waits for a handler */
   TRILHA_RELAY_DEFER_MS_MAX = 30000,  /* between two tries of a deferred lane */
+  TRILHA_RELAY_REFUSALS_MAX = 100000, /* remembered messages; from then on, their types stand for them */
   TRILHA_RELAY_SUSPECT_RUNS = 256,    /* that a round remembers */
   TRILHA_RELAY_RESERVATIONS = 8,      /* of all destinations together */
   TRILHA_RELAY_REPORT_MS = 100,       /* the longest that a save's report is trusted, since it misses a later pause */
@@ -123,7 +125,7 @@ struct trilha_sending {
   bool lease_lost;               /* a renewal during its call was refused */
   bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
   bool of_handler, settled_by_handler;            /* likewise */
-  bool may_be_settled;                            /* likewise */
+  bool may_be_settled, refused;                   /* likewise */
   atomic_bool queued;                             /* likewise */
   int64_t overdue_since_ns; /* the start of a call that has passed its limit; 0: it has not. In in_flight.c's lock */
 };
@@ -364,6 +366,13 @@ typedef struct trilha_relay_reservation { /* reservations.c */
   trilha_deadline report_trusted_until;
 } trilha_relay_reservation;
 
+/* See refused.c. The values are error texts, and the owners are transports. */
+typedef struct trilha_relay_refusals {
+  trilha_arena arena;
+  trilha_table messages, types;
+  atomic_bool any;
+} trilha_relay_refusals;
+
 struct trilha_relay {
   trilha_relay_options options; /* with defaults filled in; url and schema are this object's own */
   trilha_policy policy;
@@ -375,10 +384,11 @@ struct trilha_relay {
   char owner[64];     /* host:pid:random, for operators */
   char *destinations; /* their names, for operators */
 
-  pthread_mutex_t lock; /* guards workers, worker_count, first_error and reservations; never held across I/O */
+  pthread_mutex_t lock; /* guards the next five members; never held across I/O */
   trilha_relay_worker *workers;
   unsigned worker_count;
   trilha_error first_error;
+  trilha_relay_refusals refusals;
   trilha_relay_reservation reservations[TRILHA_RELAY_RESERVATIONS];
   atomic_int ended_reservations;                     /* those that wait for the worker */
   atomic_int offers[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* the most reservations of each transport, now */
@@ -510,6 +520,11 @@ void trilha_relay_defer_unhandled(trilha_sending *lane);
 int64_t trilha_relay_unhandled_pause_ms(int64_t aggregate_id, int64_t age_ms, int64_t gap_ms, int64_t held_ms);
 /* The round's trilha_claim.failed_before_us. */
 int64_t trilha_relay_failed_before_us(const trilha_relay_round *round);
+
+/* refused.c */
+void trilha_relay_remember_refusal(const trilha_sending *lane);
+/* The error text with which the lane's next message was refused, which lives as long as the relay; or NULL. */
+const char *trilha_relay_refusal_of(const trilha_sending *lane);
 
 /* transition.c */
 /* Call it once the group's messages are read. */

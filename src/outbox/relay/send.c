@@ -119,6 +119,7 @@ static void end_with_failure(trilha_sending *lane, trilha_status status, int64_t
   trilha_relay_fail(lane, status, attempt);
   if (lane->deferred) trilha_relay_defer(lane);
   if (lane->unhandled) trilha_relay_defer_unhandled(lane);
+  if (lane->refused) trilha_relay_remember_refusal(lane);
   trilha_relay_finish(lane);
 }
 
@@ -162,7 +163,7 @@ static bool begin(trilha_sending *lane, size_t others) {
   const trilha_transport *transport = round->transport;
   lane->envelope = trilha_relay_envelope(lane, lane->at, lane->occurred_at);
   lane->accepted = 0;
-  lane->deferred = lane->unreachable = lane->holds_only_tenant = lane->unhandled = false;
+  lane->deferred = lane->unreachable = lane->holds_only_tenant = lane->unhandled = lane->refused = false;
   lane->begun_ns = trilha_clock_monotonic_ns();
   if (lane->answer != NULL || lane->cause != NULL) trilha_relay_drop_answer(lane);
   if (trilha_relay_batches(round)) trilha_relay_make_batch(lane, others);
@@ -260,15 +261,26 @@ static void wait_for_predecessor(trilha_sending *lane) {
   finish_as_held(lane);
 }
 
+/* Its result has the reason. */
 static void offer_to_others(trilha_sending *lane) {
-  const trilha_text type = lane->messages[lane->at].message_type;
-  lane->result = (trilha_send_result){.status = TRILHA_IO};
-  trilha_error_set(&lane->result.error, TRILHA_IO, "NO_HANDLER", "another live build has other handlers for %.*s",
-                   (int)type.size, type.data);
   lane->begun_ns = trilha_clock_monotonic_ns();
   trilha_sending_set_unhandled(lane);
   trilha_relay_note_failure(lane, TRILHA_IO);
   end_with_failure(lane, TRILHA_IO, attempt_of(lane, lane->at));
+}
+
+static void offer_to_other_builds(trilha_sending *lane) {
+  const trilha_text type = lane->messages[lane->at].message_type;
+  lane->result = (trilha_send_result){.status = TRILHA_IO};
+  trilha_error_set(&lane->result.error, TRILHA_IO, "NO_HANDLER", "another live build has other handlers for %.*s",
+                   (int)type.size, type.data);
+  offer_to_others(lane);
+}
+
+static void repeat_refusal(trilha_sending *lane, const char *text) {
+  lane->result = (trilha_send_result){.status = TRILHA_IO};
+  trilha_error_set(&lane->result.error, TRILHA_IO, "ISOLATION_LEVEL_REQUIRED", "%s", text);
+  offer_to_others(lane);
 }
 
 static void pass(trilha_sending *lane, size_t count) {
@@ -317,6 +329,7 @@ static bool dispatch_next(trilha_relay_round *round, size_t others) {
   int64_t needed_ms = (int64_t)o->timeout_ms + o->margin_ms;
   trilha_sending *lane = trilha_relay_take(&round->waiting);
   const trilha_relay_action action = trilha_relay_action_of(lane, lane->at);
+  const char *refusal = trilha_relay_refusal_of(lane);
   if (trilha_relay_stops(round->worker->relay) || trilha_relay_is_held(lane))
     give_back(lane);
   else if (trilha_relay_is_inherited(lane, lane->at))
@@ -328,7 +341,9 @@ static bool dispatch_next(trilha_relay_round *round, size_t others) {
   else if (action == TRILHA_ACTION_WAIT)
     wait_for_predecessor(lane);
   else if (action == TRILHA_ACTION_OFFER)
-    offer_to_others(lane);
+    offer_to_other_builds(lane);
+  else if (refusal != NULL)
+    repeat_refusal(lane, refusal);
   else if (trilha_relay_is_malformed(lane, lane->at))
     refuse_malformed(lane);
   else if (lane->granted != TRILHA_OK)

@@ -40,6 +40,8 @@ void trilha_sending_accept(trilha_sending *sending, size_t count);
 void trilha_sending_defer(trilha_sending *sending, int64_t lasted_ms);
 /* The failure that follows is this process's lack of a handler. It is deferred, and other processes go first. */
 void trilha_sending_set_unhandled(trilha_sending *sending);
+/* The same for a handler that this process has refused. The relay does not send it that message again. */
+void trilha_sending_set_refused(trilha_sending *sending);
 /* The process is exiting with a failure during this call, which uses an attempt. The relay must be stopping. */
 void trilha_sending_set_crashed(trilha_sending *sending);
 /* The failure that follows is one to connect, so it concerns every tenant. */

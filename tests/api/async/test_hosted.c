@@ -294,6 +294,39 @@ static void a_long_pause_is_followed_by_an_offer_to_other_processes(void **state
   }
 }
 
+static void a_refused_handler_gets_its_message_once_and_the_next_build_gets_it_at_its_start(void **state) {
+  application *a = *state;
+  enum { MESSAGES = 8 };
+  const trilha_async_failure refusal = {.outcome = TRILHA_ASYNC_LEVEL_REQUIRED, .message = TRILHA_TEXT("it locks")};
+  app_install(a, "erp");
+  for (int i = 0; i < MESSAGES; i++) app_enqueue(a, (char[]){(char)('a' + i), '\0'});
+  const int64_t old = app_start(a, 1, ",'maxAttempts':1");
+  for (int i = 0; i < MESSAGES; i++) app_fail(a, loop_next(a->l, TRILHA_ASYNC_DELIVERY), refusal);
+  WAIT_UNTIL(app_count(a, "SELECT count(DISTINCT aggregate_id) FROM {p}outbox_attempt WHERE attempt = 2") == MESSAGES);
+  assert_int_equal(loop_unseen(a->l, TRILHA_ASYNC_DELIVERY), 0);
+  assert_int_equal(app_count(a,
+                             "SELECT count(*) FROM {p}outbox_attempt WHERE error_code <> 'ISOLATION_LEVEL_REQUIRED' "
+                             "OR error_text <> 'it locks'"),
+                   0);
+  WAIT_UNTIL(app_health_has(a, "'kind':'handler_refused'"));
+  assert_false(app_result_has(a, "breaker"));
+  app_enqueue(a, "other");
+  const trilha_async_item *other = loop_next(a->l, TRILHA_ASYNC_DELIVERY);
+  assert_string_equal(other->envelope->aggregate_key.data, "other");
+  loop_ack(a->l, other);
+  CHECKED(trilha_async_stop(a->l->async, old, error));
+  assert_null(loop_next(a->l, TRILHA_ASYNC_ENDED)->error);
+  app_sql(a, a->l->f->is_postgres ? "UPDATE {p}outbox_lane SET due_at = due_at + interval '1 day' WHERE spared"
+                                  : "UPDATE {p}outbox_lane SET due_us = due_us + 86400000000 WHERE spared");
+  app_start(a, 2, "");
+  for (int i = 0; i < MESSAGES; i++) {
+    const trilha_async_item *d = loop_next(a->l, TRILHA_ASYNC_DELIVERY);
+    assert_int_equal(d->attempt, 1);
+    loop_ack(a->l, d);
+  }
+  app_await_idle(a);
+}
+
 /* A deployment on a virtual clock, which counts the message's age. */
 typedef struct deployment {
   int64_t aggregate_id;
@@ -372,6 +405,7 @@ int main(void) {
       APP_TEST(a_message_without_a_handler_goes_to_the_process_that_has_one),
       APP_TEST(a_message_that_nobody_handles_comes_ever_more_rarely_and_is_named),
       APP_TEST(a_long_pause_is_followed_by_an_offer_to_other_processes),
+      APP_TEST(a_refused_handler_gets_its_message_once_and_the_next_build_gets_it_at_its_start),
       cmocka_unit_test(a_process_that_loses_every_race_gets_the_message_at_the_next_offer),
       cmocka_unit_test(an_offer_ends_however_many_workers_lack_the_handler),
       cmocka_unit_test(the_offers_of_a_backlog_are_spread_over_the_whole_pause),

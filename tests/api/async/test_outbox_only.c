@@ -186,7 +186,7 @@ static void retry_after_of_a_destination_that_is_down_holds_every_tenant(void **
 static void health_reports_a_permanent_failure_whatever_its_outcome(void **state) {
   loop *l = *state;
   start(l, 0);
-  const trilha_async_failure unknown = {.outcome = (trilha_async_outcome)4};
+  const trilha_async_failure unknown = {.outcome = (trilha_async_outcome)5};
   REFUSED(trilha_async_ack(l->async, 1, &unknown, error), "ARGUMENT_INVALID");
   fail_next(l, (trilha_async_failure){.permanent = true, .outcome = TRILHA_ASYNC_GIVEN_BACK});
   expect_job(l, "checkHealth", "", "\"kind\":\"lanes_dead\"");

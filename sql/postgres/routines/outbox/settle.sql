@@ -449,7 +449,8 @@ BEGIN
         expired_leases = CASE
             WHEN x.next = o.head_sequence
                 AND (x.has_no_cause
-                    OR p_codes[x.place] IN ('NO_HANDLER', 'GIVEN_BACK', 'LEASES_RAN_OUT', 'HANDLER_MOVING'))
+                    OR p_codes[x.place] IN ('NO_HANDLER', 'ISOLATION_LEVEL_REQUIRED', 'GIVEN_BACK', 'LEASES_RAN_OUT',
+                        'HANDLER_MOVING'))
                 THEN o.expired_leases
         END,
         spared = CASE WHEN x.outcome = 'spared' THEN true END,
@@ -546,7 +547,7 @@ BEGIN
             AND l.failed_at IS NOT NULL
             AND coalesce(l.expired_leases, 0) = 0
             AND (t.retry_at > begun) IS NOT TRUE
-            AND (l.spared IS NOT TRUE OR t.state = 'open' OR l.error_code = 'NO_HANDLER')
+            AND (l.spared IS NOT TRUE OR t.state = 'open' OR l.error_code IN ('NO_HANDLER', 'ISOLATION_LEVEL_REQUIRED'))
         LIMIT p_limit
         FOR UPDATE OF l SKIP LOCKED));
 END
