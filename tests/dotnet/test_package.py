@@ -26,6 +26,8 @@ def test_each_package_has_documentation_symbols_and_a_readme():
             assert b"MPDB" in package.read(f"lib/net11.0/{name}.dll")  # the signature of embedded symbols
             assert any(path.endswith("/native/libtrilha.so") for path in package.namelist()) == (name == "Trilha.Relay")
             assert name == "Trilha" or f'id="Trilha" version="[{version}]"' in package.read(f"{name}.nuspec").decode()
+            bound = 'id="Microsoft.EntityFrameworkCore.Relational" version="[11.0.0, 12.0.0)"'
+            assert (bound in package.read(f"{name}.nuspec").decode()) == (name == "Trilha.EntityFrameworkCore")
 
 
 @on_both_stores

@@ -38,14 +38,6 @@ internal static partial class Log
     public static partial void DisposedContextNotChecked(this ILogger logger, string contextType, Type exceptionType);
 
     [LoggerMessage(
-        107,
-        LogLevel.Warning,
-        "Module {Module} has both Message and Map for {MessageType}, so the original is sent as well as what Map returns. "
-            + "To send only the result, raise an event of a class that is not a Message."
-    )]
-    public static partial void MessageAlsoMapped(this ILogger logger, string module, string messageType);
-
-    [LoggerMessage(
         108,
         LogLevel.Debug,
         "Messages of type {MessageTypes} are discarded with their failed or cleared work."

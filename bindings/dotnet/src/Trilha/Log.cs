@@ -39,7 +39,7 @@ internal static partial class Log
         4,
         LogLevel.Warning,
         "Events of type {EventTypes} are not delivered to AfterCommit, because Trilha did not see their transaction commit. "
-            + "Use ExecuteInTransactionAsync, commit through DbContext.Database, or declare them with Message. Messages share the fate of the rows."
+            + "Commit through DbContext.Database, or declare them with Message. Messages share the fate of the rows."
     )]
     public static partial void EventsUndelivered(this ILogger logger, IEnumerable<string> eventTypes);
 

@@ -9,6 +9,9 @@ namespace Trilha.Tests;
 /// <summary>Correct programs that fail, reset and retry. Each gets its messages, with no refusal and no warning.</summary>
 public class CorrectSaveTests
 {
+    private const string CreateInvoice =
+        "CREATE TABLE Invoice (Id INTEGER PRIMARY KEY, Status, Remark, PriceModifier, Token, UpdatedAt, Box_Text)";
+
     public enum Resolution
     {
         DatabaseWins,
@@ -71,7 +74,7 @@ public class CorrectSaveTests
         {
             Options = options => options.ReplaceService<IModelCustomizer, WithInvoice>().AddInterceptors(new Stamps()),
         };
-        app.Database.Query("CREATE TABLE Invoice (Id INTEGER PRIMARY KEY, Status, Remark, Token, UpdatedAt, Box_Text)");
+        app.Database.Query(CreateInvoice);
         var (db, invoice) = (app.Db(), new Invoice());
         await db.Save(invoice);
         Pay();
@@ -107,6 +110,26 @@ public class CorrectSaveTests
             else
                 invoice.Raise(message);
         }
+    }
+
+    [Fact]
+    public async Task A_column_is_no_stamp_for_its_name()
+    {
+        await using App app = new(Store.Sqlite)
+        {
+            Options = options => options.ReplaceService<IModelCustomizer, WithInvoice>(),
+        };
+        app.Database.Query(CreateInvoice);
+        var (db, invoice) = (app.Db(), new Invoice());
+        await db.Save(invoice);
+        (invoice.Status, invoice.PriceModifier) = ("discounted", 10);
+        invoice.Raise(new Approved("10 off"));
+        app.Database.Query(
+            "CREATE TRIGGER cap BEFORE UPDATE ON Invoice WHEN new.PriceModifier > 5 BEGIN SELECT RAISE(ABORT, 'cap'); END"
+        );
+        await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        invoice.PriceModifier = 0;
+        await db.SaveChangesAsync().FailsWith(NotRepeatable);
     }
 
     [Theory, EveryCase]
@@ -356,6 +379,7 @@ public class CorrectSaveTests
         [ConcurrencyCheck]
         public Guid Token { get; set; }
         public DateTime UpdatedAt { get; set; }
+        public int PriceModifier { get; set; }
         public Box Box { get; set; } = new();
     }
 

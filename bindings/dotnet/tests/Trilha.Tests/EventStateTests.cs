@@ -289,12 +289,29 @@ public class EventStateTests
         Assert.False(app.Logged("Warning: Events"));
     }
 
-    [Fact]
-    public async Task A_message_that_also_has_a_mapper_is_reported_at_the_start()
+    [Theory, EveryCase]
+    public async Task A_mapper_cannot_replace_a_message(bool inList, bool isMappedFirst)
     {
-        await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<Approved>(e => e with { Note = "" }) };
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t =>
+                t.Map<Started>(_ => new Approved("card"))
+                    .Map<Approved>(e => inList ? new[] { e with { Note = "" } } : e with { Note = "" }),
+        };
+        await app.Db()
+            .Save(Order.With(isMappedFirst ? new Started(new()) : new Approved("card")))
+            .IsRefused("Map cannot return Approved");
+        app.AssertSaved();
+    }
+
+    [Fact]
+    public async Task A_mapper_may_add_to_a_message()
+    {
+        await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<Approved>(_ => new Exported("b")) };
         await app.Host.StartAsync();
-        Assert.True(app.Logged("Warning: Module purchasing has both Message and Map for Approved"));
+        await app.Db().Save(Order.Approved("a"));
+        Assert.Equal(["a", "b"], app.Messages);
+        Assert.False(app.Logged("Warning: Module"));
     }
 
     [Theory, EveryCase]

@@ -16,6 +16,10 @@ public class PayloadNameTests
         ["Prices.ByName.UnitPrice"] = () => Read<Prices>("{'byName': {'a': null, 'b': {'unit\\u005fprice': 1}}}"),
         ["Payment.CardNumber"] = () => Read<Payment>("{'$type': 'card', 'card_number': '1'}"),
         ["Renamed.Amount"] = () => Read<Renamed>("{'total': 12}"),
+        ["Order.Amount"] = () => Read<Order>("{'id': 1, 'name': 'a', 'count': 1, 'total': 12}"),
+        ["Order.Name"] = () => Read<Order>("{'id': 1, 'title': 'a', 'count': 1, 'amount': 12}"),
+        ["Order.Count"] = () => Read<Order>("{'id': 1, 'name': 'a', 'quantity': 2, 'amount': 12}"),
+        ["Paid.How.Amount"] = () => Read<Paid>("{'how': {'id': 1, 'name': 'a', 'count': 1, 'total': 12}}"),
         ["Hidden.Name"] = () => Read<Hidden>("{'order': 1, 'name': 'a'}"),
     };
 
@@ -33,11 +37,21 @@ public class PayloadNameTests
             Read<Copy>("{'note': 'a', 'parts': [], 'netTotal': 12, 'removed': {'net_total': 1}}").NetTotal
         );
         Assert.Equal(12, Read<Copy>("{'note': 'a', 'parts': [], 'net_total': 1, 'NetTotal': 12}").NetTotal);
-        Assert.Equal(0, Read<Copy>($"{{'note': 'a', 'parts': [], '{new string('x', 500)}': 1}}").NetTotal);
-        var added = Read<OnlyAdded>("{'total': 12}");
-        Assert.Equal((null, 3), (added.UserId, added.Priority));
+        Assert.Null(Read<OnlyAdded>($"{{'priority': 1, '{new string('x', 500)}': 1}}").UserId);
+        Assert.Equal(new(1) { Name = "" }, Read<Order>("{'id': 1}"));
+        Assert.Equal(3, Read<OnlyAdded>("{}").Priority);
+        Assert.Equal(0, Assert.IsType<Cash>(Read<Tender>("{'kind': 'cash'}")).Change);
         Assert.Equal(0, Read<Renamed>("{}").Amount);
         Assert.Equal("1", Assert.IsType<Card>(Read<Payment>("{'$type': 'card', 'cardNumber': '1'}")).CardNumber);
+    }
+
+    [Fact]
+    public void An_enum_is_read_by_its_name_or_its_number()
+    {
+        var named = Read<Shift>("{'day': 'Friday', 'next': 'monday', 'off': ['Sunday', 6], 'access': 'Read, Write'}");
+        Assert.Equal((DayOfWeek.Friday, DayOfWeek.Monday, FileAccess.ReadWrite), (named.Day, named.Next, named.Access));
+        Assert.Equal([DayOfWeek.Sunday, DayOfWeek.Saturday], named.Off);
+        Assert.Throws<MessageRejectedException>(() => Read<Shift>("{'day': 'Someday'}"));
     }
 
     [Theory, EveryCase]
@@ -72,7 +86,7 @@ public class PayloadNameTests
     private sealed record Copy(string Note, Copy[] Parts) : INote
     {
         public decimal NetTotal { get; init; }
-        public int AddedLater { get; init; }
+        public int? AddedLater { get; init; }
     }
 
     private sealed record Prices(Dictionary<string, Price?> ByName);
@@ -88,6 +102,24 @@ public class PayloadNameTests
     {
         public decimal Amount { get; init; }
     }
+
+    private sealed record Order(int Id, int Count = 1)
+    {
+        public decimal Amount { get; init; }
+        public string Name { get; init; } = "";
+    }
+
+    [JsonPolymorphic(TypeDiscriminatorPropertyName = "kind"), JsonDerivedType(typeof(Cash), "cash")]
+    private record Tender;
+
+    private sealed record Cash(int Change = 0) : Tender;
+
+    private sealed record Shift(DayOfWeek Day, DayOfWeek? Next, DayOfWeek[]? Off, FileAccess? Access);
+
+    [JsonUnion(TypeClassifier = typeof(JsonUnionTypeStructuralClassifier))]
+    private union Method(Order, Price);
+
+    private sealed record Paid(Method How);
 
     private sealed record Hidden(int Order)
     {

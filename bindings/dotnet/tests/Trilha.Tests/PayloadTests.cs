@@ -20,6 +20,7 @@ public class PayloadTests
         ["Value (a stack, which is read in reverse)"] = () => SendAsync(new Box<Stack<int>>(new([1, 2]))),
         ["Page.Total"] = () => SendAsync(new Paged(new() { Total = 3 })),
         ["IHasUser.User"] = () => SendAsync(new Signed()),
+        ["Either.Case.Total"] = () => SendAsync(new Either(1)),
         ["Partial.Order.id"] = () => SendAsync(new Partial()),
     };
 
@@ -32,6 +33,7 @@ public class PayloadTests
         [".Value.Total"] = new Box<object>(
             new Dictionary<string, object> { ["secret"] = new object[] { new Charged() } }
         ),
+        ["1.Value.Cents"] = new Box<Method>(new Scaled(2)),
         ["Draft.Text"] = new Draft(new("secret")),
         ["Taxed.Tax"] = new Taxed(1, 12),
         ["Value (as a Cash)"] = new Box<Tender>(new Cash()),
@@ -102,6 +104,42 @@ public class PayloadTests
             JsonSerializer.Serialize(sent),
             JsonSerializer.Serialize(app.Calls.Single().Context.Read<Extremes>())
         );
+    }
+
+    [Fact]
+    public async Task A_union_arrives_as_its_case()
+    {
+        Box<Method>[] sent = [new(new Wire("PT50")), new(new Voucher(7)), new(DayOfWeek.Friday), new(default)];
+        await using var app = await SendAsync(sent);
+        await app.Tester.DeliverAsync();
+        Assert.Equal(
+            sent.Select(each => each.Value.Value),
+            app.Get<Received>().Select(each => ((Box<Method>)each).Value.Value)
+        );
+    }
+
+    [Theory, EveryCase]
+    public async Task A_message_that_cannot_be_read_back_is_refused_if_a_handler_reads_its_class(bool isHandled)
+    {
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t =>
+                _ = isHandled
+                    ? t.Message<Box<Unclear>>("a").Handle<Box<Unclear>, Reader<Box<Unclear>>>()
+                    : t.Message<Box<Unclear>>("a", to: "erp"),
+        };
+        await app.Get<TrilhaOutbox>().InstallAsync();
+        var saving = app.Db().Save(Order.With(new Box<Unclear>(new Wire("a"))));
+        await (isHandled ? saving.IsRefused("could not read it back") : saving);
+        Assert.Equal(isHandled ? 0 : 1, app.Orders.Count);
+        Assert.Equal(isHandled ? [] : ["{\"value\":{\"iban\":\"a\"}}"], app.Stored("payload"));
+    }
+
+    [Fact]
+    public async Task An_enum_is_stored_as_the_number_that_the_last_release_reads()
+    {
+        await using var app = await SendAsync(new Box<DayOfWeek>(DayOfWeek.Friday));
+        Assert.Equal(["{\"value\":5}"], app.Stored("payload"));
     }
 
     [Fact]
@@ -196,7 +234,7 @@ public class PayloadTests
         App app = new(Store.Sqlite)
         {
             Purchasing = t => t.Message<T>("a").Handle<T, Reader<T>>(),
-            Register = services => services.AddTrilhaTesting(),
+            Register = services => services.AddSingleton<Received>().AddTrilhaTesting(),
         };
         try
         {
@@ -223,11 +261,27 @@ public class PayloadTests
         return app;
     }
 
-    private sealed class Reader<T> : IMessageHandler<T>
+    private sealed class Received : List<object>;
+
+    private sealed class Reader<T>(IServiceProvider services) : IMessageHandler<T>
     {
-        public Task HandleAsync(T message, MessageContext context, CancellationToken cancellationToken) =>
-            Task.CompletedTask;
+        public async Task HandleAsync(T message, MessageContext context, CancellationToken cancellationToken) =>
+            services.GetService<Received>()?.Add(message!);
     }
+
+    private sealed record Wire(string Iban);
+
+    private sealed record Refund(string Iban);
+
+    private sealed record Voucher(int Code);
+
+    private union Method(Wire, Voucher, Scaled, DayOfWeek);
+
+    private union Unclear(Wire, Refund);
+
+    private union Charge(int, Charged);
+
+    private sealed record Either(Charge Case);
 
     private sealed record Box<T>(T Value);
 

@@ -125,7 +125,7 @@ public class ServerTests
     {
         using OwnServer server = new();
         server.Set(("max_prepared_transactions", "0"));
-        await using App app = new(server.Database);
+        await using App app = new(server.Database) { Listens = false };
         TestDatabase.Create(app.Host.Services);
         using (
             System.Transactions.TransactionScope scope = new(

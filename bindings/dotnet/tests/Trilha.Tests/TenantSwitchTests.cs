@@ -16,6 +16,13 @@ public class TenantSwitchTests
         LastHasNothing,
     }
 
+    public enum Way
+    {
+        Raise,
+        Enqueue,
+        EnqueueNow,
+    }
+
     [Theory, EveryCase]
     public async Task A_job_that_saves_two_tenants_events_at_once_is_refused(Store store, Job job)
     {
@@ -61,7 +68,7 @@ public class TenantSwitchTests
             db.Tenant = "main";
         if (dispatches)
             db.BeforeSave = self => accounts.ForEach(each => self.Enqueue(new Approved(each.TenantId), each));
-        await db.SaveChangesAsync().IsRefused(Advice);
+        await db.Save(async: true).IsRefused(Advice);
         Assert.Empty(app.Messages);
     }
 
@@ -174,15 +181,50 @@ public class TenantSwitchTests
         Assert.Equal(1, calls);
     }
 
+    [Theory, EveryCase(AllCombinations = true)]
+    public async Task A_message_of_another_tenant_s_row_is_refused(Way way, bool columnHasOtherKey, bool isOwnRow)
+    {
+        await using var app = WithAccounts();
+        if (columnHasOtherKey)
+            app.Purchasing = t => t.TenantFrom(db => $"{db.Tenant}.example");
+        var db = app.Db();
+        db.Tenant = isOwnRow ? "globex" : "acme";
+        var account = db.Set<Account>().IgnoreQueryFilters().Single(each => each.TenantId == "globex");
+        var sending = db.ExecuteInTransactionAsync(async token =>
+        {
+            if (way == Way.Raise)
+                account.Raise(new Approved("a"));
+            else if (way == Way.Enqueue)
+                db.Enqueue(new Approved("a"), account);
+            else
+                await db.EnqueueNowAsync(new Approved("a"), account, cancellationToken: token);
+        });
+        await (isOwnRow ? sending : sending.IsRefused("EnqueueOptions.TenantId"));
+        Assert.Equal(isOwnRow ? [columnHasOtherKey ? "globex.example" : "globex"] : [], app.Stored("tenant_id"));
+    }
+
     [Fact]
-    public async Task An_administrator_s_event_about_one_tenant_s_row_has_the_administrator_s_tenant()
+    public async Task An_enqueue_may_name_the_tenant_of_another_tenant_s_row()
     {
         await using var app = WithAccounts();
         var db = app.Db();
         db.Tenant = "main";
-        db.Set<Account>().IgnoreQueryFilters().Single(each => each.Id == 1).Raise(new Approved("main"));
+        foreach (var account in db.Set<Account>().IgnoreQueryFilters().ToList())
+            db.Enqueue(new Approved(account.TenantId), account, new() { TenantId = account.TenantId });
         await db.SaveChangesAsync();
-        AssertOwnTenants(app, "main");
+        AssertOwnTenants(app, Tenants);
+    }
+
+    [Fact]
+    public async Task A_new_row_that_gets_another_tenant_after_its_enqueue_is_refused()
+    {
+        await using var app = WithAccounts();
+        var (db, account) = (app.Db(), new Account());
+        db.Tenant = "acme";
+        db.Enqueue(new Approved("a"), db.Add(account).Entity);
+        account.TenantId = "globex";
+        await db.SaveChangesAsync().IsRefused("EnqueueOptions.TenantId");
+        Assert.Empty(app.Messages);
     }
 
     [Theory, EveryCase, Trait("Tier", "core")]

@@ -8,6 +8,13 @@ public class TransactionTests
 {
     private const string Undelivered = "Events of type Approved are not delivered to AfterCommit";
 
+    public enum Statement
+    {
+        Query,
+        Raw,
+        Save,
+    }
+
     [Theory, EveryCase, Trait("Tier", "core")]
     public async Task A_commit_is_refused_until_what_was_enqueued_in_it_is_saved(Store store)
     {
@@ -148,33 +155,90 @@ public class TransactionTests
     [Theory, EveryCase, Trait("Tier", "core")]
     public async Task In_a_TransactionScope_messages_share_the_fate_of_the_rows(bool async, bool completes)
     {
-        await using App app = new(Store.Postgres);
+        await using App app = new(Store.Postgres) { Listens = false };
         using (TransactionScope scope = new(TransactionScopeAsyncFlowOption.Enabled))
         {
             await app.Db().Save(Order.Approved("a"), async);
             if (completes)
                 scope.Complete();
         }
-        Assert.Equal(completes ? ["a"] : [], app.Orders);
-        Assert.Equal(app.Orders, app.Messages);
-        Assert.Empty(app.Events);
-        Assert.True(app.Logged(Undelivered));
+        app.AssertSaved(completes ? ["a"] : []);
+        Assert.False(app.Logged("Warning"));
     }
 
     [Theory, EveryCase]
-    public async Task A_direct_commit_keeps_the_messages_and_reports_the_events(
+    public async Task Events_for_AfterCommit_are_refused_in_a_TransactionScope(bool async, bool changesRow)
+    {
+        await using App app = new(Store.Postgres);
+        var (db, order) = (app.Db(), new Order { Name = "a" });
+        if (changesRow)
+            db.Add(order);
+        else
+            await db.Save(order);
+        order.Raise(new Approved("a"));
+        using (TransactionScope scope = new(TransactionScopeAsyncFlowOption.Enabled))
+        {
+            await db.Save(async).IsRefused("TransactionScope");
+            await db.Save(async).IsRefused("BeginTransaction");
+            scope.Complete();
+        }
+        Assert.Equal(changesRow ? [] : ["a"], app.Orders);
+        Assert.Empty(app.Messages);
+        using var transaction = db.Database.BeginTransaction();
+        await db.Save(async);
+        await transaction.Commit(async);
+        app.AssertSaved("a");
+    }
+
+    [Theory, EveryCase]
+    public async Task Events_for_AfterCommit_are_refused_in_a_transaction_that_other_code_began(
         Store store,
-        bool async,
-        bool begunByContext
+        bool listens
     )
+    {
+        await using App app = new(store) { Listens = listens };
+        var db = app.Db();
+        db.Database.OpenConnection();
+        using var transaction = db.Database.GetDbConnection().BeginTransaction();
+        db.Database.UseTransaction(transaction);
+        var saving = db.Save(Order.Approved("a"));
+        await (listens ? saving.IsRefused("BeginTransaction") : saving);
+        transaction.Commit();
+        app.AssertSaved(listens ? [] : ["a"]);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_TransactionScope_in_a_handler_is_refused_with_its_remedy(Store store, Statement first)
+    {
+        await using App app = new(store) { Register = services => services.AddTrilhaTesting() };
+        app.Handle = async call =>
+        {
+            call.Reserve();
+            using TransactionScope scope = new(TransactionScopeAsyncFlowOption.Enabled);
+            // A pipeline may turn the error into a result.
+            await Record.ExceptionAsync(() =>
+                first switch
+                {
+                    Statement.Query => call.Db.Reservations.CountAsync(),
+                    Statement.Raw => call.Db.Database.ExecuteSqlRawAsync("SELECT 1"),
+                    _ => call.Db.SaveChangesAsync(),
+                }
+            );
+        };
+        await app.SendAsync(new Approved("a"));
+        await app.Tester.DeliverAsync().IsRefused("A TransactionScope cannot join");
+        Assert.Contains("BeginTransaction", Assert.Single(app.Failures).Message);
+        Assert.Empty(app.Reservations);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_direct_commit_keeps_the_messages_and_reports_the_events(Store store, bool async)
     {
         await using App app = new(store);
         using (var db = app.Db())
         {
             db.Database.OpenConnection();
-            var transaction = begunByContext
-                ? db.Database.BeginTransaction()
-                : db.Database.UseTransaction(db.Database.GetDbConnection().BeginTransaction())!;
+            var transaction = db.Database.BeginTransaction();
             await db.Save(Order.Approved("a"), async);
             transaction.GetDbTransaction().Commit();
         }
@@ -184,9 +248,9 @@ public class TransactionTests
     }
 
     [Theory, EveryCase]
-    public async Task Events_of_a_direct_rollback_do_not_follow_the_next_commit(Store store)
+    public async Task Messages_of_a_direct_rollback_do_not_follow_the_next_commit(Store store)
     {
-        await using App app = new(store);
+        await using App app = new(store) { Listens = false };
         var db = app.Db();
         db.Database.OpenConnection();
         foreach (var name in new[] { "undone", "kept" })

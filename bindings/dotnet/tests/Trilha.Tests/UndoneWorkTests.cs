@@ -15,7 +15,7 @@ public class UndoneWorkTests
         bool inScope
     )
     {
-        await using App app = new(store);
+        await using App app = new(store) { Listens = !inScope };
         var (db, order) = (app.Db(), new Order { Name = "a" });
         if (updated)
             await db.Save(order);

@@ -52,6 +52,22 @@ public class UsualSaveTests
     }
 
     [Theory, EveryCase]
+    public async Task A_row_that_comes_and_goes_after_a_message_concerns_it_only_by_name(bool isNamed, bool hasChild)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = (app.Db(), new Order());
+        if (hasChild)
+            order.Lines.Add(new());
+        db.Entry(order).Property(each => each.Id).CurrentValue = 7;
+        db.Enqueue(new Approved("a"), new AggregateKey(isNamed ? "orders" : "customers", "7"));
+        db.Add(order);
+        db.Remove(order);
+        await db.SaveChangesAsync();
+        Assert.Equal(isNamed ? [] : ["a"], app.Messages);
+        Assert.False(app.Logged("Warning"));
+    }
+
+    [Theory, EveryCase]
     public async Task A_retry_may_give_its_message_a_new_id_and_time(bool enqueues, bool wasSaved, bool differs)
     {
         await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<Paid>(paid => new Approved(paid.Note)) };

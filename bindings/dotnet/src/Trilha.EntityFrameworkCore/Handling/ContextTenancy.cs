@@ -68,7 +68,7 @@ internal sealed class ContextTenancy
             pool is not null,
             model.hasFilter,
             model.namesTenant,
-            model.keys.SelectMany(key => Flatten(ValueOf(key, context)))
+            model.keys.SelectMany(key => Flatten(FilterValue.TryRead(key, context, out var value) ? value : null))
         );
     }
 
@@ -127,27 +127,6 @@ internal sealed class ContextTenancy
         value is System.Collections.IEnumerable several and not string
             ? several.Cast<object?>().DefaultIfEmpty()
             : [value];
-
-    private static object? ValueOf(Expression key, DbContext context)
-    {
-        try
-        {
-            return Expression.Lambda(Bind(key)).Compile(preferInterpretation: true).DynamicInvoke();
-        }
-        catch (TargetInvocationException)
-        {
-            return null; // it needs a request
-        }
-
-        Expression Bind(Expression node) =>
-            node switch
-            {
-                _ when IsContext(node) => Expression.Constant(context),
-                MethodCallExpression call => call.Update(Bind(call.Object!), call.Arguments),
-                MemberExpression member => member.Update(Bind(member.Expression!)),
-                _ => node,
-            };
-    }
 
     private static bool IsContext(Expression? node) => node?.Type.IsAssignableTo(typeof(DbContext)) == true;
 

@@ -14,6 +14,7 @@ internal static partial class HandlerStatements
             );
         if (start.CommandSource == CommandSource.SaveChanges || link.IsRereading)
             return;
+        link.UsedOutbox?.RefuseInnerScope();
         var isRaw = start.CommandSource == CommandSource.ExecuteSqlRaw;
         var (query, root) = isRaw ? default : link.LastQuery;
         ContextTenancy.CheckStatement(link, query, root);

@@ -80,7 +80,10 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         try
         {
             await Pending.Undo.ReadResetRowsAsync(async, cancellationToken).ConfigureAwait(false);
-            batch = Pending.Collect(entries);
+            var collected = Pending.Collect(entries);
+            if (collected.Events is [var raised, ..] && (Record?.IsAdopted ?? AmbientTransaction is not null))
+                throw SaveRefusals.UnseenCommit(raised);
+            batch = collected;
             Pending.Tracker.IsSaving = true;
             return await SaveBatchAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
         }
@@ -224,8 +227,21 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     {
         if (Record is { IsManaged: true } record && TransactionRecord.HasEnded(record.Transaction))
             throw TransactionRecord.EndedEarly();
+        RefuseInnerScope();
         if (!AllowsSeparateTransaction)
             Delivery.RequireOwnTransaction(Record?.Transaction);
+    }
+
+    /// <summary>EF Core would try to enlist the connection, and get an error that names no cause.</summary>
+    public void RefuseInnerScope()
+    {
+        if (Record is not { IsManaged: true } || ScopeWatcher.Current is null)
+            return;
+        InvalidOperationException refusal = new(
+            "A TransactionScope cannot join the transaction of a handler or of ExecuteInTransactionAsync. Call BeginTransaction on the context instead, which joins it."
+        );
+        Delivery.Current?.Fail(refusal);
+        throw refusal;
     }
 
     /// <summary>On SQLite, later handlers wait until the result is disposed of.</summary>

@@ -16,6 +16,9 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
 
     // The changes that were reset while a message without a change of its own waited, each with the number of the next message then.
     private readonly List<(WorkRow Row, List<IUpdateEntry> Holders, long Before)> resets = [];
+
+    // The rows that were added meanwhile, each with the number of the next message then.
+    private readonly Dictionary<IUpdateEntry, long> added = [];
     private TransactionRecord? transaction;
     private bool hasUnlinked;
 
@@ -115,6 +118,12 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
         bool IsNoted(WorkRow row) => RowsOf(row.Entry).Contains(row);
     }
 
+    public void Added(IUpdateEntry entry)
+    {
+        if (hasUnlinked)
+            added[entry] = NextNumber;
+    }
+
     public void AddReset(WorkRow row, List<IUpdateEntry> holders)
     {
         if (!hasUnlinked)
@@ -137,7 +146,17 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
                 ?? later
                     .Select(reset => reset.Row.Entry)
                     .FirstOrDefault(entry => message.Named is { } key && WorkFinder.Names(key, entry));
-            later.RemoveAll(reset => reset.Row.IsLeftOutOfGraph && reset.Row.Entry != anchor);
+            // A row that came and went after the message leaves the context as the message found it.
+            later.RemoveAll(reset =>
+                reset.Row.Entry != anchor
+                && (
+                    reset.Row.IsLeftOutOfGraph
+                    || (
+                        reset.Row.Change.Kind == EntityState.Added
+                        && added.GetValueOrDefault(reset.Row.Entry) > message.Number
+                    )
+                )
+            );
             var own = later.FindAll(reset => reset.Row.Entry == anchor || reset.Holders.Contains(anchor!));
             var present = anchor is null ? null : finder.Of(anchor, entities.ChangeOf(anchor));
             if (own.Count > 0)
@@ -259,6 +278,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
         sources.Clear();
         workRows.Clear();
         resets.Clear();
+        added.Clear();
         hasUnlinked = false;
         intercepted = null;
     }

@@ -69,7 +69,10 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             if (reload is not null && own.UsedPending is { } pending)
                 pending.Undo.ReadingDatabaseValues(pending.Entities.Find(reload.Key, [.. running.Parameters.Values]));
             if (ScopeWatcher.Current is { } scope)
+            {
+                own.UsedOutbox?.RefuseInnerScope();
                 own.Pending?.Undo.Scopes.Watch(scope);
+            }
             return compiled(running);
         };
     }

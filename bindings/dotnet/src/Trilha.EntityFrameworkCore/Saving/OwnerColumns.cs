@@ -9,10 +9,20 @@ namespace Trilha;
 
 /// <summary>A column that may say whose row it is.</summary>
 /// <param name="Property">Its property.</param>
-/// <param name="IsFiltered">Whether a query filter compares it with a variable.</param>
+/// <param name="Variables">What query filters compare it with, apart from constants.</param>
 /// <param name="SharedValues">The constants that a filter compares it with, which mark rows that everyone sees.</param>
-internal sealed record OwnerColumn(IProperty Property, bool IsFiltered, HashSet<string?> SharedValues)
+internal sealed record OwnerColumn(IProperty Property, List<Expression> Variables, HashSet<string?> SharedValues)
 {
+    /// <summary>The values that the context's filters let it have at present.</summary>
+    public IEnumerable<string?> FilterValues(DbContext context)
+    {
+        foreach (var variable in Variables)
+        {
+            if (FilterValue.TryRead(variable, context, out var value))
+                yield return TextOf(value);
+        }
+    }
+
     public bool IsNamed(string word) => Property.Name.Contains(word, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Returns null for a row without an owner.</summary>
@@ -26,7 +36,11 @@ internal sealed record OwnerColumn(IProperty Property, bool IsFiltered, HashSet<
 
     public string? TextOf(object? value)
     {
-        if (value is not (null or string or Guid) && Property.GetTypeMapping().Converter is { } converter)
+        if (
+            value is not (null or string or Guid)
+            && Property.GetTypeMapping().Converter is { } converter
+            && converter.ModelClrType.IsInstanceOfType(value)
+        )
             value = converter.ConvertToProvider(value);
         return value is null or "" or 0 or 0L || Guid.Empty.Equals(value)
             ? null
@@ -85,8 +99,8 @@ internal sealed class OwnerColumns(IEntityType type) : ExpressionVisitor
         foreach (var property in type.GetProperties())
         {
             var others = comparisons.Where(each => each.Property == property).Select(each => each.Other).ToList();
-            OwnerColumn column = new(property, others.Exists(other => other is not ConstantExpression), []);
-            if (!column.IsFiltered && property.Name is not ("TenantId" or "Tenant"))
+            OwnerColumn column = new(property, others.FindAll(other => other is not ConstantExpression), []);
+            if (column.Variables.Count == 0 && property.Name is not ("TenantId" or "Tenant"))
                 continue;
             column.SharedValues.UnionWith(
                 others

@@ -4,13 +4,19 @@ using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
-/// <summary>Refuses a save that would give one tenant's event to another. A second instance does the same for companies.</summary>
+/// <summary>Refuses a save that would give one tenant's message to another. A second instance does the same for companies.</summary>
 /// <remarks>
 /// An event gets the owner that the context has at the save. Neither raising an event nor switching the owner tells anyone,
 /// so Trilha reads the owner at each query, tracked entity and new event, and compares it with the rows' own columns.
 /// This evidence only refuses. It never picks an owner, because a wrong guess would leak.
 /// </remarks>
-internal sealed class OwnerWatch(string word, Func<string?> read, TrackedEntities entities, EntityEvents events)
+internal sealed class OwnerWatch(
+    string word,
+    Func<string?> read,
+    DbContext context,
+    TrackedEntities entities,
+    EntityEvents events
+)
 {
     public const string Tenant = "tenant";
     public const string Company = "company";
@@ -46,6 +52,16 @@ internal sealed class OwnerWatch(string word, Func<string?> read, TrackedEntitie
             seenUnder[raised] = current;
     }
 
+    /// <summary>Checks a message at its enqueue, which gives it the context's owner.</summary>
+    public void Require(PendingMessage enqueued, string? current)
+    {
+        if (current is null)
+            return;
+        RequireLoadedColumns([enqueued]);
+        if (!Belongs(enqueued.Source!.Entry, current) && IsFilteredOut(enqueued.Source.Entry, current))
+            throw SaveRefusals.OtherOwner(enqueued, word);
+    }
+
     /// <param name="raised">The events that the save takes.</param>
     /// <param name="enqueued">Its enqueued messages of entities that take the context's owner, each with that owner. A dispatcher may enqueue them all during the save.</param>
     public void Require(List<PendingMessage> raised, IEnumerable<(PendingMessage Message, string? Owner)> enqueued)
@@ -61,15 +77,11 @@ internal sealed class OwnerWatch(string word, Func<string?> read, TrackedEntitie
         var foreign = all.FindAll(message => !Belongs(message.Source!.Entry, current));
         if (foreign.Count == 0)
             return;
-        var found = FindByColumn(foreign, all, current)
+        var found = foreign.Find(message => IsFilteredOut(message.Source!.Entry, current))
+            ?? FindByColumn(foreign, all, current)
             ?? FindBySwitch(foreign.FindAll(message => message.Origin == MessageOrigin.Collected), raised, current);
-        if (found is null)
-            return;
-        throw new InvalidOperationException(
-            $"The {found.Value.GetType().Name} of a {found.Source!.Entry.EntityType.ClrType.Name} may belong to another {word} than the one that this save would give it. "
-                + $"Set the {word} before you load and change its rows, and call SaveChanges before you switch to the next. "
-                + $"Or enqueue each message with EnqueueOptions.{(word == Tenant ? "TenantId" : "CompanyId")}."
-        );
+        if (found is not null)
+            throw SaveRefusals.OtherOwner(found, word);
     }
 
     public void Saved(SaveBatch batch)
@@ -153,6 +165,19 @@ internal sealed class OwnerWatch(string word, Func<string?> read, TrackedEntitie
     private bool Belongs(IUpdateEntry entry, string current) =>
         ColumnsOf(entry).Any(column => column.Names(entry, current));
 
+    // A column may hold an owner's id where messages get its name, so the row is compared with the filter's value.
+    private bool IsFilteredOut(IUpdateEntry entry, string current)
+    {
+        var compared = ColumnsOf(entry)
+            .Where(column => column.FilterValues(context).Any(value => value == current || column.IsNamed(word)))
+            .ToList();
+        return compared.Exists(column => column.OwnerOf(entry) is not null)
+            && !compared.Exists(column =>
+                column.FilterValues(context).OfType<string>().Any(value => column.Names(entry, value))
+            );
+    }
+
+    // A column holds owners if some row has the present one in it, or the one under which it was loaded.
     private PendingMessage? FindByColumn(List<PendingMessage> foreign, List<PendingMessage> all, string current)
     {
         var byColumn = foreign
@@ -164,22 +189,17 @@ internal sealed class OwnerWatch(string word, Func<string?> read, TrackedEntitie
             .GroupBy(each => each.Column.Property.Name);
         foreach (var rows in byColumn)
         {
-            // A column holds the owner if some row has the owner's value in it.
-            if (all.Exists(message => HasOwner(message.Source!.Entry)))
-                return rows.First().Message;
-            var raised = rows.Where(each => each.Message.Origin == MessageOrigin.Collected).ToList();
+            var filtered = rows.Where(each =>
+                each.Message.Origin == MessageOrigin.Collected
+                && each.Column.Variables.Count > 0
+                && each.Column.IsNamed(word)
+            );
             if (
-                raised
-                    .Where(each => each.Column.IsFiltered && each.Column.IsNamed(word))
-                    .DistinctBy(each => each.Owner)
-                    .Count() > 1
+                filtered.DistinctBy(each => each.Owner).Count() > 1
+                || rows.Any(each => HomeOf(each.Message, current) == each.Owner)
+                || all.Select(message => message.Source!.Entry).Concat(entities.All).Any(HasOwner)
             )
-                return raised[0].Message;
-            raised.RemoveAll(each => HomeOf(each.Message, current) == current);
-            if (raised.Find(each => HomeOf(each.Message, current) == each.Owner).Message is { } loadedAtHome)
-                return loadedAtHome;
-            if (raised.Count > 0 && entities.All.Any(HasOwner))
-                return raised[0].Message;
+                return rows.First().Message;
 
             bool HasOwner(IUpdateEntry entry) =>
                 ColumnsOf(entry).Any(column => column.Property.Name == rows.Key && column.Names(entry, current));

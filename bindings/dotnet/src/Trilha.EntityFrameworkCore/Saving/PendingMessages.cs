@@ -39,7 +39,7 @@ internal sealed class PendingMessages
 
         OwnerWatch Watch(string word, Func<string?> read)
         {
-            OwnerWatch watch = new(word, read, Entities, Events);
+            OwnerWatch watch = new(word, read, context, Entities, Events);
             Tracker.Noticed += watch.Noticed;
             return watch;
         }
@@ -76,6 +76,8 @@ internal sealed class PendingMessages
             tenants?.Tracking(entry);
             companies?.Tracking(entry);
         }
+        if (oldState == EntityState.Detached && entry.EntityState == EntityState.Added)
+            Tracker.Added(entry);
         if (!Tracker.IsSaving)
             Entities.NoteIfMarked(entry);
         Undo.StateChanged(entry);
@@ -98,7 +100,7 @@ internal sealed class PendingMessages
             );
         }
         var source = Tracker.SourceOf(Entities.EntryOf(aggregate));
-        return new(message, MessageOrigin.Enqueued)
+        PendingMessage described = new(message, MessageOrigin.Enqueued)
         {
             Source = source,
             Headers = headers,
@@ -106,6 +108,11 @@ internal sealed class PendingMessages
             Position = source.Events.Count,
             Change = Entities.ChangeOf(source.Entry),
         };
+        if (options?.TenantId is null)
+            tenants?.Require(described, headers.TenantId);
+        if (options is null or { TenantId: null, CompanyId: null })
+            companies?.Require(described, headers.CompanyId);
+        return described;
     }
 
     public void Add(object message, object aggregate, EnqueueOptions? options, TransactionSpan? span)

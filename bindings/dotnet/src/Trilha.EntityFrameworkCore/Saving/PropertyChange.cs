@@ -13,11 +13,8 @@ internal sealed record PropertyChange(IProperty Property, object? Before, object
     /// <summary>The value that means "no change": the old one, or the row's after a reload.</summary>
     public object? Base { get; init; } = Before;
 
-    /// <summary>Whether it is a version, the present time or a column such as UpdatedBy, which every attempt sets again.</summary>
-    public bool IsStamp { get; init; } =
-        IsVersion(Property, Before, After)
-        || IsNow(After)
-        || (After is not (bool or Enum or decimal or double) && IsStampName(Property.Name));
+    /// <summary>Whether it is a version or the present time, which every attempt sets again.</summary>
+    public bool IsStamp { get; init; } = IsVersion(Property, Before, After) || IsNow(After);
 
     public bool IsNumber => NumberOf(After) is not null;
 
@@ -60,10 +57,6 @@ internal sealed record PropertyChange(IProperty Property, object? Before, object
             return ChangeExtent.Nothing;
         return IsStamp ? ChangeExtent.Restamped : ChangeExtent.Part;
     }
-
-    private static bool IsStampName(string name) =>
-        name.Contains("Updated", StringComparison.OrdinalIgnoreCase)
-        || name.Contains("Modifi", StringComparison.OrdinalIgnoreCase);
 
     // A status or an amount may be a concurrency token too.
     private static bool IsVersion(IProperty property, object? before, object? after) =>

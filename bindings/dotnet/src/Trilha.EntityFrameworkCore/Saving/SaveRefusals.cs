@@ -42,5 +42,18 @@ internal static class SaveRefusals
             $"This {row.EntityType.ClrType.Name} is saved again without its {message.Name}, which rolled back or was dropped with an earlier save. {StartAgain}"
         );
 
+    public static InvalidOperationException OtherOwner(PendingMessage message, string word) =>
+        new(
+            $"The {message.Value.GetType().Name} of a {message.Source!.Entry.EntityType.ClrType.Name} may belong to another {word} than the context's, which it would get. "
+                + $"Set the {word} before you load and change its rows, and call SaveChanges before you switch to the next. "
+                + $"Or enqueue each message with EnqueueOptions.{(word == OwnerWatch.Tenant ? "TenantId" : "CompanyId")}."
+        );
+
+    public static InvalidOperationException UnseenCommit(PostCommitEvent raised) =>
+        new(
+            $"AfterCommit would never get {raised.Event.GetType().Name}, because Trilha cannot see the commit of a TransactionScope, or of a transaction that other code began. "
+                + "Call BeginTransaction or ExecuteInTransactionAsync on this context instead, or take the event only with Message."
+        );
+
     private static TrilhaException NotRepeatable(string text) => new("TRANSACTION_NOT_REPEATABLE", text);
 }

@@ -131,7 +131,7 @@ public sealed class MessageContext
     {
         try
         {
-            return JsonSerializer.Deserialize(Payload.Span, type, options)
+            return EnumNames.Deserialize(Payload.Span, type, options)
                 ?? throw new JsonException("The payload was read as null.");
         }
         catch (Exception error) when (error is not OutOfMemoryException)

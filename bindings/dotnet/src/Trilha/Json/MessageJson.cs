@@ -17,8 +17,9 @@ internal static class MessageJson
 
     private static readonly ConditionalWeakTable<ModuleDefinition, object> Checked = [];
 
-    public static JsonSerializerOptions Defaults() =>
-        new(JsonSerializerDefaults.Web)
+    public static JsonSerializerOptions Defaults()
+    {
+        JsonSerializerOptions options = new(JsonSerializerDefaults.Web)
         {
             IncludeFields = true,
             // Accents stay readable for operators and for searches. A payload is never put into a page unescaped.
@@ -29,6 +30,9 @@ internal static class MessageJson
                     .WithAddedModifier(RefuseSubclasses)
             ),
         };
+        UnionClassifier.AddLast(options);
+        return options;
+    }
 
     /// <summary>Applies the application's settings. Setters are added last, so that its own modifiers see each type as the serializer does.</summary>
     public static void Configure(JsonSerializerOptions options, Action<JsonSerializerOptions> configure)
@@ -36,6 +40,8 @@ internal static class MessageJson
         if (options is { IsReadOnly: false, TypeInfoResolver: AddedSetter.Resolver added })
             options.TypeInfoResolver = added.Inner;
         configure(options);
+        if (!options.IsReadOnly)
+            UnionClassifier.AddLast(options);
         if (options is { IsReadOnly: false, TypeInfoResolver: not null })
             options.TypeInfoResolver = new AddedSetter.Resolver(
                 JsonTypeInfoResolver.Combine([.. options.TypeInfoResolverChain])
@@ -135,6 +141,10 @@ internal static class MessageJson
             return null;
         if (isEntity(type))
             return $"{path} is an entity. Declare a record with the values that handlers need, and create it with Map.";
+        if (info.Kind == JsonTypeInfoKind.Union)
+            return info
+                .UnionCases.Select(each => FindFault(each.CaseType, path, options, isEntity, seen))
+                .FirstOrDefault(fault => fault is not null);
         if (info.ElementType is { } element)
             return CollectionFault(info, path) ?? FindFault(element, path, options, isEntity, seen);
 

@@ -32,6 +32,8 @@ internal sealed class MessageShape(JsonSerializerOptions options, bool isRead)
             || !seen.Add(type)
         )
             return null;
+        if (info.Kind == JsonTypeInfoKind.Union)
+            return info.UnionCases.Select(each => Visit(each.CaseType, path)).FirstOrDefault(loss => loss is not null);
         if (info.ElementType is { } element)
         {
             if (isRead && StateField.IsFramework(type) && type.Name.Contains("Stack", StringComparison.Ordinal))

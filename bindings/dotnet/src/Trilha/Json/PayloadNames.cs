@@ -6,7 +6,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Trilha;
 
-/// <summary>Rejects a payload that has a member's value under a name that its class does not read. A class may omit or add members, so a mere difference is no fault.</summary>
+/// <summary>Rejects a payload that has a member's value under a name that its class does not read. A class may omit members or add some, but both at once look like a rename.</summary>
 /// <remarks>An instance holds the names of one class. A payload is scanned once, and nothing is allocated for it.</remarks>
 internal sealed class PayloadNames
 {
@@ -18,8 +18,8 @@ internal sealed class PayloadNames
     private readonly Dictionary<string, int>.AlternateLookup<ReadOnlySpan<char>> byName,
         byLetters;
 
-    // A member that no release can have added, because it is not nullable and has no default.
-    private readonly string? needed;
+    // The members that are not nullable, and that a sender of the same class always writes.
+    private readonly List<int> needed = [];
 
     private PayloadNames(JsonTypeInfo type)
     {
@@ -36,7 +36,8 @@ internal sealed class PayloadNames
             if (isRead)
             {
                 letters[Letters(property.Name.ToCharArray()).ToString()] = members.Count;
-                needed ??= IsNeeded(type, property) ? MessageJson.NameOf(property) : null;
+                if (IsNeeded(property))
+                    needed.Add(members.Count);
             }
             members.Add(
                 (
@@ -80,7 +81,7 @@ internal sealed class PayloadNames
         {
             throw new MessageRejectedException(
                 $"{type.Type.Name}{path} would keep its default value, because no name in the payload is read into it. "
-                    + "Set the producer's naming policy with UseJson, or give the member [JsonPropertyName] and make it public. If payloads may omit it, make it nullable. Then retry the dead letter."
+                    + "If it was renamed, give it its stored name with [JsonPropertyName]. If it is new, make it nullable. Otherwise make it public, or set the producer's naming policy with UseJson. Then retry the dead letter."
             )
             {
                 Code = "MESSAGE_UNREADABLE",
@@ -94,7 +95,16 @@ internal sealed class PayloadNames
         switch (type?.Kind, json.TokenType)
         {
             case (JsonTypeInfoKind.Object, JsonTokenType.StartObject):
-                return Known.GetValue(Subtype(json, type!), static each => new(each)).FindInObject(ref json);
+                return Known
+                    .GetValue(Subtype(json, type!), static each => new(each))
+                    .FindInObject(ref json, type!.PolymorphismOptions?.TypeDiscriminatorPropertyName);
+            case (JsonTypeInfoKind.Union, JsonTokenType.StartObject or JsonTokenType.StartArray)
+                when type!.TypeClassifier is { } classify:
+                var ahead = json;
+                return FindUnmatched(
+                    ref json,
+                    classify(ref ahead) is { } held ? MemberMap.ContractOf(held, type.Options) : null
+                );
             case (JsonTypeInfoKind.Enumerable, JsonTokenType.StartArray):
             case (JsonTypeInfoKind.Dictionary, JsonTokenType.StartObject):
                 return FindInItems(ref json, MemberMap.ContractOf(type!.ElementType!, type.Options));
@@ -135,27 +145,14 @@ internal sealed class PayloadNames
         return type;
     }
 
-    private static bool IsNeeded(JsonTypeInfo type, JsonPropertyInfo property)
-    {
-        if (
-            property.AssociatedParameter is not null // the serializer requires those that are needed
-            || property is not { IsSetNullable: false, ShouldSerialize: null, Get: { } get }
-            || type.Options.DefaultIgnoreCondition == JsonIgnoreCondition.WhenWritingDefault
-            || type.CreateObject is null
-        )
-            return false;
-        var blank = property.PropertyType.IsValueType
-            ? RuntimeHelpers.GetUninitializedObject(property.PropertyType)
-            : null;
-        try
-        {
-            return Equals(get(type.CreateObject()), blank);
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            return false; // the getter tells the handler that its value is missing
-        }
-    }
+    private static bool IsNeeded(JsonPropertyInfo property) =>
+        property
+            is {
+                Get: not null,
+                ShouldSerialize: null,
+                Options.DefaultIgnoreCondition: not JsonIgnoreCondition.WhenWritingDefault
+            }
+        && !(property.AssociatedParameter?.IsNullable ?? property.IsSetNullable);
 
     // What every naming policy keeps of a name. It overwrites its argument.
     private static Span<char> Letters(Span<char> name)
@@ -169,7 +166,7 @@ internal sealed class PayloadNames
         return name[..count];
     }
 
-    private string? FindInObject(ref Utf8JsonReader json)
+    private string? FindInObject(ref Utf8JsonReader json, string? discriminator)
     {
         Span<Given> given = stackalloc Given[members.Count];
         Span<char> buffer = stackalloc char[NameBytesMax];
@@ -189,7 +186,7 @@ internal sealed class PayloadNames
                 continue;
             }
             // Names such as $type and $ref are the serializer's own.
-            if (name is not ['$', ..])
+            if (name is not ['$', ..] && !name.SequenceEqual(discriminator))
             {
                 hasUnknown = true;
                 if (byLetters.TryGetValue(Letters(name), out index) && given[index] == Given.No)
@@ -199,6 +196,11 @@ internal sealed class PayloadNames
         }
         if (given.IndexOf(Given.UnderOtherName) is >= 0 and var unmatched)
             return $".{members[unmatched].Name}";
-        return hasUnknown && needed is not null && !given.Contains(Given.Yes) ? $".{needed}" : null;
+        foreach (var index in needed)
+        {
+            if (hasUnknown && given[index] == Given.No)
+                return $".{members[index].Name}";
+        }
+        return null;
     }
 }

@@ -39,15 +39,22 @@ internal sealed class ReadBack(bool comparesComputed)
     /// <param name="isHandledHere">Whether a handler is known to read this class. Other receivers get a computed property as the payload has it.</param>
     public static Difference? Find(object message, JsonTypeInfo contract, string payload, bool isHandledHere)
     {
+        object? copy = null;
         try
         {
-            var copy = JsonSerializer.Deserialize(payload, contract);
+            copy = JsonSerializer.Deserialize(payload, contract);
             return new ReadBack(isHandledHere).Compare(message, copy, contract);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // A handler of this class gets the same exception, and so a dead letter. Another receiver may have a class of its own.
-            return null;
+            // Another receiver may have a class of its own.
+            return isHandledHere && copy is null
+                ? throw new InvalidOperationException(
+                    $"{contract.Type.Name} cannot be sent: its handler could not read it back, for the reason in the inner exception. "
+                        + "Give each case of a union a property of its own, or add a converter with UseJson.",
+                    error
+                )
+                : null;
         }
     }
 
@@ -105,6 +112,15 @@ internal sealed class ReadBack(bool comparesComputed)
             return Difference.Here;
         if (contract?.Kind == JsonTypeInfoKind.None)
             return null;
+        if (contract?.UnionDeconstructor is { } open)
+        {
+            var ((sentCase, sentValue), (readCase, readValue)) = (open(sent), open(read));
+            if (sentCase != readCase)
+                return Difference.Here;
+            return sentCase is not null && MemberMap.ContractOf(sentCase, contract.Options) is { } held
+                ? Compare(sentValue, readValue, held)
+                : null;
+        }
         ancestors.Add(sent);
         var difference =
             sent is IEnumerable sentItems && read is IEnumerable readItems

@@ -42,8 +42,6 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
                 + (each.Destination == module.Name ? "" : $" at {each.Destination}")
             );
             host.Logger.ModuleStarted(module.Name, module.Schema, messages, events, handlers);
-            foreach (var mapped in module.Mappers.Select(mapper => mapper.Event).Intersect(module.Messages.Keys))
-                host.Logger.MessageAlsoMapped(module.Name, mapped.Name);
             if (!delivers && !host.ExternalInboxes.Overlaps(module.Inboxes))
                 continue;
             foreach (

@@ -87,14 +87,24 @@ internal sealed record OutgoingMessage(
         List<object> messages = module.FindMessage(raised.GetType()) is null ? [] : [raised];
         foreach (var mapper in module.Mappers.Where(mapper => mapper.Event.IsInstanceOfType(raised)))
         {
-            var mapped = mapper.Map(raised);
-            if (mapped is null || (messages is [var first, ..] && ReferenceEquals(first, mapped)))
+            if (mapper.Map(raised) is not { } mapped)
                 continue;
-            messages.AddRange(
+            var results =
                 mapped is IEnumerable several && module.FindMessage(mapped.GetType()) is null
                     ? several.OfType<object>()
-                    : [mapped]
-            );
+                    : [mapped];
+            foreach (var result in results)
+            {
+                var type = result.GetType();
+                if (type == raised.GetType() || module.Mappers.Exists(other => other.Event == type))
+                {
+                    throw new InvalidOperationException(
+                        $"Map cannot return {type.Name}, which is also an event that it takes. Map only adds messages, so it cannot change or hold back that one. "
+                            + "Raise an event of a class that is not a Message, and map it to the message."
+                    );
+                }
+                messages.Add(result);
+            }
         }
         if (messages.Count > 1 && headers.DelayKey is not null)
         {

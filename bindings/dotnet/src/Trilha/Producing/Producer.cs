@@ -23,7 +23,7 @@ internal sealed record Outgoing(List<OutgoingMessage> Messages, List<AuditRow> A
 /// <summary>One module in one host.</summary>
 internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
 {
-    /// <summary>Writes messages and audit rows in one round trip, and ties events to the transaction. Without a record, Trilha will not see the commit.</summary>
+    /// <summary>Writes messages and audit rows in one round trip, and ties events to the transaction. Without a record, Trilha will not see the commit, so there are no events.</summary>
     public async Task WriteAsync(
         Session session,
         TransactionRecord? record,
@@ -35,7 +35,7 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         await Host
             .SharedOutboxes.Former.RequireDeliveredAsync(session, Module, outgoing.Messages)
             .ConfigureAwait(false);
-        var needsMark = record is not null && events.Count > 0 && end != WriteEnd.Commit;
+        var needsMark = events.Count > 0 && end != WriteEnd.Commit;
         var (database, rights) = (
             session.Connection.ConnectionString,
             SaveRoutines.RightsOf(session.Connection, Module.Schema)
@@ -64,8 +64,6 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         if (result.FoundReport)
             TransactionReport.NoteOffer(session.Connection, Module.Schema, isOffered: true);
         Host.Recorder?.Add(Module, outgoing.Messages);
-        if (record is null)
-            PostCommitEvent.ReportUndelivered(events);
         record?.Wrote(result.State, request.Mark, events);
     }
 

@@ -31,7 +31,6 @@ internal sealed class TransactionRecord
 
     private readonly Dialect dialect;
     private readonly DbConnection connection;
-    private readonly bool adopted;
     private readonly Dictionary<long, (long Previous, IReadOnlyList<PostCommitEvent> Events)> marked = [];
     private readonly List<PostCommitEvent> unmarked = [];
     private readonly HashSet<Producer> enqueuers = [];
@@ -46,7 +45,7 @@ internal sealed class TransactionRecord
     {
         this.dialect = dialect;
         this.connection = connection;
-        this.adopted = adopted;
+        IsAdopted = adopted;
         Transaction = transaction;
         Records.AddOrUpdate(connection, this);
     }
@@ -59,6 +58,9 @@ internal sealed class TransactionRecord
 
     public Dialect Dialect => dialect;
     public DbTransaction Transaction { get; }
+
+    /// <summary>Whether code without Trilha began it, and so may commit it unseen.</summary>
+    public bool IsAdopted { get; }
     public TransactionStatus Status { get; private set; }
     public bool IsActive => Status is TransactionStatus.Open or TransactionStatus.Doomed;
 
@@ -185,7 +187,7 @@ internal sealed class TransactionRecord
         cancellationToken.ThrowIfCancellationRequested();
         var session = Session(async, CancellationToken.None);
         // The owner of an adopted transaction may have begun another one on the same object.
-        if (state is null || adopted || marked.Count > 0)
+        if (state is null || IsAdopted || marked.Count > 0)
             state = await dialect.ReadStateAsync(session).ConfigureAwait(false);
         var due = SurvivingEvents(state.Mark);
         try
@@ -288,7 +290,7 @@ internal sealed class TransactionRecord
 
     public void Leave()
     {
-        if (--sharers == 0 && adopted)
+        if (--sharers == 0 && IsAdopted)
             EndUnseen();
     }
 

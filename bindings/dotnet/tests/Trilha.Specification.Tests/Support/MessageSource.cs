@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Transactions;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Storage;
 
@@ -6,8 +7,10 @@ namespace Trilha.Specification.Tests;
 
 public sealed record Saved(Guid Id);
 
+public sealed record Noticed;
+
 /// <summary>Gives every save a message, and asserts after the save that the outbox has it.</summary>
-/// <remarks>Each changed entity raises it, so all the suites' key types name an aggregate, and the save has post-commit events too.</remarks>
+/// <remarks>Each changed entity raises it, so all the suites' key types name an aggregate, and a save whose context commits it has post-commit events too.</remarks>
 public sealed class MessageSource(ScratchDatabase database) : SaveChangesInterceptor
 {
     private const string Module = "suite";
@@ -26,17 +29,18 @@ public sealed class MessageSource(ScratchDatabase database) : SaveChangesInterce
                     entity => events.Remove(entity)
                 )
                 .Message<Saved>("suite.saved")
-                .AfterCommit<Saved>((_, _) => Task.CompletedTask)
+                .AfterCommit<Noticed>((_, _) => Task.CompletedTask)
         );
 
     public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
     {
         var (context, message) = (eventData.Context!, new Saved(Guid.NewGuid()));
         var changed = context.ChangeTracker.Entries().Where(entry => entry.State != EntityState.Unchanged).ToList();
+        object[] raised = HasOwnCommit(context) ? [message, new Noticed()] : [message];
         foreach (var entry in changed)
             events.AddOrUpdate(
                 entry.Entity,
-                [.. events.TryGetValue(entry.Entity, out var unsaved) ? unsaved : [], message]
+                [.. events.TryGetValue(entry.Entity, out var unsaved) ? unsaved : [], .. raised]
             );
         if (changed.Count == 0)
             context.Enqueue(message, new AggregateKey("save", $"{message.Id}"));
@@ -51,7 +55,7 @@ public sealed class MessageSource(ScratchDatabase database) : SaveChangesInterce
         var (message, copies) = expected!.Value;
         expected = null;
         // A scope is SERIALIZABLE, so this scan would make two of them conflict. Those cases count their messages afterwards.
-        if (System.Transactions.Transaction.Current is not null)
+        if (Transaction.Current is not null)
             return result;
         // Most cases never commit, so only their own connection sees the message.
         facade.OpenConnection();
@@ -75,4 +79,12 @@ public sealed class MessageSource(ScratchDatabase database) : SaveChangesInterce
         int result,
         CancellationToken cancellationToken = default
     ) => new(SavedChanges(eventData, result));
+
+    private static bool HasOwnCommit(DbContext context) =>
+        context.Database.CurrentTransaction is RelationalTransaction open
+            ? IsOwned(open)
+            : Transaction.Current is null && context.Database.GetEnlistedTransaction() is null;
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_transactionOwned")]
+    private static extern ref bool IsOwned(RelationalTransaction transaction);
 }

@@ -33,6 +33,9 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
     public string BudgetName { get; init; } = "budget";
     public bool Retries { get; init; }
     public bool Pooled { get; init; }
+
+    /// <summary>Whether purchasing passes its events to AfterCommit.</summary>
+    public bool Listens { get; init; } = true;
     public Action<DbContextOptionsBuilder>? Options { get; set; }
     public Action<DbContextOptionsBuilder>? Provider { get; set; }
     public Action<TrilhaBuilder<PurchasingDb>> Purchasing { get; set; } = _ => { };
@@ -85,7 +88,8 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
         // One module is registered before its context, and one after.
         services.AddTrilha<PurchasingDb>("purchasing", t =>
             Purchasing(
-                t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
+                (Listens ? t.AfterCommit<INote>(Record) : t)
+                    .CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
                     .Message<Approved>("order.approved", to: BudgetName)
                     .Message<Announced>("order.announced", to: BudgetName)
                     .Message<Announced>("order.announced")
@@ -93,7 +97,6 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
                     .Transport<Scripted>("erp")
                     .Handle<Announced, Scripted>()
                     .Handle<Reserved, Scripted>()
-                    .AfterCommit<INote>(Record)
                     .OnFailure((_, error) => Failures.Enqueue(error))
             )
         );
@@ -191,7 +194,7 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
     {
         Assert.Equal(names, Orders);
         Assert.Equal(names, Messages);
-        Assert.Equal(names, Events);
+        Assert.Equal(Listens ? names : [], Events);
     }
 
     public async ValueTask DisposeAsync()
