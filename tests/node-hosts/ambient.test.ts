@@ -108,7 +108,7 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
       await (shop.file ? withCallback : assert.rejects(withCallback, /does not report its commit/));
       await assert.rejects(shop.outbox.enqueue(runner.tx, message('k')), { code: 'NOT_IN_TRANSACTION' });
       await assert.rejects(shop.outbox.enqueue(runner, message('k')), /runner's tx/);
-      await assert.rejects(transaction(runner, ignore, { isolationLevel: 'serializable' }), /runner begins/);
+      await assert.rejects(transaction(runner, ignore, { timeoutMs: 1000 }), /runner begins/);
     });
 
   for (const store of STORES)

@@ -96,6 +96,19 @@ test('a write around a transaction of Drizzle without pg is refused, unless it i
   await shop.has('around', 0, 0);
 });
 
+test('a handler of Drizzle without pg is refused before its call, until it names its level', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const db = drizzle({ client: postgres(shop.url) });
+  shop.atEnd(() => db.$client.end());
+  await assert.rejects(
+    new Inbox(db, INBOX).process(received('x'), () => assert.fail('it was called')),
+    { code: 'ISOLATION_LEVEL_REQUIRED', message: /cannot see.*isolationLevel: 'repeatable read'/ },
+  );
+  const named = new Inbox(db, { ...INBOX, isolationLevel: 'repeatable read' });
+  const level = async (tx) => (await tx.execute('SHOW transaction_isolation'))[0].transaction_isolation;
+  assert.deepEqual(await named.process(received('x'), level), { outcome: 'new', result: 'repeatable read' });
+});
+
 test("Drizzle's own transaction on Postgres.js does not commit after a caught failure", async (t) => {
   const shop = await Shop.open(t, 'postgresql');
   const db = drizzle({ client: postgres(shop.url) });

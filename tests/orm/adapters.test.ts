@@ -126,15 +126,11 @@ describe('adapters', { timeout: 300_000 }, () => {
       assert.deepEqual([await pointsOf(id), seen.size], [12, calls]);
     });
 
-  test('MikroORM: under a lock, no update of another entity is lost', async (t) => {
+  test('MikroORM: a handler with a pessimistic lock is refused', async (t) => {
     const { em } = await mikroOrm(t);
-    const shared = await account();
-    const deliver = handlerOf(em, async () => {
-      await em.findOneOrFail(ACCOUNT, await allowSeparateCommit(account), { lockMode: LockMode.PESSIMISTIC_WRITE });
-      (await em.findOneOrFail(ACCOUNT, shared)).points++;
-    });
-    await Promise.all(ids(8).map(deliver));
-    assert.equal(await pointsOf(shared), 8);
+    const id = await account();
+    const deliver = handlerOf(em, () => em.findOneOrFail(ACCOUNT, id, { lockMode: LockMode.PESSIMISTIC_WRITE }));
+    await assert.rejects(deliver(), { code: 'ISOLATION_LEVEL_REQUIRED', message: /\(for update\)/ });
   });
 
   test("MikroORM: a request's entities and a subscriber's message commit with transaction()", async (t) => {
@@ -312,7 +308,7 @@ describe('adapters', { timeout: 300_000 }, () => {
     assert.deepEqual([await pointsOf(id), await entriesOf(id)], [1, 1]);
   });
 
-  test("MikroORM: the level of a nested transactional() becomes a handler's, and is otherwise refused", async (t) => {
+  test('MikroORM: a stricter level of a nested transactional() is refused', async (t) => {
     const { em } = await mikroOrm(t);
     const nested = () =>
       em.transactional(
@@ -320,7 +316,7 @@ describe('adapters', { timeout: 300_000 }, () => {
           assert.deepEqual(await em.execute('SHOW transaction_isolation'), [{ transaction_isolation: 'serializable' }]),
         { isolationLevel: IsolationLevel.SERIALIZABLE },
       );
-    await handlerOf(em, nested)();
+    await assert.rejects(handlerOf(em, nested)(), { code: 'ISOLATION_LEVEL_REQUIRED' });
     await assert.rejects(transaction(em, nested), /cannot join one that is read committed/);
   });
 

@@ -406,7 +406,8 @@ describe('joining on PostgreSQL', () => {
       transaction(own, (tx) => copy(tx).then(undo)),
       /undone/,
     );
-    await new Inbox(own, { schema: 'shop', consumer: key }).process({ message_id: key, body: '' }, copy);
+    const inbox = new Inbox(own, { schema: 'shop', consumer: key, isolationLevel: 'repeatable read' });
+    await inbox.process({ message_id: key, body: '' }, copy);
     assert.deepEqual(await stored(key), [5, 0]);
   });
 

@@ -22,6 +22,7 @@ export const knowsOwn = (name: string): boolean => name !== 'adapted';
 export interface Library {
   db: object;
   insert(tx: object, note: string, n?: string): Promise<unknown>;
+  rows(tx: object, query: string): Promise<unknown>;
   /** The column `value` of a query's first row. */
   value(tx: object, query: string): Promise<unknown>;
   /** The library's own transaction and savepoint. */
@@ -132,7 +133,7 @@ export const LIBRARIES: Record<string, (url: string) => Promise<Library>> = {
   async knex(url) {
     // A mapper of names, as Objection's, must not reach Trilha's rows.
     const postProcessResponse = (result: { rows: unknown }) => ({ mapped: result.rows });
-    const db = knex({ client: 'pg', connection: url, postProcessResponse });
+    const db = knex({ client: 'pg', connection: url, postProcessResponse, log: { warn: () => undefined } });
     return library(db, {
       insert: (tx, note, n) => tx.raw(INSERT.replace(/\$\d/g, '?'), [note, n]),
       rows: async (tx, query) => (await tx.raw(query)).mapped,

@@ -83,6 +83,7 @@ async function busyDestinations(bus: EventBus): Promise<string[]> {
  * unfinished delivery. That includes the messages and events that handlers cause, and no delayed message that is not due.
  *
  * After `timeoutMs` it rejects with DELIVERIES_UNFINISHED. If a handler has failed, its error is the `cause`.
+ * A handler that must name its isolation level makes it reject at once, with ISOLATION_LEVEL_REQUIRED.
  * To fail on a dead letter too, call expectDelivered() instead.
  */
 export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<void> {
@@ -96,6 +97,8 @@ export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<
       // A message that a handler enqueued may have been delivered since, and have published an event.
       if (busy.length === 0 && bus.session.quiet && last === (await bus.logPosition())) return;
     }
+    const refusal = bus.session.recentFailures.refusalAt(busy);
+    if (refusal !== undefined) throw refusal;
     if (now() >= deadline) {
       const what = busy.length > 0 ? `messages for ${busy.join(', ')} are unfinished` : 'handlers still publish';
       throw bus.session.recentFailures.unfinished(`after ${timeoutMs} ms ${what}`, busy);

@@ -51,16 +51,21 @@ async function openOutdated(t: TestContext) {
   return { bus, db, logged, outbox: new Outbox({ schema, origin: 'shop' }).attach(bus) };
 }
 
-test('enqueues, cancels and the inbox work before the migration', async (t) => {
+test('enqueues, cancels and an inbox that names its level work before the migration', async (t) => {
   const { db, outbox } = await openOutdated(t);
   await transaction(db, async (tx) => {
     await outbox.enqueue(tx, message);
     await outbox.enqueueDelayed(tx, message, { delayMs: 1e9, key: 'r' });
     assert.deepEqual([await outbox.cancelDelayed(tx, 'r'), await outbox.cancelDelayed(tx, 'r')], [true, false]);
   });
-  const inbox = new Inbox(db, { schema, consumer: 'c' });
+  const inbox = new Inbox(db, { schema, consumer: 'c', isolationLevel: 'repeatable read' });
   const received = { message_id: randomUUID(), body: '{}' };
   let effects = 0;
+  if (onPostgres)
+    await assert.rejects(
+      new Inbox(db, { schema, consumer: 'c' }).process(received, () => ++effects),
+      /inbox_lock_pattern.*installOutbox/,
+    );
   await inbox.process(received, () => ++effects);
   await inbox.process(received, () => ++effects);
   assert.equal(effects, 1);

@@ -2,6 +2,7 @@
 import { classOf } from './cause.js';
 import { type Delivery, type HandlerErrorHook, outsideDelivery } from './delivery.js';
 import type { TrilhaError } from '../foundation/errors.js';
+import { isRefusal } from './failure.js';
 import type { Diagnostic } from '../options.js';
 import { now } from '../foundation/timers.js';
 
@@ -74,6 +75,7 @@ export class FailureReporter {
   }
 
   report(thrown: unknown, delivery: ReportedDelivery, handler: string, names?: MessageNames): void {
+    if (isRefusal(thrown)) return this.#reportOwn('handler.refused', thrown, thrown.message, delivery, handler);
     const { error, stack } = outline(thrown);
     const fields = { ...fieldsOf(delivery, handler), error };
     const message = `${handler} threw ${error}${whileHandling(names)}`;
@@ -97,8 +99,13 @@ export class FailureReporter {
 
   reportTimeout(error: TrilhaError, delivery: ReportedDelivery, handler: string, names?: MessageNames): void {
     const message = names === undefined ? error.message : `${error.message}; it worked${whileHandling(names)}`;
+    this.#reportOwn('handler.timed_out', error, message, delivery, handler);
+  }
+
+  /** Trilha's own errors have no personal data in their text. */
+  #reportOwn(name: string, error: TrilhaError, message: string, delivery: ReportedDelivery, handler: string): void {
     if (this.#isDue(error.message, delivery.colonia))
-      this.#log({ level: 'error', name: 'handler.timed_out', message, fields: fieldsOf(delivery, handler) });
+      this.#log({ level: 'error', name, message, fields: fieldsOf(delivery, handler) });
     void this.#callHook(error, delivery, handler);
   }
 

@@ -1,6 +1,7 @@
 // Turns what a handler threw into the texts of its dead letter.
 import { causeOf } from './cause.js';
 import { DeliveryError, OUTCOMES } from './delivery-error.js';
+import { TrilhaError } from '../foundation/errors.js';
 import type { Arguments } from '../session/native.js';
 
 type Members = Record<string, unknown>;
@@ -9,6 +10,13 @@ const CAUSES_MAX = 4;
 const PARTS_MAX = 8;
 /** The members of a thrown object that usually hold its reason. Others may hold credentials or a whole response. */
 const REASONS = ['status', 'statusCode', 'statusText', 'code', 'name', 'type', 'title', 'error', 'reason', 'detail'];
+
+/** TRILHA_ASYNC_LEVEL_REQUIRED */
+const REFUSED = String(OUTCOMES.length);
+
+/** @internal Whether the handler must name its isolation level. Such an error's text has no data. */
+export const isRefusal = (thrown: unknown): thrown is TrilhaError =>
+  thrown instanceof TrilhaError && thrown.code === 'ISOLATION_LEVEL_REQUIRED';
 
 const isObject = (value: unknown): value is Members => typeof value === 'object' && value !== null;
 
@@ -61,6 +69,7 @@ function describe(thrown: unknown, handler: string): Arguments {
   if (stacks.length > 0) failure.push('stack', stacks.join('\n'));
   if (typeof code === 'string' && /^[A-Z][A-Z0-9_]{0,46}$/.test(code)) failure.push('code', code);
   if (permanent === true) failure.push('permanent', 'true');
+  if (isRefusal(thrown)) failure.push('outcome', REFUSED);
   if (thrown instanceof DeliveryError)
     failure.push(
       'outcome',

@@ -1,6 +1,7 @@
 // Remembers why deliveries are still unfinished, so that a test's wait can fail with the handler's error.
 import { TrilhaError } from '../foundation/errors.js';
 import { classOf } from './cause.js';
+import { isRefusal } from './failure.js';
 import type { HandlerFailure, Subject } from './running-delivery.js';
 
 const REMEMBERED_MAX = 32;
@@ -20,6 +21,18 @@ export class RecentFailures {
 
   clear(): void {
     this.#failures.clear();
+  }
+
+  /** A new relay calls its handlers again. */
+  forgetRefusals(destinations: string[]): void {
+    for (const [key, { colonia, error }] of this.#failures)
+      if (isRefusal(error) && destinations.includes(colonia)) this.#failures.delete(key);
+  }
+
+  /** No wait ends it. */
+  refusalAt(destinations: string[]): TrilhaError | undefined {
+    const failures = this.#failures.values().filter(({ colonia }) => destinations.includes(colonia));
+    return failures.map(({ error }) => error).find(isRefusal);
   }
 
   /** The error of a wait that has found this dead letter. */

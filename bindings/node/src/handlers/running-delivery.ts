@@ -51,6 +51,9 @@ export interface HandlerFailure {
   handler: string;
 }
 
+/** @internal */
+export const UNNAMED_HANDLER = 'a handler';
+
 type Tenanted = { tenant_id?: string } | undefined;
 
 export class RunningDelivery implements Delivery {
@@ -158,7 +161,7 @@ export class RunningDelivery implements Delivery {
   }
 
   get handlerName(): string {
-    return String(this.#handler.name) || 'a handler';
+    return String(this.#handler.name) || UNNAMED_HANDLER;
   }
 
   /** The first one of this attempt. */

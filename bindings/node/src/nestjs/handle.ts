@@ -18,7 +18,10 @@ export interface HandleOptions extends HandlerHistoryOptions {
   retired?: boolean;
   /** The time limit of each call, and of its transaction on Prisma. Default: the relay's, which is 30,000. */
   timeoutMs?: number;
-  /** The isolation level of its transaction on PostgreSQL. Default: one at which it loses no update, chosen from its statements. */
+  /**
+   * The isolation level of its transaction on PostgreSQL. A method that takes a lock is refused without one: give it
+   * 'read committed'. Default: REPEATABLE READ, at which it runs again instead of losing an update.
+   */
   isolationLevel?: TransactionOptions['isolationLevel'];
   /** The inbox's consumer, for a converted handler whose inbox has another name. Default: the handler's first name. */
   consumer?: string;

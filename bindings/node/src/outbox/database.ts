@@ -58,7 +58,7 @@ type TransactionOfOther<D> = D extends { $connect: unknown }
 export type QueryFunction = (sql: string, values: (string | null)[]) => PromiseLike<unknown>;
 
 export interface TransactionOptions {
-  /** The transaction's isolation level. Default: the client's. SQLite is always serializable. */
+  /** The transaction's isolation level. Default: the client's; in a handler, REPEATABLE READ without locks. SQLite is always serializable. */
   isolationLevel?: 'read committed' | 'repeatable read' | 'serializable';
   /**
    * Prisma only: its `timeout`. Default: the client's, or in a handler that handler's time limit if it is longer.
@@ -515,11 +515,12 @@ export function isTransaction(db: Shapes): boolean {
 
 /** @internal Refuses what begin() cannot do. */
 export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions): void {
+  if (isolationLevel !== undefined && !Object.hasOwn(PRISMA_LEVELS, isolationLevel)) {
+    throw invalidArgument(`isolationLevel must be one of: ${Object.keys(PRISMA_LEVELS).join(', ')}`);
+  }
   if (isRunner(database)) {
-    if ((isolationLevel ?? timeoutMs ?? maxWaitMs) !== undefined)
-      throw invalidArgument(
-        'a runner begins the transaction itself: set the isolation level and the time limits there',
-      );
+    if ((timeoutMs ?? maxWaitMs) !== undefined)
+      throw invalidArgument('a runner begins the transaction itself: set the time limits there');
     if (isSynchronous(database.tx) || libraryOf(database.tx).endsWith('pg'))
       throw invalidArgument(
         "a runner's tx must be that of Prisma, TypeORM, Kysely, Knex or asynchronous Drizzle: pass the client itself",
@@ -528,9 +529,6 @@ export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWai
   }
   const db = database as Required<Shapes>;
   const library = libraryOf(db);
-  if (isolationLevel !== undefined && !Object.hasOwn(PRISMA_LEVELS, isolationLevel)) {
-    throw invalidArgument(`isolationLevel must be one of: ${Object.keys(PRISMA_LEVELS).join(', ')}`);
-  }
   if (!library.startsWith('prisma') && (timeoutMs ?? maxWaitMs) !== undefined)
     throw invalidArgument('timeoutMs and maxWaitMs apply to Prisma only');
   if (library === 'prisma 8' && maxWaitMs !== undefined)
@@ -541,7 +539,13 @@ export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWai
 
 /** @internal Runs `work` in a new top-level transaction of the asynchronous library that `database` belongs to. */
 export async function begin(database: object, work: Work, options: BeginOptions): Promise<unknown> {
-  if (isRunner(database)) return await database.withTransaction(() => work(database.tx));
+  if (isRunner(database))
+    return await database.withTransaction(async () => {
+      const { tx } = database;
+      if (options.isolationLevel)
+        await queriesOf(withoutExtensions(tx)).execute(`SET TRANSACTION ISOLATION LEVEL ${options.isolationLevel}`);
+      return await work(tx);
+    });
   const start = (given: Work): PromiseLike<unknown> => adapterOf(database).begin(database, given, options);
   return await (fullAdapterOf(database) ? keepingCause(work, start) : start(work));
 }

@@ -1,261 +1,241 @@
-// Chooses the isolation level of a handler's transaction on PostgreSQL, if nobody has chosen one.
+// Keeps a handler's transaction on PostgreSQL to the isolation rule (docs/adr/0105-lost-races.md).
 //
-// REPEATABLE READ turns a lost update into an error, after which the handler runs again. But its snapshot would hide
-// what the last holder of a lock has written, so a handler that takes a lock needs READ COMMITTED. The statements show
-// which is needed. A transaction that has written nothing begins again at the other level, and its handler goes on.
-// Otherwise the handler is called again, and later calls begin at that level.
+// A handler that names no level runs at REPEATABLE READ, where the server refuses a lost update. Its snapshot would hide
+// what the last holder of a lock has written, so such a handler must not lock. The statements' text never changes a
+// level or a statement: it can only refuse the handler.
 import { TrilhaError } from '../foundation/errors.js';
-import type { Queries } from './database.js';
+import { setImmediate } from '../foundation/timers.js';
+import { Catalog } from './catalog.js';
+import type { Queries, Row } from './database.js';
 import { isProvenRace, sqlStateOf } from './database-errors.js';
-import { RaceHistory } from './false-races.js';
-import { ReadableTables } from './readable-tables.js';
 import type { Channel } from './savepoints.js';
 import type { Scope } from './scope.js';
-import { SnapshotGaps } from './snapshot-gaps.js';
-import { controlsIn, isStricter } from './sql-text.js';
-import { Routines, type Traits, traitsOf } from './statement-traits.js';
-import { DEFAULT_LEVEL } from './statements.js';
-import { UnlockedReads } from './unlocked-reads.js';
+import { controlsIn, isStricter, onlyReads } from './sql-text.js';
 
-const FRESH = 'read committed';
 const SNAPSHOT = 'repeatable read';
-/** A handler that behaves the same in each call needs three at most. */
-const RESTARTS_MAX = 5;
-const ENQUEUE = /\.outbox_enqueue\(/;
+const ENQUEUE = '.outbox_enqueue(';
 
 /** @internal */
-export interface PgStatement {
-  text: string;
-  values?: readonly unknown[];
-  /**
-   * 'application': the work sent it, through `tx` or joined. 'trilha': an enqueue, the inbox, a savepoint or a check of
-   * the commit. 'client': the ORM's or driver's code around the work, such as BEGIN, SET TRANSACTION and COMMIT.
-   */
-  sender: 'application' | 'trilha' | 'client';
-  /** It belongs to a cursor or stream, which a rollback would close. */
-  ofCursor: boolean;
+export const READ_COMMITTED_ADVICE =
+  "isolationLevel: 'read committed', and lock each row that it reads and then updates";
+
+/**
+ * @internal 'application': the work sent it, through `tx` or joined. 'trilha': an enqueue, the inbox, a savepoint or a
+ * check of the commit. 'client': the ORM's or driver's code around the work, such as BEGIN, a hook and COMMIT.
+ */
+export type Sender = 'application' | 'trilha' | 'client';
+
+/** Sends the inbox's statement again, in the transaction that replaces its own. False: the message is no longer new. */
+type Accept = (query: Queries['query']) => Promise<boolean>;
+
+/** @internal What the calls of one attempt share. */
+export interface HandlerAttempt {
+  name: string;
+  /** The level that the handler names. */
+  level: string | undefined;
+  /** Of all calls with this message type. `enqueues` is undefined until one has enqueued or succeeded. */
+  habit: { enqueues?: boolean };
+  /** The duplicate keys that its earlier calls have met. */
+  duplicates: Set<string>;
 }
 
-/** Sends a statement again, in the transaction that replaces its own. */
-type Replay = (query: Queries['query']) => Promise<unknown>;
-
-/** How a call begins. Unless it is `fixed`, a lock or a read and an update may change the level. */
-interface Plan {
-  level: string;
-  fixed: boolean;
+function lostRace(reason: string): TrilhaError {
+  const message = `the handler's transaction lost a race: ${reason}; if that recurs, give the handler ${READ_COMMITTED_ADVICE}`;
+  return new TrilhaError({
+    code: 'STORE_CONTENTION',
+    kind: 'unavailable',
+    sqlstate: '40001',
+    retriable: true,
+    message,
+  });
 }
 
-/** @internal What earlier calls have shown of one handler. */
-export class HandlerHabit {
-  plan: Plan = { level: SNAPSHOT, fixed: false };
-  /** Whether the last call's first statement took a lock. */
-  locksFirst = false;
-  /** Whether any call has updated a row after a read, without a lock. */
-  rewrites = false;
-  /** Undefined until a call has enqueued or succeeded. */
-  enqueues: boolean | undefined;
-  /** That of the database or the role. */
-  defaultLevel: string | undefined;
-  readonly routines = new Routines();
-  readonly races = new RaceHistory();
-  readonly readable = new ReadableTables();
+const KEY_TAKEN = "a duplicate key may be newer than the handler's snapshot";
 
-  /** Calls `tryOnce` again if its transaction needs another level. A lost race is thrown, even if it was caught. */
-  async run<R>(tryOnce: (level: HandlerLevel) => Promise<R>): Promise<R> {
-    for (let restarts = 0, { plan } = this; ; restarts++) {
-      const level = new HandlerLevel(this, plan);
-      try {
-        const result = await tryOnce(level);
-        if (level.hasRun) this.enqueues ??= false;
-        return result;
-      } catch (error) {
-        if (level.next === undefined || restarts === RESTARTS_MAX) throw level.failure ?? error;
-        plan = this.plan = level.next;
-      }
+function onlyControls(text: string): boolean {
+  const statements = controlsIn(text);
+  return statements.length > 0 && statements.every(({ control }) => control !== undefined);
+}
+
+/** Sequelize's findOrCreate() catches a duplicate in a temporary function, and selects its detail among several results. */
+function duplicateIn(result: unknown): string | null | undefined {
+  if (!Array.isArray(result)) return undefined;
+  return (result as { rows?: Row[] }[]).map(({ rows }) => rows?.[0]?.sequelize_caught_exception).find(Boolean);
+}
+
+/** @internal One call's transaction. */
+export class HandlerLevel {
+  /** Both are absent until BEGIN has passed send(), and for good on a client whose statements do not. */
+  #scope: Scope | undefined;
+  #catalog: Catalog | undefined;
+  #named: string | undefined;
+  /** Ends the call, whatever the handler does with it. */
+  #failure: Error | undefined;
+  /** What hooks have sent before the handler. Undefined from its start on. */
+  #early: string[] | undefined = [];
+  /** The transaction holds more than BEGIN and the statement that precedes the handler, so it never begins again. */
+  #isUsed = false;
+  #ownBeforeStart = 0;
+  /** Set once the handler has waited for something else, which that statement's snapshot would miss. */
+  #acceptAgain: Accept | undefined;
+  #missesSeparateWork = false;
+  /** The duplicate keys of this call that no earlier call has met. */
+  readonly #duplicates = new Set<string>();
+  #duplicatesWithoutDetail = 0;
+
+  constructor(private readonly attempt: HandlerAttempt) {
+    this.#named = attempt.level;
+  }
+
+  /** `transaction` is the call. A lost race or a refusal is thrown, even if the handler has caught it. */
+  async run<R>(transaction: () => Promise<R>): Promise<R> {
+    const { habit, duplicates } = this.attempt;
+    try {
+      const result = await transaction();
+      if (this.#early === undefined) habit.enqueues ??= false;
+      return result;
+    } catch (error) {
+      // Only the first one, because a sequence that is behind its table meets another key in each call.
+      const mayBeRace = this.#duplicates.size > 0 && duplicates.size === 0;
+      for (const key of this.#duplicates) duplicates.add(key);
+      throw this.#failure ?? (mayBeRace ? lostRace(KEY_TAKEN) : error);
     }
   }
-}
 
-/** @internal The level of one call's transaction. It does nothing unless that transaction's BEGIN has passed begin(). */
-export class HandlerLevel {
-  /** Set if the handler must be called again. */
-  next: Plan | undefined;
-  /** Ends the call, whatever the handler does with it. */
-  failure: Error | undefined;
-  hasRun = false;
-  #level: string | undefined;
-  #asked: string | undefined;
-  /** What restores the transaction after a rollback. Undefined once that would undo more. */
-  #replays: Replay[] | undefined = [];
-  /** 'late': the handler has waited for something else since the inbox took the snapshot. */
-  #start: 'before' | 'prompt' | 'late' | 'past' = 'before';
-  #timer: NodeJS.Immediate | undefined;
-  #hasRead = false;
-  #rewrites = false;
-  /** Absent until the first lock; then the tables with locked rows. */
-  #locked: string[] | undefined;
-  readonly #gaps: SnapshotGaps;
-  readonly #reads: UnlockedReads;
-
-  constructor(
-    private readonly habit: HandlerHabit,
-    private readonly plan: Plan,
-  ) {
-    if (plan.fixed) this.#asked = plan.level;
-    this.#gaps = new SnapshotGaps(habit.routines);
-    this.#reads = new UnlockedReads(habit.races, habit.readable);
+  get #hasSnapshot(): boolean {
+    return this.#scope !== undefined && isStricter(this.#named ?? SNAPSHOT, 'read committed');
   }
 
   /** Whether settlements must leave the message's aggregate alone, because this call may enqueue with a snapshot. */
   get keepsLanes(): boolean {
-    return this.habit.enqueues !== false && this.#level === SNAPSHOT;
+    return this.attempt.habit.enqueues !== false && this.#hasSnapshot;
   }
 
-  /** Returns the BEGIN to send in place of `text`. */
-  begin(text: string): string {
-    if (/\bisolation\b/i.test(text)) return text;
-    this.#level = this.#firstLevel();
-    return `${text.replace(/[\s;]*$/, '')} ISOLATION LEVEL ${this.#level.toUpperCase()}`;
+  /** If true, a statement before the handler must select catalogColumns(), and pass its row to noteCatalog(). */
+  takeCatalogRefresh(): boolean {
+    return this.#named === undefined && this.#catalog?.takeRefresh() === true;
   }
 
-  /** Call it just before the handler. `accept` is the inbox's statement, which has taken the snapshot. */
-  start(accept?: Replay, defaultLevel?: string | null): void {
-    this.hasRun = true;
-    this.habit.defaultLevel = defaultLevel ?? this.habit.defaultLevel;
-    this.#start = 'prompt';
-    if (accept !== undefined) this.#replays?.push(accept);
-    this.#noticeWait();
+  noteCatalog(row: Row): void {
+    this.#catalog?.note(row);
+    if (row.level === 'serializable') throw lostRace("the database's default level is stricter");
   }
 
-  /** A nested transaction names its level. False if the transaction's own level was chosen by the application. */
-  ask(level: string): boolean {
-    if (this.#asked === undefined || isStricter(level, this.#asked))
-      this.#asked = isStricter(level, FRESH) ? level : FRESH;
-    return this.#level !== undefined;
+  /** Runs the handler. Give `accept` if a statement has taken the snapshot. */
+  async start<R>(handler: () => Promise<R>, accept?: Accept): Promise<R> {
+    if (this.#scope === undefined && this.#named === undefined)
+      throw this.#refuse(
+        'runs on a client whose statements Trilha cannot see',
+        `isolationLevel: 'repeatable read' if it takes no lock. Otherwise give it ${READ_COMMITTED_ADVICE}`,
+      );
+    const early = this.#early ?? [];
+    this.#early = undefined;
+    for (const text of early) this.admit(text);
+    // Any other input or output takes a turn of the event loop.
+    if (accept !== undefined) setImmediate(() => (this.#acceptAgain = accept));
+    try {
+      return await handler();
+    } finally {
+      this.#isUsed = true; // the inbox's result needs no new snapshot
+    }
   }
 
   /** The handler runs this statement on another connection of its pool. */
   noteSeparate(text: string): void {
-    this.#reads.forget();
-    if (this.#start === 'past' && this.#level !== undefined) this.#gaps.noteSeparate(text);
+    this.#missesSeparateWork ||= this.#isUsed && !onlyReads(text) && !onlyControls(text);
+  }
+
+  /** Throws if a nested transaction of a handler that names no level needs a stricter one. */
+  refuseStricter(wanted: string): void {
+    if (this.#named === undefined && isStricter(wanted, SNAPSHOT))
+      throw this.#refuse(`has a nested transaction that is ${wanted}`, `isolationLevel: '${wanted}'`);
+  }
+
+  /** Throws unless the application may send this statement now. */
+  admit(text: string): void {
+    this.#isUsed = true;
+    if (this.#early !== undefined) return void this.#early.push(text);
+    if (!this.#hasSnapshot || onlyControls(text)) return;
+    // The call goes on, so that one repeat knows all the old duplicates of a loop.
+    if (this.#duplicates.size > 0 && this.#scope) this.#scope.doom ??= lostRace(KEY_TAKEN);
+    if (this.#named !== undefined) return;
+    const lock = this.#catalog?.lockIn(text);
+    if (lock !== undefined) throw this.#refuse(`takes a lock (${lock})`);
+    if (this.#missesSeparateWork) throw this.#refuse('goes on after a separate commit, which its snapshot hides');
   }
 
   /** Every statement of the transaction passes here, one at a time. `channel` runs others ahead of it. */
   async send<T>(
-    statement: PgStatement,
-    send: (text?: string, values?: readonly unknown[]) => Promise<T>,
+    text: string,
+    sender: Sender,
+    send: (otherText?: string) => Promise<T>,
     scope: Scope,
     channel: Channel,
   ): Promise<T> {
-    const { text, values = [], sender, ofCursor } = statement;
-    const control = sender === 'client' ? controlsIn(text)[0]?.control : undefined;
-    if (control?.verb === 'begin') return send(this.begin(text));
-    if (control?.level !== undefined) this.#level = undefined;
-    if (this.#level === undefined || (sender === 'trilha' && this.#start === 'before') || scope.state === 'closing')
-      return send();
-    if (this.failure !== undefined) throw this.failure;
-    clearImmediate(this.#timer);
+    if (scope.state === 'beginning') return await send(this.#begin(text, scope));
+    if (!this.#hasSnapshot || scope.state !== 'open') return await send();
+    if (sender === 'trilha' && this.#early !== undefined && this.#ownBeforeStart++ === 0) return await send();
     try {
-      let traits = traitsOf(text);
-      const enqueues = sender === 'trilha' && ENQUEUE.test(text);
-      if (enqueues) this.habit.enqueues = true;
-      if (traits.calls.length > 0)
-        traits =
-          sender === 'trilha'
-            ? { ...traits, leaves: 'changes' }
-            : await this.habit.routines.follow(traits, channel.query);
-      const onlySets = traits.leaves === 'settings' && traits.scans.length === 0;
-      if (this.#start !== 'before' && (enqueues || (sender !== 'trilha' && !onlySets)))
-        await this.#prepare(traits, channel);
-      if (traits.leaves === 'changes' || ofCursor) this.#replays = undefined;
-      if (traits.leaves === 'settings') this.#replays?.push((query) => query(text, values as string[]));
-      if (traits.leaves === 'settings' && /\brollback\b/i.test(text)) this.#reads.forget();
-      if (sender !== 'application') return await send();
-      // Without a lock or a named level, an update after a read gets the snapshot.
-      const checks = this.#level === FRESH && (this.#locked ?? this.#asked) !== undefined;
-      if (checks) this.#endOn(await this.#reads.checkBefore({ text, values }, traits, channel.query));
+      if (this.#failure !== undefined) throw this.#failure;
+      const accept = this.#isUsed ? undefined : this.#acceptAgain;
+      this.#isUsed = true;
+      if (sender !== 'trilha') this.admit(text);
+      else if (text.includes(ENQUEUE)) this.attempt.habit.enqueues = true;
+      if (accept !== undefined) await this.#beginAgain(accept, channel);
       const result = await send();
-      this.#reads.note({ text, values, send }, traits, result, this.#locked === undefined);
-      if (checks) this.#endOn(await this.#reads.checkAfter({ text, values }, traits, channel.query));
+      const detail = duplicateIn(result);
+      if (detail) this.#noteDuplicate({ detail });
       return result;
     } catch (error) {
-      if (this.#level === SNAPSHOT && sqlStateOf(error) === '40001' && isProvenRace(error)) this.#lose(error as Error);
-      if (this.#level === SNAPSHOT) this.#gaps.noteFailure(text, values, error);
-      if (this.#level === SNAPSHOT && this.#asked === undefined && this.#gaps.missesSeparate(error))
-        this.#restart({ level: FRESH, fixed: this.habit.rewrites });
-      scope.doom ??= this.failure;
-      throw error;
-    } finally {
-      this.#noticeWait();
+      const sqlstate = isProvenRace(error) ? sqlStateOf(error) : undefined;
+      if (sqlstate === '40001') this.#fail(error as Error);
+      if (sqlstate === '23505' && sender === 'application') this.#noteDuplicate(error as object);
+      // Knex and MikroORM put the statement's values into the error's message, which is stored and logged.
+      throw error === this.#failure && error instanceof TrilhaError ? new TrilhaError(error) : error;
     }
   }
 
-  #endOn(conflict: Error | undefined): void {
-    if (conflict !== undefined) throw (this.failure = conflict);
+  /** Returns the text to send in place of a BEGIN that has no level. */
+  #begin(text: string, scope: Scope): string | undefined {
+    const statements = controlsIn(text);
+    const begin = statements.find(({ control }) => control?.verb === 'begin');
+    if (begin !== undefined) {
+      [this.#scope, this.#catalog] = [scope, Catalog.of(scope.root as object)];
+      [this.#early, this.#isUsed] = [[], false];
+    }
+    const level = statements.findLast(({ control }) => control?.level)?.control?.level;
+    this.#named = level ?? this.#named;
+    if (statements.length === 0 || statements.some(({ control }) => !control || control.verb === 'savepoint'))
+      this.admit(text);
+    if (begin === undefined || this.#named !== undefined) return undefined;
+    if (this.#catalog?.defaultLevel === 'serializable') this.#named = 'serializable';
+    return text.replace(begin.text, (found) => `${found} ISOLATION LEVEL ${(this.#named ?? SNAPSHOT).toUpperCase()}`);
   }
 
-  /** Any other input or output takes a turn of the event loop. Without a query so far, there is no snapshot. */
-  #noticeWait(): void {
-    if (this.#start === 'prompt' && this.#level !== undefined && this.#replays?.length)
-      this.#timer = setImmediate(() => (this.#start = 'late'));
-  }
-
-  #firstLevel(): string {
-    return this.#atLeastDefault(this.habit.locksFirst && !this.plan.fixed ? FRESH : this.plan.level);
-  }
-
-  #atLeastDefault(level: string): string {
-    const { defaultLevel = FRESH } = this.habit;
-    return isStricter(defaultLevel, level) ? defaultLevel : level;
-  }
-
-  /** A handler that only inserts and increments gains nothing by a snapshot, and would lose races that need no repeat. */
-  #lose(conflict: Error): void {
-    this.failure ??= conflict;
-    if (!this.habit.rewrites && !this.habit.plan.fixed) this.habit.plan = { level: FRESH, fixed: false };
-  }
-
-  /** Gives the transaction the level that a statement needs. */
-  async #prepare(traits: Traits, channel: Channel): Promise<void> {
-    this.habit.defaultLevel ??= (await channel.query(`SELECT ${DEFAULT_LEVEL}`, []))[0].level as string;
-    const [start, hadRead] = [this.#start, this.#hasRead];
-    this.#start = 'past';
-    if (start !== 'past') this.habit.locksFirst = traits.locks !== undefined;
-    await this.#gaps.checkDuplicates(traits, channel);
-    // The snapshot would hide what was committed separately, as it does after a lock.
-    if (await this.#gaps.meetsSeparate(traits, channel)) this.#locked ??= [];
-    const level = this.#atLeastDefault(this.#levelFor(traits));
-    const canReplace = this.#replays !== undefined && (level === FRESH || !hadRead);
-    if (level === this.#level && (start !== 'late' || level === FRESH || !canReplace)) return;
-    if (canReplace) return await this.#replace(level, channel);
-    throw this.#restart({ level, fixed: this.#asked !== undefined || (level === FRESH && this.#rewrites) });
-  }
-
-  #levelFor({ locks, scans, reads, overwrites }: Traits): string {
-    const earlier = this.#locked;
-    if (locks !== undefined) this.#locked = [...(earlier ?? []), ...locks];
-    const locked = this.#locked;
-    if (locked === undefined && (this.#hasRead ||= reads) && overwrites) this.#rewrites = this.habit.rewrites = true;
-    if (this.#asked !== undefined) return this.#asked;
-    if (locked === undefined) return this.#rewrites ? SNAPSHOT : this.plan.level;
-    // An update before the lock has needed the snapshot. That is exact for locked rows, which fail if they have changed.
-    return this.#rewrites && scans.every((table) => (earlier ?? locked).includes(table)) ? SNAPSHOT : FRESH;
-  }
-
-  async #replace(level: string, channel: Channel): Promise<void> {
-    // The SELECT fails in an aborted transaction, which must stay so.
-    await channel.execute(['SELECT', 'ROLLBACK AND CHAIN', `SET TRANSACTION ISOLATION LEVEL ${level}`]);
-    this.#level = level;
+  async #beginAgain(accept: Accept, channel: Channel): Promise<void> {
     try {
-      for (const replay of this.#replays ?? []) await replay(channel.query);
-    } catch {
-      throw this.#restart(this.plan);
+      await channel.execute(['ROLLBACK AND CHAIN']);
+      if (!(await accept(channel.query))) throw lostRace('another call has accepted its message');
+    } catch (error) {
+      throw this.#fail(error as Error); // the effect must not commit without the inbox's row
     }
   }
 
-  #restart(next: Plan): Error {
-    this.next = next;
-    const message = `the handler's transaction must begin again at ${next.level}; if that recurs, give the handler an isolationLevel`;
-    return (this.failure = new TrilhaError({ code: 'TRANSACTION_DOOMED', kind: 'conflict', message }));
+  /** A handler that catches it would update nothing, if its snapshot hides the other row. The next call sees that row. */
+  #noteDuplicate({ constraint, detail }: { constraint?: string; detail?: string }): void {
+    const key = `${constraint} ${detail ?? this.#duplicatesWithoutDetail++}`;
+    if (this.#duplicates.has(key)) this.#fail(lostRace(KEY_TAKEN)); // it may loop until it sees the row
+    if (!this.attempt.duplicates.has(key)) this.#duplicates.add(key);
+  }
+
+  #refuse(reason: string, advice = READ_COMMITTED_ADVICE): Error {
+    const message = `${this.attempt.name} ${reason}, so it must name its isolation level: give it the option ${advice}`;
+    return this.#fail(new TrilhaError({ code: 'ISOLATION_LEVEL_REQUIRED', kind: 'usage', message }));
+  }
+
+  #fail(error: Error): Error {
+    this.#failure ??= error;
+    if (this.#scope) this.#scope.doom ??= this.#failure;
+    return this.#failure;
   }
 }

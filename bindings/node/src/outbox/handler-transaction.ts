@@ -1,29 +1,34 @@
-// Runs a handler's transaction until it has the level that it needs, and has lost no race.
+// Runs a handler's transaction until it has lost no race.
 import { withCauseOf } from '../handlers/cause.js';
 import { completionOf } from '../handlers/completion.js';
 import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
-import type { RunningDelivery } from '../handlers/running-delivery.js';
+import { type RunningDelivery, UNNAMED_HANDLER } from '../handlers/running-delivery.js';
 import { ambientTransaction, rootOf } from './ambient.js';
+import { catalogColumns } from './catalog.js';
 import { ConflictQueue } from './conflict-queue.js';
-import { type TransactionOf, isRunner, isTransaction } from './database.js';
+import { type TransactionOf, dialectOf, isRunner, isTransaction } from './database.js';
 import { databaseError, isDatabaseError, isProvenRace } from './database-errors.js';
-import { HandlerHabit, type HandlerLevel } from './handler-level.js';
+import { type HandlerAttempt, HandlerLevel, READ_COMMITTED_ADVICE } from './handler-level.js';
+import { isRefusal } from '../handlers/failure.js';
 import type { StandbyFunction } from './standby.js';
 import { statement } from './run-statement.js';
 import { type WatchedTransactionOptions, outerScope, runTransaction } from './transaction.js';
 
 const LOG_STANDBY: StandbyFunction = { schema: 'core', name: 'require_standby' };
-const ALWAYS_LOSES =
-  "; if a row changes during every call, lock it first, or give the handler isolationLevel: 'read committed' if it has that row changed itself";
+const READ_CATALOG = { postgres: `SELECT ${catalogColumns('core.lock_pattern')}` };
+const ALWAYS_LOSES = `; if a row changes during every call, give the handler ${READ_COMMITTED_ADVICE}`;
 
 /** @internal The transactions of one handler. */
 export class HandlerTransactions {
   readonly #conflicts = new ConflictQueue();
   /** By message type, since one function may handle several in different ways. */
-  readonly #habits = new Map<string, HandlerHabit>();
+  readonly #habits = new Map<string, HandlerAttempt['habit']>();
 
-  /** `tryOnce` begins a transaction on `db`. It gets no `level` if the application has chosen one. */
+  /** A refusal has this `name`, unless a delivery has a better one. */
+  constructor(private readonly name: string) {}
+
+  /** `tryOnce` begins a transaction on `db`. It gets a `level` if that may have a snapshot. */
   run<R>(
     db: object,
     { isolationLevel }: WatchedTransactionOptions,
@@ -35,9 +40,19 @@ export class HandlerTransactions {
       ? isTransaction(db.tx)
       : (outerScope(db) ?? ambientTransaction(rootOf(db))) !== undefined;
     if (joins) return tryOnce();
-    const habit = this.#habits.get(type) ?? new HandlerHabit();
-    this.#habits.set(type, habit);
-    return this.#conflicts.run(delivery, () => (isolationLevel ? tryOnce() : habit.run(tryOnce)));
+    if (isolationLevel === 'read committed' || dialectOf(isRunner(db) ? db.tx : db) === 'sqlite')
+      return this.#conflicts.run(delivery, tryOnce);
+    const called = (delivery as RunningDelivery | undefined)?.handlerName;
+    const attempt: HandlerAttempt = {
+      name: called === undefined || called === UNNAMED_HANDLER ? this.name : called,
+      level: isolationLevel,
+      habit: this.#habits.getOrInsertComputed(type, () => ({})),
+      duplicates: new Set(),
+    };
+    return this.#conflicts.run(delivery, () => {
+      const level = new HandlerLevel(attempt);
+      return level.run(() => tryOnce(level));
+    });
   }
 }
 
@@ -63,19 +78,22 @@ export async function withoutData<R>(running: Promise<R>): Promise<R> {
  * Returns a durable consumer's `handler` or `batchHandler` that commits the effect and the cursor in one transaction.
  *
  * `db` must be connected to the bus's PostgreSQL database. Start the consumer with `guarantee: 'atomic'`.
- * If the effect loses a race for a row, it runs again at once.
+ * If the effect loses a race for a row, it runs again at once. One that takes a lock needs an `isolationLevel`.
  */
 export function atomicHandler<D extends object, E>(
   db: D,
   effect: (tx: TransactionOf<D>, evento: E, delivery: Delivery) => unknown,
   options: WatchedTransactionOptions = {},
 ): (evento: E, delivery: Delivery) => Promise<void> {
-  const transactions = new HandlerTransactions();
+  const transactions = new HandlerTransactions(effect.name || 'an atomic handler');
   const handler = async (evento: E, delivery: Delivery): Promise<void> => {
     const tryOnce = (level?: HandlerLevel): Promise<void> => {
       const work = async (tx: TransactionOf<D>): Promise<void> => {
-        level?.start();
-        await completionOf(effect(tx, evento, delivery), delivery);
+        const run = async (): Promise<unknown> => await completionOf(effect(tx, evento, delivery), delivery);
+        const readsCatalog = level?.takeCatalogRefresh();
+        if (readsCatalog)
+          level?.noteCatalog(await statement('the handler', tx as object, READ_CATALOG, { values: [] }));
+        await (level ? level.start(run, readsCatalog ? async () => true : undefined) : run());
         await delivery.confirm((sql, values) =>
           statement('moving the cursor', tx as object, { postgres: sql, standby: LOG_STANDBY }, { values }),
         );
@@ -83,7 +101,10 @@ export function atomicHandler<D extends object, E>(
       return runTransaction(db, work, options, { level });
     };
     const type = (evento as { tipo?: string } | undefined)?.tipo;
-    await withoutData(transactions.run(db, options, { delivery, type }, tryOnce));
+    await withoutData(transactions.run(db, options, { delivery, type }, tryOnce)).catch((error: unknown) => {
+      // A consumer cannot leave an event to the next build, and a retry would repeat what came before the lock.
+      throw isRefusal(error) ? Object.assign(error, { permanent: true }) : error;
+    });
   };
   return Object.defineProperty(handler, 'name', { value: effect.name });
 }

@@ -8,7 +8,7 @@ import { acceptProxies, markTarget } from '../foundation/proxies.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { noRows } from './adapter.js';
-import type { QueryFunction, TransactionOf, Values } from './database.js';
+import type { Queries, QueryFunction, TransactionOf, Values } from './database.js';
 import { sqlStateOf } from './database-errors.js';
 import type { HandlerLevel } from './handler-level.js';
 import { HandlerTransactions, withoutData } from './handler-transaction.js';
@@ -17,7 +17,7 @@ import { PgPipeline } from './pg-pipeline.js';
 import { withinPoolShare } from './pool-share.js';
 import { noteInboxHandler, refuseSharedConsumer } from './shared-consumers.js';
 import { STANDBY_SETTINGS } from './standby.js';
-import { askingAccept, inboxStatements, lateRowColumns } from './statements.js';
+import { askingAccept, catalogAccept, inboxStatements, lateRowColumns } from './statements.js';
 import { preventCommit, statement } from './run-statement.js';
 import { type WatchedTransactionOptions, runTransaction, runWork } from './transaction.js';
 import { type WaitingCall, WaitingCalls, noteAnswer, questionAbout } from './waiting-calls.js';
@@ -172,7 +172,7 @@ const processing = new WeakMap<object, Map<string, HandlerTransactions>>();
 
 function transactionsOf(db: object, name: string): HandlerTransactions {
   const byName = processing.get(db) ?? new Map<string, HandlerTransactions>();
-  const transactions = byName.get(name) ?? new HandlerTransactions();
+  const transactions = byName.get(name) ?? new HandlerTransactions(`the effect of the inbox ${name}`);
   processing.set(db, byName.set(name, transactions));
   return transactions;
 }
@@ -210,7 +210,7 @@ export class Inbox<D extends object> {
 
   /**
    * In a transaction(): accepts the message, runs the effect if it is new, and stores the result for duplicates.
-   * If the effect loses a race for a row, it runs again at once.
+   * If the effect loses a race for a row, it runs again at once. One that takes a lock needs an `isolationLevel`.
    */
   async process<R>(
     message: InboxMessage,
@@ -264,11 +264,12 @@ export class Inbox<D extends object> {
     const work = async (tx: TransactionOf<D>): Promise<InboxResult<R>> => {
       const isLacking = waiting?.leave(call) === true;
       const run = (): R | PromiseLike<R> => completed(effect(tx));
-      if (isLacking && pipeline.isOpen && !level?.keepsLanes) {
+      const readsCatalog = level?.takeCatalogRefresh() === true;
+      if (isLacking && pipeline.isOpen && !level?.keepsLanes && !readsCatalog) {
         attempt.shortcut = 'writes last';
         pipeline.endWith({ columns: this.#lateRow.take, values: this.#checked(message), writesRow: true });
-        level?.start();
-        return { outcome: 'new', result: await runWork(this.#db, tx as object, run) };
+        const handle = (): Promise<R> => runWork(this.#db, tx as object, run);
+        return { outcome: 'new', result: await (level ? level.start(handle) : handle()) };
       }
       // A handler that keeps lanes has no use for the answer.
       const others = pipeline.isOpen && !level?.keepsLanes ? (waiting?.takeUnasked() ?? []) : [];
@@ -279,7 +280,7 @@ export class Inbox<D extends object> {
         pipeline.endWith({ columns: probes ? this.#lateRow.probe : STANDBY_SETTINGS });
         return run();
       };
-      return await this.#accept(tx as object, message, written, level, others);
+      return await this.#accept(tx as object, message, written, { level, others, readsCatalog });
     };
     const result = await runTransaction(this.#db, work, this.#transaction, attempt);
     if (probes && pipeline.outcome) waiting?.allow(pipeline.outcome.column === 't');
@@ -310,28 +311,30 @@ export class Inbox<D extends object> {
     tx: object,
     message: InboxMessage,
     effect: () => R | PromiseLike<R>,
-    level?: HandlerLevel,
-    others: WaitingCall[] = [],
+    { level, others = [], readsCatalog }: { level?: HandlerLevel; others?: WaitingCall[]; readsCatalog?: boolean } = {},
   ): Promise<InboxResult<R>> {
     const values = this.#checked(message);
     const accept = level?.keepsLanes ? this.#sql.acceptKeepingLanes : this.#sql.accept;
+    const first = readsCatalog ? catalogAccept(this.#schema, accept) : accept;
     const row = await (others.length === 0
-      ? statement('the inbox', tx, accept, { values })
-      : statement('the inbox', tx, askingAccept(this.#schema, accept), {
+      ? statement('the inbox', tx, first, { values })
+      : statement('the inbox', tx, askingAccept(this.#schema, first), {
           values: [...questionAbout(others, this.#consumer), ...values],
         }));
-    const { outcome, result: stored, xid, level: defaultLevel, lacking } = row;
+    const { outcome, result: stored, xid, lacking } = row;
     if (!outcome) throw noRows();
     if (lacking) noteAnswer(others, lacking);
+    if (readsCatalog) level?.noteCatalog(row);
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     if (xid) expectCommit(tx, xid);
-    level?.start(async (query) => {
+    const handle = (): Promise<R> => runWork(this.#db, tx, effect);
+    const acceptAgain = async (query: Queries['query']): Promise<boolean> => {
       const [again] = await query(accept.postgres, values);
-      if (again.outcome !== 'new') throw new Error('another call has accepted the message meanwhile');
       expectCommit(tx, again.xid as string, true);
-    }, defaultLevel);
-    const result = await runWork(this.#db, tx, effect);
+      return again.outcome === 'new';
+    };
+    const result = await (level ? level.start(handle, acceptAgain) : handle());
     if (result !== undefined) {
       const { json } = snapshotPayload(result, () => "the effect's result cannot be stored", RESULT_OPTIONS);
       await statement('the inbox', tx, this.#sql.finish, { values: [...values.slice(0, 3), json] });
@@ -342,6 +345,7 @@ export class Inbox<D extends object> {
   /**
    * Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried.
    * If it loses a race for a row, it runs again at once: up to 50 times, or five times if those took over 5 s together.
+   * An effect that takes a lock needs an `isolationLevel`. Without one it is refused, and its messages wait.
    * The inbox adds two round trips, or one for a message that has waited for a connection. Under a tracer that wraps
    * the query() of `pg`, it adds four.
    *
@@ -349,7 +353,7 @@ export class Inbox<D extends object> {
    * within their time limit, and the tenant with the fewest running calls goes first.
    */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
-    const transactions = new HandlerTransactions();
+    const transactions = new HandlerTransactions(`the handler of the inbox ${this.#schema}.${this.#consumer}`);
     const waiting = this.#ordered || this.#sharedConsumer ? undefined : new WaitingCalls();
     const handler: OutboxHandler = async (envelope, delivery) => {
       const call: Call = { transactions, waiting, type: envelope?.message_type, delivery: delivery as RunningDelivery };

@@ -6,17 +6,14 @@ import type { Channel } from './savepoints.js';
 
 const CURRENT_LEVEL = "SELECT pg_catalog.current_setting('transaction_isolation') AS level";
 
-/**
- * @internal A handler's transaction takes the level. Any other refuses one that is stricter than its own, which the
- * server is asked for: a role may set it.
- */
+/** @internal Refuses a level that is stricter than the transaction's own, which the server is asked for: a role may set it. */
 export async function requireLevel(
   scope: Scope | undefined,
   { dialect, query }: Pick<Channel, 'query'> & { dialect: string },
   wanted: string | undefined,
 ): Promise<void> {
-  if (wanted === undefined || dialect === 'sqlite' || scope?.level?.ask(wanted)) return;
-  if (!isStricter(wanted, 'read committed')) return;
+  if (wanted === undefined || dialect === 'sqlite' || !isStricter(wanted, 'read committed')) return;
+  scope?.level?.refuseStricter(wanted);
   const [{ level }] = await query(CURRENT_LEVEL, []);
   if (!isStricter(wanted, level as string)) return;
   throw invalidArgument(

@@ -160,6 +160,7 @@ export class PgPipeline {
       throw (this.#scope.doom ??= invalidArgument(
         'a handler must not end its transaction, so nothing was stored: use a savepoint, or throw',
       ));
+    this.#scope.level?.admit(text);
     this.flush().catch(ignore);
   }
 

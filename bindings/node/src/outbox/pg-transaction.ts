@@ -1,6 +1,6 @@
 // A shared transaction on a connection of `pg`. Each of its statements passes through one function here.
 import type { Row, Values } from './database.js';
-import type { PgStatement } from './handler-level.js';
+import type { Sender } from './handler-level.js';
 import { type PgCall, type PgConnection, isSubmittable } from './pg-lease.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import type { Channel } from './savepoints.js';
@@ -11,9 +11,9 @@ import { isOwn } from './sql-text.js';
 /** With `prependSearchPath`, Sequelize puts this before each statement. */
 const SEARCH_PATH = /^SET search_path to [^;]*;(?=\s*\S)/;
 
-function withoutFirst(results: unknown): unknown {
-  if (!Array.isArray(results)) return results;
-  return results.length === 2 ? results[1] : results.slice(1);
+/** A prepared statement's name belongs to its old text. */
+function withText([query, ...rest]: unknown[], text: string): unknown[] {
+  return [typeof query === 'string' ? text : { ...(query as object), name: undefined, text }, ...rest];
 }
 
 function channelOf(query: (text: string, values?: Values) => Promise<unknown>): Channel {
@@ -38,32 +38,16 @@ export class PgTransaction extends SharedTransaction<PgCall> {
     pipeline?.attach(scope, connection, query);
     const run = pipeline?.query ?? query;
     const direct = channelOf((text, values) => run(text, values));
-    function sendStatement({ text, values, given, done }: PgCall, sender: PgStatement['sender']): Promise<unknown> {
-      const send = async (otherText?: string, otherValues = values): Promise<unknown> => {
-        const other =
-          typeof given[0] === 'string'
-            ? [otherText, otherValues]
-            : [
-                {
-                  ...(given[0] as object),
-                  name: undefined,
-                  queryMode: undefined,
-                  text: otherText,
-                  values: otherValues,
-                },
-              ];
-        const sent = otherText === undefined ? given : other;
+    function sendStatement({ text, given, done }: PgCall, sender: Sender): Promise<unknown> {
+      const send = async (otherText?: string): Promise<unknown> => {
+        const sent = otherText === undefined ? given : withText(given, otherText);
         if (!isSubmittable(given[0])) return run(...sent);
         if (pipeline?.isOpen) await pipeline.flush();
         // `pg` itself keeps later statements behind a Submittable.
         void query(...sent);
         return done;
       };
-      if (scope.level === undefined) return send();
-      const statement = { text: text.replace(SEARCH_PATH, ''), values, sender, ofCursor: done !== undefined };
-      const sendRest: typeof send = (otherText, otherValues) =>
-        otherText === undefined ? send().then(withoutFirst) : send(otherText, otherValues);
-      return scope.level.send(statement, statement.text === text ? send : sendRest, scope, direct);
+      return scope.level?.send(text.replace(SEARCH_PATH, ''), sender, send, scope, direct) ?? send();
     }
     super(scope, {
       ...channelOf((text, values) => sendStatement({ text, values, given: [text, values] }, 'trilha')),

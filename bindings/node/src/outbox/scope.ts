@@ -36,7 +36,7 @@ export class Scope {
   othersWait = false;
   /** Absent if the client's other statements cannot join. */
   savepoints: Savepoints | undefined;
-  /** Only in a handler's transaction whose level the application has not chosen. */
+  /** Only in a handler's transaction that may have a snapshot. */
   level: HandlerLevel | undefined;
   /** Only in an inbox's transaction. */
   pipeline: PgPipeline | undefined;

@@ -3,8 +3,7 @@
 /** Ends each statement that Trilha itself sends through the application's client. */
 const OWN_MARK = '/* trilha */';
 
-/** @internal */
-export const COMMENT_OR_LITERAL =
+const COMMENT_OR_LITERAL =
   /--[^\n]*|\/\*[^]*?\*\/|\b[eE]'(?:[^'\\]|\\[^])*'|'[^']*'|"[^"]*"|(?<![\w$])(\$(?:[a-zA-Z_]\w*)?\$)[^]*?\1/g;
 const MAY_CONTROL = /(?:^|;|\*\/)\s*(?:--|(?:begin|start|commit|end|rollback|abort|savepoint|release|set)\b)/i;
 const CONTROLS: [Control['verb'], RegExp][] = [
@@ -17,8 +16,8 @@ const CONTROLS: [Control['verb'], RegExp][] = [
   ['set transaction', /^set\s+transaction\b/],
 ];
 
-/** @internal Keywords that precede a parenthesis, and the built-in functions that ORMs and ordinary queries call. */
-export const HARMLESS_CALLS = new Set(
+/** Keywords that precede a parenthesis, and the built-in functions that ORMs and ordinary queries call. */
+const HARMLESS_CALLS = new Set(
   `select from where and or not in on as join using exists any all some values over filter by when then else case having
   union intersect except lateral distinct limit offset like ilike between is array row materialized cast coalesce nullif
   greatest least count sum avg min max bool_and bool_or array_agg string_agg json_agg jsonb_agg json_build_array

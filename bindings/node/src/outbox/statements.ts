@@ -3,6 +3,7 @@
 //
 // SQLite evaluates RETURNING after a view's trigger, so one statement makes the call and reads its result.
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { catalogColumns } from './catalog.js';
 import type { Queries, Row, Values } from './database.js';
 import { endsWithMark } from './sql-text.js';
 import { STANDBY_SETTINGS, type StandbyFunction } from './standby.js';
@@ -27,9 +28,6 @@ export interface Statement {
 
 /** @internal */
 export const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
-
-/** @internal A column with the isolation level of the database or the role. */
-export const DEFAULT_LEVEL = "pg_catalog.current_setting('default_transaction_isolation') AS level";
 
 const standbyOf = (schema: string): StandbyFunction => ({ schema, name: 'outbox_require_standby' });
 
@@ -84,6 +82,12 @@ const ACCEPT = 'SELECT a.outcome, a.result, ';
 /** @internal Whether it is an inbox's accept, to which no library has added values or comments that differ between calls. */
 export const isAccept = (text: string): boolean => text.startsWith(ACCEPT) && text.includes('$4') && endsWithMark(text);
 
+/** @internal The accept that also reads what a Catalog notes. */
+export function catalogAccept(schema: string, accept: Statement): Statement {
+  const columns = catalogColumns(`"${schema}".inbox_lock_pattern`);
+  return { ...accept, postgres: `${ACCEPT}${columns}, ${accept.postgres.slice(ACCEPT.length)}` };
+}
+
 /**
  * @internal The accept that also asks which of some other messages the inbox lacks. Its values are the tenants, the
  * consumer and the ids of those, and then the accept's own.
@@ -125,7 +129,7 @@ export function inboxStatements(
   const answer = `${schema}_inbox_answer`;
   const accept = (call: string): Statement => ({
     standby: standbyOf(schema),
-    postgres: `${ACCEPT}pg_catalog.pg_current_xact_id_if_assigned()::text AS xid, ${DEFAULT_LEVEL} FROM "${schema}".${call} a`,
+    postgres: `${ACCEPT}pg_catalog.pg_current_xact_id_if_assigned()::text AS xid FROM "${schema}".${call} a`,
     sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,
     sqliteCleanup: `DELETE FROM ${answer} RETURNING outcome`,
   });

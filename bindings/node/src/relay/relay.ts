@@ -250,6 +250,7 @@ export class RunningRelay extends RunningWorker implements Relay {
     });
     this.#session = session;
     this.#handlers = handlers;
+    session.recentFailures.forgetRefusals(flat.destinations);
     session.addOutbox(flat.url, options.schema);
     noteOutbox(session, flat.url, options.schema, options.retention);
     this.#location = { url: flat.url, schema: options.schema };
