@@ -4,10 +4,13 @@ import { test } from 'node:test';
 import { EntitySchema, MikroORM, RequestContext, TransactionContext } from '@mikro-orm/core';
 import { PostgreSqlDriver } from '@mikro-orm/postgresql';
 import { SqliteDriver } from '@mikro-orm/sqlite';
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
 import Database from 'better-sqlite3';
 import { CompiledQuery, Kysely, PostgresDialect, SqliteDialect } from 'kysely';
 import pg from 'pg';
 import { Inbox, afterCommit, allowSeparateCommit, transaction } from 'trilha/outbox';
+import { OutboxModule } from 'trilha/outbox/nestjs';
 import { describeJoining } from './joining.test.ts';
 import { INBOX, STORES, Shop, ignore, message, received, undo } from './shop.ts';
 
@@ -16,16 +19,37 @@ const effect = new EntitySchema({
   properties: { id: { type: 'integer', primary: true }, note: { type: 'text' } },
 });
 
-async function connect(shop: Shop) {
+async function connect(shop: Shop, options: object = {}) {
   const where = shop.file
     ? { driver: SqliteDriver, dbName: shop.file }
     : { driver: PostgreSqlDriver, clientUrl: shop.url };
-  const orm = await MikroORM.init({ ...where, entities: [effect] });
+  const orm = await MikroORM.init({ ...where, entities: [effect], ...options });
   shop.atEnd(() => orm.close());
   return orm.em;
 }
 
 for (const store of STORES) {
+  test(`on ${store}, a start demands the setting with which MikroORM's schema update keeps the outbox`, async (t) => {
+    const shop = await Shop.open(t, store);
+    async function start(options: object) {
+      const em = await connect(shop, options);
+      class AppModule {}
+      Module({
+        imports: [OutboxModule.forRoot({ store: shop.url, schema: 'second', logger: ignore })],
+        providers: [{ provide: 'em', useValue: em }],
+      })(AppModule);
+      await (await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false })).close();
+      return em;
+    }
+    const updateOf = async (em): Promise<string> => 
+      await em.getPlatform().getSchemaGenerator(em.getDriver(), em).getUpdateSchemaSQL();
+    const { message: refusal } = await start({}).then(assert.fail, (error) => error);
+    assert.doesNotMatch(await updateOf(await connect(shop)), /second/, 'the refused start has installed nothing');
+    const printed = new Function(`return { ${/add (.*) to its configuration/.exec(refusal)?.[1]} }`)();
+    assert.doesNotMatch(await updateOf(await start(printed)), /second/);
+    assert.match(await updateOf(await connect(shop)), /drop table[^;]*second/);
+  });
+
   describeJoining('Kysely', store, (shop) => {
     const dialect = shop.file
       ? new SqliteDialect({ database: new Database(shop.file) })

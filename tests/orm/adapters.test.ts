@@ -337,7 +337,7 @@ describe('adapters', { timeout: 300_000 }, () => {
   });
 
   test('MikroORM: a handler in NestJS gets the EntityManager, and transactional() is ambient', async (t) => {
-    const { em } = await mikroOrm(t);
+    const { em } = await mikroOrm(t, { schemaGenerator: { ignoreSchema: ['outbox'] } });
     class Earned extends Message<{ id: string }>('earned', { aggregate: 'account', key: 'id' }) {}
     @Injectable()
     class Points {

@@ -174,6 +174,7 @@ export const LIBRARIES: Record<string, (url: string) => Promise<Library>> = {
       contextName: randomUUID(),
       driverOptions: { connection: parametersOf(url) },
       entities: [],
+      schemaGenerator: { ignoreSchema: ['core', 'shop', 'far'] },
       discovery: { warnWhenNoEntities: false },
     });
     return library(orm.em, {

@@ -1,6 +1,6 @@
 // Turns an application's @Handle() methods into routes and into its relay's handlers.
 import type { InjectionToken } from '@nestjs/common';
-import type { ModuleRef } from '@nestjs/core';
+import type { ModuleRef, ModulesContainer } from '@nestjs/core';
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { within } from '../foundation/timers.js';
 import { checkBegin } from '../outbox/database.js';
@@ -17,6 +17,7 @@ import { type DeclaredHandler, ofKind } from './discovery.js';
 import { EventBusService } from './event-bus.service.js';
 import { OUTBOX_WAIT_MS, OutboxDeclaration } from './outbox-declaration.js';
 import type { RelayItem } from './placement.js';
+import { checkSchemaTools } from './schema-tools.js';
 import { UNHANDLED_IN_TEST, dropOnly, droppingHandler, stopDropping, typesBeyond } from './test-routes.js';
 import { UnroutedTypes, routeRemedy } from './unrouted-types.js';
 import { UnrunSchedules } from './unrun-schedules.js';
@@ -56,6 +57,7 @@ export class MessageHandlers {
     private readonly settings: HandlerSettings,
     bus: EventBusService,
     private readonly providers: ModuleRef,
+    private readonly modules: ModulesContainer,
   ) {
     if (!EventBusService.isOpened(bus)) return;
     this.bus = bus;
@@ -74,6 +76,7 @@ export class MessageHandlers {
     const { schema, installs, relay, routes } = this.settings;
     const { inTest } = declared;
     const outbox = this.outbox(session);
+    checkSchemaTools(this.modules, session, outbox.url, schema);
     const others = ofKind('outbox', declared.all).filter(
       ({ declaration }) => (declaration.schema ?? schema) === schema,
     );

@@ -137,12 +137,12 @@ function providers(moduleOptions: InjectionToken): Provider[] {
     EventBusHealthIndicator,
     {
       provide: MessageHandlers,
-      inject: [ROOT_OPTIONS, moduleOptions, Schedules, EventBusService, ModuleRef],
+      inject: [ROOT_OPTIONS, moduleOptions, Schedules, EventBusService, ModuleRef, ModulesContainer],
       useFactory: (
         { client, install = true, relay }: OutboxRootOptions,
         { schema, url }: { schema: string; url?: string },
         schedules: Schedules | null,
-        ...rest: [EventBusService, ModuleRef]
+        ...rest: [EventBusService, ModuleRef, ModulesContainer]
       ) => {
         const routes = typeof install === 'object' ? install.routes : undefined;
         const settings = { schema, url, client, routes, installs: install !== false, relay, schedules };

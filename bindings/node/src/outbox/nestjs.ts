@@ -22,6 +22,7 @@ import { MessageHandlers } from '../nestjs/message-handlers.js';
 import { OUTBOX_WAIT_MS, OutboxDeclaration } from '../nestjs/outbox-declaration.js';
 import { type OutboxRootAsyncOptions, type OutboxRootOptions, rootModule } from '../nestjs/outbox-root.js';
 import type { RelayItem } from '../nestjs/placement.js';
+import { checkSchemaTools } from '../nestjs/schema-tools.js';
 import {
   BUILD,
   type InstallOutboxOptions,
@@ -274,6 +275,7 @@ class RelayStarter implements OnApplicationBootstrap {
   private async checkClients(): Promise<void> {
     const { options, bus } = this;
     if (!EventBusService.isOpened(bus) || (options.relay === false && !options.install && !this.methods)) return;
+    if (!this.methods) checkSchemaTools(this.modules, bus.session, urlOf(options, bus), options.schema);
     const providers = providersOf(this.modules).map(({ instance }): unknown => instance);
     await warnIfUnreachable(bus.session, urlOf(options, bus), options.schema, providers);
   }
