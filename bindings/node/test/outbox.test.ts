@@ -1,6 +1,8 @@
 // Events in the application's transaction, routes, and the warnings of trilha/outbox. tests/orm has the ORMs.
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import Database from 'libsql';
@@ -8,7 +10,7 @@ import { Pool } from 'pg';
 import type { InstallOutboxOptions, TrilhaError } from 'trilha';
 import { Inbox, Outbox, type OutboxEvent, afterCommit, allowSeparateCommit, transaction } from 'trilha/outbox';
 import { waitForOutbox } from 'trilha/testing';
-import { PATIENCE_MS, freshBus, onPostgres, publish, settled, sql, until } from './fixture.js';
+import { PATIENCE_MS, freshBus, gate, onPostgres, publish, settled, sql, until } from './fixture.js';
 
 const event = { tipo: 'a', origem: 'shop', payload: { n: 1, secret: 's' } };
 const message = (type: string) => ({ message_type: type, aggregate_type: 'o', aggregate_key: 'k', payload: { n: 1 } });
@@ -56,6 +58,43 @@ test('an event is published with its own members if the transaction commits, and
   assert.deepEqual([(await bus.getEvent(event_id))?.correlacao_id, (await bus.replay(0)).length], [event_id, 2]);
 });
 
+for (const cause of ['its time limit', 'a shutdown'])
+  test(`a handler that stops at ${cause} and returns commits nothing, and is called again`, async (t) => {
+    const { bus, store, db, outbox, run } = await openShop(t, { a: 'lines', b: 'nobody' });
+    await run((tx) => outbox.enqueue(tx, message('a')));
+    const begun = gate();
+    const stored: bigint[] = [];
+    const lines = new Inbox(db, { schema: 'shop', consumer: 'lines' }).handler(async (tx, _, delivery) => {
+      const isFirstCall = stored.push((await outbox.enqueue(tx, message('b'))).aggregate_sequence) === 1;
+      begun.open();
+      if (isFirstCall && !delivery.signal.aborted) await once(delivery.signal, 'abort');
+    });
+    const first = await freshBus(t, { store, shutdownTimeoutMs: 1000 });
+    const timeoutMs = cause === 'a shutdown' ? PATIENCE_MS : 1000;
+    outbox.startRelay(first.bus, { handlers: { lines }, timeoutMs, initialBackoffMs: 1 });
+    await begun.opened;
+    if (cause === 'a shutdown') await first.bus.close().then(() => outbox.startRelay(bus, { handlers: { lines } }));
+    await waitForOutbox(cause === 'a shutdown' ? bus : first.bus, PATIENCE_MS);
+    assert.deepEqual(stored, [2n, 2n]);
+  });
+
+test("work that outlives a tenant's handler must name its tenant", async (t) => {
+  const { bus, outbox, run } = await openShop(t, { b: 'mail' });
+  const later: ((work: () => Promise<unknown>) => Promise<unknown>)[] = [];
+  bus.subscribe('a', 'c', () => void later.push(AsyncLocalStorage.snapshot()));
+  for (const tenant_id of ['acme', undefined]) await bus.publish({ ...event, tenant_id });
+  await settled(bus);
+  const [ofAcme, ofNobody] = later;
+  const enqueue = (tenant_id?: string) => run((tx) => outbox.enqueue(tx, { ...message('b'), tenant_id }));
+  await assert.rejects(ofAcme(enqueue), /no longer inherits its tenant/);
+  await assert.rejects(
+    ofAcme(() => bus.publish({ ...event, tipo: 'b' })),
+    /no longer inherits its tenant/,
+  );
+  await ofAcme(() => enqueue('beta'));
+  await ofNobody(enqueue);
+});
+
 test('an event that the bus would refuse or never get aborts the transaction', async (t) => {
   const { bus, outbox, run } = await openShop(t, { a: 'bus', b: 'mail' });
   const refusals: [object, RegExp | ((error: TrilhaError) => boolean)][] = [
@@ -98,8 +137,8 @@ test('a destination without a route stops no other, and begins when its route ex
   await Promise.all(relays.flatMap((relay) => [relay.stop(), relay.done]));
 
   await run((tx) => outbox.enqueue(tx, message('a')));
-  const once = outbox.startRelay(bus, { handlers: { never: note, mail: note }, once: true });
-  await assert.rejects(once.done, { code: 'DESTINATION_UNKNOWN' });
+  const single = outbox.startRelay(bus, { handlers: { never: note, mail: note }, once: true });
+  await assert.rejects(single.done, { code: 'DESTINATION_UNKNOWN' });
   assert.equal(seen[4], 'mail1');
 });
 

@@ -273,6 +273,7 @@ export class Dispatcher {
 
   #finish(task: Task, failure?: Arguments): void {
     const { delivery } = task;
+    delivery.end();
     const succeeded = failure === undefined && delivery.lateResultCounts;
     if (delivery.aborted && !task.abandoned && !task.overdue && !succeeded) return this.#withdraw(task);
     this.#remove(task);

@@ -80,6 +80,7 @@ export class RunningDelivery implements Delivery {
   #signalReaders: Set<Handler> | undefined;
   readonly #firstHandler: Handler;
   #unreliable = false;
+  #hasEnded = false;
   #reported = false;
   #throwers: Map<unknown, string> | undefined;
   #failure: HandlerFailure | undefined;
@@ -157,7 +158,12 @@ export class RunningDelivery implements Delivery {
       throw invalidArgument(
         `a batch of ${this.colonia} has events of several tenants, so its handler's publishes and enqueues inherit none: give them a tenant_id`,
       );
-    return this.tenant_id === 'default' ? undefined : this.tenant_id;
+    const tenant = this.tenant_id === 'default' ? undefined : this.tenant_id;
+    if (tenant !== undefined && this.#hasEnded)
+      throw invalidArgument(
+        `${this.handlerName} has ended, so what it started no longer inherits its tenant: give the message or event a tenant_id, or await it in the handler`,
+      );
+    return tenant;
   }
 
   get handlerName(): string {
@@ -181,6 +187,16 @@ export class RunningDelivery implements Delivery {
   get lateResultCounts(): boolean {
     const readers = this.aborted ? this.#signalReaders : undefined;
     return !this.#unreliable && !readers?.has(this.#handler) && !readers?.has(this.#firstHandler);
+  }
+
+  /** Before a commit, which would make the retry of a call that has given up a duplicate. */
+  throwIfGivenUp(): void {
+    if (this.#abortReason !== undefined && !this.#hasEnded && !this.lateResultCounts) throw this.#abortReason;
+  }
+
+  /** The call has settled. Timers and sockets that it has created keep its asynchronous context. */
+  end(): void {
+    this.#hasEnded = true;
   }
 
   distrustLateResult(): void {

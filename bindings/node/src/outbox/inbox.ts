@@ -122,8 +122,12 @@ function parseResult(stored: string | null): unknown {
 }
 
 /** Lazy queries and Observables must run before the commit. Their values take their place in the result. */
-const completed = <R>(result: R | PromiseLike<R>): R | PromiseLike<R> =>
-  completionOf(result, currentDelivery()) as R | PromiseLike<R>;
+async function completed<R>(result: R | PromiseLike<R>): Promise<R> {
+  const delivery = currentDelivery() as RunningDelivery | undefined;
+  const value = (await completionOf(result, delivery)) as R;
+  delivery?.throwIfGivenUp();
+  return value;
+}
 
 function digestOf(message: InboxMessage): string {
   const ofBody = message?.body === undefined ? undefined : createHash('sha256').update(message.body).digest('hex');
