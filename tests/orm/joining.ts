@@ -158,6 +158,19 @@ export function testJoining(site: () => Site, abilities: Abilities): void {
     assert.deepEqual(await stored(key), [0, 0]);
   });
 
+  it('a write that has started when the work throws is undone, and does not reject', async (site, key) => {
+    const { db, insert, own, stored } = site;
+    const unawaited: Promise<unknown>[] = [];
+    const failing = transaction(db, () => {
+      unawaited.push(insert(db, key));
+      if (abilities.callback) unawaited.push(own((tx) => insert(tx, key)));
+      undo();
+    });
+    await assert.rejects(failing, /undone/);
+    await Promise.all(unawaited);
+    assert.deepEqual(await stored(key), [0, 0]);
+  });
+
   it('after the commit tx refuses, and the client is on its own', async ({ db, insert, stored }, key) => {
     const ended = gate();
     const late: Promise<unknown>[] = [];

@@ -2,13 +2,15 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import { TrilhaError } from '../foundation/errors.js';
-import { now, setImmediate } from '../foundation/timers.js';
+import { now, setImmediate, within } from '../foundation/timers.js';
 import type { HandlerLevel } from './handler-level.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import type { Part, Savepoints } from './savepoints.js';
 
 /** A timer or socket keeps the context of its creator for ever, so the refusals after a rollback must end. */
 const REFUSE_MS = 60_000;
+/** A failure may have left a joined transaction open, or a loop running. */
+const ROLLBACK_WAIT_MS = 1000;
 const ignore = (): void => undefined;
 
 /** @internal */
@@ -71,26 +73,32 @@ export class Scope {
     return work;
   }
 
-  /** Runs the application's work, and then waits for what has joined it. */
+  /** Runs the application's work, and then waits for what has joined it, also before a rollback. */
   async open<R>(tx: object, work: () => Promise<R>): Promise<R> {
     this.tx = tx;
     this.state = 'open';
     try {
       const result = await enter({ scope: this, inWork: true }, work);
-      do {
-        while (this.#running.size > 0) await Promise.all(this.#running);
-        // On SQLite, a turn would let other requests meet a transaction that is otherwise synchronous.
-        if (this.savepoints?.channel.dialect !== 'postgres' && !this.othersWait) break;
-        await (this.lastTurn = new Promise((resolve) => setImmediate(resolve)));
-        this.lastTurn = undefined;
-      } while (this.#running.size > 0);
+      await this.#awaitJoined();
       if (this.doom !== undefined) throw this.doom;
       return result;
     } catch (error) {
+      // Otherwise a write that nobody awaits would be refused, and that rejection would end the process.
+      if (error !== this.doom) await within(ROLLBACK_WAIT_MS, this.#awaitJoined());
       throw this.refusal ?? error;
     } finally {
       this.state = 'closing';
     }
+  }
+
+  async #awaitJoined(): Promise<void> {
+    do {
+      while (this.#running.size > 0) await Promise.all(this.#running);
+      // On SQLite, a turn would let other requests meet a transaction that is otherwise synchronous.
+      if (this.savepoints?.channel.dialect !== 'postgres' && !this.othersWait) break;
+      await (this.lastTurn = new Promise((resolve) => setImmediate(resolve)));
+      this.lastTurn = undefined;
+    } while (this.#running.size > 0 && this.state === 'open');
   }
 
   /** Runs the whole transaction, from before it takes a connection. */
