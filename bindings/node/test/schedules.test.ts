@@ -3,10 +3,12 @@ import assert from 'node:assert/strict';
 import { execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
+import { compileFunction } from 'node:vm';
 import { NestFactory } from '@nestjs/core';
 import { type Diagnostic, EventBusService } from 'trilha/nestjs';
 import { Handle, Message, OutboxModule, type OutboxRootOptions, type Schedule } from 'trilha/outbox/nestjs';
@@ -33,6 +35,13 @@ const NEW_YEAR = `${YEAR}-01-01T00:00:00.000Z`;
 async function trilha(store: string, ...words: string[]): Promise<string> {
   return (await promisify(execFile)(PROGRAM, words, { env: { PATH: process.env.PATH, TRILHA_STORE: store } })).stdout;
 }
+
+test('a schedule works where import() is refused, as in Jest with CommonJS', async () => {
+  const file = join(PACKAGE, 'dist/src/relay/cron.js');
+  const loaded = {} as { CronTimes: { parse(...values: string[]): Promise<Times> } };
+  compileFunction(readFileSync(file, 'utf8'), ['exports', 'require', '__filename'])(loaded, createRequire(file), file);
+  assert.equal((await loaded.CronTimes.parse('yearly', YEARLY, 'UTC')).next(0), Date.UTC(1971, 0));
+});
 
 async function open(t: TestContext) {
   const apps: { close(): Promise<void> }[] = [];

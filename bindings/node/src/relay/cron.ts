@@ -19,10 +19,11 @@ type NextWallTime = (after: number) => number | undefined;
 
 /** The package allows any version, because an application without schedules may use an older one. */
 async function loadCroner(): Promise<{ Cron: new (cron: string, options: object) => Pattern }> {
-  const { version } = createRequire(__filename)('croner/package.json') as { version: string };
+  // Jest refuses import() in CommonJS, and a bundler would fail to resolve this optional package.
+  const load = createRequire(__filename);
+  const { version } = load('croner/package.json') as { version: string };
   if (version.localeCompare('11.2', 'en', { numeric: true }) < 0) throw new RangeError(`croner ${version} is too old`);
-  // croner is optional, so a bundler must not fail to resolve it before the error about bundling can appear.
-  return await import(/* webpackIgnore: true */ 'croner');
+  return load('croner');
 }
 
 async function wallClockOf(cron: string): Promise<NextWallTime> {
