@@ -152,24 +152,25 @@ test("the next release's start names the route that it no longer declares", asyn
 });
 
 if (onPostgres)
-  test('a login that may cancel, but not ask about other tenants, warns of every miss without a tenant', async (t) => {
-    const { store, outbox, run, warnings } = await openShop(t, { b: 'mail' });
-    await sql(
-      store,
-      'GRANT USAGE ON SCHEMA shop TO pg_monitor; GRANT EXECUTE ON FUNCTION shop.outbox_cancel_delayed TO pg_monitor',
+  test('a reminder that is cancelled while it is postponed is enqueued again', async (t) => {
+    const { store, outbox, run } = await openShop(t, { b: 'mail' });
+    const remind = () => run((tx) => outbox.enqueueDelayed(tx, message('b'), { delayMs: 1e9, key: 'r' }));
+    await remind();
+    let postponed!: ReturnType<typeof remind>;
+    await run(async (tx) => {
+      await outbox.cancelDelayed(tx, 'r');
+      postponed = allowSeparateCommit(remind);
+      await until(async () => (await sql(store, 'SELECT FROM pg_locks WHERE NOT granted')).length > 0);
+    });
+    const { message_id, replaced } = await postponed;
+    assert.deepEqual(
+      [replaced, await sql(store, 'SELECT message_id FROM shop.outbox_delayed')],
+      [false, [{ message_id }]],
     );
-    const cancelAs = (role: string) =>
-      run(async (tx) => {
-        await (tx as Pool).query(`SET LOCAL ROLE ${role}`);
-        return outbox.cancelDelayed(tx, 'absent');
-      });
-    assert.deepEqual([await cancelAs('NONE'), warnings('outbox.tenant_implicit')], [false, '']);
-    assert.equal(await cancelAs('pg_monitor'), false);
-    assert.match(warnings('outbox.tenant_implicit'), /tenant_id/);
   });
 
-test("a reminder that inherited its handler's tenant warns, and is cancelled with that tenant", async (t) => {
-  const { bus, outbox, run, warnings } = await openShop(t, { b: 'mail' });
+test("a reminder that inherited its handler's tenant is postponed and cancelled only with that tenant", async (t) => {
+  const { bus, outbox, run } = await openShop(t, { b: 'mail' });
   bus.subscribe('a', 'c', () => run((tx) => outbox.enqueueDelayed(tx, message('b'), { delayMs: 1e9, key: 'r' })));
   await bus.publish({ ...event, tenant_id: 'acme' });
   await settled(bus);
@@ -177,12 +178,21 @@ test("a reminder that inherited its handler's tenant warns, and is cancelled wit
     run((tx) => outbox.cancelDelayed(tx, 'r')),
     /another tenant has .* pass \{ tenant_id \}/,
   );
+  const postpone = (tx: object, key: string, tenant_id?: string) =>
+    outbox.enqueueDelayed(tx, { ...message('b'), tenant_id }, { delayMs: 2e9, key });
+  await assert.rejects(
+    run((tx) => postpone(tx, 'r').catch(() => undefined)),
+    { code: 'TRANSACTION_ABORTED', message: /another tenant has .* pass \{ tenant_id \}/ },
+  );
+  const replaced = [];
+  for (const [key, tenant] of [['r', 'acme'], ['own'], ['own']])
+    replaced.push((await run((tx) => postpone(tx, key, tenant))).replaced);
+  assert.deepEqual(replaced, [true, false, true]);
   assert.equal(await run((tx) => outbox.cancelDelayed(tx, 'r', { tenant_id: 'default' })), false);
   bus.subscribe('b', 'c', async () => assert.equal(await run((tx) => outbox.cancelDelayed(tx, 'r')), false));
   await bus.publish({ ...event, tipo: 'b', tenant_id: 'other' });
   await settled(bus);
   assert.deepEqual(await bus.listDeadLetters(), []);
-  assert.match(warnings('outbox.tenant_implicit'), /inherited its handler's tenant/);
   assert.equal(await run((tx) => outbox.cancelDelayed(tx, 'r', { tenant_id: 'acme' })), true);
   await assert.rejects(
     run((tx) => outbox.cancelDelayed(tx, undefined as never)),

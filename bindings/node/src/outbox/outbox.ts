@@ -134,6 +134,14 @@ function payloadOf(message: OutboxMessage, version: string): string {
   }
 }
 
+/** A key belongs to its tenant, and a call for all tenants would hit other customers' messages. */
+function refusalOfKey(call: string, { elsewhere }: Row): TrilhaError | undefined {
+  if (elsewhere !== 'true') return undefined;
+  return invalidArgument(
+    `${call}() named no tenant, but only another tenant has a message with that key: pass { tenant_id }, or set the outbox's tenant_id`,
+  );
+}
+
 function membersOf(values: Values): Members {
   return Object.fromEntries(NAMES.map((name, i) => [name, values[i]]));
 }
@@ -161,7 +169,7 @@ export class Outbox {
   readonly #wake = (): void => this.#relays.forEach((relay) => relay.wake());
   readonly #warn: Warn = (name, message) =>
     this.#events === undefined ? warnProcess(name, message) : this.#events.session.warnOnce(name, message);
-  readonly #cancelWithoutTenant: Statement;
+  readonly #withoutTenant: ReturnType<typeof withOtherTenants>;
   #events: EventChecker | undefined;
   #record: ((values: Values, row: Row) => void) | undefined;
   /** @internal In a test, once a bus is attached. */
@@ -186,7 +194,8 @@ export class Outbox {
     this.#sql = outboxStatements(options.schema, NAMES);
     for (const sql of [this.#sql.enqueue, this.#sql.enqueueDelayed])
       sql.explain = (error, values) => this.#explain(error, values);
-    this.#cancelWithoutTenant = withOtherTenants(options.schema, this.#sql.cancelDelayed);
+    this.#withoutTenant = withOtherTenants(options.schema, this.#sql);
+    this.#withoutTenant.enqueueDelayed.refusalOf = (row) => refusalOfKey('enqueueDelayed', row);
   }
 
   /**
@@ -268,6 +277,8 @@ export class Outbox {
   /**
    * Like enqueue(), for a message that is not sent before it is due. It blocks nothing until then, and then becomes the
    * next message of its aggregate. The default of its `occurred_at` is the due time.
+   *
+   * With a key and without any tenant, it fails if only another tenant has that key.
    */
   enqueueDelayed<T extends string, V extends string = '1.0.0'>(
     tx: QueryFunction | object,
@@ -276,19 +287,20 @@ export class Outbox {
   ): Promise<DelayedEnqueued>;
   enqueueDelayed(...given: unknown[]): Promise<DelayedEnqueued> {
     const [tx, message, delay] = withTx<[OutboxMessage, Delay]>(given, has(given[0], 'message_type'));
+    const asks = Boolean(delay?.key) && !this.#hasTenant(message?.tenant_id);
     const values = (): Values => {
       const now = this.testNow?.();
       const due = dueValues(delay, now);
-      if (delay.key) this.#noteTenantOfKey(message?.tenant_id);
+      const key = textValue('key', delay.key);
       const dueOnTestClock = now && new Date(now.getTime() + Number(due[1]));
-      return [...this.#values(message, dueOnTestClock), ...due, textValue('key', delay.key)];
+      return [...this.#values(message, dueOnTestClock), ...due, ...(asks ? [key, key] : [key])];
     };
     return this.#run(
       'enqueueDelayed',
       message?.message_type,
       tx,
-      this.#sql.enqueueDelayed,
-      NAMES.length + 3,
+      (asks ? this.#withoutTenant : this.#sql).enqueueDelayed,
+      NAMES.length + (asks ? 4 : 3),
       values,
       (row) => ({ message_id: row.id as string, due_at: new Date(Number(row.due)), replaced: row.replaced === 'true' }),
     );
@@ -312,28 +324,16 @@ export class Outbox {
       const message = `cancelDelayed failed: tenant_id and delay_key must have 1 to ${KEY_CHARACTERS_MAX} characters`;
       throw new TrilhaError({ code: 'MESSAGE_REFUSED', kind: 'invalid', message });
     };
-    const named =
-      options?.tenant_id ?? this.#options.tenant_id ?? currentDelivery()?.tenant_id?.replace(/^default$/, '');
-    const sql = named ? this.#sql.cancelDelayed : this.#cancelWithoutTenant;
-    return this.#run('cancelDelayed', undefined, tx, sql, 2, values, ({ cancelled, elsewhere }) => {
-      const problem = 'cancelDelayed() named no tenant, and found nothing';
-      const fix = "pass { tenant_id }, or set the outbox's tenant_id";
-      if (elsewhere === 'true')
-        throw invalidArgument(`${problem}, but another tenant has a message with that key: ${fix}`);
-      if (elsewhere === 'unknown')
-        this.#warn('outbox.tenant_implicit', `${problem}; another tenant may have that key: ${fix}`);
-      return cancelled === 'true';
+    const sql = (this.#hasTenant(options?.tenant_id) ? this.#sql : this.#withoutTenant).cancelDelayed;
+    return this.#run('cancelDelayed', undefined, tx, sql, 2, values, (row) => {
+      const refusal = refusalOfKey('cancelDelayed', row);
+      if (refusal !== undefined) throw refusal;
+      return row.cancelled === 'true';
     });
   }
 
-  /** A key belongs to its tenant, and cancelling in all tenants would hit other customers' messages. */
-  #noteTenantOfKey(given: string | undefined): void {
-    if (this.#tenant(given) === 'default') return;
-    if (given ?? this.#options.tenant_id) return;
-    this.#warn(
-      'outbox.tenant_implicit',
-      "a delayed message with a key inherited its handler's tenant, so a request can cancel or replace it only with that tenant_id: name it in both calls",
-    );
+  #hasTenant(given: string | undefined): boolean {
+    return Boolean(given ?? this.#options.tenant_id ?? currentDelivery()?.tenant_id?.replace(/^default$/, ''));
   }
 
   /** Starts a relay for this outbox, as bus.startRelay() does. A transaction() that enqueued wakes it after the commit. */

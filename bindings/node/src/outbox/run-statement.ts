@@ -59,8 +59,12 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
     inDialect(what, current, async (dialect) => {
       if (current.extensions !== undefined && watch === undefined && !scope) await refuseSplitting(tx, current);
       const open = current.knownOpen || watch !== undefined;
-      const row = await dialect.run(current, open, sql, ready);
-      return sql.complete ? await sql.complete(row, current, ready.values) : row;
+      const first = await dialect.run(current, open, sql, ready);
+      const row = sql.complete ? await sql.complete(first, current, ready.values) : first;
+      const refusal = sql.refusalOf?.(row);
+      if (refusal === undefined) return row;
+      await dialect.run(current, true, ABORT, { values: [], refusal }).catch(ignore);
+      throw refusal;
     }).catch((error: TrilhaError) => {
       const failure =
         error.code === 'NOT_IN_TRANSACTION' ? error : (ready.refusal ?? sql.explain?.(error, ready.values) ?? error);

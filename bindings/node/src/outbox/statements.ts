@@ -20,6 +20,8 @@ export interface Statement {
   sqliteCleanup?: string;
   /** Completes the row with a further query, before the transaction's next statement of Trilha. */
   complete?(row: Row, queries: Queries, values: Values): Promise<Row>;
+  /** An error for a row aborts the transaction. */
+  refusalOf?(row: Row): TrilhaError | undefined;
   /** Returns the error that the caller gets for a failure. */
   explain?(error: TrilhaError, values: Values): TrilhaError;
   /** Set once a query function has turned out to run on SQLite. */
@@ -148,24 +150,42 @@ export function inboxStatements(
 }
 
 /**
- * @internal A cancel whose row, after a miss, has `elsewhere: 'true'` if another tenant has the key.
- * A login that may not ask gets 'unknown' for every miss.
+ * @internal The forms for a key without a tenant. Their rows have `elsewhere: 'true'` if only another tenant had that key.
+ * The enqueue takes the key twice.
  */
-export function withOtherTenants(schema: string, cancel: Statement): Statement {
+export function withOtherTenants(
+  schema: string,
+  { enqueueDelayed: enqueue, cancelDelayed: cancel }: ReturnType<typeof outboxStatements>,
+): Record<'enqueueDelayed' | 'cancelDelayed', Statement> {
   const outcome = `"${schema}".outbox_cancel_delayed_outcome`;
-  // No tenant has this name, so the call cancels nothing.
-  const postgres = `SELECT (${outcome}(pg_catalog.gen_random_uuid()::text, $1::text) = 'other_tenant')::text AS elsewhere`;
+  const cancelling = `SELECT (o = 'cancelled')::text AS cancelled, (o = 'other_tenant')::text AS elsewhere FROM ${outcome}($1::text, $2::text) o`;
+  // No tenant has this name, so the call cancels nothing. Inside an argument, it comes before the enqueue.
+  const asking = `CASE WHEN pg_catalog.set_config('trilha.key', ${outcome}(pg_catalog.gen_random_uuid()::text, $16::text), true) <> '' THEN $17::text END`;
   const first = `SELECT min(tenant_id) FROM ${schema}_outbox_delayed WHERE delay_key IS NOT NULL`;
   const sqlite = `WITH RECURSIVE tenant(id) AS (${first} UNION ALL SELECT (${first} AND tenant_id > tenant.id) FROM tenant WHERE tenant.id IS NOT NULL)
-    SELECT 'true' AS elsewhere FROM tenant CROSS JOIN ${schema}_outbox_delayed d ON d.tenant_id = tenant.id AND d.delay_key = ? LIMIT 1`;
+    SELECT 'true' AS elsewhere FROM tenant CROSS JOIN ${schema}_outbox_delayed d ON d.tenant_id = tenant.id AND d.tenant_id <> ? AND d.delay_key = ? LIMIT 1`;
   return {
-    ...cancel,
-    postgres: `${cancel.postgres}, pg_catalog.has_function_privilege('${outcome}(text, text)', 'EXECUTE')::text AS allowed`,
-    async complete(row, { query }, [, key]) {
-      if (row.cancelled === 'true') return row;
-      const onPostgres = 'allowed' in row;
-      if (onPostgres && row.allowed !== 'true') return { ...row, elsewhere: 'unknown' };
-      return { ...row, ...(await query(onPostgres ? postgres : sqlite, [key]))[0] };
+    cancelDelayed: {
+      ...cancel,
+      postgres: cancelling,
+      complete: async (row, { query }, values) =>
+        'elsewhere' in row || row.cancelled === 'true' ? row : { ...row, ...(await query(sqlite, values))[0] },
+    },
+    enqueueDelayed: {
+      ...enqueue,
+      postgres: enqueue.postgres
+        .replace('$16::text', () => asking)
+        .replace('SELECT ', "SELECT pg_catalog.current_setting('trilha.key') AS earlier, "),
+      sqlite: enqueue.sqlite?.replace('INTEGER), ?)', 'INTEGER), coalesce(?, ?))'),
+      async complete(row, { query }, values) {
+        const key = [values[0], values[15]];
+        if (row.replaced === 'true' || row.earlier === 'not_waiting') return row;
+        if (!('earlier' in row)) return { ...row, ...(await query(sqlite, key))[0] };
+        // It may have been this tenant's message, which has just left. Only a cancel that misses can tell.
+        await query(cancelling, key);
+        const [{ elsewhere }] = await query(cancelling, key);
+        return elsewhere === 'true' ? { elsewhere } : (await query(enqueue.postgres, values.slice(0, 16)))[0];
+      },
     },
   };
 }
