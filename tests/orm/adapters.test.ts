@@ -366,6 +366,31 @@ describe('adapters', { timeout: 300_000 }, () => {
     assert.equal(await pointsOf(id), 12);
   });
 
+  test("with join: false in forRoot(), only a handler's tx belongs to its transaction", async (t) => {
+    const db = quietPool(url);
+    const [kept, undone] = ids(2);
+    class Opened extends Message<{ id: string }>('opened', { aggregate: 'account', key: 'id' }) {}
+    @Injectable()
+    class Accounts {
+      @Handle(Opened, 'accounts', { isolationLevel: 'read committed' })
+      async open(_: Opened, tx: Pool): Promise<void> {
+        await tx.query('INSERT INTO account VALUES ($1, 1)', [undone]);
+        await db.query('INSERT INTO account VALUES ($1, 1)', [kept]);
+        throw Object.assign(new Error('undone'), { permanent: true });
+      }
+    }
+    @Module({
+      imports: [OutboxModule.forRoot({ store: url, schema: 'apart', client: Pool, join: false, logger: ignore })],
+      providers: [{ provide: Pool, useValue: db }, Accounts],
+    })
+    class AppModule {}
+    const app = await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false });
+    t.after(() => app.close().then(() => db.end()));
+    await transaction(db, () => app.get(Outbox).enqueue(new Opened({ id: kept })));
+    await waitForOutbox(app.get(EventBusService), 60_000);
+    assert.deepEqual([await pointsOf(kept), await pointsOf(undone)], [1, undefined]);
+  });
+
   test("MikroORM: a handler's error has none of the values that its statement has in its text", async (t) => {
     const { em } = await mikroOrm(t);
     const failures = [

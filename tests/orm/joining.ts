@@ -186,6 +186,31 @@ export function testJoining(site: () => Site, abilities: Abilities): void {
     assert.deepEqual(await stored(key), [4, 0]);
   });
 
+  if (abilities.concurrent)
+    it("with join: false, a shared queue's task of another request is not undone", async (site, key) => {
+      const { db, outbox, insert, stored } = site;
+      if ('getUnitOfWork' in db) return; // MikroORM follows the context itself
+      const options = { join: false };
+      if (!abilities.own) return await assert.rejects(transaction(db, ignore, options), /synchronous/);
+      const place = (end: () => void) =>
+        transaction(db, (tx) => insert(tx, key).then(() => outbox.enqueue(tx, message(key)).then(end)), options);
+      await assert.rejects(place(undo), /undone/);
+      await place(ignore);
+      let queued!: Promise<unknown>;
+      const failing = new Inbox(db, { schema: 'shop', consumer: 'apart', ...options }).process(
+        { message_id: key, body: '' },
+        async (tx) => {
+          await insert(tx, key);
+          await assert.rejects(outbox.enqueue(message(key)), /join: false, pass the tx/);
+          queued = place(ignore);
+          undo();
+        },
+      );
+      await assert.rejects(failing, /undone/);
+      await queued;
+      assert.deepEqual(await stored(key), [2, 2]);
+    });
+
   it("another request's write does not join", async ({ db, insert, stored }, key) => {
     const begun = gate();
     // A synchronous driver cannot wait, and refuses.

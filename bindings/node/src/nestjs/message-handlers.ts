@@ -34,6 +34,7 @@ export interface HandlerSettings {
   schema: string;
   url?: string;
   client: InjectionToken | undefined;
+  join: boolean | undefined;
   installs: boolean;
   relay: false | RelayOptions | undefined;
   /** Those of `install.routes`. */
@@ -213,7 +214,9 @@ export class MessageHandlers {
     const methods = this.all().filter(({ declaration }) => declaration.transaction !== false);
     if (methods.length === 0 || this.settings.relay === false) return;
     this.client = this.findClient(methods[0]);
-    for (const { declaration } of methods) checkBegin(this.client, { isolationLevel: declaration.isolationLevel });
+    const { join } = this.settings;
+    for (const { declaration } of methods)
+      checkBegin(this.client, { isolationLevel: declaration.isolationLevel, join });
   }
 
   /** The outbox knows no versions. The lowest one's method is the place, so adding a version changes no declaration. */
@@ -237,10 +240,11 @@ export class MessageHandlers {
   private handlerOf({ declaration, handler, call }: Method, firstName: string): OutboxHandler {
     const { message, destination, consumer = firstName, isolationLevel } = declaration;
     const sharedConsumer = declaration.sharedConsumer || firstName !== destination;
+    const { schema, join } = this.settings;
     const direct: OutboxHandler = (envelope, delivery) => call(delivery, message.from(envelope), delivery);
     const inTransaction = (client: object): OutboxHandler =>
-      new Inbox(client, { schema: this.settings.schema, consumer, sharedConsumer, isolationLevel }).handler(
-        (tx, envelope, delivery) => call(delivery, message.from(envelope), tx, delivery),
+      new Inbox(client, { schema, consumer, sharedConsumer, isolationLevel, join }).handler((tx, envelope, delivery) =>
+        call(delivery, message.from(envelope), tx, delivery),
       );
     const result = declaration.transaction === false ? direct : inTransaction(this.client ?? {});
     return Object.defineProperty(result, 'name', { value: handler.name });

@@ -26,6 +26,8 @@ interface OwnOptions extends Pick<OutboxOptions, 'tenant_id' | 'busDestination'>
   store?: string | PgConfig;
   /** The provider that begins the handlers' transactions, such as DataSource, PrismaService or TransactionHost. Required if a method has a transaction. */
   client?: InjectionToken;
+  /** False: only a handler's `tx` belongs to its transaction, so every write and enqueue must use it. transaction() has the same option. Default: true. */
+  join?: boolean;
   /** The PostgreSQL schema for Trilha's tables; on SQLite their prefix. Default: 'outbox'. */
   schema?: string;
   /** The sender's name, which each message carries. Default: 'app'. */
@@ -53,6 +55,7 @@ export type OutboxRootAsyncOptions = ConfigurableModuleAsyncOptions<OutboxRootOp
 const OWN_OPTIONS: OptionNames<OwnOptions> = {
   store: true,
   client: true,
+  join: true,
   schema: true,
   origin: true,
   tenant_id: true,
@@ -139,13 +142,13 @@ function providers(moduleOptions: InjectionToken): Provider[] {
       provide: MessageHandlers,
       inject: [ROOT_OPTIONS, moduleOptions, Schedules, EventBusService, ModuleRef, ModulesContainer],
       useFactory: (
-        { client, install = true, relay }: OutboxRootOptions,
+        { client, join, install = true, relay }: OutboxRootOptions,
         { schema, url }: { schema: string; url?: string },
         schedules: Schedules | null,
         ...rest: [EventBusService, ModuleRef, ModulesContainer]
       ) => {
         const routes = typeof install === 'object' ? install.routes : undefined;
-        const settings = { schema, url, client, routes, installs: install !== false, relay, schedules };
+        const settings = { schema, url, client, join, routes, installs: install !== false, relay, schedules };
         return new MessageHandlers(settings, ...rest);
       },
     },

@@ -67,6 +67,11 @@ export interface TransactionOptions {
   timeoutMs?: number;
   /** Only before Prisma 8: its `maxWait`. */
   maxWaitMs?: number;
+  /**
+   * False: only `tx` belongs to the transaction, so every write and enqueue must use it. What the work runs on the client
+   * commits separately. Default: true.
+   */
+  join?: boolean;
 }
 
 /** @internal */
@@ -514,7 +519,11 @@ export function isTransaction(db: Shapes): boolean {
 }
 
 /** @internal Refuses what begin() cannot do. */
-export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions): void {
+export function checkBegin(
+  database: object,
+  { isolationLevel, timeoutMs, maxWaitMs, join = true }: TransactionOptions,
+): void {
+  if (typeof join !== 'boolean') throw invalidArgument('join must be true or false');
   if (isolationLevel !== undefined && !Object.hasOwn(PRISMA_LEVELS, isolationLevel)) {
     throw invalidArgument(`isolationLevel must be one of: ${Object.keys(PRISMA_LEVELS).join(', ')}`);
   }
@@ -529,6 +538,8 @@ export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWai
   }
   const db = database as Required<Shapes>;
   const library = libraryOf(db);
+  if (!join && isSynchronous(db))
+    throw invalidArgument("a synchronous SQLite driver's tx is its client, so joining cannot be off: remove join");
   if (!library.startsWith('prisma') && (timeoutMs ?? maxWaitMs) !== undefined)
     throw invalidArgument('timeoutMs and maxWaitMs apply to Prisma only');
   if (library === 'prisma 8' && maxWaitMs !== undefined)

@@ -11,6 +11,7 @@ import {
   dataSourceOf,
   fullAdapterOf,
   isQueryFunction,
+  sharesConnection,
 } from './database.js';
 import { wrapOwnTransactions } from './own-transactions.js';
 import { guardConnection, guardDrivers, guardPool } from './pg-guard.js';
@@ -124,12 +125,12 @@ export function refusalOfUnguarded(tx: object, { library, prisma }: Connection):
   );
 }
 
-/** @internal Protects the transactions that the application begins itself on this client. */
-export function guardClient(db: object): void {
+/** @internal Protects the transactions that the application begins itself on this client. Only one that `joins` needs their callbacks wrapped. */
+export function guardClient(db: object, joins = false): void {
   guardPool(db);
   const full = fullAdapterOf(db);
   if (full !== undefined) full.guard?.(db);
-  else wrapOwnTransactions(db, (runner, work) => runOutermost(runner, work, {}));
+  else if (joins || sharesConnection(db)) wrapOwnTransactions(db, (runner, work) => runOutermost(runner, work, {}));
 }
 
 /** @internal For a transaction that Trilha did not begin. */

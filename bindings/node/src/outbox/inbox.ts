@@ -84,6 +84,7 @@ const OPTIONS: OptionNames<InboxOptions> = {
   isolationLevel: true,
   timeoutMs: true,
   maxWaitMs: true,
+  join: true,
   onAfterCommitError: true,
 };
 const MEMBERS: OptionNames<InboxMessage> = {
@@ -272,7 +273,7 @@ export class Inbox<D extends object> {
       if (isLacking && pipeline.isOpen && !level?.keepsLanes && !readsCatalog) {
         attempt.shortcut = 'writes last';
         pipeline.endWith({ columns: this.#lateRow.take, values: this.#checked(message), writesRow: true });
-        const handle = (): Promise<R> => runWork(this.#db, tx as object, run);
+        const handle = (): Promise<R> => runWork(this.#db, tx as object, run, this.#transaction);
         return { outcome: 'new', result: await (level ? level.start(handle) : handle()) };
       }
       // A handler that keeps lanes has no use for the answer.
@@ -332,7 +333,7 @@ export class Inbox<D extends object> {
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     if (xid) expectCommit(tx, xid);
-    const handle = (): Promise<R> => runWork(this.#db, tx, effect);
+    const handle = (): Promise<R> => runWork(this.#db, tx, effect, this.#transaction);
     const acceptAgain = async (query: Queries['query']): Promise<boolean> => {
       const [again] = await query(accept.postgres, values);
       expectCommit(tx, again.xid as string, true);

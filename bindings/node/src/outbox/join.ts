@@ -48,7 +48,7 @@ export async function joinBeforeBegin(scope: Scope, client: Shapes): Promise<obj
   if (full !== undefined) {
     await full.join(client, scope);
   } else if (library === 'prisma') {
-    keepContexts(client);
+    if (scope.joins) keepContexts(client);
     await joinPrismaPool(scope, client);
   } else if (library === 'prisma 8') {
     const driver = await poolDriverOf(client as never);
@@ -93,7 +93,7 @@ export function joinAfterBegin(scope: Scope, db: Shapes, tx: Shapes): void {
     );
   const { client, prisma } = connectionOf(tx);
   if (prisma !== undefined) {
-    keepContexts(tx);
+    if (scope.joins) keepContexts(tx);
     return joinEngine(scope, prisma, dialectOf(tx), tx._engineConfig?.adapter?.adapterName === '@prisma/adapter-pg');
   }
   const pool = visiblePoolOf(tx as object) ?? visiblePoolOf(db as object);

@@ -6,6 +6,7 @@ import { type Borrowed, borrow, handleOf } from './own-pools.js';
 import { aroundOwnTransaction } from './own-transactions.js';
 import type { PgPool } from './pg-join.js';
 import type { PgConnection } from './pg-lease.js';
+import type { Scope } from './scope.js';
 import { type Route, type SqliteDriver, borrowSqlite, releaseOf } from './sqlite-lease.js';
 import { isFirstVisit, wrapMethod } from './wrap-method.js';
 
@@ -124,7 +125,11 @@ function ownPool(db: Knex): PgPool | undefined {
 function guard(db: Knex): void {
   hookStatements(db.client);
   ownPool(db);
-  if (db.isTransaction || !isFirstVisit(db.context)) return;
+}
+
+function join(db: Knex, { joins }: Scope): void {
+  guard(db);
+  if (!joins || db.isTransaction || !isFirstVisit(db.context)) return;
   wrapMethod(db.context, 'transaction', (call, [work]) =>
     typeof work === 'function' ? aroundOwnTransaction(db.client.logger, () => call()) : call(),
   );
@@ -157,7 +162,7 @@ export const knexAdapter: FullAdapter = {
     onSqlite(db) ? 'sqlite' : db.client.dialect === 'postgresql' ? 'postgres' : db.client.dialect,
   isTransaction: (db: Knex) => db.isTransaction === true,
   keyOf: (db: Knex) => (db.isTransaction && !db.isCompleted() ? outermost(db) : undefined),
-  join: guard,
+  join,
   own: {
     connectionOf: (tx: Knex) => tx.client.acquireConnection(),
     sqlite: sqliteOf,

@@ -34,7 +34,7 @@ export function currentTransaction(what: string): object {
   const scope = openScope();
   const tx = ambientTransaction(scope?.root) ?? scope?.tx;
   if (tx === undefined) {
-    const message = `${what}() without a tx must be called inside transaction() or a handler's transaction, while that runs: wrap it in transaction(db, …) together with your writes`;
+    const message = `${what}() without a tx must be called inside transaction() or a handler's transaction, while that runs: wrap it in transaction(db, …) together with your writes. With join: false, pass the tx`;
     throw new TrilhaError({ code: 'NOT_IN_TRANSACTION', kind: 'usage', message });
   }
   // The caller may be inside a transaction that was begun by hand, whose rollback would then have to undo the message.

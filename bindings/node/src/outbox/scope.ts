@@ -52,7 +52,11 @@ export class Scope {
   readonly #atEnd: (() => void)[] = [];
   #refusesUntil = Infinity;
 
-  constructor(readonly root: unknown) {
+  /** Unless it `joins`, its work is as if in allowSeparateCommit(). */
+  constructor(
+    readonly root: unknown,
+    readonly joins = true,
+  ) {
     this.owners.add(root);
     this.ended = new Promise((resolve) => this.atEnd(resolve));
   }
@@ -78,7 +82,7 @@ export class Scope {
     this.tx = tx;
     this.state = 'open';
     try {
-      const result = await enter({ scope: this, inWork: true }, work);
+      const result = await enter({ scope: this, inWork: true, left: !this.joins }, work);
       await this.#awaitJoined();
       if (this.doom !== undefined) throw this.doom;
       return result;
@@ -125,7 +129,7 @@ export interface Frame {
   inWork: boolean;
   /** The nested calls of transaction() around the code, outermost first. */
   parts?: Part[];
-  /** Inside allowSeparateCommit(). */
+  /** Inside allowSeparateCommit(), or with `join: false`. */
   left?: boolean;
 }
 

@@ -59,6 +59,7 @@ const OPTIONS: OptionNames<WatchedTransactionOptions> = {
   isolationLevel: true,
   timeoutMs: true,
   maxWaitMs: true,
+  join: true,
   onAfterCommitError: true,
 };
 
@@ -89,13 +90,19 @@ async function completed<R>(tx: object, work: () => R | PromiseLike<R>): Promise
   return result;
 }
 
-/** @internal Runs the application's part of the open transaction `tx`. What it runs on the client `db` joins `tx`. */
-export async function runWork<R>(db: object, tx: object, work: () => R | PromiseLike<R>): Promise<R> {
+/** @internal Runs the application's part of the open transaction `tx`. What it runs on the client `db` may join `tx`. */
+export async function runWork<R>(
+  db: object,
+  tx: object,
+  work: () => R | PromiseLike<R>,
+  { join }: TransactionOptions,
+): Promise<R> {
   const complete = (): Promise<R> => completed(tx, work);
   const { key } = connectionOf(tx);
   const client = db && isRunner(db) ? db.tx : (db ?? {});
-  if (isQueryFunction(tx) || watches.has(key) || frameOn(rootOf(tx)) || frameOn(visiblePoolOf(client)))
-    return complete();
+  if (join === false || isQueryFunction(tx) || watches.has(key)) return complete();
+  if (frameOn(rootOf(tx)) || frameOn(visiblePoolOf(client))) return complete();
+  guardClient(tx, true);
   for (let other = adopted.get(key); other !== undefined; other = adopted.get(key)) {
     if (other.state === 'open') return other.track(enter({ scope: other, inWork: true }, complete));
     await other.ended;
@@ -121,7 +128,7 @@ function warn(error: unknown): void {
 /**
  * Runs `work` in a transaction of a client of pg, Prisma, TypeORM, Drizzle, MikroORM, Kysely, Knex, Sequelize or
  * adaptClient(), or of a database of better-sqlite3, libsql or node:sqlite. On SQLite, the transactions of one file run one at a time.
- * What `work` runs on that client or its repositories joins the transaction, unless it is in allowSeparateCommit().
+ * What `work` runs on that client or its repositories joins the transaction, unless it is in allowSeparateCommit() or `join` is false.
  *
  * Inside another transaction() it is a savepoint, under that one's time limit and `onAfterCommitError`. Inside an ambient transaction it joins that, which cannot commit if
  * `work` fails. With a TransactionRunner in place of the client, it begins an ambient transaction.
@@ -139,11 +146,16 @@ export function transaction<D extends object, R>(
 }
 
 /** The commit belongs to the ambient transaction's owner, whose ORM may report success for an aborted one. */
-async function joinAmbient<R>(db: object, tx: object, work: (tx: object) => R | PromiseLike<R>): Promise<R> {
+async function joinAmbient<R>(
+  db: object,
+  tx: object,
+  work: (tx: object) => R | PromiseLike<R>,
+  options: TransactionOptions,
+): Promise<R> {
   const connection = connectionOf(tx);
   guardForeign(tx, connection);
   try {
-    const result = await runWork(db, tx, () => work(tx));
+    const result = await runWork(db, tx, () => work(tx), options);
     await queues.get(connection.key)?.pending;
     await checkBeforeCommit(connection, newWatch());
     return result;
@@ -207,7 +219,7 @@ export async function runTransaction<D extends object, R>(
     if (options.isolationLevel) await requireLevel(scope, connectionOf(tx), options.isolationLevel);
     return await work(tx);
   };
-  if (scope === undefined) return await joinAmbient(db, open, atLevel);
+  if (scope === undefined) return await joinAmbient(db, open, atLevel, options);
   const nested = (tx: object): Promise<R> => runNested(scope, tx, atLevel);
   // A runner, another library on the same pool, other plugins and a unit of work each need a transaction object of their own.
   const hasUnitOfWork = adapterOf(client).flush !== undefined;
@@ -228,9 +240,10 @@ export async function runOutermost<R>(
   const { pipeline, level } = attempt ?? {};
   const beginOptions = { ...options, fresh: attempt !== undefined };
   const client = isRunner(db) ? db.tx : db;
-  guardClient(client);
+  const { join = true } = options;
+  guardClient(client, join);
   if (hasOneConnection(client)) await awaitEndOfLeft(rootOf(client));
-  const scope = new Scope(rootOf(client));
+  const scope = new Scope(rootOf(client), join);
   scope.level = level;
   scope.pipeline = pipeline;
   const standby = new StandbyWait();
