@@ -8,6 +8,7 @@ import { pipeline } from 'node:stream/promises';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { drizzle } from 'drizzle-orm/node-postgres';
+import { withReplicas } from 'drizzle-orm/pg-core';
 import { Client, Pool, type PoolClient } from 'pg';
 import QueryStream from 'pg-query-stream';
 import { openBus } from 'trilha';
@@ -409,6 +410,23 @@ describe('joining on PostgreSQL', () => {
     const inbox = new Inbox(own, { schema: 'shop', consumer: key, isolationLevel: 'repeatable read' });
     await inbox.process({ message_id: key, body: '' }, copy);
     assert.deepEqual(await stored(key), [5, 0]);
+  });
+
+  test('a client with read replicas is refused, unless joining is off', async (t) => {
+    const [primary, replica] = [drizzle(quietPool(url)), drizzle(quietPool(url))];
+    const prisma = await LIBRARIES.prisma(url);
+    t.after(() => Promise.all([primary.$client.end(), replica.$client.end(), prisma.close()]));
+    // The members that Prisma's extension adds.
+    const extended = (prisma.db as PrismaClient).$extends({ client: { $primary: ignore, $replica: ignore } });
+    for (const db of [withReplicas(primary, [replica]), extended] as object[]) {
+      const key = randomUUID();
+      await assert.rejects(
+        transaction(db, () => assert.fail('it ran')),
+        /pass its primary.*join: false/,
+      );
+      await transaction(db, (tx) => outbox.enqueue(tx, message(key)), { join: false });
+      assert.deepEqual(await stored(key), [0, 1]);
+    }
   });
 
   test("a repository's pessimistic lock joins, and is refused outside a transaction", async (t) => {

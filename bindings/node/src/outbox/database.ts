@@ -11,6 +11,7 @@ import { transactionStatusOf } from './pg-lease.js';
 import { type Prisma8, prisma8Queries } from './prisma8.js';
 import { isSequelize, sequelizeAdapter } from './sequelize.js';
 import { markOwn } from './sql-text.js';
+import { WITHOUT_JOINING } from './wrap-method.js';
 
 /** Runs the application's ambient transactions. The TransactionHost of nestjs-cls is one. */
 export interface TransactionRunner<Tx extends object = object> {
@@ -147,6 +148,8 @@ export interface Shapes {
   _extensions?: PrismaExtensions;
   _appliedParent?: Shapes;
   $client?: Shapes;
+  /** Of Prisma's readReplicas() and Drizzle's withReplicas(). */
+  $primary?: unknown;
   slaves?: object[];
   master?: object;
   orm?: unknown;
@@ -524,6 +527,10 @@ export function checkBegin(
   { isolationLevel, timeoutMs, maxWaitMs, join = true }: TransactionOptions,
 ): void {
   if (typeof join !== 'boolean') throw invalidArgument('join must be true or false');
+  if (join && ((isRunner(database) ? database.tx : database) as Shapes | undefined)?.$primary !== undefined)
+    throw invalidArgument(
+      `this client's reads go to a replica, outside the transaction: pass its primary, and use only that in a transaction; ${WITHOUT_JOINING}`,
+    );
   if (isolationLevel !== undefined && !Object.hasOwn(PRISMA_LEVELS, isolationLevel)) {
     throw invalidArgument(`isolationLevel must be one of: ${Object.keys(PRISMA_LEVELS).join(', ')}`);
   }

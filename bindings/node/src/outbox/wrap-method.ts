@@ -1,5 +1,8 @@
 // Replaces a method of a library's object, where the library has no hook.
 
+/** @internal The way on for a client that cannot join. */
+export const WITHOUT_JOINING = 'or set join: false, and then use tx for every read, write and enqueue';
+
 type Method = (this: object, ...values: unknown[]) => unknown;
 
 /** @internal `call` runs the original, with the same arguments unless it is given others. */
