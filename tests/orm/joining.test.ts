@@ -412,6 +412,39 @@ describe('joining on PostgreSQL', () => {
     assert.deepEqual(await stored(key), [5, 0]);
   });
 
+  const RENAMED: [library: string, member: string, ownerOf: (db: object) => object][] = [
+    ['prisma', 'dataloader', (db) => Reflect.get(db, '_requestHandler')],
+    ['knex', 'context', (db) => db],
+  ];
+  for (const [name, member, ownerOf] of RENAMED)
+    test(`a client of ${name} without its ${member} is refused each time, unless joining is off`, async (t) => {
+      const { db, close, insert } = await LIBRARIES[name](url);
+      t.after(close);
+      const [owner, key] = [ownerOf(db), randomUUID()];
+      const real: unknown = Reflect.get(owner, member);
+      // As after a rename, only the library finds it.
+      const get = (): unknown => (new Error().stack?.split('\n')[2].includes('/trilha/') ? undefined : real);
+      Object.defineProperty(owner, member, { get });
+      for (let i = 0; i < 2; i++)
+        await assert.rejects(
+          transaction(db, () => assert.fail('it ran')),
+          /this client lacks .*join: false/,
+        );
+      await transaction(db, (tx) => insert(tx, key).then(() => outbox.enqueue(tx, message(key))), { join: false });
+      assert.deepEqual(await stored(key), [1, 1]);
+    });
+
+  for (const member of ['_engine', '_transactionWithCallback'])
+    test(`a client of prisma without its ${member} is refused`, async (t) => {
+      const { db, close } = await LIBRARIES.prisma(url);
+      t.after(close);
+      const renamed = new Proxy({}, { get: (_, name) => (name === member ? undefined : Reflect.get(db, name)) });
+      await assert.rejects(
+        transaction(renamed, () => assert.fail('it ran')),
+        /this client lacks .*join: false/,
+      );
+    });
+
   test('a client with read replicas is refused, unless joining is off', async (t) => {
     const [primary, replica] = [drizzle(quietPool(url)), drizzle(quietPool(url))];
     const prisma = await LIBRARIES.prisma(url);

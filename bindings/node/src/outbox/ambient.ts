@@ -5,7 +5,7 @@ import { withHooksAtEnd } from './commit-hooks.js';
 import { type Shapes, dataSourceOf, fullAdapterOf, isRunner, isTransaction } from './database.js';
 import { realConnection } from './pg-lease.js';
 import { frameOn, leaveTransactions } from './scope.js';
-import { wrapMethod } from './wrap-method.js';
+import { wrapIfPresent } from './wrap-method.js';
 
 /** The propagation modes of both libraries that ask for a commit of their own. */
 const SEPARATE_MODES: unknown[] = ['REQUIRES_NEW', 'NOT_SUPPORTED'];
@@ -49,10 +49,10 @@ export function noteAmbientSource(value: unknown): void {
 /** A method that asks its library for a separate commit leaves Trilha's transaction too. */
 function keepSeparateModes(source: Source): void {
   const leave = (call: () => unknown): unknown => leaveTransactions(call, rootOf(clientOf(source)));
-  wrapMethod(source, 'withTransaction', (call, [mode]) => (SEPARATE_MODES.includes(mode) ? leave(call) : call()));
-  wrapMethod(source, 'withoutTransaction', (call) => (isActive(source) ? leave(call) : call()));
+  wrapIfPresent(source, 'withTransaction', (call, [mode]) => (SEPARATE_MODES.includes(mode) ? leave(call) : call()));
+  wrapIfPresent(source, 'withoutTransaction', (call) => (isActive(source) ? leave(call) : call()));
   if (!('createQueryRunner' in source)) return;
-  wrapMethod(source, 'transaction', (call, values) => {
+  wrapIfPresent(source, 'transaction', (call, values) => {
     const frame = frameOn(rootOf(clientOf(source)));
     // This name is in the callback that typeorm-transactional passes.
     if (frame === undefined || !String(values.at(-1)).includes('setEntityManagerByDataSourceName')) return call();

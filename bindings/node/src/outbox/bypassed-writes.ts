@@ -4,7 +4,7 @@ import { TrilhaError } from '../foundation/errors.js';
 import { type Shapes, libraryOf } from './database.js';
 import { type Scope, endedError, findFrame, frameOn } from './scope.js';
 import { codeOf } from './sql-text.js';
-import { wrapMethod } from './wrap-method.js';
+import { wrapIfPresent } from './wrap-method.js';
 
 const WRITE =
   /^[\s(]*(?:insert|replace|update|delete|merge|truncate)\b|^[\s(]*with\b[^]*\(\s*(?:insert|update|delete)\b|^[\s(]*with\b[^]*\)\s*(?:insert|update|delete|merge)\b/;
@@ -35,11 +35,11 @@ function observePrisma8(runtime: { middleware?: unknown }): void {
 }
 
 function observeDrizzle(session: object): void {
-  wrapMethod(session, 'prepareQuery', (call, [query]) => {
+  wrapIfPresent(session, 'prepareQuery', (call, [query]) => {
     checkStatement(session, (query as { sql?: unknown } | undefined)?.sql);
     return call();
   });
-  wrapMethod(session, 'transaction', (call) => {
+  wrapIfPresent(session, 'transaction', (call) => {
     refuseInWork(session, 'a second transaction');
     return call();
   });
@@ -53,8 +53,8 @@ export function refuseLateStatements(scope: Scope, db: Shapes, tx: Shapes): void
     if (inWork && scope.state !== 'open') throw endedError();
     return call();
   };
-  wrapMethod(tx.session as object, 'prepareQuery', refuse);
-  wrapMethod(tx, 'transaction', refuse);
+  wrapIfPresent(tx.session as object, 'prepareQuery', refuse);
+  wrapIfPresent(tx, 'transaction', refuse);
 }
 
 /** @internal Call it once `tx` has begun, if the client `db` has not joined it. */

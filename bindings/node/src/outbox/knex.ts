@@ -8,7 +8,7 @@ import type { PgPool } from './pg-join.js';
 import type { PgConnection } from './pg-lease.js';
 import type { Scope } from './scope.js';
 import { type Route, type SqliteDriver, borrowSqlite, releaseOf } from './sqlite-lease.js';
-import { isFirstVisit, wrapMethod } from './wrap-method.js';
+import { hookOnce, wrapMethod, wrapToJoin } from './wrap-method.js';
 
 interface Tarn {
   max?: number;
@@ -59,11 +59,12 @@ function keepMessage(error: unknown): never {
 /** A transaction has a client of its own, so the class is wrapped. */
 function hookStatements(client: Client): void {
   const clients = Object.getPrototypeOf(client) as object;
-  if (!isFirstVisit(clients)) return;
-  wrapMethod(clients, '_query', (call, values) => {
-    const [{ [ROUTE]: route }, statement] = values as [{ [ROUTE]?: Route }, { sql: string }];
-    const send = (own: object): Promise<unknown> => call([own, statement]) as Promise<unknown>;
-    return (route ? route(statement.sql, send) : (call() as Promise<unknown>)).catch(keepMessage);
+  hookOnce(clients, () => {
+    wrapMethod(clients, '_query', (call, values) => {
+      const [{ [ROUTE]: route }, statement] = values as [{ [ROUTE]?: Route }, { sql: string }];
+      const send = (own: object): Promise<unknown> => call([own, statement]) as Promise<unknown>;
+      return (route ? route(statement.sql, send) : (call() as Promise<unknown>)).catch(keepMessage);
+    });
   });
 }
 
@@ -129,10 +130,12 @@ function guard(db: Knex): void {
 
 function join(db: Knex, { joins }: Scope): void {
   guard(db);
-  if (!joins || db.isTransaction || !isFirstVisit(db.context)) return;
-  wrapMethod(db.context, 'transaction', (call, [work]) =>
-    typeof work === 'function' ? aroundOwnTransaction(db.client.logger, () => call()) : call(),
-  );
+  if (!joins || db.isTransaction) return;
+  hookOnce(db.context, () => {
+    wrapToJoin(db.context, 'transaction', (call, [work]) =>
+      typeof work === 'function' ? aroundOwnTransaction(db.client.logger, () => call()) : call(),
+    );
+  });
 }
 
 async function withConnection<R>({ client }: Knex, use: (connection: object) => Promise<R>): Promise<R> {

@@ -9,7 +9,7 @@ import { type PgPool, lend } from './pg-join.js';
 import { type PgConnection, replaceQuery } from './pg-lease.js';
 import { currentContext, outsideTransactions } from './scope.js';
 import { type SqliteDriver, borrowSqlite, releaseOf } from './sqlite-lease.js';
-import { isFirstVisit, observeCalls, wrapMethod } from './wrap-method.js';
+import { hookOnce, observeCalls, wrapIfPresent, wrapMethod } from './wrap-method.js';
 
 interface Result {
   rows: Row[];
@@ -274,10 +274,11 @@ function guard(db: Kysely): void {
   partsOf(db);
   let base: object = db;
   while (!Object.hasOwn(base, 'getExecutor')) base = Object.getPrototypeOf(base) as object;
-  if (!isFirstVisit(base)) return;
-  wrapMethod(base, 'transaction', (call, _values, self) => {
-    const root = rootOf(self as Kysely);
-    return clients.has(root) ? withContext(call() as Builder, root) : call();
+  hookOnce(base, () => {
+    wrapMethod(base, 'transaction', (call, _values, self) => {
+      const root = rootOf(self as Kysely);
+      return clients.has(root) ? withContext(call() as Builder, root) : call();
+    });
   });
 }
 
@@ -293,13 +294,15 @@ function identityOf(tx: Kysely): object {
 
 function followCopies(tx: Kysely): void {
   const transactions = Object.getPrototypeOf(tx) as object;
-  if (tx.isCommitted !== undefined || !isFirstVisit(transactions)) return;
-  for (const name of COPYING_METHODS)
-    wrapMethod(transactions, name, (call, _values, self) => {
-      const copy = call() as object;
-      keys.set(copy, keys.get(self) ?? self);
-      return copy;
-    });
+  if (tx.isCommitted !== undefined) return;
+  hookOnce(transactions, () => {
+    for (const name of COPYING_METHODS)
+      wrapIfPresent(transactions, name, (call, _values, self) => {
+        const copy = call() as object;
+        keys.set(copy, keys.get(self) ?? self);
+        return copy;
+      });
+  });
 }
 
 /** Asks only once, since a transaction gives its connection to one caller at a time, and holds it during its commit. */

@@ -2,7 +2,7 @@
 // the entities that a piece of work has changed, and keeps them out of other transactions.
 import { isDeepStrictEqual } from 'node:util';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
-import { isFirstVisit } from './wrap-method.js';
+import { hookOnce } from './wrap-method.js';
 
 type Data = Record<string, unknown>;
 
@@ -63,11 +63,12 @@ function entitiesOf(em: Entities): Set<Entity> {
 /** @internal A flush leaves no trace in an entity. `em` must have its own event manager, which its forks inherit. */
 export function countFlushes(em: Entities): void {
   const events = em.getEventManager();
-  if (!isFirstVisit(events)) return;
-  events.registerSubscriber({
-    onFlush({ uow }) {
-      for (const { entity } of uow.getChangeSets()) flushCounts.set(entity, (flushCounts.get(entity) ?? 0) + 1);
-    },
+  hookOnce(events, () => {
+    events.registerSubscriber({
+      onFlush({ uow }) {
+        for (const { entity } of uow.getChangeSets()) flushCounts.set(entity, (flushCounts.get(entity) ?? 0) + 1);
+      },
+    });
   });
 }
 

@@ -22,7 +22,7 @@ import {
 import { inSavepoint } from './nested.js';
 import { joinPool } from './pg-join.js';
 import { type Scope, currentContext, frameOn, leaveTransactions } from './scope.js';
-import { isFirstVisit, observeCalls, wrapMethod } from './wrap-method.js';
+import { hookOnce, observeCalls, wrapMethod } from './wrap-method.js';
 
 interface Connection {
   getKnex?(): object;
@@ -188,18 +188,20 @@ function nestByHand(managers: object): void {
 /** In a transaction, @CreateRequestContext() and @EnsureRequestContext() make the global EntityManager stand for a fork. */
 function flushRequestContexts(follower: Manager): void {
   const [contexts] = observeCalls(AsyncLocalStorage.prototype, 'getStore', () => follower.getContext(false));
-  if (!isFirstVisit(contexts?.self)) return;
-  wrapMethod(contexts.self, 'run', (call, values) => {
-    const [context, next] = values as [{ em?: Manager } | undefined, () => unknown];
-    const em = context?.em;
-    // The fork of a transaction does not follow the context.
-    if (em === undefined || scopeAround(em) === undefined || em.getContext(false) === em) return call();
-    const flushing = (): unknown => {
-      const result = next();
-      const flushed = async (value: unknown): Promise<unknown> => (scopeAround(em) && (await em.flush()), value);
-      return result instanceof Promise ? result.then(flushed) : result;
-    };
-    return call([context, flushing]);
+  if (contexts === undefined) return;
+  hookOnce(contexts.self, () => {
+    wrapMethod(contexts.self, 'run', (call, values) => {
+      const [context, next] = values as [{ em?: Manager } | undefined, () => unknown];
+      const em = context?.em;
+      // The fork of a transaction does not follow the context.
+      if (em === undefined || scopeAround(em) === undefined || em.getContext(false) === em) return call();
+      const flushing = (): unknown => {
+        const result = next();
+        const flushed = async (value: unknown): Promise<unknown> => (scopeAround(em) && (await em.flush()), value);
+        return result instanceof Promise ? result.then(flushed) : result;
+      };
+      return call([context, flushing]);
+    });
   });
 }
 
@@ -218,18 +220,19 @@ function guard(db: Db): void {
   lowerAdapter(db).guard?.(lowerClient(db));
   let managers: object = managerOf(db);
   while (!Object.hasOwn(managers, 'getContext')) managers = Object.getPrototypeOf(managers) as object;
-  if (!isFirstVisit(managers)) return;
-  flushRequestContexts(newFollower(managerOf(db)));
-  nestByHand(managers);
-  wrapMethod(managers, 'getContext', (call, _values, em) => contextOf(em as Manager, call as () => Manager));
-  wrapMethod(
-    managers,
-    'flush',
-    async (call, _values, em) => (refuseStale((em as Manager).getContext(false)), await call()),
-  );
-  wrapMethod(managers, 'transactional', (call, [work, options = {}], em) =>
-    aroundTransactional(em as Manager, work as Work, options as Options, call),
-  );
+  hookOnce(managers, () => {
+    flushRequestContexts(newFollower(managerOf(db)));
+    nestByHand(managers);
+    wrapMethod(managers, 'getContext', (call, _values, em) => contextOf(em as Manager, call as () => Manager));
+    wrapMethod(
+      managers,
+      'flush',
+      async (call, _values, em) => (refuseStale((em as Manager).getContext(false)), await call()),
+    );
+    wrapMethod(managers, 'transactional', (call, [work, options = {}], em) =>
+      aroundTransactional(em as Manager, work as Work, options as Options, call),
+    );
+  });
 }
 
 const newFollower = (em: Manager): Manager => em.fork({ useContext: true, disableContextResolution: true });

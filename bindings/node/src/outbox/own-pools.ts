@@ -4,6 +4,7 @@ import { guardConnection } from './pg-guard.js';
 import { type PgPool, lend } from './pg-join.js';
 import type { PgConnection } from './pg-lease.js';
 import { currentContext } from './scope.js';
+import { hookOnce } from './wrap-method.js';
 
 /** @internal A connection or lease. Without `release`, it goes back in the library's usual way. */
 export interface Borrowed {
@@ -18,8 +19,8 @@ export function handleOf(pool: object, max: number | undefined, hook: (handle: P
   if (handle === undefined) {
     // Sequelize keeps its transaction's id in `uuid`, and releases a connection only while it has one.
     handles.set(pool, (handle = { options: { max }, leaseMembers: { uuid: undefined } }));
-    hook(handle);
   }
+  hookOnce(pool, () => hook(handle));
   return handle;
 }
 

@@ -15,7 +15,7 @@ import {
 import { inSavepoint } from './nested.js';
 import { frameOn } from './scope.js';
 import { nest } from './shared-runner.js';
-import { isFirstVisit, wrapMethod } from './wrap-method.js';
+import { hookOnce, missingMember, wrapToJoin } from './wrap-method.js';
 
 /** @internal Runs a transaction() that is nested in none. */
 export type RunOutermost = (runner: TransactionRunner, work: Work) => Promise<unknown>;
@@ -52,7 +52,7 @@ export function aroundOwnTransaction(root: object, begin: () => unknown): unknow
 
 /** TypeORM refuses a repository's pessimistic lock, since its new query runner knows of no transaction. */
 function allowJoinedLocks(builders: object): void {
-  wrapMethod(builders, 'executeEntitiesAndRawResults', (call, values, builder: Shapes) => {
+  wrapToJoin(builders, 'executeEntitiesAndRawResults', (call, values, builder: Shapes) => {
     const [runner] = values as [Shapes];
     if (builder.queryRunner || runner.isTransactionActive) return call();
     const frame = frameOn(dataSourceOf(builder)?.driver);
@@ -69,25 +69,29 @@ function allowJoinedLocks(builders: object): void {
 
 function wrapTypeOrm(source: Shapes & { createEntityManager?(): object }): void {
   // typeorm-transactional hides the DataSource's own manager.
-  const managers = Object.getPrototypeOf(source.createEntityManager?.() ?? Object.prototype) as object | null;
-  if (!isFirstVisit(managers)) return;
-  allowJoinedLocks(Object.getPrototypeOf((source.createQueryBuilder as () => object)()) as object);
-  wrapMethod(managers, 'transaction', (call, values, manager: Shapes) => {
-    if (manager.queryRunner) return manager.queryRunner.isTransactionActive ? nest(manager.queryRunner, call) : call();
-    const work = values.find((each) => typeof each === 'function') as Work | undefined;
-    const begin: Begin = (other) => call(values.map((each) => (each === work ? other : each)));
-    return around(dataSourceOf(manager)?.driver as object, manager, work, begin);
+  const managers = Object.getPrototypeOf(source.createEntityManager?.() ?? {}) as object;
+  if (managers === Object.prototype) throw missingMember('createEntityManager()', true);
+  hookOnce(managers, () => {
+    allowJoinedLocks(Object.getPrototypeOf((source.createQueryBuilder as () => object)()) as object);
+    wrapToJoin(managers, 'transaction', (call, values, manager: Shapes) => {
+      if (manager.queryRunner)
+        return manager.queryRunner.isTransactionActive ? nest(manager.queryRunner, call) : call();
+      const work = values.find((each) => typeof each === 'function') as Work | undefined;
+      const begin: Begin = (other) => call(values.map((each) => (each === work ? other : each)));
+      return around(dataSourceOf(manager)?.driver as object, manager, work, begin);
+    });
   });
 }
 
 function wrapPrisma(db: object): void {
   let clients = db as object | null;
   while (clients && !Object.hasOwn(clients, '_transactionWithCallback')) clients = Object.getPrototypeOf(clients);
-  if (!isFirstVisit(clients)) return;
-  wrapMethod(clients, '_transactionWithCallback', (call, [given], client: Shapes) => {
-    if (client.$connect === undefined) return call();
-    const begin: Begin = (callback) => call([{ ...(given as object), callback }]);
-    return around(client._engine as object, client, (given as { callback: Work }).callback, begin);
+  hookOnce(clients, () => {
+    wrapToJoin(clients, '_transactionWithCallback', (call, [given], client: Shapes) => {
+      if (client.$connect === undefined) return call();
+      const begin: Begin = (callback) => call([{ ...(given as object), callback }]);
+      return around(client._engine as object, client, (given as { callback: Work }).callback, begin);
+    });
   });
 }
 
@@ -95,12 +99,15 @@ function wrapPrisma(db: object): void {
 export function wrapOwnTransactions(db: Shapes, run: RunOutermost): void {
   const [library, source] = [libraryOf(db), dataSourceOf(db)];
   const root = source?.driver ?? db._engine;
-  if (isFirstVisit(root)) {
-    if (sharesConnection(db)) serialisers.set(root, run);
-    if (source !== undefined) wrapTypeOrm(source);
-    else wrapPrisma(db);
-  }
+  if (root !== undefined)
+    hookOnce(root, () => {
+      if (sharesConnection(db)) serialisers.set(root, run);
+      if (source !== undefined) wrapTypeOrm(source);
+      else wrapPrisma(db);
+    });
   const owner = library === 'prisma 8' ? db : library === 'drizzle' ? db.session : undefined;
-  if (owner === undefined || isTransaction(db) || !isFirstVisit(owner)) return;
-  wrapMethod(owner, 'transaction', (call, [work]) => around(rootOf(db) as object, db, work as Work, () => call()));
+  if (owner === undefined || isTransaction(db)) return;
+  hookOnce(owner, () =>
+    wrapToJoin(owner, 'transaction', (call, [work]) => around(rootOf(db) as object, db, work as Work, () => call())),
+  );
 }

@@ -7,7 +7,7 @@ import { type Borrower, SharedSession } from './pg-session.js';
 import { PgTransaction } from './pg-transaction.js';
 import { awaitEndOfLeft, unlessDeadlocked } from './pool-deadlock.js';
 import { type Scope, currentContext, endedError, frameOn, outsideTransactions, scopeLeftOn } from './scope.js';
-import { wrapMethod } from './wrap-method.js';
+import { hookOnce, wrapMethod } from './wrap-method.js';
 
 type Connected = (error: unknown, connection?: PgConnection, release?: unknown) => void;
 
@@ -22,7 +22,6 @@ export interface PgPool {
 const ignore = (): void => undefined;
 const transactions = new WeakMap<Scope, PgTransaction>();
 const sessions = new WeakMap<PgTransaction, SharedSession>();
-const hooked = new WeakSet<object>();
 
 function ownerLease(scope: Scope, pool: PgPool, connection: PgConnection): PgConnection {
   guardConnection(connection, true);
@@ -122,18 +121,19 @@ export async function lend(pool: PgPool, connectReally: () => unknown): Promise<
 /** @internal The first connection that `method` gives inside `scope` is the transaction's, and later callers share it. */
 export function joinPool(scope: Scope, pool: PgPool, method = 'connect'): void {
   scope.owners.add(pool);
-  if (hooked.has(pool)) return;
-  hooked.add(pool);
-  wrapMethod(pool, method, (call, values) => {
-    if (currentContext() === undefined) return call();
-    const [callback] = values as [Connected?];
-    const lent = lend(pool, () => call([]));
-    if (callback === undefined) return lent;
-    lent.then(
-      (connection) => process.nextTick(callback, undefined, connection, connection.release),
-      (error) => process.nextTick(callback, error, undefined, ignore),
-    );
-    return undefined;
+  if (pool.leaseMembers !== undefined) return; // it stands for a library's own pool, whose adapter calls lend()
+  hookOnce(pool, () => {
+    wrapMethod(pool, method, (call, values) => {
+      if (currentContext() === undefined) return call();
+      const [callback] = values as [Connected?];
+      const lent = lend(pool, () => call([]));
+      if (callback === undefined) return lent;
+      lent.then(
+        (connection) => process.nextTick(callback, undefined, connection, connection.release),
+        (error) => process.nextTick(callback, error, undefined, ignore),
+      );
+      return undefined;
+    });
   });
 }
 

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import type { PrismaEngine, Row } from './database.js';
 import { type Scope, frameOn } from './scope.js';
 import { type Call, type GuestConnection, SharedTransaction } from './shared-transaction.js';
-import { wrapMethod } from './wrap-method.js';
+import { missingMember, wrapMethod } from './wrap-method.js';
 
 interface Query {
   action: string;
@@ -141,6 +141,7 @@ export function hookEngine(engine: PrismaEngine): boolean {
   const request = Reflect.get(engine, 'request') as Request | undefined;
   if (engines.has(engine) || typeof request !== 'function') return engines.has(engine);
   const hooks: Hooks = { request: request.bind(engine), routes: new Map(), transactions: new WeakMap() };
+  for (const name of ['requestBatch', 'transaction']) if (typeof Reflect.get(engine, name) !== 'function') return false;
   engines.set(engine, hooks);
   hookRequests(engine, hooks);
   hookTransactions(engine, hooks);
@@ -154,7 +155,10 @@ export function joinEngine(
   dialect: 'postgres' | 'sqlite',
   takesSeveral: boolean,
 ): void {
-  if (!hookEngine(engine)) return;
+  if (!hookEngine(engine)) {
+    if (scope.joins) throw missingMember("its engine's request() or requestBatch()", true);
+    return;
+  }
   const hooks = engines.get(engine) as Hooks;
   const itx: Itx = { id };
   const transaction = new SharedTransaction<EngineCall>(scope, {

@@ -1,8 +1,9 @@
 // Makes a PrismaClient join the transaction around its caller. Prisma has no hook for that, so private methods are wrapped.
-import type { Shapes } from './database.js';
+import { type Shapes, dialectOf } from './database.js';
 import { type PrismaFactory, adapterClassWith } from './pg-guard.js';
 import { type PgPool, joinPool } from './pg-join.js';
 import { type Scope, currentContext, findFrame } from './scope.js';
+import { hookOnce, missingMember } from './wrap-method.js';
 
 interface Loader {
   options: object;
@@ -43,13 +44,13 @@ async function revealPools(factory: PrismaFactory): Promise<void> {
 /** @internal Call it before any query of the client joins. */
 export function keepContexts(db: Shapes): void {
   const loader = (db._requestHandler as { dataloader?: Loader } | undefined)?.dataloader;
-  if (loader === undefined || hooked.has(loader)) return;
-  hooked.add(loader);
-  separateBatches(loader);
+  if (typeof loader?.request !== 'function') throw missingMember('dataloader', true);
+  hookOnce(loader, () => separateBatches(loader));
 }
 
 /** @internal Prisma 6's Rust engine calls its adapter outside the caller's context. */
 export async function joinPrismaPool(scope: Scope, db: Shapes): Promise<void> {
+  if (scope.joins && db._engine === undefined && dialectOf(db) === 'postgres') throw missingMember('_engine', true);
   const factory = db._engineConfig?.adapter as PrismaFactory | undefined;
   if (factory?.adapterName !== '@prisma/adapter-pg' || db._engine?.name !== 'ClientEngine') return;
   if (!revealing.has(factory)) revealing.set(factory, revealPools(factory));

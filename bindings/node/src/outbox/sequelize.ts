@@ -8,7 +8,7 @@ import type { PgConnection } from './pg-lease.js';
 import { frameOn } from './scope.js';
 import { type Route, type SqliteDriver, borrowSqlite, releaseOf } from './sqlite-lease.js';
 import { afterCommit, scopeWatches } from './watch.js';
-import { isFirstVisit, wrapMethod } from './wrap-method.js';
+import { hookOnce, wrapMethod } from './wrap-method.js';
 
 interface Pool {
   release(connection: object): unknown;
@@ -162,13 +162,14 @@ function deferCommitHooks(transactions: object): void {
 function guard(db: Db): void {
   const client = clientOf(db);
   ownPool(client);
-  if (!isFirstVisit(client)) return;
-  const transactions = client.constructor.Transaction.prototype;
-  if (isFirstVisit(transactions)) deferCommitHooks(transactions);
-  if (onSqlite(client)) hookSqlite(client, client.connectionManager);
-  wrapMethod(client, 'transaction', (call, values) => {
-    const isOwn = typeof values.at(-1) === 'function' && !(values[0] as { transaction?: object })?.transaction;
-    return isOwn ? aroundOwnTransaction(client, () => call()) : call();
+  hookOnce(client, () => {
+    const transactions = client.constructor.Transaction.prototype;
+    hookOnce(transactions, () => deferCommitHooks(transactions));
+    if (onSqlite(client)) hookSqlite(client, client.connectionManager);
+    wrapMethod(client, 'transaction', (call, values) => {
+      const isOwn = typeof values.at(-1) === 'function' && !(values[0] as { transaction?: object })?.transaction;
+      return isOwn ? aroundOwnTransaction(client, () => call()) : call();
+    });
   });
 }
 

@@ -14,14 +14,14 @@ import { type Scope, currentContext, endedError, findFrame, frameOn, scopeLeftOn
 import { isOwn } from './sql-text.js';
 import { joinLibsql, runnerFor } from './sqlite-join.js';
 import { LOCK_WAIT_MS, busyError, queued } from './sqlite-queue.js';
-import { type Around, wrapMethod } from './wrap-method.js';
+import { type Around, wrapIfPresent } from './wrap-method.js';
 
 const POLL_MS = 2;
 
 type Method = (this: object, ...values: unknown[]) => unknown;
 
 function wrap(owner: object, name: string, around: Around): void {
-  if (wrapMethod(owner, name, around)) return;
+  if (wrapIfPresent(owner, name, around)) return;
   throw invalidArgument(
     `this SQLite client lacks ${name}(), so other requests' writes could join a transaction() and be lost in its rollback: pass the client of a supported version, without a wrapper`,
   );

@@ -1,4 +1,5 @@
-// Replaces a method of a library's object, where the library has no hook.
+// Replaces a method of a library's object, where the library has no hook. A release can rename any of them.
+import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
 
 /** @internal The way on for a client that cannot join. */
 export const WITHOUT_JOINING = 'or set join: false, and then use tx for every read, write and enqueue';
@@ -8,8 +9,25 @@ type Method = (this: object, ...values: unknown[]) => unknown;
 /** @internal `call` runs the original, with the same arguments unless it is given others. */
 export type Around = (call: (values?: unknown[]) => unknown, values: unknown[], self: object) => unknown;
 
+/** @internal `onlyToJoin`: a transaction can do without it. */
+export function missingMember(name: string, onlyToJoin = false): TrilhaError {
+  return invalidArgument(
+    `this client lacks ${name}, so a write could outlive its transaction's rollback: pass the client of a supported version, without a wrapper${onlyToJoin ? `; ${WITHOUT_JOINING}` : ''}`,
+  );
+}
+
+/** @internal Refuses a client that has no such method. */
+export function wrapMethod(owner: object | null | undefined, name: string, around: Around): void {
+  if (!owner || !wrapIfPresent(owner, name, around)) throw missingMember(`${name}()`);
+}
+
+/** @internal The same for a method that only joining needs. */
+export function wrapToJoin(owner: object | null | undefined, name: string, around: Around): void {
+  if (!owner || !wrapIfPresent(owner, name, around)) throw missingMember(`${name}()`, true);
+}
+
 /** @internal Returns false if there is no such method. An inherited one is looked up at each call, since a tracer may replace it. */
-export function wrapMethod(owner: object, name: string, around: Around): boolean {
+export function wrapIfPresent(owner: object, name: string, around: Around): boolean {
   const methods = owner as Record<string, Method>;
   if (typeof methods[name] !== 'function') return false;
   const own = Object.hasOwn(owner, name) ? methods[name] : undefined;
@@ -42,9 +60,19 @@ export function observeCalls(
   return calls;
 }
 
-const visited = new WeakSet<object>();
+/** With the error of a hook that has failed. */
+const hooked = new WeakMap<object, unknown>();
 
-/** @internal True once for each object, so that its methods are wrapped once. */
-export function isFirstVisit(value: object | null | undefined): value is object {
-  return Object(value) === value && !visited.has(value as object) && Boolean(visited.add(value as object));
+/** @internal Calls `hook` once for each owner, and throws its error each time. Without an owner, it lets `hook` refuse. */
+export function hookOnce(owner: object | null | undefined, hook: () => void): void {
+  if (!owner) return hook();
+  if (hooked.get(owner) !== undefined) throw hooked.get(owner);
+  if (hooked.has(owner)) return;
+  hooked.set(owner, undefined);
+  try {
+    hook();
+  } catch (error) {
+    hooked.set(owner, error);
+    throw error;
+  }
 }
