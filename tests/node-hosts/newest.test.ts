@@ -24,7 +24,6 @@ async function worksInOwnTransaction(shop: Shop, run: (work: (tx: object) => Pro
     { code: 'NO_ROUTE' },
   );
   await shop.has('own', 0, 1);
-  assert.ok(shop.logged.includes('outbox.failure_unwatched'));
 }
 
 test('Prisma 8 enqueues, receives and moves a cursor', async (t) => {
@@ -33,6 +32,10 @@ test('Prisma 8 enqueues, receives and moves a cursor', async (t) => {
   shop.atEnd(() => db.close());
   await keepsWorkTogether(shop, db, insert);
   await worksInOwnTransaction(shop, (work) => db.transaction(work));
+  await assert.rejects(
+    db.transaction((tx) => transaction({ tx, withTransaction: ignore }, () => assert.fail('it ran'))),
+    /begin the outermost transaction with transaction\(\)/,
+  );
   for (const outside of [db, await transaction(db, (tx) => tx)])
     await assert.rejects(shop.outbox.enqueue(outside, message('k')), { code: 'NOT_IN_TRANSACTION' });
   await transaction(db, async (tx) => {

@@ -7,6 +7,7 @@ import { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { PrismaPg } from '@prisma/adapter-pg';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { withReplicas } from 'drizzle-orm/pg-core';
 import { Client, Pool, type PoolClient } from 'pg';
@@ -14,7 +15,7 @@ import QueryStream from 'pg-query-stream';
 import { openBus } from 'trilha';
 import { Inbox, Outbox, allowSeparateCommit, sqlStateOf, transaction } from 'trilha/outbox';
 import { DataSource, EntitySchema, type QueryRunner } from 'typeorm';
-import type { PrismaClient } from '../generated/client.js';
+import { PrismaClient } from '../generated/client.js';
 import { type Site, failure, gate, ignore, message, testJoining, undo } from './joining.js';
 import { LIBRARIES, type Library, knowsOwn, quietPool } from './libraries.js';
 
@@ -444,6 +445,22 @@ describe('joining on PostgreSQL', () => {
         /this client lacks .*join: false/,
       );
     });
+
+  test('a Prisma adapter whose query_timeout cannot be guarded is refused', async (t) => {
+    class Wrapped extends PrismaPg {
+      override connect(): ReturnType<PrismaPg['connect']> {
+        return this === adapter ? super.connect() : Promise.reject(new Error('it is bound to its instance'));
+      }
+    }
+    const adapter: PrismaPg = new Wrapped({ connectionString: url, query_timeout: 60_000 });
+    const db = new PrismaClient({ adapter });
+    t.after(() => db.$disconnect());
+    await assert.rejects(transaction(db, ignore), /set statement_timeout instead/);
+    await assert.rejects(
+      db.$transaction((tx) => outbox.enqueue(tx, message(randomUUID()))),
+      /set statement_timeout instead/,
+    );
+  });
 
   test('a client with read replicas is refused, unless joining is off', async (t) => {
     const [primary, replica] = [drizzle(quietPool(url)), drizzle(quietPool(url))];

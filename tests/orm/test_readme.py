@@ -222,19 +222,6 @@ def test_with_the_printed_settings_a_bundle_commits_no_transaction_that_timed_ou
         assert outcome == (1, ""), outcome
 
 
-def test_a_bundle_with_pg_inside_is_a_warning() -> None:
-    for build in (webpack_command(printed("target:", DEPLOY).replace("|pg", "")),
-                  f"{MODULES}/.bin/esbuild timeout.cjs --bundle --minify --platform=node --external:trilha --outfile=dist/timeout.cjs"):
-        stored, said = stored_after_a_timeout(build)
-        assert stored == 2 and "a bundler has inlined pg" in said, (stored, said)
-
-
-def test_a_large_program_that_only_names_an_error_of_pg_gets_no_warning() -> None:
-    build = """mkdir -p dist && { cat timeout.cjs; printf "exports.retried = ['Query read timeout'];%50000s" ''; } > dist/timeout.cjs"""
-    outcome = stored_after_a_timeout(build)
-    assert outcome == (1, ""), outcome
-
-
 def test_webpack_needs_no_optional_package_to_reach_the_advice_about_bundling() -> None:
     app = application(STEPS)
     assert not (app / "node_modules/jose").exists()

@@ -1,7 +1,6 @@
 // Faults in how the application uses Trilha that cannot be refused. They go to the log once, and stay in health().
 import type { Health } from '../bus.js';
 import type { HealthWarning } from './checks.js';
-import { warnProcess } from '../outbox/warnings.js';
 
 /** The message has no host name, path or data, because health endpoints are often public. */
 export interface HostFault {
@@ -9,15 +8,6 @@ export interface HostFault {
   level: 'warn' | 'error';
   name: string;
   message: string;
-}
-
-/** @internal */
-export const openBuses = new Set<{ report(fault: HostFault): void }>();
-
-/** @internal For transactions and inboxes, which have no bus. Without an open one, it is a process warning. */
-export function reportToAll(fault: HostFault): void {
-  if (openBuses.size === 0) warnProcess(fault.name, fault.message);
-  for (const bus of openBuses) bus.report(fault);
 }
 
 /** @internal */

@@ -1,6 +1,5 @@
 // Keeps a transaction that an ORM began from reporting a commit after one of Trilha's statements has failed.
 import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
-import type { HostFault } from '../health/host-faults.js';
 import { rootOf } from './ambient.js';
 import {
   type Connection,
@@ -14,19 +13,11 @@ import {
   sharesConnection,
 } from './database.js';
 import { wrapOwnTransactions } from './own-transactions.js';
-import { guardConnection, guardDrivers, guardPool } from './pg-guard.js';
+import { guardConnection, guardDrivers, guardPool, guardsRollbacks, unguardedTimeoutError } from './pg-guard.js';
 import { hookEngine } from './prisma-engine.js';
 import { frameOn } from './scope.js';
 import { runOutermost } from './transaction.js';
 import { checkBeforeCommit, enlist, newWatch, type Watch, watches } from './watch.js';
-
-/** @internal */
-export const COMMIT_UNGUARDED: HostFault = {
-  level: 'warn',
-  name: 'client.unprotected',
-  message:
-    "a transaction() failed inside this client's own transaction, whose commit Trilha cannot check. If you catch that error, half of the work can commit: let it roll back, or begin the outermost transaction with transaction()",
-};
 
 const CHECKED_LIBRARIES: (Library | undefined)[] = ['prisma', 'typeorm', 'knex', 'kysely', 'sequelize', 'mikro-orm'];
 const ignore = (): void => undefined;
@@ -118,6 +109,7 @@ export function guardCommit(tx: object, connection: Connection): boolean {
 
 /** @internal For an own transaction of Prisma or TypeORM that lacks what its guard needs. */
 export function refusalOfUnguarded(tx: object, { library, prisma }: Connection): TrilhaError | undefined {
+  if (library === 'prisma' && !guardsRollbacks(tx)) return unguardedTimeoutError();
   const lacksHook = library === 'prisma' ? !prisma : library === 'typeorm' && !dataSourceOf(tx)?.subscribers;
   if (!lacksHook) return undefined;
   return invalidArgument(

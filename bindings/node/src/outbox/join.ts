@@ -11,6 +11,7 @@ import {
   pgPoolOf,
   refuseUnlessOneConnection,
 } from './database.js';
+import { requireGuard } from './pg-guard.js';
 import { type PgPool, adoptConnection, joinPool, joinSingle } from './pg-join.js';
 import type { PgConnection } from './pg-lease.js';
 import { joinEngine } from './prisma-engine.js';
@@ -49,6 +50,7 @@ export async function joinBeforeBegin(scope: Scope, client: Shapes): Promise<obj
     await full.join(client, scope);
   } else if (library === 'prisma') {
     if (scope.joins) keepContexts(client);
+    await requireGuard(client);
     await joinPrismaPool(scope, client);
   } else if (library === 'prisma 8') {
     const driver = await poolDriverOf(client as never);

@@ -24,10 +24,8 @@ import type { MemoryOutbox } from './memory-outbox.js';
 import { type Members, Recorder, recordOf } from './recorded.js';
 import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
 import { type Statement, UUIDS, outboxStatements, withOtherTenants } from './statements.js';
-import { commitIsChecked } from './foreign-transactions.js';
 import { currentTransaction, refuseSharedTransaction, statement, transactionOf } from './run-statement.js';
 import { wakeAfterCommit } from './watch.js';
-import { type Warn, warnProcess } from './warnings.js';
 
 export interface OutboxOptions {
   /** The PostgreSQL schema that has the outbox; on SQLite its tables' prefix. */
@@ -102,8 +100,6 @@ const MEMBERS: OptionNames<OutboxMessage> = {
   occurred_at: true,
 };
 const NAMES = Object.keys(MEMBERS) as (keyof OutboxMessage)[];
-const FAILURE_UNWATCHED =
-  'a call of the outbox failed in a transaction that Trilha did not begin. If you catch that error without a savepoint, the commit can report success although rows or messages are missing: let it roll back, or use transaction()';
 const KEY_CHARACTERS_MAX = 255;
 /** @internal */
 export const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
@@ -167,8 +163,6 @@ export class Outbox {
   readonly #sql: ReturnType<typeof outboxStatements>;
   readonly #relays = new Set<Relay>();
   readonly #wake = (): void => this.#relays.forEach((relay) => relay.wake());
-  readonly #warn: Warn = (name, message) =>
-    this.#events === undefined ? warnProcess(name, message) : this.#events.session.warnOnce(name, message);
   readonly #withoutTenant: ReturnType<typeof withOtherTenants>;
   #events: EventChecker | undefined;
   #record: ((values: Values, row: Row) => void) | undefined;
@@ -199,7 +193,7 @@ export class Outbox {
   }
 
   /**
-   * Names the bus that validates the events of publish() and logs this outbox's warnings. `url` is the outbox's database.
+   * Names the bus that validates the events of publish(). `url` is the outbox's database.
    *
    * OutboxModule and startRelay() call it for you.
    */
@@ -377,7 +371,6 @@ export class Outbox {
     }
     const { dialect } = connection;
     const watched = wakeAfterCommit(connection, this.#wake);
-    const checked = commitIsChecked(connection);
     const refused = (error: unknown): Call => ({
       values: Array.from({ length: count }, () => null),
       refusal: error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw'),
@@ -397,10 +390,7 @@ export class Outbox {
     const span = type === undefined ? undefined : startSpan(describeEnqueue, type);
     const result = (span === undefined ? send() : sendInSpan(span, send, (row) => row.id as string))
       .finally(() => this.checkDialect?.(dialect !== 'unknown' ? dialect : sql.seenOnSqlite ? 'sqlite' : 'postgres'))
-      .then(resultOf, (error: TrilhaError) => {
-        if (!checked && error.code !== 'NOT_IN_TRANSACTION') this.#warn('outbox.failure_unwatched', FAILURE_UNWATCHED);
-        throw error;
-      });
+      .then(resultOf);
     if (watched) result.catch(() => undefined); // transaction() reports it
     return result;
   }

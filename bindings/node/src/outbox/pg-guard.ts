@@ -5,10 +5,8 @@
 // hook between the two steps, so query() is wrapped on the connections that have that setting.
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
-import { TrilhaError } from '../foundation/errors.js';
-import { reportToAll } from '../health/host-faults.js';
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { abortedError } from './database-errors.js';
-import { reportInlinedPg } from './inlined-pg.js';
 import { lateRollbacks, realConnection } from './pg-lease.js';
 import { poolOf } from './pool-share.js';
 import { controlsIn } from './sql-text.js';
@@ -49,6 +47,9 @@ const UNLIMITED_MS = 2 ** 31 - 1;
 
 const guarded = new WeakSet<object>();
 const checked = new WeakSet<object>();
+/** By Prisma's adapter factory: settles when it has its guard, or is among the `unguarded`. */
+const guarding = new WeakMap<object, Promise<unknown>>();
+const unguarded = new WeakSet<object>();
 const originals = new WeakMap<object, object>();
 let hasGuardedDrivers = false;
 const ignore = (): void => undefined;
@@ -158,7 +159,6 @@ export function guardDrivers(): void {
   hasGuardedDrivers = true;
   // The cache is the process's, and a bundle may lack __filename.
   const loaded = createRequire(process.execPath).cache ?? {};
-  void reportInlinedPg(Object.keys(loaded));
   for (const [file, module] of Object.entries(loaded)) {
     const prototype = PG_CLIENT_FILE.test(file) ? (module?.exports?.prototype as PgClient | undefined) : undefined;
     if (typeof prototype?.query !== 'function') continue;
@@ -199,17 +199,34 @@ async function guardPrisma(factory: PrismaFactory): Promise<void> {
   };
 }
 
-function reportUnguarded(): void {
-  const message =
-    "Trilha cannot check this Prisma adapter's rollbacks, so after a query_timeout a failed transaction can commit with the next one: set statement_timeout instead";
-  reportToAll({ level: 'warn', name: 'client.unprotected', message });
+const factoryOf = (db: object): PrismaFactory | undefined =>
+  (db as { _engineConfig?: { adapter?: PrismaFactory } })._engineConfig?.adapter;
+
+/** @internal Of a client or transaction of Prisma. It is true until guardPool() has found out. */
+export const guardsRollbacks = (db: object): boolean => !unguarded.has(factoryOf(db) as object);
+
+/** @internal */
+export function unguardedTimeoutError(): TrilhaError {
+  return invalidArgument(
+    "Trilha cannot check this Prisma adapter's rollbacks, so after a query_timeout a failed transaction could commit with the next one: set statement_timeout instead",
+  );
+}
+
+/** @internal Call it after guardPool(). */
+export async function requireGuard(db: object): Promise<void> {
+  await guarding.get(factoryOf(db) as object);
+  if (!guardsRollbacks(db)) throw unguardedTimeoutError();
 }
 
 /** @internal Guards all connections of a client's or transaction's pool, since work can fail before its first enqueue. */
 export function guardPool(db: object): void {
-  const factory = (db as { _engineConfig?: { adapter?: PrismaFactory } })._engineConfig?.adapter;
+  const factory = factoryOf(db);
   if (factory?.adapterName === '@prisma/adapter-pg') {
-    if (isFirstVisit(factory)) guardPrisma(factory).catch(reportUnguarded);
+    if (isFirstVisit(factory))
+      guarding.set(
+        factory,
+        guardPrisma(factory).catch(() => unguarded.add(factory)),
+      );
     return;
   }
   const pool = poolOf(db)?.key as Partial<EventEmitter> | undefined;

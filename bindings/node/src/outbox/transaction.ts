@@ -2,7 +2,6 @@
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { completeQueries, completionOf } from '../handlers/completion.js';
 import { observeDrizzleQueries } from '../handlers/drizzle-queries.js';
-import { reportToAll } from '../health/host-faults.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import { ambientTransaction, noteAmbientSource, rootOf } from './ambient.js';
 import { refuseLateStatements } from './bypassed-writes.js';
@@ -25,7 +24,7 @@ import {
   libraryOf,
 } from './database.js';
 import { inDialect } from './dialects.js';
-import { COMMIT_UNGUARDED, commitIsChecked, guardClient, guardForeign, queues } from './foreign-transactions.js';
+import { commitIsChecked, guardClient, guardForeign, queues } from './foreign-transactions.js';
 import type { HandlerLevel } from './handler-level.js';
 import { requireLevel } from './isolation.js';
 import { hasOneConnection, joinAfterBegin, joinBeforeBegin, joinOwn, visiblePoolOf } from './join.js';
@@ -153,6 +152,10 @@ async function joinAmbient<R>(
   options: TransactionOptions,
 ): Promise<R> {
   const connection = connectionOf(tx);
+  if (!commitIsChecked(connection))
+    throw invalidArgument(
+      "Trilha cannot check the commit of this client's own transaction, so half of a failed transaction() could commit with it: begin the outermost transaction with transaction()",
+    );
   guardForeign(tx, connection);
   try {
     const result = await runWork(db, tx, () => work(tx), options);
@@ -162,7 +165,6 @@ async function joinAmbient<R>(
   } catch (error) {
     await queues.get(connection.key)?.pending;
     await preventCommit(tx, 'a transaction() that had joined this one failed', error).catch(ignore);
-    if (!commitIsChecked(connection)) reportToAll(COMMIT_UNGUARDED);
     throw error;
   }
 }

@@ -14,7 +14,7 @@ import { TrilhaError, closedError, invalidArgument } from '../foundation/errors.
 import { type CrashWatch, watchForCrash } from './exit-watch.js';
 import { FailureReporter } from '../handlers/failure-reporter.js';
 import { EventCounts } from '../health/event-counts.js';
-import { type HostFault, openBuses } from '../health/host-faults.js';
+import type { HostFault } from '../health/host-faults.js';
 import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from '../log/kafka.js';
 import {
@@ -257,7 +257,6 @@ export class Session implements Acknowledger {
       throw error;
     }
     session.#open = true;
-    openBuses.add(session);
     session.#crashWatch = watchForCrash({
       running: () => session.#dispatcher.runningOfWorkers(),
       onCrash: () => session.#addon.noteCrash(session.#handle),
@@ -337,7 +336,6 @@ export class Session implements Acknowledger {
   }
 
   #release(): void {
-    openBuses.delete(this);
     this.#leaveSignals?.();
     clearInterval(this.#keepAliveTimer);
     this.#password = undefined;
