@@ -68,6 +68,7 @@ test('a typed message and its method send the statements of an enqueue and an in
     const root = { module: class App {}, imports, providers: [...providers, { provide: 'db', useFactory: () => db }] };
     const app = await NestFactory.createApplicationContext(root, { logger: false, abortOnError: false });
     shop.atEnd(() => app.close());
+    await transaction(db, () => undefined); // a client's first use also tries whether it joins
     const statements: string[] = [];
     db.subscribers.push({ beforeQuery: ({ query }) => void statements.push(query) });
     await transaction(db, (tx) => app.get(Outbox).enqueue(tx, new Paid({ id: 1 })));

@@ -435,6 +435,25 @@ describe('joining on PostgreSQL', () => {
       assert.deepEqual(await stored(key), [1, 1]);
     });
 
+  test('a DataSource whose statements turn out not to join is refused, unless joining is off', async (t) => {
+    const { db, close, insert } = await LIBRARIES.typeorm(url);
+    t.after(close);
+    const [{ driver }, key] = [db as DataSource, randomUUID()];
+    const pool: unknown = Reflect.get(driver, 'master');
+    // As after a rename.
+    Object.assign(driver, {
+      master: undefined,
+      obtainMasterConnection: () => (pool as Pool).connect().then((client) => [client, client.release]),
+      disconnect: () => (pool as Pool).end(),
+    });
+    await assert.rejects(
+      transaction(db, () => assert.fail('it ran')),
+      /do not join a transaction.*join: false/,
+    );
+    await transaction(db, (tx) => insert(tx, key), { join: false });
+    assert.deepEqual(await stored(key), [1, 0]);
+  });
+
   for (const member of ['_engine', '_transactionWithCallback'])
     test(`a client of prisma without its ${member} is refused`, async (t) => {
       const { db, close } = await LIBRARIES.prisma(url);

@@ -402,8 +402,8 @@ function stateOf(tx: Required<Shapes>): State {
   }
 }
 
-/** An extension could move Trilha's statements into transactions of their own. */
-function withoutExtensions(tx: Shapes): Shapes {
+/** @internal An extension could move Trilha's statements into transactions of their own. */
+export function withoutExtensions(tx: Shapes): Shapes {
   return tx._extensions?.isEmpty?.() === false && tx._appliedParent ? withoutExtensions(tx._appliedParent) : tx;
 }
 

@@ -28,6 +28,7 @@ import { commitIsChecked, guardClient, guardForeign, queues } from './foreign-tr
 import type { HandlerLevel } from './handler-level.js';
 import { requireLevel } from './isolation.js';
 import { hasOneConnection, joinAfterBegin, joinBeforeBegin, joinOwn, visiblePoolOf } from './join.js';
+import { requireJoining } from './join-trial.js';
 import { isMockClient, runMockTransaction } from './mock-transaction.js';
 import { inSavepoint } from './nested.js';
 import { guardConnection } from './pg-guard.js';
@@ -216,7 +217,12 @@ export async function runTransaction<D extends object, R>(
   }
   const ambient = isTransaction(client) ? client : ambientTransaction(rootOf(client));
   const open = ambient ?? scope?.tx;
-  if (open === undefined) return await runOutermost(db, work, options, attempt);
+  if (open === undefined) {
+    const { timeoutMs, maxWaitMs, join = true } = options;
+    // As an attempt, it leaves the entities of MikroORM's request alone.
+    if (join) await requireJoining(client, (trial) => runOutermost(client, trial, { timeoutMs, maxWaitMs }, {}));
+    return await runOutermost(db, work, options, attempt);
+  }
   const atLevel = async (tx: object): Promise<R> => {
     if (options.isolationLevel) await requireLevel(scope, connectionOf(tx), options.isolationLevel);
     return await work(tx);
