@@ -454,7 +454,7 @@ describe('joining on PostgreSQL', () => {
     assert.deepEqual(await stored(key), [1, 0]);
   });
 
-  for (const member of ['_engine', '_transactionWithCallback'])
+  for (const member of ['_engine', '_originalClient'])
     test(`a client of prisma without its ${member} is refused`, async (t) => {
       const { db, close } = await LIBRARIES.prisma(url);
       t.after(close);

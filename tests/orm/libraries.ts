@@ -98,7 +98,9 @@ export const LIBRARIES: Record<string, (url: string) => Promise<Library>> = {
     });
   },
   async prisma(url) {
-    const prisma = new PrismaClient({
+    // As in NestJS.
+    class PrismaService extends PrismaClient {}
+    const prisma = new PrismaService({
       adapter: new PrismaPg({ connectionString: url }),
       transactionOptions: { maxWait: 60_000, timeout: 60_000 },
     });

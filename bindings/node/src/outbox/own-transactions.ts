@@ -84,7 +84,8 @@ function wrapTypeOrm(source: Shapes & { createEntityManager?(): object }): void 
 }
 
 function wrapPrisma(db: object): void {
-  let clients = db as object | null;
+  // The client is a proxy that hides its classes, such as the base of a PrismaService.
+  let clients = (Reflect.get(db, '_originalClient') ?? db) as object | null;
   while (clients && !Object.hasOwn(clients, '_transactionWithCallback')) clients = Object.getPrototypeOf(clients);
   hookOnce(clients, () => {
     wrapToJoin(clients, '_transactionWithCallback', (call, [given], client: Shapes) => {
