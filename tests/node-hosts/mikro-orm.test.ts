@@ -41,7 +41,7 @@ for (const store of STORES) {
       await (await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false })).close();
       return em;
     }
-    const updateOf = async (em): Promise<string> => 
+    const updateOf = async (em): Promise<string> =>
       await em.getPlatform().getSchemaGenerator(em.getDriver(), em).getUpdateSchemaSQL();
     const { message: refusal } = await start({}).then(assert.fail, (error) => error);
     assert.doesNotMatch(await updateOf(await connect(shop)), /second/, 'the refused start has installed nothing');

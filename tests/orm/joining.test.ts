@@ -435,6 +435,18 @@ describe('joining on PostgreSQL', () => {
       assert.deepEqual(await stored(key), [1, 1]);
     });
 
+  test("a failure of one caller's first transaction does not fail those that wait beside it", async (t) => {
+    const { db, close } = await LIBRARIES.typeorm(url);
+    t.after(close);
+    let begun = 0;
+    (db as DataSource).subscribers.push({ beforeTransactionStart: () => void (begun++ === 0 && undo()) });
+    const outcomes = await Promise.allSettled([transaction(db, ignore), transaction(db, ignore)]);
+    assert.deepEqual(
+      outcomes.map(({ status }) => status),
+      ['rejected', 'fulfilled'],
+    );
+  });
+
   test('a DataSource whose statements turn out not to join is refused, unless joining is off', async (t) => {
     const { db, close, insert } = await LIBRARIES.typeorm(url);
     t.after(close);

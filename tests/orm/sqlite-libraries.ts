@@ -161,7 +161,12 @@ export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | 
   async MikroORM(dbName) {
     const properties = { id: { type: 'integer', primary: true }, note: { type: 'text' } } as const;
     const effect = new MikroSchema<{ id: number; note: string }>({ name: 'effect', properties });
-    const orm = await MikroORM.init({ driver: BetterSqliteDriver, dbName, entities: [effect], schemaGenerator: { skipTables: [/^(core|shop|far)_/] } });
+    const orm = await MikroORM.init({
+      driver: BetterSqliteDriver,
+      dbName,
+      entities: [effect],
+      schemaGenerator: { skipTables: [/^(core|shop|far)_/] },
+    });
     return library(orm.em, {
       read: (em) => em.execute(READ),
       insert: (em, note) => em.execute(INSERT, [note]),

@@ -40,11 +40,13 @@ async function attempt(client: object, transact: (work: Work) => Promise<unknown
 export async function requireJoining(client: object, transact: (work: Work) => Promise<unknown>): Promise<void> {
   if (!TRIED.includes(libraryOf(client)) || dialectOf(client) !== 'postgres') return;
   const root = rootOf(client) as object;
-  const verdict = verdicts.getOrInsertComputed(root, () => attempt(client, transact));
-  const hasJoined = await verdict.catch((error: unknown) => {
-    if (verdicts.get(root) === verdict) verdicts.delete(root);
-    throw error;
-  });
+  // Another caller's trial may have failed by its own time limit or context.
+  let hasJoined = verdicts.has(root) ? await verdicts.get(root)?.catch(() => undefined) : undefined;
+  if (hasJoined === undefined) {
+    const verdict = attempt(client, transact);
+    verdicts.set(root, verdict);
+    hasJoined = await verdict;
+  }
   if (!hasJoined)
     throw invalidArgument(
       `this client's statements do not join a transaction, so a write could outlive its rollback: pass the client of a supported version, without a wrapper; ${WITHOUT_JOINING}`,
