@@ -103,6 +103,8 @@ export class Scope {
       await (this.lastTurn = new Promise((resolve) => setImmediate(resolve)));
       this.lastTurn = undefined;
     } while (this.#running.size > 0 && this.state === 'open');
+    // At once, because those who await the last turn ask for the state next.
+    if (this.state === 'open') this.state = 'closing';
   }
 
   /** Runs the whole transaction, from before it takes a connection. */
