@@ -276,16 +276,18 @@ sending:
      }
      direct = false;
      may_crash()
-  :: atomic {                              /* outbox_settle_saved, which waits for neither row */
-       direct && next < upto && lane == leased && current[me] && lane_lock == NOBODY && aggregate_lock == NOBODY && is_last ->
-       lane_lock = me; aggregate_lock = me
+  :: atomic {                              /* the handler's COMMIT */
+       direct && next < upto ->
+       arrive(next); next++; direct = false
      }
      may_crash();
-     atomic {                              /* the handler's COMMIT */
-       arrive(next); next++; direct = false;
-       lane = none; awake = false; head = 0; attempts = 0;
-       lane_lock = NOBODY; aggregate_lock = NOBODY; current[me] = false;
-       if :: goto again :: goto settling fi /* if its answer is lost, the relay settles too */
+     atomic {                              /* outbox_settle_saved, which waits for neither row */
+       if
+       :: lane == leased && current[me] && lane_lock == NOBODY && aggregate_lock == NOBODY && is_last ->
+          lane = none; awake = false; head = 0; attempts = 0; current[me] = false;
+          if :: goto again :: goto settling fi /* if its answer is lost, the relay settles too */
+       :: else
+       fi
      }
   :: else -> break
   od;

@@ -99,7 +99,7 @@ public class DeliveryTests : Scenario
             seen.Enqueue(
                 $"{Caller.Current!.TenantId} sees {string.Concat(db.Notices.Select(notice => notice.Text).ToList().Order())}{left}"
             );
-            sessions.Add(((Npgsql.NpgsqlConnection)db.Database.GetDbConnection()).ProcessID);
+            sessions.Add(await db.Database.SqlQuery<int>($"SELECT pg_backend_pid() AS \"Value\"").SingleAsync());
             await db.Database.ExecuteSqlRawAsync("SET app.leftover = ' and a leak'");
             Caller.Current = new("leak", "leak");
             if (text == "c")

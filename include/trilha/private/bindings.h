@@ -82,8 +82,8 @@ TRILHA_API void trilha_async_end_reservation(trilha_async *async, int64_t id, co
                                              bool may_be_leased, bool committed);
 /** Reports that a delivery's handler has settled its lane, so that the relay need not.
  *
- * Pass the item's `lease` to the SQL function outbox_settle_saved() as the handler's last statement. If that returned
- * true and the commit is confirmed, call this before trilha_async_ack(). If the answer was lost, call it without
+ * Pass the item's `lease` to the SQL function outbox_settle_saved() behind the handler's COMMIT. If that returned
+ * true and has committed too, call this before trilha_async_ack(). If the answer was lost, call it without
  * `is_confirmed`: the relay then settles, and does not warn if the lane is gone. A delivery that is over is ignored. */
 TRILHA_API void trilha_async_note_settled(trilha_async *async, uint64_t delivery, bool is_confirmed);
 

@@ -4,7 +4,6 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata.Conventions.Infrastructure;
 using Microsoft.EntityFrameworkCore.Migrations;
 using Microsoft.EntityFrameworkCore.Storage;
-using Microsoft.EntityFrameworkCore.Update;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Trilha;
 
@@ -41,7 +40,11 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
         services.AddSingleton<ProviderName>().AddScoped<ContextLink>();
         services.Decorate<IInterceptors>(
             (inner, provider) =>
-                new SaveInterceptor(inner, Link(provider), provider.GetRequiredService<IDbContextOptions>())
+                new SaveInterceptor(
+                    new LockInterceptor.AddedLast(inner, provider),
+                    Link(provider),
+                    provider.GetRequiredService<IDbContextOptions>()
+                )
         );
         // First, so that it still sees the entities of a context that returns to its pool.
         services.Insert(0, ServiceDescriptor.Scoped<IResettableService>(Link));
@@ -61,9 +64,6 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
         services.AddScoped<IInterceptor, CommandInterceptor>().AddScoped<IInterceptor, ConflictInterceptor>();
         services.Decorate<IRelationalDatabaseFacadeDependencies>(
             (inner, provider) => new WatchedFacade(inner, Link(provider))
-        );
-        services.Decorate<IModificationCommandBatchFactory>(
-            (inner, provider) => new ComparingBatchFactory(inner, Link(provider))
         );
         if (services.Any(service => service.ServiceType.Assembly.GetName().Name == ContextLink.Sqlite))
             services.AddSingleton<IInterceptor, SqliteConnectionSetup>();

@@ -62,6 +62,7 @@ internal sealed class Dispatcher(
                 Outcome: Native.Outcome.DestinationDown,
                 RetryAfter: down.RetryAfter
             ),
+            _ when HandlerLevels.IsRefusal(error) => new(text, Outcome: Native.Outcome.LevelRequired),
             TrilhaException known => new(text, known.Code),
             _ => new(text, overdue ? "HANDLER_TIMED_OUT" : null),
         };

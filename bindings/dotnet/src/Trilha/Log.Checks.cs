@@ -18,6 +18,18 @@ internal static partial class Log
     );
 
     [LoggerMessage(
+        216,
+        LogLevel.Error,
+        "{Destination} refuses {MessageName}, which waits for a corrected build. {Cause}"
+    )]
+    public static partial void HandlerRefused(
+        this ILogger logger,
+        string destination,
+        string messageName,
+        string cause
+    );
+
+    [LoggerMessage(
         215,
         LogLevel.Debug,
         "{Destination} could not commit {MessageName} {MessageId} together with its inbox row, and repeats it, asking the inbox first."

@@ -1,4 +1,5 @@
 using System.Data.Common;
+using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha.Simulation.Tests;
 
@@ -15,10 +16,14 @@ public sealed class Handler(BankDb db, Dice dice) : IMessageHandler<Posted>, IMe
     {
         if (dice.OneIn(10))
         {
-            await context.Transaction.SaveAsync("trial");
+            await Savepoint(context, open => open.SaveAsync("trial"), seen => seen.CreateSavepointAsync("trial"));
             Add(token, context);
             await db.SaveChangesAsync();
-            await context.Transaction.RollbackAsync("trial");
+            await Savepoint(
+                context,
+                open => open.RollbackAsync("trial"),
+                seen => seen.RollbackToSavepointAsync("trial")
+            );
             db.ChangeTracker.Clear();
         }
         Add(token, context);
@@ -36,6 +41,13 @@ public sealed class Handler(BankDb db, Dice dice) : IMessageHandler<Posted>, IMe
                 break;
         }
     }
+
+    // Only the handler of Booked names a level, and so may bypass its context.
+    private Task Savepoint(
+        MessageContext context,
+        Func<DbTransaction, Task> unseen,
+        Func<IDbContextTransaction, Task> seen
+    ) => context.Name == BankDb.BookedName ? unseen(context.Transaction) : seen(db.Database.CurrentTransaction!);
 
     private void Add(string token, MessageContext context)
     {

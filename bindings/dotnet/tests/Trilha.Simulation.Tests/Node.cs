@@ -53,7 +53,7 @@ public sealed record Node(
                 .Message<Booked>(BankDb.BookedName)
                 .Map<Unmappable>(_ => throw new PlannedFailure())
                 .Handle<Posted, Handler>()
-                .Handle<Booked, Handler>()
+                .Handle<Booked, Handler>(isolationLevel: System.Data.IsolationLevel.ReadCommitted)
                 .Use<LostAcknowledgements>()
                 .OnFailure((message, error) => record(new(Fact.HandlerFailed, message.Name, error.Message)))
                 .AfterCommit<Posted>(async (posted, _) => record(new(Fact.ProducerEvent, posted.Token)))

@@ -15,7 +15,15 @@ public class AdoTests
         );
         using var consumer = Build(services =>
             services
-                .AddTrilha("stock", _ => database.Connect(), t => t.Handle<Exported, WriteNote>("sale.approved"))
+                .AddTrilha(
+                    "stock",
+                    _ => database.Connect(),
+                    t =>
+                        t.Handle<Exported, WriteNote>(
+                            "sale.approved",
+                            isolationLevel: System.Data.IsolationLevel.ReadCommitted
+                        )
+                )
                 .AddTrilhaRelay(options => options.Sources.Add(new("outbox_sales", database.ConnectionString)))
         );
         foreach (var host in new[] { producer, consumer, producer })

@@ -129,6 +129,7 @@ public class AuditTests
     public async Task A_handler_of_another_module_audits_once_in_the_tenant_of_its_message(Store store)
     {
         await using var app = Audited(store);
+        app.Level = System.Data.IsolationLevel.RepeatableRead;
         app.Handle = async call =>
         {
             await call

@@ -14,7 +14,7 @@ public class ConflictQueueTests
 
     private static async Task<int> CountCallsAsync(bool othersWin)
     {
-        Clock clock = new();
+        StillClock clock = new();
         ConflictQueue queue = new(clock);
         List<Task> others = [];
         var calls = 0;
@@ -39,16 +39,5 @@ public class ConflictQueueTests
             null,
             CancellationToken.None
         );
-    }
-
-    private sealed class Clock : TimeProvider
-    {
-        private long nowMs;
-
-        public override long TimestampFrequency => 1000;
-
-        public override long GetTimestamp() => Volatile.Read(ref nowMs);
-
-        public void Advance(int ms) => Interlocked.Add(ref nowMs, ms);
     }
 }

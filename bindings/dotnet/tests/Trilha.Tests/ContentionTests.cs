@@ -54,9 +54,9 @@ public class ContentionTests(Xunit.Abstractions.ITestOutputHelper output)
     }
 
     [Theory]
-    [InlineData(IsolationLevel.RepeatableRead)]
+    [InlineData(IsolationLevel.Unspecified)]
     [InlineData(IsolationLevel.Serializable)]
-    public async Task A_stricter_isolation_level_loses_no_update_and_uses_no_attempt(IsolationLevel level)
+    public async Task A_level_with_a_snapshot_loses_no_update_and_uses_no_attempt(IsolationLevel level)
     {
         await using App app = new(Store.Postgres) { Budget = t => t.UseIsolationLevel(level) };
         await using App replica = new(app.Database) { Budget = app.Budget, Retries = true };
@@ -87,7 +87,7 @@ public class ContentionTests(Xunit.Abstractions.ITestOutputHelper output)
     [Fact]
     public async Task The_loser_of_a_deadlock_is_repeated_and_its_first_try_leaves_nothing()
     {
-        await using App app = new(Store.Postgres);
+        await using App app = new(Store.Postgres) { Level = IsolationLevel.ReadCommitted };
         var holders = 0;
         app.Handle = async call =>
         {

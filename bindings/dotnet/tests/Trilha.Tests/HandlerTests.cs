@@ -186,7 +186,10 @@ public class HandlerTests
     [InlineData(Store.Sqlite, "direct rollback", "TRANSACTION_ENDED")]
     public async Task A_handler_that_spoils_its_transaction_is_not_acknowledged(Store store, string how, string error)
     {
-        await using App app = new(store);
+        await using App app = new(store)
+        {
+            Level = how == "direct rollback" ? IsolationLevel.ReadCommitted : IsolationLevel.Unspecified,
+        };
         app.Handle = async call =>
         {
             var database = call.Db.Database;
@@ -264,7 +267,7 @@ public class HandlerTests
     [Fact]
     public async Task A_second_context_can_join_the_transaction_or_opt_out_of_it()
     {
-        await using App app = new(Store.Postgres);
+        await using App app = new(Store.Postgres) { Level = IsolationLevel.ReadCommitted };
         app.Handle = async call =>
         {
             var (separate, joined, transaction) = (app.Db(), app.Db(), call.Context.Transaction);

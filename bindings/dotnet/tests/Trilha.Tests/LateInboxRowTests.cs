@@ -81,7 +81,7 @@ public sealed class LateInboxRowTests : IDisposable
     [Theory, Trait("Tier", "core")]
     [InlineData(IsolationLevel.Unspecified, false)]
     [InlineData(IsolationLevel.Unspecified, true)]
-    [InlineData(IsolationLevel.RepeatableRead, false)]
+    [InlineData(IsolationLevel.ReadCommitted, false)]
     public async Task A_call_that_another_has_overtaken_rolls_back_without_a_failure(IsolationLevel level, bool rejects)
     {
         App? app = null;
@@ -216,6 +216,7 @@ public sealed class LateInboxRowTests : IDisposable
             await released.Task;
             lateWrite.SetResult(Record.Exception(() => call.Db.Reservations.ExecuteDelete()));
         });
+        app.Level = IsolationLevel.RepeatableRead;
         app.Database.Query("ALTER TABLE reservations ADD UNIQUE (note)");
         await DrainAsync(app, options => options.HandlerTimeout = TimeSpan.FromSeconds(1));
         await app.UntilAsync(() => app.Database.Query($"SELECT 1 FROM pg_stat_activity WHERE pid = {process}") is []);
@@ -251,6 +252,7 @@ public sealed class LateInboxRowTests : IDisposable
             taken.SetResult(next);
             await released.Task;
         });
+        app.Level = IsolationLevel.ReadCommitted;
         await DrainAsync(app, options => options.HandlerTimeout = TimeSpan.FromSeconds(1));
         await using var other = await taken.Task;
         await app.UntilAsync(() => app.Logged("still handles"));
@@ -268,6 +270,7 @@ public sealed class LateInboxRowTests : IDisposable
             await call.Db.Save(call.Reserve());
             await call.Db.Database.CurrentTransaction!.GetDbTransaction().CommitAsync();
         });
+        app.Level = IsolationLevel.ReadCommitted;
         await SendBacklogAsync(app);
         await StartAsync(app);
         await app.UntilAsync(() => app.Statuses.Contains("DeadLettered"));
@@ -308,6 +311,8 @@ public sealed class LateInboxRowTests : IDisposable
         };
         if (reason == "older schema")
             app.Database.Query(Drop);
+        if (reason == "own transaction")
+            app.Level = IsolationLevel.ReadCommitted;
         if (reason == "ordered")
             app.Budget = t => t.UseOrderedInbox();
         if (reason == "serializable")
@@ -395,7 +400,7 @@ public sealed class LateInboxRowTests : IDisposable
         Assert.All(app.Calls, call => Assert.Equal(1, call.Context.Attempt));
     }
 
-    private static void AcceptElsewhere(App app, Call call) =>
+    internal static List<string> AcceptElsewhere(App app, Call call) =>
         app.Database.Query(
             $"SELECT outcome FROM outbox_budget.inbox_accept('default', 'budget', '{call.Context.MessageId}', "
                 + $"'{Convert.ToHexStringLower(System.Security.Cryptography.SHA256.HashData(call.Context.Payload.Span))}')"

@@ -57,6 +57,7 @@ public class LoserLoadTests(Xunit.Abstractions.ITestOutputHelper output)
         first.Database.Query("CREATE TABLE counter AS SELECT 0 AS total");
         foreach (var app in apps)
         {
+            app.Level = IsolationLevel.ReadCommitted;
             app.Handle = async call =>
             {
                 var (transaction, connection) = (call.Context.Transaction, call.Context.Transaction.Connection!);

@@ -17,7 +17,11 @@ public class ManagedWorkTests
     [Theory, EveryCase]
     public async Task An_inner_transaction_that_only_read_may_be_disposed(Store store, bool async)
     {
-        await using App app = new(store) { Register = services => services.AddTrilhaTesting() };
+        await using App app = new(store)
+        {
+            Level = System.Data.IsolationLevel.ReadCommitted,
+            Register = services => services.AddTrilhaTesting(),
+        };
         app.Handle = async call =>
         {
             await call.Db.Save(call.Reserve());

@@ -61,6 +61,7 @@ public class RoundTripTests
         await using App app = new(producer.Database)
         {
             Settings = proxy.Settings,
+            Register = services => services.AddSingleton<TimeProvider>(new StillClock()),
             Handle = async call => (await call.Db.Reservations.SingleAsync()).Note = call.Note,
         };
         await app.StartRelayAsync(options =>

@@ -63,7 +63,7 @@ public sealed class SaveLeaseTests : IDisposable
     }
 
     [Fact]
-    public async Task The_handler_of_a_lone_message_settles_its_lane_with_its_own_commit()
+    public async Task The_handler_of_a_lone_message_settles_its_lane_behind_its_own_commit()
     {
         await using var app = await StartAsync(new(Store.Postgres));
         await UntilSettledByHandlerAsync(app);
@@ -136,31 +136,23 @@ public sealed class SaveLeaseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_deferred_check_of_a_handler_does_not_deadlock_with_a_producer()
+    public async Task A_settlement_that_fails_behind_the_COMMIT_costs_no_call_and_no_attempt()
     {
         await using var app = await StartAsync(new(Store.Postgres));
         await UntilSettledByHandlerAsync(app);
         app.Database.Query(
             """
-            CREATE FUNCTION await_producer() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END $$;
-            CREATE CONSTRAINT TRIGGER late AFTER INSERT ON reservations INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION await_producer()
+            CREATE OR REPLACE FUNCTION outbox_purchasing.outbox_settle_saved(p_lease bigint[]) RETURNS boolean
+            LANGUAGE plpgsql AS $$ BEGIN RAISE query_canceled; END $$
             """
         );
-        using NpgsqlConnection producer = new(app.Database.ConnectionString);
-        producer.Open();
-        await UntilLeasedAsync(app, 1, async note =>
+        await app.UntilAsync(async () =>
         {
-            using var open = producer.BeginTransaction();
-            producer.Execute("SELECT pg_advisory_xact_lock(1)");
-            await app.Db().Save(Order.Approved(note));
-            await app.UntilAsync(() =>
-                producer.ExecuteScalar<bool>(
-                    "SELECT count(*) > 0 FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))"
-                )
-            );
-            producer.Execute("SELECT FROM outbox_purchasing.outbox_aggregate FOR UPDATE NOWAIT");
+            await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved(note)));
+            return app.Database.Query("SELECT 1 FROM outbox_budget.inbox_repeat") is [_, ..];
         });
         AssertHandledOnce(app);
+        Assert.Empty(app.Failures);
     }
 
     [Fact]
@@ -262,6 +254,14 @@ public sealed class SaveLeaseTests : IDisposable
     private static async Task<App> StartAsync(App app)
     {
         app.Database.Query(RecordLeases);
+        app.Database.Query(
+            """
+            CREATE TABLE settlements (query text);
+            CREATE FUNCTION record_settlement() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
+                BEGIN INSERT INTO public.settlements VALUES (current_query()); RETURN NULL; END $$;
+            CREATE TRIGGER recorded AFTER INSERT ON outbox_purchasing.outbox_delivery FOR EACH ROW EXECUTE FUNCTION record_settlement()
+            """
+        );
         await app.StartRelayAsync(options =>
         {
             options.LeaseDuration = TimeSpan.FromHours(1);
@@ -290,10 +290,7 @@ public sealed class SaveLeaseTests : IDisposable
         app.UntilAsync(async () =>
         {
             await UntilLeasedAsync(app, 1, note => app.Db().Save(Order.Approved(note)));
-            return app.Database.Query(
-                "SELECT 1 FROM outbox_purchasing.outbox_delivery d JOIN outbox_budget.inbox_message i ON i.xmin = d.xmin"
-            )
-                is [_, ..];
+            return app.Database.Query("SELECT 1 FROM settlements WHERE query ~ 'outbox_settle_saved'") is [_, ..];
         });
 
     private static void AssertHandledOnce(App app)

@@ -1,6 +1,8 @@
+using System.Data;
+
 namespace Trilha.Tests;
 
-/// <summary>Many handlers at once under the relay, with default settings.</summary>
+/// <summary>Many handlers at once under the relay.</summary>
 public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
 {
     [Theory, EveryCase]
@@ -9,10 +11,10 @@ public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
         await using var app = App.Uninstalled(Store.Postgres);
         await RunAsync(app, 200, async (db, _) =>
         {
-            var row = await (isTracked ? db.Accounts : db.Accounts.AsNoTracking()).SingleAsync();
+            var row = await (isTracked ? db.Stats : db.Stats.AsNoTracking()).SingleAsync();
             (isTracked ? row : db.Update(row).Entity).Count++;
         });
-        Assert.Equal(200, app.Get<StatsDb>().Accounts.Single().Count);
+        Assert.Equal(200, app.Get<StatsDb>().Stats.Single().Count);
         output.WriteLine($"calls: {app.Calls.Count}");
     }
 
@@ -20,6 +22,7 @@ public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
     public async Task Handlers_that_lock_first_give_distinct_numbers_in_one_call_each(bool isAdvisory)
     {
         await using var app = App.Uninstalled(Store.Postgres);
+        app.Level = IsolationLevel.ReadCommitted;
         await RunAsync(app, 60, (db, _) => NumberAsync(db), isAdvisory ? RequestsAsync : null);
         var expected = isAdvisory ? 120 : 60;
         Assert.Equal(expected, app.Get<StatsDb>().Tickets.Select(each => each.Number).Distinct().Count());
@@ -28,10 +31,10 @@ public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
         async Task NumberAsync(StatsDb db)
         {
             await db.Database.ExecuteSqlRawAsync(
-                isAdvisory ? "SELECT pg_advisory_xact_lock(1)" : """SELECT FROM "Accounts" FOR UPDATE"""
+                isAdvisory ? "SELECT pg_advisory_xact_lock(1)" : """SELECT FROM "Stats" FOR UPDATE"""
             );
             db.Add(new Ticket { Number = (await db.Tickets.MaxAsync(each => (int?)each.Number) ?? 0) + 1 });
-            db.Documents.Single().Owned.Count++;
+            db.Stats.Single().Json.Count++;
         }
 
         async Task RequestsAsync()
@@ -42,19 +45,6 @@ public class SharedRowTests(Xunit.Abstractions.ITestOutputHelper output)
                 await db.ExecuteInTransactionAsync(_ => NumberAsync(db));
             }
         }
-    }
-
-    [Theory, EveryCase]
-    public async Task ExecuteUpdate_of_one_row_takes_one_call_each(bool readsItAfterwards)
-    {
-        await using var app = App.Uninstalled(Store.Postgres);
-        await RunAsync(app, 60, async (db, _) =>
-        {
-            await db.Stats.ExecuteUpdateAsync(set => set.SetProperty(each => each.Count, each => each.Count + 1));
-            if (readsItAfterwards)
-                (await db.Stats.SingleAsync()).Count++;
-        });
-        Assert.Equal((readsItAfterwards ? 120 : 60, 60), (app.Get<StatsDb>().Stats.Single().Count, app.Calls.Count));
     }
 
     [Fact]

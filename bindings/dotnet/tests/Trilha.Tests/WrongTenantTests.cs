@@ -55,9 +55,10 @@ public class WrongTenantTests
     [InlineData("tenant from the payload")]
     public async Task Nothing_but_setting_or_using_the_tenant_lets_a_handler_pass(string how)
     {
-        await using var app = Create(Store.Postgres, configure: t =>
-            _ = how.StartsWith("middleware") ? t.Use<LogTenant>() : t
-        );
+        await using var app = Create(Store.Postgres, configure: t => _ =
+                how.StartsWith("middleware") ? t.Use<LogTenant>()
+                : how.StartsWith("Dapper") ? t.UseIsolationLevel(System.Data.IsolationLevel.ReadCommitted)
+                : t);
         app.Handle = async call =>
         {
             var db = ShopDb.Of(call);

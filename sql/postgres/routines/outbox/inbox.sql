@@ -41,22 +41,37 @@ $$;
 
 -- Those of the messages that the inbox lacks. p_tenants has the tenant of each. One delivery asks for all that wait
 -- behind it, which may then use inbox_take. A row that another transaction has not committed counts as lacking.
+-- With trilha.keep_lanes it leaves out those that need inbox_keep_lanes, which only an accept calls.
 -- No locks. Index: inbox_message_pkey, one descent for each message.
 CREATE OR REPLACE FUNCTION {{p}}inbox_lacks(p_tenants text[], p_consumer text, p_messages uuid[]) RETURNS uuid[]
     LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off
     SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+DECLARE
+    lacking uuid[];
 BEGIN
     IF (cardinality(p_tenants) = cardinality(p_messages) AND p_consumer IS NOT NULL) IS NOT TRUE THEN
         RAISE EXCEPTION 'a consumer is needed, and the tenants and the messages must be lists of the same length'
             USING ERRCODE = 'TL001';
     END IF;
-    RETURN ARRAY(
+    lacking := ARRAY(
         SELECT m.id
         FROM (SELECT unnest(p_tenants), unnest(p_messages)) m (tenant, id)
         WHERE NOT EXISTS (
             SELECT
             FROM {{p}}inbox_message i
             WHERE i.tenant_id = m.tenant COLLATE "C" AND i.consumer = p_consumer COLLATE "C" AND i.message_id = m.id
+            OFFSET 0));
+    IF current_setting('trilha.keep_lanes', true) IS DISTINCT FROM 'on' THEN RETURN lacking; END IF;
+    RETURN ARRAY(
+        SELECT w.id
+        FROM unnest(lacking) w (id)
+        WHERE NOT EXISTS (
+            SELECT
+            FROM {{p}}outbox_message m
+            JOIN {{p}}outbox_aggregate a
+                ON a.tenant_id = m.tenant_id AND a.aggregate_type = m.aggregate_type
+                    AND a.aggregate_key = m.aggregate_key
+            WHERE m.message_id = w.id AND NOT a.lane_keys AND a.awake & (a.awake - 1) <> 0
             OFFSET 0));
 END
 $$;

@@ -478,7 +478,7 @@ BEGIN
 END
 $$;
 
--- Settles a lease that outbox_save took, in the transaction of its head's handler: the message is delivered, and the
+-- Settles a lease that outbox_save took, behind the COMMIT of its head's handler: the message is delivered, and the
 -- lane is parked as by outbox_settle_lanes. p_lease is the `lease` of a trilha_async_item: the aggregate's id, the
 -- token, the row's address and the lease's end. False: nothing has changed, and the relay settles. That is so if the
 -- lease has changed, the aggregate has more messages, or either row is locked.

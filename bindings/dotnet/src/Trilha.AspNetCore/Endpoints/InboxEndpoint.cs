@@ -68,6 +68,10 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
             {
                 MessageRejectedException rejected => (StatusCodes.Status422UnprocessableEntity, rejected.Code),
                 TrilhaException { Code: "INBOX_HELD" } held => (StatusCodes.Status409Conflict, held.Code),
+                TrilhaException { Code: HandlerLevels.Code } => (
+                    StatusCodes.Status503ServiceUnavailable,
+                    HandlerLevels.Code
+                ),
                 DestinationUnavailableException => (StatusCodes.Status503ServiceUnavailable, "HANDLER_FAILED"),
                 _ => (StatusCodes.Status500InternalServerError, "HANDLER_FAILED"),
             };

@@ -1,4 +1,4 @@
-using System.Data;
+using System.Collections;
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
@@ -6,14 +6,12 @@ using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
-/// <summary>Follows the saves of a running delivery, and reports their conflicts to it. A rollback would change the entries before the delivery sees them.</summary>
+/// <summary>Reports the conflicts of saves to the running delivery. A rollback would change the entries before the delivery sees them.</summary>
 internal sealed class ConflictInterceptor(ContextLink link) : SaveChangesInterceptor
 {
     public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
     {
         link.HasSaved = true;
-        if (Delivery.Current is not null)
-            link.Comparisons.BeginSave();
         return result;
     }
 
@@ -23,44 +21,6 @@ internal sealed class ConflictInterceptor(ContextLink link) : SaveChangesInterce
         CancellationToken cancellationToken = default
     ) => new(SavingChanges(eventData, result));
 
-    public override int SavedChanges(SaveChangesCompletedEventData eventData, int result)
-    {
-        if (link.GuardedDelivery is not null)
-            link.Comparisons.Saved(link.Outbox!.Record!.Span);
-        return result;
-    }
-
-    public override ValueTask<int> SavedChangesAsync(
-        SaveChangesCompletedEventData eventData,
-        int result,
-        CancellationToken cancellationToken = default
-    ) => new(SavedChanges(eventData, result));
-
-    public override void SaveChangesFailed(DbContextErrorEventData eventData)
-    {
-        HandlerStatements.Failed(link, eventData.Exception);
-        // A column whose type is not the model's can take a value that it cannot be compared with, as varchar[] takes text[].
-        if (
-            eventData.Exception.InnerException is DbException { SqlState: "42883" } undefined
-            && undefined.Data["Routine"] is "op_error"
-            && link.GuardedDelivery is { } delivery
-            && link.Comparisons.HasConditions
-        )
-        {
-            delivery.Guard.DistrustsOriginals = true;
-            delivery.Repeat(new DBConcurrencyException("A column cannot be compared, so the handler runs again."));
-        }
-    }
-
-    public override Task SaveChangesFailedAsync(
-        DbContextErrorEventData eventData,
-        CancellationToken cancellationToken = default
-    )
-    {
-        SaveChangesFailed(eventData);
-        return Task.CompletedTask;
-    }
-
     public override InterceptionResult ThrowingConcurrencyException(
         ConcurrencyExceptionEventData eventData,
         InterceptionResult result
@@ -68,30 +28,31 @@ internal sealed class ConflictInterceptor(ContextLink link) : SaveChangesInterce
     {
         if (Delivery.Current is not { } delivery)
             return result;
-        // A serialization failure or a deadlock, which says nothing about the rows' versions.
+        // A serialization failure or a deadlock says nothing about the rows' versions. Another interceptor may suppress it.
         if (eventData.Exception.InnerException is DbException)
         {
-            HandlerStatements.Failed(link, eventData.Exception);
+            link.Snapshot?.Failed(eventData.Exception);
             return result;
         }
         HashCode version = new();
-        var entries = eventData.Entries.Select(TrackedEntities.Unwrap).ToList();
-        foreach (var entry in entries)
+        foreach (var entry in eventData.Entries.Select(TrackedEntities.Unwrap))
         {
             version.Add(entry.EntityType.Name);
             var countsKey = !IsUnread(entry);
             foreach (var property in entry.EntityType.GetFlattenedProperties())
             {
-                if (property.IsConcurrencyToken || (countsKey && property.IsPrimaryKey()))
-                    ComparableColumns.AddOriginal(ref version, entry, property);
+                if (!property.IsConcurrencyToken && !(countsKey && property.IsPrimaryKey()))
+                    continue;
+                // The stored form, because an array or an object is a new instance in each call.
+                var value = entry.GetOriginalValue(property);
+                var stored = property.GetTypeMapping().Converter is { } converter
+                    ? converter.ConvertToProvider(value)
+                    : value;
+                foreach (var part in stored is IEnumerable parts and not string ? parts : new[] { stored })
+                    version.Add(part is ValueType ? part : part?.ToString());
             }
         }
-        var comparison = link.GuardedDelivery is null ? null : link.Comparisons.Find(entries);
-        foreach (var (entry, property) in comparison?.Originals ?? [])
-            ComparableColumns.AddOriginal(ref version, entry, property);
-        if (comparison is { IsExpected: true })
-            link.Comparisons.LeaveToApplication(entries);
-        delivery.NoteConflict(eventData.Exception, version.ToHashCode(), comparison?.IsExpected);
+        delivery.NoteConflict(eventData.Exception, version.ToHashCode());
         return result;
     }
 

@@ -1,39 +1,47 @@
 using System.Data.Common;
+using System.Text.RegularExpressions;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 
 namespace Trilha;
 
-/// <summary>Trilha's only command interceptor, so that <see cref="ReportRequest"/> can tell whether the application has one.</summary>
-internal sealed class CommandInterceptor(ContextLink link) : DbCommandInterceptor
+/// <summary>Runs before the application's command interceptors. Without any, it is the only one, by which <see cref="ReportRequest"/> knows that.</summary>
+internal sealed partial class CommandInterceptor(ContextLink link) : LockInterceptor(link)
 {
-    public override DbCommand CommandInitialized(CommandEndEventData eventData, DbCommand result)
-    {
-        if (eventData.CommandSource == CommandSource.SaveChanges)
-            link.UsedOutbox?.ReportRequest?.AddTo(result);
-        HandlerStatements.Starting(link, eventData);
-        return result;
-    }
-
-    public override DbDataReader ReaderExecuted(
-        DbCommand command,
-        CommandExecutedEventData eventData,
-        DbDataReader result
+    // This hook has no asynchronous form, but in any later one an interceptor may have sent a statement.
+    public override InterceptionResult<DbCommand> CommandCreating(
+        CommandCorrelatedEventData eventData,
+        InterceptionResult<DbCommand> result
     )
     {
-        HandlerStatements.Ended(link, eventData);
+        if (Link.IsStopped)
+            throw new InvalidOperationException(
+                "The handler has returned without awaiting this work, and its transaction rolls back."
+            );
+        if (Link.Snapshot is { } snapshot)
+            Session.Completed(snapshot.BeginStatementAsync(async: false, CancellationToken.None));
+        Link.IsCreatingCommand = true;
         return result;
     }
 
-    public override ValueTask<DbDataReader> ReaderExecutedAsync(
-        DbCommand command,
-        CommandExecutedEventData eventData,
-        DbDataReader result,
-        CancellationToken cancellationToken = default
-    ) => new(ReaderExecuted(command, eventData, result));
+    public override DbCommand CommandInitialized(CommandEndEventData eventData, DbCommand result)
+    {
+        Link.IsCreatingCommand = false;
+        if (eventData.CommandSource == CommandSource.SaveChanges)
+        {
+            Link.UsedOutbox?.ReportRequest?.AddTo(result);
+            return result;
+        }
+        Link.UsedOutbox?.RefuseInnerScope();
+        var isRaw = eventData.CommandSource == CommandSource.ExecuteSqlRaw;
+        var (query, root) = isRaw ? default : Link.LastQuery;
+        ContextTenancy.CheckStatement(Link, query, root);
+        if (isRaw && Delivery.Current is not null && Write().IsMatch(result.CommandText))
+            Link.Outbox?.CheckWrite();
+        return result;
+    }
 
     public override int NonQueryExecuted(DbCommand command, CommandExecutedEventData eventData, int result)
     {
-        HandlerStatements.Ended(link, eventData);
         FollowSavepoints(eventData, hasFailed: false);
         return result;
     }
@@ -48,7 +56,7 @@ internal sealed class CommandInterceptor(ContextLink link) : DbCommandIntercepto
     public override void CommandFailed(DbCommand command, CommandErrorEventData eventData)
     {
         if (eventData.CommandSource != CommandSource.SaveChanges)
-            HandlerStatements.Failed(link, eventData.Exception);
+            Link.Snapshot?.Failed(eventData.Exception);
         FollowSavepoints(eventData, hasFailed: true);
     }
 
@@ -74,6 +82,9 @@ internal sealed class CommandInterceptor(ContextLink link) : DbCommandIntercepto
         FollowSavepoints(eventData, hasFailed: true);
         return Task.CompletedTask;
     }
+
+    [GeneratedRegex(@"^\s*(insert|update|delete|merge|truncate)\s", RegexOptions.IgnoreCase)]
+    private static partial Regex Write();
 
     private static void FollowSavepoints(CommandEventData ended, bool hasFailed)
     {

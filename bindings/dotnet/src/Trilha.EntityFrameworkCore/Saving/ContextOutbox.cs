@@ -79,6 +79,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         SaveBatch? batch = null;
         try
         {
+            await BeginStatementAsync(async, cancellationToken).ConfigureAwait(false);
             await Pending.Undo.ReadResetRowsAsync(async, cancellationToken).ConfigureAwait(false);
             var collected = Pending.Collect(entries);
             if (collected.Events is [var raised, ..] && (Record?.IsAdopted ?? AmbientTransaction is not null))
@@ -91,6 +92,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         {
             Pending.Tracker.IsSaving = false;
             Pending.Tracker.SaveFailed(wasRefused: batch is null);
+            Record?.Snapshot?.Failed(error);
             if (SqliteLockAdvice.AddTo(error) is { } advised)
                 throw advised;
             throw;
@@ -230,6 +232,8 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         RefuseInnerScope();
         if (!AllowsSeparateTransaction)
             Delivery.RequireOwnTransaction(Record?.Transaction);
+        else if (Delivery.Current?.Snapshot is { } snapshot && snapshot != Record?.Snapshot)
+            snapshot.WritingSeparately();
     }
 
     /// <summary>EF Core would try to enlist the connection, and get an error that names no cause.</summary>
@@ -443,16 +447,25 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
             );
         }
         CheckWrite();
+        await BeginStatementAsync(async: true, cancellationToken).ConfigureAwait(false);
         await Connection!.OpenAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             await work(NewSession(async: true, cancellationToken)).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            Record?.Snapshot?.Failed(error);
+            throw;
         }
         finally
         {
             await Connection.CloseAsync().ConfigureAwait(false);
         }
     }
+
+    private Task BeginStatementAsync(bool async, CancellationToken cancellationToken) =>
+        Record?.Snapshot?.BeginStatementAsync(async, cancellationToken) ?? Task.CompletedTask;
 
     private TransactionSpan? CurrentSpan()
     {

@@ -53,8 +53,6 @@ internal sealed class OutboxChangeTracker(
     public override void Clear()
     {
         link.UsedPending?.Clear();
-        if (Delivery.Current is not null)
-            link.Comparisons.ForgetRows();
         base.Clear();
     }
 

@@ -49,18 +49,13 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             } write
         )
             compiled = WatchBulkWrite(compiled, write.Method.GetGenericArguments().FirstOrDefault(typeof(object)));
-        var unwatched = compiled;
         var reload = ReloadQuery.Match(query);
         var queried = RootOf(query);
-        var isUntracked = HandlerQuery.IsUntracked(query, link.Context);
-        if (reload is null)
-            compiled = HandlerQuery.Watch(compiled, new(query, link.Context.Model, isUntracked));
+        var isUntracked = IsUntracked(query, link.Context);
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
             var own = running.Context.GetService<ContextLink>().NoteUse();
-            if (own.IsRereading)
-                return unwatched(running);
             // A context that has tracked nothing holds no tenant's events.
             if (own.Module is { Tenant: not null } or { Company: not null })
                 (isUntracked ? own.UsedPending : own.Pending)?.Querying(queried);
@@ -80,6 +75,19 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
     [Experimental("EF9100")]
     public Expression<Func<QueryContext, TResult>> CompileQueryExpression<TResult>(Expression query, bool async) =>
         inner.CompileQueryExpression<TResult>(query, async);
+
+    private static bool IsUntracked(Expression query, DbContext context) =>
+        query switch
+        {
+            MethodCallExpression { Method.Name: nameof(EntityFrameworkQueryableExtensions.AsTracking) } => false,
+            MethodCallExpression
+            {
+                Method.Name: nameof(EntityFrameworkQueryableExtensions.AsNoTracking)
+                    or nameof(EntityFrameworkQueryableExtensions.AsNoTrackingWithIdentityResolution)
+            } => true,
+            MethodCallExpression { Arguments: [var source, ..] } => IsUntracked(source, context),
+            _ => context.ChangeTracker.QueryTrackingBehavior != QueryTrackingBehavior.TrackAll,
+        };
 
     private static IEntityType? RootOf(Expression query) =>
         query is MethodCallExpression { Arguments: [var source, ..] }

@@ -162,17 +162,6 @@ internal sealed class TrackedEntities(DbContext context)
             // A query creates Pending too, because a context that is being disposed can no longer find its logger.
             if (link.NoteUse().Pending is { } pending && !fromQuery)
                 pending.StateChanged(entry, oldState);
-            if (fromQuery && Delivery.Current is { } delivery)
-            {
-                link.Comparisons.NoteQueried(entry);
-                if (
-                    !delivery.Guard.HasSnapshot
-                    && link is { Provider: ContextLink.Postgres, Pending.Entities: { } entities }
-                )
-                    link.Comparisons.NoteDocuments(entry, entities);
-                if (delivery.ComparesValues && link.GuardedDelivery is not null)
-                    delivery.Guard.IsExposed |= EarlierReads.Of(delivery).NoteTracked(entry);
-            }
             base.StateChanged(entry, oldState, fromQuery);
         }
     }

@@ -1,7 +1,7 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Migrations;
-using Microsoft.EntityFrameworkCore.Update;
+using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Trilha;
@@ -32,10 +32,11 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
             return CheckInMemory(link, scope.GetRequiredService<TrilhaHost>(), isStandIn: standIn is not null);
         link.RequireDecorated<IMigrationsModelDiffer>();
         if (
-            module is { Handlers.Count: > 0, IsolationLevel: System.Data.IsolationLevel.Unspecified }
-            && link.Provider != ContextLink.Sqlite
+            link.Provider == ContextLink.Postgres
+            && RelationalOptionsExtension.Extract(context.GetService<IDbContextOptions>())
+                is { Connection: not null, IsConnectionOwned: false }
         )
-            link.RequireDecorated<IModificationCommandBatchFactory>();
+            HandlerLevels.RequireNamed(module, $"{typeof(TContext).Name} shares a connection that it does not own");
         if (standIn is null)
         {
             CheckMigrations(module, context);
@@ -66,7 +67,7 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
             return await work(
                     new(
                         ContextLink.DialectOf(database.ProviderName),
-                        database.GetDbConnection(),
+                        database.GetService<IRelationalConnection>().DbConnection,
                         null,
                         Async: true,
                         cancellationToken

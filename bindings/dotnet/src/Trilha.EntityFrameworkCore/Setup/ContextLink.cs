@@ -24,17 +24,22 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
 
     private readonly HashSet<Type> decorated = [];
     private Delivery? usedIn;
-    private RowComparisons? comparisons;
+
+    // The pool's lease in which code took the connection. In lease 0, a constructor may have kept it for all later ones.
+    private int? connectionTakenIn;
 
     public DbContext Context => current.Context;
 
     object IUsedContext.Instance => Context;
 
-    /// <summary>The running delivery, if this context is in its transaction and must lose no update there.</summary>
-    public Delivery? GuardedDelivery =>
-        Delivery.Current is { } delivery && delivery.Guards(UsedOutbox?.Record) ? delivery : null;
+    /// <summary>Set while this context is in the transaction of handlers that have a snapshot.</summary>
+    public HandlerSnapshot? Snapshot => UsedOutbox?.Record?.Snapshot;
 
-    public RowComparisons Comparisons => comparisons ??= new();
+    /// <summary>Whether the application may hold the connection, and so may use it at any time.</summary>
+    public bool SharesConnection =>
+        connectionTakenIn == 0
+        || connectionTakenIn == Context.ContextId.Lease
+        || RelationalOptionsExtension.Extract(options).Connection is not null;
 
     /// <summary>The latest query that began under a <see cref="TenantCheck"/>, and its first entity.</summary>
     public (QueryContext? Query, IEntityType? Root) LastQuery { get; set; }
@@ -42,8 +47,8 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     /// <summary>Whether the application has begun a save since the context was created or taken from its pool.</summary>
     public bool HasSaved { get; set; }
 
-    /// <summary>Whether the running query is that of a <see cref="RereadCheck"/>, and so none of the application's.</summary>
-    public bool IsRereading { get; set; }
+    /// <summary>Set while EF Core itself takes the transaction, for a command.</summary>
+    public bool IsCreatingCommand { get; set; }
 
     /// <summary>Set once its handler has returned without awaiting it.</summary>
     public bool IsStopped { get; private set; }
@@ -137,6 +142,12 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         return this;
     }
 
+    public void NoteConnectionTaken()
+    {
+        if (connectionTakenIn != 0)
+            connectionTakenIn = Context.ContextId.Lease;
+    }
+
     public bool HasUnsavedChangesOf(Delivery delivery) =>
         usedIn == delivery && !MayKeepChanges && Context.ChangeTracker.HasChanges();
 
@@ -163,9 +174,8 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         // The context of a delivery's own scope ends after the transaction, so only a handler's other contexts count.
         UsedPending?.Close(Delivery.Current is { IsHandling: true } running && !MayKeepChanges ? running : null);
         usedIn = null;
-        comparisons = null;
         LastQuery = default;
-        HasSaved = IsStopped = false;
+        HasSaved = IsStopped = IsCreatingCommand = false;
         UsedPending = null;
         UsedOutbox = null;
     }

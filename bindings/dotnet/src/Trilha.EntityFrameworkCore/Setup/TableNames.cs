@@ -1,5 +1,7 @@
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha;
 
@@ -34,13 +36,9 @@ internal static class TableNames
             || context.Database.ProviderName is ContextLink.Sqlite or ContextLink.InMemory
         )
             return;
+        var connection = context.GetService<IRelationalConnection>();
         // Without a schema in the model, the connection's search path or login chooses it.
-        var location = type.GetRootType().GetSchema() ?? type.GetSchema() ?? context.Database.GetConnectionString();
-        host.SharedOutboxes.NoteTable(
-            module,
-            context.Database.GetDbConnection().Database,
-            EntityKeys.TypeOf(type),
-            location
-        );
+        var location = type.GetRootType().GetSchema() ?? type.GetSchema() ?? connection.ConnectionString;
+        host.SharedOutboxes.NoteTable(module, connection.DbConnection.Database, EntityKeys.TypeOf(type), location);
     }
 }

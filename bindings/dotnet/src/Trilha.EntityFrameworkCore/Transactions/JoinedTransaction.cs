@@ -18,7 +18,7 @@ internal sealed class JoinedTransaction : IDbContextTransaction, IInfrastructure
         outer.Record.Joined.Add(this);
     }
 
-    public DbTransaction Instance => outer.Record.Transaction;
+    public DbTransaction Instance => outer.GetDbTransaction();
     public Guid TransactionId => outer.TransactionId;
     public bool SupportsSavepoints => outer.SupportsSavepoints;
 
@@ -34,9 +34,11 @@ internal sealed class JoinedTransaction : IDbContextTransaction, IInfrastructure
         if (Strictness(level) > Strictness(outerLevel))
         {
             throw new InvalidOperationException(
-                $"BeginTransaction({level}) cannot join the {outerLevel} transaction that Trilha began. Call UseIsolationLevel(IsolationLevel.{level}) in AddTrilha."
+                $"BeginTransaction({level}) cannot join the {outerLevel} transaction that Trilha began. Pass `isolationLevel: IsolationLevel.{level}` to Handle, or call UseIsolationLevel in AddTrilha."
             );
         }
+        if (outer.Record.Snapshot is { } snapshot)
+            await snapshot.BeginAsync(async, cancellationToken).ConfigureAwait(false);
         if (outbox is null)
             return new(outer, null);
         WriteCheckpoint checkpoint = new(outbox, outer.Record);

@@ -39,7 +39,7 @@ internal static class ManagedTransaction
 
         var strategy = outbox.Context.Database.CreateExecutionStrategy();
         var checkpoint = retry && strategy.RetriesOnFailure ? new TrackerCheckpoint(outbox) : null;
-        var level = retry ? outbox.Module.IsolationLevel : Delivery.Current!.Guard.Level;
+        var level = retry ? outbox.Module.IsolationLevel : Delivery.Current!.Level;
         if (!retry)
             strategy = new SingleAttempt(outbox.Context, strategy.RetriesOnFailure);
         var due = await strategy
@@ -70,12 +70,17 @@ internal static class ManagedTransaction
         transaction.Record.IsManaged = true;
         transaction.Record.HasInterceptor =
             outbox.Context.GetService<IInterceptors>().Aggregate<IDbTransactionInterceptor>() is not null;
+        // An interceptor has got the transaction, and may have set a role in it.
+        transaction.Record.IsPrivate =
+            isDelivery && !transaction.Record.HasInterceptor && !ContextLink.Of(outbox.Context).SharesConnection;
         outbox.Involve(transaction.Record);
         try
         {
             await work(transaction.Record).ConfigureAwait(false);
             outbox.IsFinalSave = true;
             await SaveAsync(outbox, cancellationToken).ConfigureAwait(false);
+            transaction.Record.Snapshot?.Finish();
+            transaction.Record.Snapshot = null;
             checkpoint?.CheckAttempt();
             return await transaction.CommitAndReleaseAsync(async: true, cancellationToken).ConfigureAwait(false);
         }

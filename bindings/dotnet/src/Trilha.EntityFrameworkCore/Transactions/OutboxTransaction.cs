@@ -29,8 +29,9 @@ internal sealed class OutboxTransactionFactory(RelationalTransactionFactoryDepen
 }
 
 /// <summary>One context's view of a transaction. It commits through the record. While that is managed, the application's calls end only its own inner transaction.</summary>
-internal sealed class OutboxTransaction : RelationalTransaction
+internal sealed class OutboxTransaction : RelationalTransaction, IInfrastructure<DbTransaction>
 {
+    private readonly ContextLink link;
     private readonly bool owned;
     private readonly MessageTracker? messages;
     private bool left;
@@ -46,7 +47,7 @@ internal sealed class OutboxTransaction : RelationalTransaction
         : base(connection, transaction, id, logger, owned, sql)
     {
         this.owned = owned;
-        var link = connection.Context.GetService<ContextLink>();
+        link = connection.Context.GetService<ContextLink>();
         var dialect = ContextLink.DialectOf(link.Provider);
         Record = owned
             ? TransactionRecord.Begin(dialect, connection.DbConnection, transaction)
@@ -57,6 +58,16 @@ internal sealed class OutboxTransaction : RelationalTransaction
     }
 
     public TransactionRecord Record { get; }
+
+    DbTransaction IInfrastructure<DbTransaction>.Instance
+    {
+        get
+        {
+            if (!link.IsCreatingCommand)
+                Record.Snapshot?.HandingOut("GetDbTransaction()");
+            return Record.Transaction;
+        }
+    }
 
     // EF Core's own savepoint around a save undoes none of the application's work.
     public TransactionRecord? RecordOutsideSave => messages?.IsSaving == true ? null : Record;
@@ -82,7 +93,7 @@ internal sealed class OutboxTransaction : RelationalTransaction
                     .TransactionCommittingAsync(Connection, transaction, TransactionId, began, cancellationToken)
                     .ConfigureAwait(false)
                 : Logger.TransactionCommitting(Connection, transaction, TransactionId, began);
-            Connection.Context.GetService<ContextLink>().UsedOutbox?.Pending.RequireSaved();
+            link.UsedOutbox?.Pending.RequireSaved();
             if (!interception.IsSuppressed)
                 due = await Record.CommitAsync(async, cancellationToken).ConfigureAwait(false);
             else if (Record.IsManaged)
@@ -144,12 +155,16 @@ internal sealed class OutboxTransaction : RelationalTransaction
 
     public override void CreateSavepoint(string name)
     {
+        if (Record.Snapshot is { } snapshot)
+            Session.Completed(snapshot.BeginAsync(async: false, CancellationToken.None));
         base.CreateSavepoint(name);
         RecordOutsideSave?.SavepointCreated(name);
     }
 
     public override async Task CreateSavepointAsync(string name, CancellationToken cancellationToken = default)
     {
+        if (Record.Snapshot is { } snapshot)
+            await snapshot.BeginAsync(async: true, cancellationToken).ConfigureAwait(false);
         await base.CreateSavepointAsync(name, cancellationToken).ConfigureAwait(false);
         RecordOutsideSave?.SavepointCreated(name);
     }

@@ -27,6 +27,7 @@ internal static unsafe partial class Native
         DestinationDown = 1,
         GivenBack = 2,
         NoHandler = 3,
+        LevelRequired = 4,
     }
 
     [StructLayout(LayoutKind.Sequential)]

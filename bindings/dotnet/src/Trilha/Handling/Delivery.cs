@@ -22,11 +22,13 @@ internal sealed class Delivery(
     private static readonly TimeSpan BusyPollInterval = TimeSpan.FromMilliseconds(20);
     private static readonly AsyncLocal<Delivery?> Ambient = new();
 
+    // The inbox's rows beside the message's own.
+    private readonly List<(string Consumer, string Outcome)> claims = [];
     private TransactionRecord? transaction;
     private TenantCheck? tenantCheck;
     private Exception? failure;
-    private bool isMismatch;
-    private bool changesLevel;
+    private HandlerSnapshot? snapshot;
+    private LockPattern? locks;
     private bool ended;
     private Type? runningHandler;
     private (Exception Error, int Version)? staleRow;
@@ -50,14 +52,25 @@ internal sealed class Delivery(
     /// <summary>The DbContexts that were created or queried during the delivery.</summary>
     public ConcurrentQueue<IUsedContext> UsedContexts { get; } = [];
 
-    /// <summary>All tries of an attempt share it.</summary>
-    public LostUpdateGuard Guard { get; private init; } = new(destination, context.Name);
+    /// <summary>SQLite takes any of these levels for SERIALIZABLE.</summary>
+    public IsolationLevel Level =>
+        NamedLevel == IsolationLevel.Unspecified ? IsolationLevel.RepeatableRead : NamedLevel;
+
+    /// <summary>Set while the handlers run or save, on PostgreSQL and above READ COMMITTED.</summary>
+    public HandlerSnapshot? Snapshot => transaction?.Snapshot;
 
     /// <summary>Whether the handlers are running. Middleware and the final save are not part of that.</summary>
     public bool IsHandling { get; private set; }
 
-    /// <summary>Whether only comparisons keep this try from losing an update.</summary>
-    public bool ComparesValues => Guards(transaction) && !Guard.HasSnapshot;
+    /// <summary>All tries of an attempt share it.</summary>
+    private HashSet<(string Key, int Ordinal)> DuplicateKeys
+    {
+        get => field ??= [];
+        init;
+    }
+
+    private IsolationLevel NamedLevel { get; } =
+        HandlerLevels.NamedBy(destination.HandlersOf(context), destination.Module);
 
     private InboxEntry Inbox => field ??= new(destination, context, Lookahead);
 
@@ -79,14 +92,6 @@ internal sealed class Delivery(
         throw refusal;
     }
 
-    /// <summary>Whether writes in this transaction need the guard. SQLite has one writer, and an explicit isolation level is the application's choice.</summary>
-    public bool Guards(TransactionRecord? record) =>
-        record is { IsActive: true }
-        && record == transaction
-        && record.Dialect == Dialect.Postgres
-        && Module.IsolationLevel == IsolationLevel.Unspecified
-        && failure is null;
-
     /// <summary>Makes this try fail with that error, even if the application catches it. It has no effect after the commit.</summary>
     public void Fail(Exception error)
     {
@@ -94,24 +99,10 @@ internal sealed class Delivery(
         transaction?.Doom();
     }
 
-    /// <summary>Ends this try like a lost race, because the guard has chosen another isolation level.</summary>
-    public void Repeat(Exception conflict)
-    {
-        changesLevel |= failure is null;
-        Fail(conflict);
-    }
-
-    /// <summary>A statement of the handler has taken a lock.</summary>
-    public void NoteLock()
-    {
-        if (Guard.NoteLock())
-            Repeat(new DBConcurrencyException("The handler takes a lock, so it runs again at READ COMMITTED."));
-    }
-
     /// <summary>The handler takes the transaction, for SQL that Trilha does not see.</summary>
     public void NoteOwnSql()
     {
-        Guard.HasOwnSql = true;
+        Snapshot?.HandingOut("MessageContext.Transaction");
         Inbox.ForbidLateRow();
         if (OwnContext() is { } own)
             TenantCheck.Current?.Use(Module, own);
@@ -130,15 +121,10 @@ internal sealed class Delivery(
     /// <summary>Records a conflict of a save.</summary>
     /// <param name="error">The save's exception.</param>
     /// <param name="version">A hash of the row and the values that the save expected.</param>
-    /// <param name="isExpected">Null if the save had only the application's own conditions. Otherwise, whether the application may resolve the conflict.</param>
-    public void NoteConflict(Exception error, int version, bool? isExpected)
+    public void NoteConflict(Exception error, int version)
     {
-        if (failure is not null)
-            return;
-        staleRow = (error, version);
-        isMismatch = isExpected is not null;
-        if (isExpected == false)
-            Fail(error);
+        if (failure is null)
+            staleRow = (error, version);
     }
 
     /// <summary>Returns when the effect is committed. A failure is logged and passed to the hooks, unless <paramref name="isWithdrawn"/> says that it costs no attempt.</summary>
@@ -164,7 +150,7 @@ internal sealed class Delivery(
                     new Delivery(host, destination, context, cancellationToken)
                     {
                         Abandoned = Abandoned,
-                        Guard = Guard,
+                        DuplicateKeys = DuplicateKeys,
                         Lookahead = tries++ == 0 ? Lookahead : null,
                     }.TryAsync(mayRepeat, OnFailure),
                 Slot,
@@ -194,7 +180,6 @@ internal sealed class Delivery(
     private async Task<bool> TryAsync(Predicate<Conflict> mayRepeat, Action<Exception, Type?> onFailure)
     {
         Ambient.Value = this;
-        Guard.BeginCall();
         var work = destination.Transport is null ? TenantWork.Handler : TenantWork.Transport;
         tenantCheck = new(host, work, context.Name, context.Tenant, context.CompanyId) { OnRefusal = Fail };
         tenantCheck.Begin();
@@ -206,6 +191,12 @@ internal sealed class Delivery(
             await RunMiddlewareAsync(0).ConfigureAwait(false);
             return true;
         }
+        catch (Exception) when (HandlerLevels.IsRefusal(failure))
+        {
+            onFailure(failure!, runningHandler);
+            ThrowIfFailed(); // whatever middleware has made of it
+            throw;
+        }
         catch (Exception error)
         {
             if (
@@ -216,25 +207,16 @@ internal sealed class Delivery(
                 host.Logger.RepeatedWithInbox(destination.Name, context.Name, context.MessageId);
                 return false;
             }
-            // A transport's effect is not rolled back, so it is not repeated.
-            if (
-                destination.Transport is null
-                && !cancellationToken.IsCancellationRequested
-                && DatabaseErrors.FindConflict(error) is { } cause
-                && mayRepeat(
-                    new(
-                        changesLevel || DatabaseErrors.IsProvenRace(cause),
-                        staleRow?.Error == cause ? staleRow?.Version : null
-                    )
-                )
-            )
+            var conflict = FindConflict(error);
+            if (conflict is not null && mayRepeat(conflict.Value))
             {
-                if (isMismatch && staleRow is { } stale && DatabaseErrors.FindConflict(error) == stale.Error)
-                    Guard.NoteMismatch(stale.Version);
                 host.Logger.ConflictRepeated(destination.Name, context.Name, context.MessageId);
                 return false;
             }
-            onFailure(error, runningHandler);
+            var advised = conflict is { IsProven: true } && snapshot is not null ? LostEveryRace(error) : null;
+            onFailure(advised ?? error, runningHandler);
+            if (advised is not null)
+                throw advised;
             throw;
         }
         finally
@@ -243,6 +225,25 @@ internal sealed class Delivery(
             tenantCheck.End();
         }
     }
+
+    private Conflict? FindConflict(Exception error)
+    {
+        // A transport's effect is not rolled back, so it is not repeated.
+        if (destination.Transport is not null || cancellationToken.IsCancellationRequested)
+            return null;
+        if (snapshot?.MayLackRow == true)
+            return new(IsProven: true, null);
+        return DatabaseErrors.FindConflict(error) is { } cause
+            ? new(DatabaseErrors.IsProvenRace(cause), staleRow?.Error == cause ? staleRow?.Version : null)
+            : null;
+    }
+
+    private DBConcurrencyException LostEveryRace(Exception last) =>
+        new(
+            $"{destination.NameHandlersOf(context)} lost a race in every repeat, because other transactions keep changing its rows. "
+                + "Run it at READ COMMITTED with `isolationLevel: IsolationLevel.ReadCommitted`, and lock each row that it reads and then updates.",
+            last
+        );
 
     private Activity? StartActivity()
     {
@@ -375,10 +376,15 @@ internal sealed class Delivery(
             );
     }
 
-    private Task<string> AcceptAsync(TransactionRecord record) =>
-        record.Dialect == Dialect.Postgres
-            ? Inbox.AcceptAsync(new(host, Module), record, IsOrdered, cancellationToken)
-            : AcceptAsync(record, destination.Consumer, IsOrdered);
+    private Task<string> AcceptAsync(TransactionRecord record)
+    {
+        if (record.Dialect != Dialect.Postgres)
+            return AcceptAsync(record, destination.Consumer, IsOrdered);
+        claims.Clear();
+        if (NamedLevel == IsolationLevel.Unspecified)
+            locks = host.LocksOf(Module, record.Transaction.Connection!);
+        return Inbox.AcceptAsync(new(host, Module), record, IsOrdered, locks, cancellationToken);
+    }
 
     private async Task<string> AcceptAsync(TransactionRecord record, string consumer, bool ordered)
     {
@@ -388,7 +394,23 @@ internal sealed class Delivery(
             .Dialect.AcceptAsync(session, Module, consumer, context, ordered)
             .ConfigureAwait(false);
         record.Wrote(state, null, []);
+        claims.Add((consumer, outcome));
         return outcome;
+    }
+
+    private async Task<bool> BeginAgainAsync(bool async, CancellationToken token)
+    {
+        var session = transaction!.Session(async, token);
+        var isSame = await Inbox.BeginAgainAsync(session).ConfigureAwait(false);
+        foreach (var (consumer, outcome) in claims)
+            isSame =
+                isSame
+                && (
+                    await session
+                        .Dialect.AcceptAsync(session, Module, consumer, context, ordered: false)
+                        .ConfigureAwait(false)
+                ).Outcome == outcome;
+        return isSame;
     }
 
     /// <summary>
@@ -445,6 +467,13 @@ internal sealed class Delivery(
         var due = await ClaimHandlersAsync(record).ConfigureAwait(false);
         transaction = record;
         context.OpenTransaction = record?.Transaction;
+        if (record is { HasSnapshot: true })
+        {
+            record.Snapshot = snapshot = new(this, due.ConvertAll(each => each.Handler), locks, DuplicateKeys)
+            {
+                BeginAgain = !Inbox.IsLate && record.IsPrivate ? BeginAgainAsync : null,
+            };
+        }
         // Middleware may block its thread until the handlers have ended.
         var ownThread = Module.Middleware.Count == 0 ? HandlerThreads.Same : HandlerThreads.Other;
         var handlers = Task
@@ -472,11 +501,6 @@ internal sealed class Delivery(
             // The scope stays until then, because a pool would give its context to another user.
             await handlers.ConfigureAwait(false);
         }
-        if (
-            Guards(record)
-            && await Guard.HasWrongLevelAsync(record!.Session(async: true, Abandoned)).ConfigureAwait(false)
-        )
-            Repeat(new DBConcurrencyException("The handler runs again at another isolation level, to lose no update."));
         ThrowIfFailed();
     }
 
@@ -492,10 +516,14 @@ internal sealed class Delivery(
                 runningHandler = handler.Handler;
                 var instance = context.Services.GetRequiredService(handler.Handler);
                 var payload = context.Read(message.Type, json);
-                await AsyncVoidContext
-                    .RunAsync(() => handler.Invoke(instance, payload, context, cancellationToken), cancellationToken)
-                    .ConfigureAwait(false);
+                await (snapshot?.Invoke(Run) ?? Run()).ConfigureAwait(false);
                 ThrowIfFailed();
+
+                Task Run() =>
+                    AsyncVoidContext.RunAsync(
+                        () => handler.Invoke(instance, payload, context, cancellationToken),
+                        cancellationToken
+                    );
             }
         }
         finally
@@ -549,18 +577,25 @@ internal sealed class Delivery(
     /// <summary>Without a handler, as when the save fails, it names all that take the message.</summary>
     private void Report(Exception error, Type? handler)
     {
-        host.Logger.HandlerFailed(
-            ForLog(error),
-            destination.Name,
-            context.Name,
-            context.Aggregate.Type,
-            KeyForLog(context.Aggregate.Key),
-            context.Tenant == "default" ? "" : $" of tenant {context.Tenant}",
-            destination.NameHandlersOf(context, handler),
-            context.Attempt,
-            context.MessageId,
-            context.Tenant
-        );
+        if (HandlerLevels.IsRefusal(error))
+        {
+            host.Recorder?.Refusal = error;
+            if (host.IsFirstReport((destination.Name, error.Message)))
+                host.Logger.HandlerRefused(destination.Name, context.Name, error.Message);
+        }
+        else
+            host.Logger.HandlerFailed(
+                ForLog(error),
+                destination.Name,
+                context.Name,
+                context.Aggregate.Type,
+                KeyForLog(context.Aggregate.Key),
+                context.Tenant == "default" ? "" : $" of tenant {context.Tenant}",
+                destination.NameHandlersOf(context, handler),
+                context.Attempt,
+                context.MessageId,
+                context.Tenant
+            );
         foreach (var hook in Module.FailureHooks)
         {
             try

@@ -28,8 +28,8 @@ internal sealed record Destination(
 
     public ConflictQueue Conflicts { get; } = new(TimeProvider.System);
 
-    /// <summary>By message name.</summary>
-    public ConcurrentDictionary<string, HandlerHabit> Habits { get; } = new();
+    /// <summary>Whether the handlers of a message name have enqueued. It is unknown until they have run.</summary>
+    public ConcurrentDictionary<string, bool> Enqueues { get; } = new();
 
     /// <summary>Whether a handler's inbox row may be sent with COMMIT. It is unknown until the handler has run.</summary>
     public ConcurrentDictionary<(Type Handler, string Message), bool> AllowsLateRow { get; } = new();
@@ -56,6 +56,7 @@ internal sealed record Destination(
 
         void Add(string name, ModuleDefinition module, Type? transport, IEnumerable<Subscription> subscriptions)
         {
+            HandlerLevels.RequireAgreement(subscriptions, module);
             if (!all.TryAdd(name, new(name, module, transport, ByMessage(subscriptions))))
             {
                 if (

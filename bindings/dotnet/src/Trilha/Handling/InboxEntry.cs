@@ -14,6 +14,7 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
 {
     private TransactionRecord? transaction;
     private LateInboxRow? lateRow;
+    private InboxQuestion? asked;
 
     /// <summary>Whether the last <see cref="AcceptAsync"/> failed because of a shortcut, which the next one will not take.</summary>
     public bool MayAcceptAgain { get; private set; }
@@ -21,6 +22,8 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
     /// <summary>Whether the handlers have ended the transaction themselves, so that their effect may be stored without the row.</summary>
     public bool MayLackRow =>
         lateRow?.Status == LateRowStatus.Unsent && transaction!.Status == TransactionStatus.Unknown;
+
+    public bool IsLate => lateRow is not null;
 
     private string Schema => destination.Module.Schema;
 
@@ -44,6 +47,7 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
         Producer consumer,
         TransactionRecord record,
         bool ordered,
+        LockPattern? locks,
         CancellationToken cancellationToken
     )
     {
@@ -62,8 +66,10 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
         var isOffered = takesShortcuts && physical.LateRowSchemas.Contains(Schema);
         // A context may choose its database by the tenant.
         var database = session.Connection.ConnectionString;
+        var staleLocks = locks?.TakeRefresh() == true ? locks : null;
         if (
             isOffered
+            && staleLocks is null
             && (message.Lease is not null || message.LackingIn == database)
             && MayBeLate(destination, message, ifUnknown: false)
         )
@@ -72,15 +78,22 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
             return "new";
         }
 
+        var enqueues = MayEnqueueForAggregate(record);
         // At SERIALIZABLE, reading the keys of other messages would conflict with their handlers.
         var waiting =
-            isOffered && record.Transaction.IsolationLevel != IsolationLevel.Serializable ? lookahead!.Take() : [];
-        var probes = takesShortcuts && !isOffered && physical.IsDirect != false;
+            isOffered && enqueues is not null && record.Transaction.IsolationLevel != IsolationLevel.Serializable
+                ? lookahead!.Take()
+                : [];
+        asked = new(Schema, destination.Consumer, message, ordered) { KeepsLanes = enqueues != false };
+        var question = asked with
+        {
+            Waiting = waiting,
+            Probes = takesShortcuts && !isOffered && physical.IsDirect != false,
+            Locks = staleLocks,
+        };
         try
         {
-            var answer = await InboxQuestion
-                .AskAsync(session, Schema, destination.Consumer, message, ordered, waiting, probes)
-                .ConfigureAwait(false);
+            var answer = await question.AskAsync(session).ConfigureAwait(false);
             record.Wrote(answer.Report.State, null, []);
             foreach (var lacking in waiting.Where(each => answer.Lacking.Contains(each.MessageId)))
                 lacking.LackingIn = database;
@@ -101,10 +114,24 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
         }
     }
 
+    /// <summary>Accepts the message in a new transaction, which takes the place of the record's. Returns false if another call has handled it.</summary>
+    public async Task<bool> BeginAgainAsync(Session session)
+    {
+        var answer = await (asked! with { BeginsAgain = true }).AskAsync(session).ConfigureAwait(false);
+        transaction!.Wrote(answer.Report.State, null, []);
+        return answer.Outcome == "new";
+    }
+
     /// <summary>The handlers have run, and Trilha has committed their effect.</summary>
     public void NoteCommit()
     {
-        if (transaction is null || lateRow is not null)
+        if (transaction is null)
+            return;
+        if (transaction.HasEnqueued)
+            destination.Enqueues[message.Name] = true;
+        else
+            destination.Enqueues.TryAdd(message.Name, false);
+        if (lateRow is not null)
             return;
         foreach (var each in destination.HandlersOf(message))
             destination.AllowsLateRow.TryAdd((each.Handler.Handler, message.Name), true);
@@ -122,7 +149,7 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
     {
         if (lateRow?.Status == LateRowStatus.Refused || MayLackRow)
             ForbidLateRow();
-        // A conflict is repeated anyway, and the guard must learn of it.
+        // A conflict is repeated anyway, and counts towards its limits.
         if (
             lateRow is null
             || transaction!.Status != TransactionStatus.RolledBack
@@ -146,6 +173,13 @@ internal sealed class InboxEntry(Destination destination, MessageContext message
             return false; // the handler's own failure is reported, and its retry asks the inbox
         }
     }
+
+    // Only for handlers with a snapshot, in the outbox of the message's aggregate. Null until they have committed once.
+    private bool? MayEnqueueForAggregate(TransactionRecord record) =>
+        !record.HasSnapshot || !(destination.Module.SharesSchema || destination.Module.StoredName == message.Origin)
+            ? false
+        : destination.Enqueues.TryGetValue(message.Name, out var known) ? known
+        : null;
 
     private static bool MayBeLate(Destination destination, MessageContext message, bool ifUnknown) =>
         message is { Attempt: 1, Revision: 1, Elsewhere: [] }

@@ -71,6 +71,7 @@ public sealed class MessageContext
     }
 
     /// <summary>The handler's transaction, for Dapper or a second context. Do not commit it or roll it back.</summary>
+    /// <exception cref="TrilhaException">On PostgreSQL, the handler names no isolation level.</exception>
     /// <exception cref="InvalidOperationException">Middleware, a transport and the InMemory provider have none.</exception>
     public DbTransaction Transaction
     {

@@ -16,6 +16,8 @@ internal sealed class AdoDatabase(Func<IServiceProvider, DbConnection> createCon
         }
         MessageJson.Check(module, _ => false);
         using var connection = createConnection(scope);
+        if (Dialect.Of(connection) == Dialect.Postgres)
+            HandlerLevels.RequireNamed(module, "its module has no DbContext");
         return new(Dialect.Of(connection), connection.ConnectionString)
         {
             DataSource = FindDataSource(connection, scope),
@@ -72,9 +74,7 @@ internal sealed class AdoDatabase(Func<IServiceProvider, DbConnection> createCon
         using var writer = session.Dialect == Dialect.Sqlite ? SqliteWriter.Join(connection) : null;
         if (writer is not null)
             await writer.WaitForEarlierAsync(cancellationToken).ConfigureAwait(false);
-        return await connection
-            .BeginTransactionAsync(Delivery.Current!.Guard.Level, cancellationToken)
-            .ConfigureAwait(false);
+        return await connection.BeginTransactionAsync(Delivery.Current!.Level, cancellationToken).ConfigureAwait(false);
     }
 
     // A connection does not reveal its data source, so this finds the registered one that has its string.

@@ -51,6 +51,8 @@ internal sealed record HandlerDefinition(
     /// <summary>The name of its former class.</summary>
     public string? RenamedFrom { get; init; }
 
+    public IsolationLevel IsolationLevel { get; init; } = IsolationLevel.Unspecified;
+
     /// <summary>The destinations that its code names. An outbox may know of others.</summary>
     public IEnumerable<string> RunsAt => MovingFrom is null ? [Destination] : [MovingFrom, Destination];
 }

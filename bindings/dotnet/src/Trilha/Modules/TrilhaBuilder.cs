@@ -109,17 +109,28 @@ public sealed class TrilhaBuilder<TContext>
     /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
     /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
     /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the outbox cannot tell which class was renamed, or if messages have waited for this one since a rollback. A deleted handler that returns names its own class.</param>
+    /// <param name="isolationLevel">By default the module's, or else REPEATABLE READ. On PostgreSQL, a handler that takes a lock or the connection must have one. Handlers that commit together need the same.</param>
     public TrilhaBuilder<TContext> Handle<TMessage, THandler>(
         string? name = null,
         string version = "1.0.0",
         string? movingFrom = null,
         DateTimeOffset? from = null,
         bool retired = false,
-        string? renamedFrom = null
+        string? renamedFrom = null,
+        IsolationLevel isolationLevel = IsolationLevel.Unspecified
     )
         where TMessage : notnull
         where THandler : class, IMessageHandler<TMessage> =>
-        HandleAt<TMessage, THandler>(module.Name, name, version, movingFrom, from, retired, renamedFrom);
+        HandleAt<TMessage, THandler>(
+            module.Name,
+            name,
+            version,
+            movingFrom,
+            from,
+            retired,
+            renamedFrom,
+            isolationLevel
+        );
 
     /// <summary>Handles a message at a destination of its own, which commits, fails and retries apart from the module's other handlers. Route the message there with <see cref="Message"/>.</summary>
     /// <param name="destination">A name that no other module uses. It is stored, so a change needs <paramref name="movingFrom"/>.</param>
@@ -129,6 +140,7 @@ public sealed class TrilhaBuilder<TContext>
     /// <param name="from">Also gives a new handler the stored messages since this time, or all with <see cref="DateTimeOffset.MinValue"/>. It needs a new destination, and happens once.</param>
     /// <param name="retired">The handler gets only the messages that were saved while an older replica ran. Delete it when none of them waits.</param>
     /// <param name="renamedFrom">The former class, as a refused start prints it. Needed only if the outbox cannot tell which class was renamed, or if messages have waited for this one since a rollback. A deleted handler that returns names its own class.</param>
+    /// <param name="isolationLevel">By default the module's, or else REPEATABLE READ. On PostgreSQL, a handler that takes a lock or the connection must have one. Handlers that commit together need the same.</param>
     public TrilhaBuilder<TContext> HandleAt<TMessage, THandler>(
         string destination,
         string? name = null,
@@ -136,7 +148,8 @@ public sealed class TrilhaBuilder<TContext>
         string? movingFrom = null,
         DateTimeOffset? from = null,
         bool retired = false,
-        string? renamedFrom = null
+        string? renamedFrom = null,
+        IsolationLevel isolationLevel = IsolationLevel.Unspecified
     )
         where TMessage : notnull
         where THandler : class, IMessageHandler<TMessage>
@@ -163,6 +176,7 @@ public sealed class TrilhaBuilder<TContext>
                 From = from,
                 IsRetired = retired,
                 RenamedFrom = renamedFrom,
+                IsolationLevel = isolationLevel,
             }
         );
         return this;
@@ -266,8 +280,8 @@ public sealed class TrilhaBuilder<TContext>
         return this;
     }
 
-    /// <summary>Sets the isolation level of handlers and of <c>ExecuteInTransactionAsync</c>. The default is the driver's.</summary>
-    /// <remarks>Without this call, a handler on PostgreSQL runs again if a value that it overwrites has changed since it read it. With it, only the level protects handlers.</remarks>
+    /// <summary>Names the isolation level of <c>ExecuteInTransactionAsync</c>, and of every handler that names none of its own.</summary>
+    /// <remarks>Without this call, handlers run at REPEATABLE READ, and <c>ExecuteInTransactionAsync</c> at the driver's default.</remarks>
     public TrilhaBuilder<TContext> UseIsolationLevel(IsolationLevel level)
     {
         module.IsolationLevel = level;

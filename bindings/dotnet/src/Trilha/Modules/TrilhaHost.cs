@@ -30,6 +30,7 @@ internal interface IRelay
 internal sealed class TrilhaHost
 {
     private readonly ConcurrentDictionary<object, bool> reported = new();
+    private readonly ConcurrentDictionary<(string Database, string Schema), LockPattern> lockPatterns = new();
     private readonly Lazy<Dictionary<string, Destination>> destinations;
     private readonly Lazy<Task<Dictionary<ModuleDefinition, DatabaseAddress>>> addresses;
 
@@ -40,13 +41,15 @@ internal sealed class TrilhaHost
         MessageRecorder? recorder = null,
         IMeterFactory? meters = null,
         IHostEnvironment? environment = null,
-        IEnumerable<GuardDefinition>? guards = null
+        IEnumerable<GuardDefinition>? guards = null,
+        TimeProvider? clock = null
     )
     {
         Modules = [.. modules];
         Scopes = scopes;
         Logger = loggers?.CreateLogger(Log.Category) ?? NullLogger.Instance;
         Recorder = recorder;
+        Clock = clock ?? TimeProvider.System;
         if (recorder is { KeepsRelay: false })
             InMemoryOutbox = recorder;
         else if (recorder is null && environment?.IsDevelopment() == true)
@@ -69,6 +72,7 @@ internal sealed class TrilhaHost
     public IServiceScopeFactory Scopes { get; }
     public ILogger Logger { get; }
     public MessageRecorder? Recorder { get; }
+    public TimeProvider Clock { get; }
     public DeliveryMetrics? Metrics { get; }
     public SharedOutboxes SharedOutboxes { get; }
     public UsedDatabases UsedDatabases { get; } = new();
@@ -99,6 +103,9 @@ internal sealed class TrilhaHost
             : throw new InvalidOperationException(
                 $"{call} needs handlers in the module \"{Module(name).Name}\". Call Handle in its AddTrilha."
             );
+
+    public LockPattern LocksOf(ModuleDefinition module, DbConnection connection) =>
+        lockPatterns.GetOrAdd((connection.ConnectionString, module.Schema), static (_, clock) => new(clock), Clock);
 
     /// <summary>True once for each subject, for warnings that would otherwise repeat.</summary>
     public bool IsFirstReport(object subject) => reported.TryAdd(subject, true);

@@ -107,8 +107,8 @@ internal sealed class PostgresDialect : Dialect
         bool ordered
     )
     {
-        var answer = await InboxQuestion
-            .AskAsync(session, module.Schema, consumer, message, ordered, waiting: [], probes: false)
+        var answer = await new InboxQuestion(module.Schema, consumer, message, ordered)
+            .AskAsync(session)
             .ConfigureAwait(false);
         return (answer.Outcome, answer.Report.State);
     }

@@ -9,6 +9,9 @@ internal sealed class MessageRecorder(bool keepsRelay) : IInMemoryOutbox
 
     public bool KeepsRelay => keepsRelay;
 
+    /// <summary>The latest refusal of a handler. Its message waits without failing.</summary>
+    public Exception? Refusal { get; set; }
+
     public void Add(ModuleDefinition module, IEnumerable<OutgoingMessage> written)
     {
         lock (guard)
@@ -32,6 +35,7 @@ internal sealed class MessageRecorder(bool keepsRelay) : IInMemoryOutbox
 
     public void Clear()
     {
+        Refusal = null;
         lock (guard)
             messages.Clear();
     }

@@ -202,6 +202,8 @@ public sealed class TrilhaTester
                 (host.Destinations.ContainsKey((string)row[0]) || host.Relay?.HasWebhook((string)row[0]) == true)
                 && row[2] is not ("Dispatched" or "Discarded")
             );
+            if (open.Count > 0 && recorder.Refusal is { } refusal)
+                throw refusal;
             if (open.Find(row => row[2] is "Failed" or "DeadLettered") is { } failed)
             {
                 throw new InvalidOperationException(

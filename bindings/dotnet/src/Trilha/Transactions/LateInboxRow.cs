@@ -17,7 +17,8 @@ internal enum LateRowStatus
     Refused,
 }
 
-/// <summary>A handler's last statement, which writes the inbox's row, may settle its lane, and is sent with COMMIT. If it fails, the server skips the COMMIT.</summary>
+/// <summary>A handler's last statement, which writes the inbox's row and is sent with COMMIT. If it fails, the server skips the COMMIT.</summary>
+/// <remarks>The same round trip may settle the lane behind the COMMIT. If only that fails, the delivery finds its row and ends as a duplicate.</remarks>
 /// <param name="schema">The inbox's schema.</param>
 /// <param name="consumer">The destination's name in the inbox.</param>
 /// <param name="message">The message.</param>
@@ -47,19 +48,17 @@ internal sealed class LateInboxRow(string schema, string consumer, MessageContex
         var lease = !hasEvents && message.Lease?.MaySettleOn(session.Connection) == true ? message.Lease : null;
         try
         {
-            var sql = $"SELECT {prefix}inbox_take(@p0, @p1, @p2::uuid, @p3)";
+            var sql = $"SELECT {prefix}inbox_take(@p0, @p1, @p2::uuid, @p3);\nCOMMIT";
             var arguments = Dialect.InboxArguments(consumer, message, ordered: false);
             if (lease is not null)
             {
-                // Settling locks the aggregate. A deferred check that then waited for a producer would be a deadlock.
-                sql =
-                    $"SET CONSTRAINTS ALL IMMEDIATE;\n{sql}, {Dialect.Postgres.Prefix(lease.Schema)}outbox_settle_saved(@p4::bigint[])";
+                // It needs no WAL flush: if a crash undoes it, the inbox drops the repeat.
+                sql +=
+                    $";\nSELECT {Dialect.Postgres.Prefix(lease.Schema)}outbox_settle_saved(@p4::bigint[]), pg_catalog.set_config('synchronous_commit', 'off', true)";
                 arguments = [.. arguments, lease.Text];
             }
-            var rows = await (session with { Prepares = true })
-                .QueryAsync($"{sql};\nCOMMIT", arguments)
-                .ConfigureAwait(false);
-            lease?.Settlement = rows is [[_, true]] ? Settlement.Confirmed : Settlement.None;
+            var rows = await (session with { Prepares = true }).QueryAsync(sql, arguments).ConfigureAwait(false);
+            lease?.Settlement = rows is [_, [true, _]] ? Settlement.Confirmed : Settlement.None;
         }
         catch (Exception error)
         {

@@ -2,7 +2,7 @@ using System.Data.Common;
 
 namespace Trilha;
 
-/// <summary>Whether a handler's commit has settled its lane.</summary>
+/// <summary>Whether the round trip of a handler's COMMIT has settled its lane.</summary>
 internal enum Settlement
 {
     None,
@@ -13,7 +13,7 @@ internal enum Settlement
     Confirmed,
 }
 
-/// <summary>A lease that a save in this process has taken. Its handler may settle it with its own commit, and otherwise the relay does.</summary>
+/// <summary>A lease that a save in this process has taken. Its handler may settle it behind its own COMMIT, and otherwise the relay does.</summary>
 /// <param name="Schema">The outbox's schema.</param>
 /// <param name="Text">The relay's description of it, which only the outbox reads.</param>
 internal sealed record SavedLease(string Schema, string Text)

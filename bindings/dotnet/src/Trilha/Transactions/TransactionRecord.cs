@@ -71,6 +71,23 @@ internal sealed class TransactionRecord
         set;
     }
 
+    /// <summary>Whether all its statements see the database as of the first.</summary>
+    public bool HasSnapshot =>
+        dialect == Dialect.Postgres
+        && Transaction.IsolationLevel
+            is IsolationLevel.RepeatableRead
+                or IsolationLevel.Snapshot
+                or IsolationLevel.Serializable;
+
+    /// <summary>Set while handlers run in such a transaction, until its last save.</summary>
+    public HandlerSnapshot? Snapshot
+    {
+        get => IsActive ? field : null;
+        set;
+    }
+
+    public bool HasEnqueued => enqueuers.Count > 0;
+
     /// <summary>The application's transactions that have joined and not ended, outermost first.</summary>
     public List<object> Joined { get; } = [];
 
@@ -78,6 +95,9 @@ internal sealed class TransactionRecord
 
     /// <summary>Whether an interceptor of the application takes part in its commit.</summary>
     public bool HasInterceptor { get; set; }
+
+    /// <summary>Whether it is known that no code of the application can use its connection unseen.</summary>
+    public bool IsPrivate { get; set; }
 
     /// <summary>Whether its connection was broken when it rolled back.</summary>
     public bool HasLostConnection { get; private set; }

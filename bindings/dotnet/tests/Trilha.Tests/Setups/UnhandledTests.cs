@@ -124,7 +124,10 @@ public class UnhandledTests
             .AddTrilha(
                 "budget",
                 _ => app.Database.Connect(),
-                t => t.Handle<Approved, Scripted>("order.approved").Handle<Announced, Scripted>("order.announced")
+                t =>
+                    t.UseIsolationLevel(System.Data.IsolationLevel.ReadCommitted)
+                        .Handle<Approved, Scripted>("order.approved")
+                        .Handle<Announced, Scripted>("order.announced")
             )
             .AddTrilhaRelay(o =>
                 o.Sources.Add(new("outbox_purchasing", $"{app.Database.ConnectionString};Username={role};Password=p"))

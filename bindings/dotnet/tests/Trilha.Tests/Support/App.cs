@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Data;
 using System.Diagnostics;
 using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
@@ -36,6 +37,9 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
 
     /// <summary>Whether purchasing passes its events to AfterCommit.</summary>
     public bool Listens { get; init; } = true;
+
+    /// <summary>The level that the budget's handler of Approved names.</summary>
+    public IsolationLevel Level { get; set; } = IsolationLevel.Unspecified;
     public Action<DbContextOptionsBuilder>? Options { get; set; }
     public Action<DbContextOptionsBuilder>? Provider { get; set; }
     public Action<TrilhaBuilder<PurchasingDb>> Purchasing { get; set; } = _ => { };
@@ -109,7 +113,7 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
             Budget(
                 t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
                     .Message<Reserved>("budget.reserved", to: "purchasing")
-                    .Handle<Approved, Scripted>()
+                    .Handle<Approved, Scripted>(isolationLevel: Level)
                     .Handle<Announced, Scripted>()
                     .AfterCommit<INote>(Record)
                     .OnFailure((_, error) => Failures.Enqueue(error))

@@ -1,0 +1,156 @@
+using System.Data;
+using System.Data.Common;
+
+namespace Trilha;
+
+/// <summary>Follows one call of a message's handlers, from their start to the last save, in a PostgreSQL transaction above READ COMMITTED.</summary>
+/// <remarks>
+/// The server detects a lost update. This class only moves the snapshot to the application's first statement, repeats a call whose snapshot may lack
+/// the row of a duplicate key, and refuses a handler without a level that needs newer data than a snapshot has.
+/// </remarks>
+/// <param name="delivery">The running try.</param>
+/// <param name="handlers">Those that share the transaction.</param>
+/// <param name="locks">Null if they name their level.</param>
+/// <param name="metKeys">The duplicate keys that the attempt's calls have met.</param>
+internal sealed class HandlerSnapshot(
+    Delivery delivery,
+    IReadOnlyList<HandlerDefinition> handlers,
+    LockPattern? locks,
+    HashSet<(string Key, int Ordinal)> metKeys
+)
+{
+    // Nothing but its duration shows a blocking call.
+    private static readonly TimeSpan BlockingCallMin = TimeSpan.FromMilliseconds(2);
+
+    private readonly List<string> duplicates = [];
+    private volatile int invokingThread;
+    private long invokedAt;
+    private volatile bool hasWaited;
+    private bool hasBegun;
+    private bool hasCommittedSeparately;
+    private bool wentOnAfterDuplicate;
+    private Exception? end;
+
+    /// <summary>Rolls back, and repeats the inbox's statements. It returns false if their outcome has changed. Null if there were none, or the transaction may hold more.</summary>
+    public Func<bool, CancellationToken, Task<bool>>? BeginAgain { get; init; }
+
+    /// <summary>Whether a row that the call has collided with may be newer than its snapshot, so that its failure is a lost race.</summary>
+    public bool MayLackRow { get; private set; }
+
+    private bool HasWaited =>
+        hasWaited
+        || (
+            invokingThread is not 0 and var thread
+            && (
+                thread != Environment.CurrentManagedThreadId
+                || delivery.Host.Clock.GetElapsedTime(invokedAt) > BlockingCallMin
+            )
+        );
+
+    /// <summary>Starts a handler, and notes whether it waits for something before its first statement.</summary>
+    public Task Invoke(Func<Task> handler)
+    {
+        invokedAt = delivery.Host.Clock.GetTimestamp();
+        invokingThread = Environment.CurrentManagedThreadId;
+        try
+        {
+            var running = handler();
+            hasWaited = !running.IsCompleted || HasWaited;
+            return running;
+        }
+        finally
+        {
+            invokingThread = 0;
+        }
+    }
+
+    /// <summary>Call it before anything of the application's can reach the connection, even a savepoint or an interceptor.</summary>
+    public async Task BeginAsync(bool async, CancellationToken cancellationToken)
+    {
+        if (hasBegun)
+            return;
+        hasBegun = true;
+        if (BeginAgain is null || !HasWaited)
+            return;
+        try
+        {
+            if (await BeginAgain(async, cancellationToken).ConfigureAwait(false))
+                return;
+            MayLackRow = true;
+            throw new DBConcurrencyException("Another call has handled the message meanwhile.");
+        }
+        catch (Exception error)
+        {
+            End(error);
+            throw;
+        }
+    }
+
+    /// <summary>The same, before a query, a save or an enqueue.</summary>
+    public Task BeginStatementAsync(bool async, CancellationToken cancellationToken)
+    {
+        // A loop that catches a conflict and reloads would never see a newer row.
+        if (end is not null)
+            throw new InvalidOperationException(
+                "The handler's transaction rolls back, so it takes no further statement.",
+                end
+            );
+        if (hasCommittedSeparately)
+            RefuseUnlessNamed("goes on after a separate commit, which it would not see");
+        wentOnAfterDuplicate |= MayLackRow;
+        return BeginAsync(async, cancellationToken);
+    }
+
+    /// <summary>Call it with a statement's final text.</summary>
+    public void Sending(string statement)
+    {
+        if (locks?.FindIn(statement) is { } found)
+            RefuseUnlessNamed($"takes a lock ({found})");
+    }
+
+    /// <summary>The application takes the connection or the transaction through this member.</summary>
+    public void HandingOut(string member)
+    {
+        RefuseUnlessNamed($"uses {member}, whose SQL Trilha cannot see");
+        Session.Completed(BeginAsync(async: false, CancellationToken.None));
+    }
+
+    public void WritingSeparately() => (hasWaited, hasCommittedSeparately) = (true, hasBegun);
+
+    /// <summary>Takes the error of a statement, which the handler may catch.</summary>
+    public void Failed(Exception error)
+    {
+        if (DatabaseErrors.FindConflict(error) is { } conflict && DatabaseErrors.IsProvenRace(conflict))
+            End(error);
+        if (
+            error.GetBaseException() is not DbException { SqlState: "23505" } duplicate
+            || !DatabaseErrors.IsProvenRace(duplicate)
+        )
+            return;
+        // Npgsql hides the values by default, so only their order tells a constraint's keys apart.
+        var key = $"{duplicate.Data["ConstraintName"]} {duplicate.Data["Detail"]}";
+        duplicates.Add(key);
+        MayLackRow |= metKeys.Add((key, duplicates.Count(each => each == key)));
+    }
+
+    /// <summary>Call it after the last save. The call was allowed to go on, so that one repeat serves all of its duplicates.</summary>
+    public void Finish()
+    {
+        if (wentOnAfterDuplicate)
+            throw new DBConcurrencyException(
+                "The handler went on after a duplicate key, whose row may be newer than its snapshot."
+            );
+    }
+
+    private void RefuseUnlessNamed(string cause)
+    {
+        if (locks is not null)
+            throw End(HandlerLevels.Refusal(handlers, cause));
+    }
+
+    private Exception End(Exception error)
+    {
+        delivery.Fail(end ??= error);
+        return error;
+    }
+}
