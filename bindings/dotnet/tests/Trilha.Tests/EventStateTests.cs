@@ -290,18 +290,24 @@ public class EventStateTests
     }
 
     [Theory, EveryCase]
-    public async Task A_mapper_cannot_replace_a_message(bool inList, bool isMappedFirst)
+    public async Task A_mapper_cannot_replace_a_message(bool inList, bool isOfInterface)
     {
         await using App app = new(Store.Sqlite)
         {
-            Purchasing = t =>
-                t.Map<Started>(_ => new Approved("card"))
-                    .Map<Approved>(e => inList ? new[] { e with { Note = "" } } : e with { Note = "" }),
+            Purchasing = t => _ = isOfInterface ? t.Map<INote>(Mask) : t.Map<Approved>(Mask),
         };
-        await app.Db()
-            .Save(Order.With(isMappedFirst ? new Started(new()) : new Approved("card")))
-            .IsRefused("Map cannot return Approved");
+        await app.Db().Save(Order.Approved("card")).IsRefused("Map cannot return Approved");
         app.AssertSaved();
+
+        object Mask(INote raised) => inList ? new[] { new Approved("") } : new Approved("");
+    }
+
+    [Fact]
+    public async Task A_mapper_of_an_interface_may_pass_a_message_on()
+    {
+        await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<INote>(e => e) };
+        await app.Db().Save(Order.Approved("a"));
+        app.AssertSaved("a");
     }
 
     [Fact]

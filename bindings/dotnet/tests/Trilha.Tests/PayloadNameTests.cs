@@ -19,7 +19,9 @@ public class PayloadNameTests
         ["Order.Amount"] = () => Read<Order>("{'id': 1, 'name': 'a', 'count': 1, 'total': 12}"),
         ["Order.Name"] = () => Read<Order>("{'id': 1, 'title': 'a', 'count': 1, 'amount': 12}"),
         ["Order.Count"] = () => Read<Order>("{'id': 1, 'name': 'a', 'quantity': 2, 'amount': 12}"),
-        ["Paid.How.Amount"] = () => Read<Paid>("{'how': {'id': 1, 'name': 'a', 'count': 1, 'total': 12}}"),
+        ["Listed.How.Amount"] = () => Read<Listed>("{'how': {'id': 1, 'name': 'a', 'count': 1, 'total': 12}}"),
+        ["Paid.How (as another case of its union)"] = () => Read<Paid>("{'how': {'unitPrice': 1, 'pan': '4111'}}"),
+        ["Aliased.Amount"] = () => Read<Aliased>("{'total': 12}"),
         ["Hidden.Name"] = () => Read<Hidden>("{'order': 1, 'name': 'a'}"),
     };
 
@@ -116,8 +118,17 @@ public class PayloadNameTests
 
     private sealed record Shift(DayOfWeek Day, DayOfWeek? Next, DayOfWeek[]? Off, FileAccess? Access);
 
-    [JsonUnion(TypeClassifier = typeof(JsonUnionTypeStructuralClassifier))]
     private union Method(Order, Price);
+
+    private union OrderOrNumber(Order, int);
+
+    private sealed record Listed(OrderOrNumber How);
+
+    private sealed record Aliased
+    {
+        public decimal Amount { get; init; }
+        public decimal Total => Amount;
+    }
 
     private sealed record Paid(Method How);
 

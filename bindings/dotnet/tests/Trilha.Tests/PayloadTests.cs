@@ -119,20 +119,21 @@ public class PayloadTests
     }
 
     [Theory, EveryCase]
-    public async Task A_message_that_cannot_be_read_back_is_refused_if_a_handler_reads_its_class(bool isHandled)
+    public async Task A_message_that_cannot_be_read_back_is_refused_unless_another_class_may_read_it(
+        bool isHandled,
+        bool isUnion
+    )
     {
-        await using App app = new(Store.Sqlite)
-        {
-            Purchasing = t =>
-                _ = isHandled
-                    ? t.Message<Box<Unclear>>("a").Handle<Box<Unclear>, Reader<Box<Unclear>>>()
-                    : t.Message<Box<Unclear>>("a", to: "erp"),
-        };
+        await using App app = new(Store.Sqlite) { Purchasing = isUnion ? Declare<Box<Unclear>> : Declare<OneWay> };
         await app.Get<TrilhaOutbox>().InstallAsync();
-        var saving = app.Db().Save(Order.With(new Box<Unclear>(new Wire("a"))));
-        await (isHandled ? saving.IsRefused("could not read it back") : saving);
-        Assert.Equal(isHandled ? 0 : 1, app.Orders.Count);
-        Assert.Equal(isHandled ? [] : ["{\"value\":{\"iban\":\"a\"}}"], app.Stored("payload"));
+        var saving = app.Db().Save(Order.With(isUnion ? new Box<Unclear>(new Wire("a")) : new OneWay()));
+        await (isHandled || isUnion ? saving.IsRefused("could not read it back") : saving);
+        Assert.Equal(isHandled || isUnion ? 0 : 1, app.Orders.Count);
+        Assert.Equal(app.Orders.Count, app.Stored("payload").Count);
+
+        void Declare<T>(TrilhaBuilder<PurchasingDb> t)
+            where T : notnull =>
+            _ = isHandled ? t.Message<T>("a").Handle<T, Reader<T>>() : t.Message<T>("a", to: "erp");
     }
 
     [Fact]
@@ -267,6 +268,13 @@ public class PayloadTests
     {
         public async Task HandleAsync(T message, MessageContext context, CancellationToken cancellationToken) =>
             services.GetService<Received>()?.Add(message!);
+    }
+
+    private sealed class OneWay : IJsonOnDeserialized
+    {
+        public int Order { get; init; }
+
+        public void OnDeserialized() => throw new FormatException();
     }
 
     private sealed record Wire(string Iban);

@@ -203,6 +203,57 @@ public class TenantSwitchTests
         Assert.Equal(isOwnRow ? [columnHasOtherKey ? "globex.example" : "globex"] : [], app.Stored("tenant_id"));
     }
 
+    [Theory]
+    [InlineData(typeof(ByCompanyId), true)]
+    [InlineData(typeof(ByTenantAndBranch), true)]
+    [InlineData(typeof(ByEquals), true)]
+    [InlineData(typeof(Unfiltered), true)]
+    [InlineData(typeof(ByUserUnlessManager), false)]
+    public async Task Under_tenant_1_a_row_with_the_number_2_is_refused_if_that_is_its_tenant(
+        Type entity,
+        bool isRefused
+    )
+    {
+        await using var app = WithAccounts();
+        var db = app.Db();
+        db.Tenant = "1";
+        var create = entity.GetConstructors()[0];
+        var row = create.Invoke([.. create.GetParameters().Select(each => each.DefaultValue)]);
+        var error = Record.Exception(() => db.Enqueue(new Approved("a"), db.Attach(row).Entity));
+        await db.SaveChangesAsync();
+        Assert.Equal(isRefused, error?.Message.Contains("another tenant") == true);
+        Assert.Equal(isRefused ? [] : ["1"], app.Stored("tenant_id"));
+    }
+
+    [Fact]
+    public async Task Naming_the_tenant_does_not_excuse_another_company_s_row()
+    {
+        await using var app = WithAccounts();
+        app.Purchasing = t => t.TenantFrom(_ => "acme").CompanyFrom(db => db.Tenant);
+        var db = app.Db();
+        db.Tenant = "1";
+        var row = db.Attach(new ByCompanyId()).Entity;
+        Assert.Contains(
+            "another company",
+            Record.Exception(() => db.Enqueue(new Approved("a"), row, new() { TenantId = "acme" }))!.Message
+        );
+        db.Enqueue(new Approved("a"), row, new() { CompanyId = "2" });
+        await db.SaveChangesAsync();
+        Assert.Equal(["acme|2"], app.Stored("tenant_id, company_id"));
+    }
+
+    [Fact]
+    public async Task A_new_row_may_get_its_tenant_after_its_enqueue()
+    {
+        await using var app = WithAccounts();
+        var (db, account) = (app.Db(), new Account { TenantId = "unknown" });
+        db.Tenant = "acme";
+        db.Enqueue(new Approved("acme"), db.Add(account).Entity);
+        account.TenantId = "acme";
+        await db.SaveChangesAsync();
+        AssertOwnTenants(app, "acme");
+    }
+
     [Fact]
     public async Task An_enqueue_may_name_the_tenant_of_another_tenant_s_row()
     {
@@ -282,13 +333,33 @@ public class TenantSwitchTests
         public string TenantId { get; set; } = "";
     }
 
+    private sealed record ByCompanyId(int Id = 1, string CompanyId = "2");
+
+    private sealed record ByTenantAndBranch(int Id = 1, string TenantId = "2", string BranchId = "1");
+
+    private sealed record ByEquals(int Id = 1, string TenantId = "2");
+
+    private sealed record Unfiltered(int Id = 1, int TenantId = 2);
+
+    private sealed record ByUserUnlessManager(int Id = 1, string UserId = "2");
+
     private sealed class WithAccount(ModelCustomizerDependencies dependencies) : ModelCustomizer(dependencies)
     {
         public override void Customize(ModelBuilder modelBuilder, DbContext context)
         {
             base.Customize(modelBuilder, context);
-            if (context is PurchasingDb db)
-                modelBuilder.Entity<Account>().HasQueryFilter(each => each.TenantId == db.Tenant);
+            if (context is not PurchasingDb db)
+                return;
+            modelBuilder.Entity<Account>().HasQueryFilter(each => each.TenantId == db.Tenant);
+            modelBuilder.Entity<ByCompanyId>().HasQueryFilter(each => each.CompanyId == db.Tenant);
+            modelBuilder
+                .Entity<ByTenantAndBranch>()
+                .HasQueryFilter(each => each.TenantId == db.Tenant && each.BranchId == db.Tenant);
+            modelBuilder.Entity<ByEquals>().HasQueryFilter(each => each.TenantId.Equals(db.Tenant));
+            modelBuilder.Entity<Unfiltered>();
+            modelBuilder
+                .Entity<ByUserUnlessManager>()
+                .HasQueryFilter(each => db.AcceptsChanges || each.UserId == db.Tenant);
         }
     }
 }

@@ -173,7 +173,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     {
         try
         {
-            var described = Pending.Describe(message, aggregate, options);
+            var described = Pending.Describe(message, aggregate, options, isImmediate: true);
             var messages = MapAndLock([described], []);
             if (Pending.FindEarlier(described) is { } earlier)
             {

@@ -13,6 +13,9 @@ namespace Trilha;
 /// <param name="SharedValues">The constants that a filter compares it with, which mark rows that everyone sees.</param>
 internal sealed record OwnerColumn(IProperty Property, List<Expression> Variables, HashSet<string?> SharedValues)
 {
+    /// <summary>Whether a filter hides every row that differs, because its comparison is no side of an OR.</summary>
+    public bool IsRequired { get; init; }
+
     /// <summary>The values that the context's filters let it have at present.</summary>
     public IEnumerable<string?> FilterValues(DbContext context)
     {
@@ -48,7 +51,9 @@ internal sealed record OwnerColumn(IProperty Property, List<Expression> Variable
     }
 
     private bool IsOwner(object? value, string owner) =>
-        owner.Equals(TextOf(value), StringComparison.OrdinalIgnoreCase);
+        value is Guid id && Guid.TryParse(owner, out var parsed)
+            ? id == parsed
+            : owner.Equals(TextOf(value), StringComparison.OrdinalIgnoreCase);
 }
 
 /// <summary>Finds an entity's columns that a query filter compares with a variable, and one that is named TenantId or Tenant.</summary>
@@ -56,7 +61,8 @@ internal sealed class OwnerColumns(IEntityType type) : ExpressionVisitor
 {
     private static readonly ConditionalWeakTable<IEntityType, OwnerColumn[]> ByType = [];
 
-    private readonly List<(IProperty Property, Expression Other)> comparisons = [];
+    private readonly List<(IProperty Property, Expression Other, bool IsRequired)> comparisons = [];
+    private int enclosingOrs;
 
     public static OwnerColumn[] Of(IEntityType type) => ByType.GetValue(type, each => new OwnerColumns(each).Find());
 
@@ -67,7 +73,11 @@ internal sealed class OwnerColumns(IEntityType type) : ExpressionVisitor
             Note(node.Left, node.Right);
             Note(node.Right, node.Left);
         }
-        return base.VisitBinary(node);
+        var depth = enclosingOrs;
+        enclosingOrs += node.NodeType == ExpressionType.OrElse ? 1 : 0;
+        base.VisitBinary(node);
+        enclosingOrs = depth;
+        return node;
     }
 
     private static Expression Unwrap(Expression node) =>
@@ -88,7 +98,7 @@ internal sealed class OwnerColumns(IEntityType type) : ExpressionVisitor
             _ => null,
         };
         if (name is not null && type.FindProperty(name) is { } property)
-            comparisons.Add((property, Unwrap(other)));
+            comparisons.Add((property, Unwrap(other), enclosingOrs == 0));
     }
 
     private OwnerColumn[] Find()
@@ -99,7 +109,10 @@ internal sealed class OwnerColumns(IEntityType type) : ExpressionVisitor
         foreach (var property in type.GetProperties())
         {
             var others = comparisons.Where(each => each.Property == property).Select(each => each.Other).ToList();
-            OwnerColumn column = new(property, others.FindAll(other => other is not ConstantExpression), []);
+            OwnerColumn column = new(property, others.FindAll(other => other is not ConstantExpression), [])
+            {
+                IsRequired = comparisons.Exists(each => each.Property == property && each.IsRequired),
+            };
             if (column.Variables.Count == 0 && property.Name is not ("TenantId" or "Tenant"))
                 continue;
             column.SharedValues.UnionWith(

@@ -58,7 +58,7 @@ internal sealed class OwnerWatch(
         if (current is null)
             return;
         RequireLoadedColumns([enqueued]);
-        if (!Belongs(enqueued.Source!.Entry, current) && IsFilteredOut(enqueued.Source.Entry, current))
+        if (!Belongs(enqueued.Source!.Entry, current) && HasOtherOwner(enqueued.Source.Entry, current))
             throw SaveRefusals.OtherOwner(enqueued, word);
     }
 
@@ -77,8 +77,7 @@ internal sealed class OwnerWatch(
         var foreign = all.FindAll(message => !Belongs(message.Source!.Entry, current));
         if (foreign.Count == 0)
             return;
-        var found = foreign.Find(message => IsFilteredOut(message.Source!.Entry, current))
-            ?? FindByColumn(foreign, all, current)
+        var found = foreign.Find(message => HasOtherOwner(message.Source!.Entry, current))
             ?? FindBySwitch(foreign.FindAll(message => message.Origin == MessageOrigin.Collected), raised, current);
         if (found is not null)
             throw SaveRefusals.OtherOwner(found, word);
@@ -143,8 +142,13 @@ internal sealed class OwnerWatch(
         }
     }
 
-    private IEnumerable<OwnerColumn> ColumnsOf(IUpdateEntry entry) =>
-        OwnerColumns.Of(entry.EntityType).Where(column => column.IsNamed(Company) == (word == Company));
+    // Beside TenantId, a branch's or a user's id may equal the tenant's by chance.
+    private OwnerColumn[] ColumnsOf(IUpdateEntry entry)
+    {
+        var all = OwnerColumns.Of(entry.EntityType);
+        var named = Array.FindAll(all, column => column.IsNamed(word));
+        return named.Length > 0 || word == Company ? named : all;
+    }
 
     private void RequireLoadedColumns(List<PendingMessage> messages)
     {
@@ -165,46 +169,27 @@ internal sealed class OwnerWatch(
     private bool Belongs(IUpdateEntry entry, string current) =>
         ColumnsOf(entry).Any(column => column.Names(entry, current));
 
-    // A column may hold an owner's id where messages get its name, so the row is compared with the filter's value.
-    private bool IsFilteredOut(IUpdateEntry entry, string current)
+    // A column may hold an owner's id where messages get its name, so the row is compared with the filter's value too.
+    private bool HasOtherOwner(IUpdateEntry entry, string current)
     {
-        var compared = ColumnsOf(entry)
-            .Where(column => column.FilterValues(context).Any(value => value == current || column.IsNamed(word)))
-            .ToList();
-        return compared.Exists(column => column.OwnerOf(entry) is not null)
-            && !compared.Exists(column =>
-                column.FilterValues(context).OfType<string>().Any(value => column.Names(entry, value))
-            );
-    }
-
-    // A column holds owners if some row has the present one in it, or the one under which it was loaded.
-    private PendingMessage? FindByColumn(List<PendingMessage> foreign, List<PendingMessage> all, string current)
-    {
-        var byColumn = foreign
-            .SelectMany(
-                message => ColumnsOf(message.Source!.Entry),
-                (message, column) => (Message: message, Column: column, Owner: column.OwnerOf(message.Source!.Entry))
-            )
-            .Where(each => each.Owner is not null)
-            .GroupBy(each => each.Column.Property.Name);
-        foreach (var rows in byColumn)
+        var hasOther = false;
+        foreach (var column in ColumnsOf(entry))
         {
-            var filtered = rows.Where(each =>
-                each.Message.Origin == MessageOrigin.Collected
-                && each.Column.Variables.Count > 0
-                && each.Column.IsNamed(word)
-            );
-            if (
-                filtered.DistinctBy(each => each.Owner).Count() > 1
-                || rows.Any(each => HomeOf(each.Message, current) == each.Owner)
-                || all.Select(message => message.Source!.Entry).Concat(entities.All).Any(HasOwner)
-            )
-                return rows.First().Message;
-
-            bool HasOwner(IUpdateEntry entry) =>
-                ColumnsOf(entry).Any(column => column.Property.Name == rows.Key && column.Names(entry, current));
+            List<string?> values = [.. column.FilterValues(context)];
+            var own = column.OwnerOf(entry);
+            var holdsOwners = column.IsNamed(word)
+                ? values.Count > 0 || FormOf(own) == FormOf(current)
+                // An equal number may be chance, so it counts only for a stored row that the filter hides.
+                : values.Contains(current)
+                    && (!FormOf(current).IsNumber || (column.IsRequired && entry.EntityState != EntityState.Added));
+            if (holdsOwners && values.Exists(value => value is not null && column.Names(entry, value)))
+                return false;
+            hasOther |= holdsOwners && own is not null;
         }
-        return null;
+        return hasOther;
+
+        static (bool IsNumber, bool IsGuid) FormOf(string? key) =>
+            (long.TryParse(key, out _), Guid.TryParse(key, out _));
     }
 
     // An entity that was loaded under another owner proves nothing alone, because code may set the owner between the load and the change.

@@ -83,7 +83,7 @@ internal sealed class PendingMessages
         Undo.StateChanged(entry);
     }
 
-    public PendingMessage Describe(object message, object aggregate, EnqueueOptions? options)
+    public PendingMessage Describe(object message, object aggregate, EnqueueOptions? options, bool isImmediate)
     {
         ArgumentNullException.ThrowIfNull(message);
         ArgumentNullException.ThrowIfNull(aggregate);
@@ -108,16 +108,19 @@ internal sealed class PendingMessages
             Position = source.Events.Count,
             Change = Entities.ChangeOf(source.Entry),
         };
+        // A new row may get its owner in the save, which checks again.
+        if (source.Entry.EntityState == EntityState.Added && !isImmediate)
+            return described;
         if (options?.TenantId is null)
             tenants?.Require(described, headers.TenantId);
-        if (options is null or { TenantId: null, CompanyId: null })
+        if (options?.CompanyId is null)
             companies?.Require(described, headers.CompanyId);
         return described;
     }
 
     public void Add(object message, object aggregate, EnqueueOptions? options, TransactionSpan? span)
     {
-        var pending = Describe(message, aggregate, options);
+        var pending = Describe(message, aggregate, options, isImmediate: false);
         pending.Span = span;
         Tracker.Add(pending);
     }
@@ -405,13 +408,15 @@ internal sealed class PendingMessages
     private void RequireOneOwner(List<PendingMessage> stored)
     {
         var raised = stored.FindAll(each => each.Origin == MessageOrigin.Collected);
-        var enqueued = stored.Where(each => each.Origin == MessageOrigin.Enqueued && each.Options?.TenantId is null);
+        var enqueued = stored.Where(each => each.Origin == MessageOrigin.Enqueued);
         tenants?.Require(
             raised.FindAll(each =>
                 Module.IsDurable(each.Value)
                 || Module.Listeners.Exists(other => other.Event.IsInstanceOfType(each.Value))
             ),
-            enqueued.Select(each => (each, (string?)each.Headers!.TenantId))
+            enqueued
+                .Where(each => each.Options?.TenantId is null)
+                .Select(each => (each, (string?)each.Headers!.TenantId))
         );
         companies?.Require(
             raised.FindAll(each => Module.IsDurable(each.Value)),

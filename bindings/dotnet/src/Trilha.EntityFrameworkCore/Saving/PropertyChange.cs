@@ -64,7 +64,7 @@ internal sealed record PropertyChange(IProperty Property, object? Before, object
         && after switch
         {
             int or long or uint or ulong or short => NumberOf(after) - NumberOf(before) == 1
-                || property.Name.Contains("Version", StringComparison.OrdinalIgnoreCase),
+                || property.Name.EndsWith("Version", StringComparison.OrdinalIgnoreCase),
             string text => Guid.TryParse(text, out _),
             _ => after is not (null or Enum or bool or decimal or double),
         };

@@ -51,7 +51,7 @@ internal static class SaveRefusals
 
     public static InvalidOperationException UnseenCommit(PostCommitEvent raised) =>
         new(
-            $"AfterCommit would never get {raised.Event.GetType().Name}, because Trilha cannot see the commit of a TransactionScope, or of a transaction that other code began. "
+            $"AfterCommit could miss {raised.Event.GetType().Name}, because Trilha cannot see the commit of a TransactionScope, or of a transaction that other code began. "
                 + "Call BeginTransaction or ExecuteInTransactionAsync on this context instead, or take the event only with Message."
         );
 

@@ -6,6 +6,8 @@ namespace Trilha;
 /// <summary>One delivery of a message. A unit test can create it with only the properties that its handler reads.</summary>
 public sealed class MessageContext
 {
+    private static readonly JsonSerializerOptions DefaultJson = MessageJson.Defaults();
+
     /// <summary>The message's identity, which is the same in every attempt.</summary>
     public Guid MessageId { get; init; }
 
@@ -91,7 +93,7 @@ public sealed class MessageContext
     internal string Tenant { get; private init; } = "default";
     internal IServiceProvider? Scope { get; set; }
     internal DbTransaction? OpenTransaction { get; set; }
-    internal JsonSerializerOptions Json { get; set; } = JsonSerializerOptions.Web;
+    internal JsonSerializerOptions Json { get; set; } = DefaultJson;
     internal Type? DeclaredType { get; set; }
     internal string Source { get; init; } = "";
     internal long PreviousSequence { get; init; }

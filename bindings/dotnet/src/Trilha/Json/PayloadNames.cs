@@ -21,6 +21,9 @@ internal sealed class PayloadNames
     // The members that are not nullable, and that a sender of the same class always writes.
     private readonly List<int> needed = [];
 
+    // The names that are written and never read. One may be a renamed member's former name.
+    private readonly HashSet<string> computed = [];
+
     private PayloadNames(JsonTypeInfo type)
     {
         Dictionary<string, int> names =
@@ -30,15 +33,17 @@ internal sealed class PayloadNames
             letters = new(StringComparer.OrdinalIgnoreCase);
         foreach (var property in type.Properties.Where(each => !each.IsExtensionData))
         {
-            names[property.Name] = members.Count;
             var isRead =
                 MessageJson.IsRead(type, property) && !StateField.IsIgnored(property.AttributeProvider as MemberInfo);
             if (isRead)
             {
+                names[property.Name] = members.Count;
                 letters[Letters(property.Name.ToCharArray()).ToString()] = members.Count;
                 if (IsNeeded(property))
                     needed.Add(members.Count);
             }
+            else
+                computed.Add(property.Name);
             members.Add(
                 (
                     MessageJson.NameOf(property),
@@ -90,20 +95,23 @@ internal sealed class PayloadNames
     }
 
     // Leaves the reader at the value's end, unless it finds a member.
-    private static string? FindUnmatched(ref Utf8JsonReader json, JsonTypeInfo? type)
+    private static string? FindUnmatched(ref Utf8JsonReader json, JsonTypeInfo? type, bool hasOtherCases = false)
     {
         switch (type?.Kind, json.TokenType)
         {
             case (JsonTypeInfoKind.Object, JsonTokenType.StartObject):
                 return Known
                     .GetValue(Subtype(json, type!), static each => new(each))
-                    .FindInObject(ref json, type!.PolymorphismOptions?.TypeDiscriminatorPropertyName);
+                    .FindInObject(ref json, type!.PolymorphismOptions?.TypeDiscriminatorPropertyName, hasOtherCases);
             case (JsonTypeInfoKind.Union, JsonTokenType.StartObject or JsonTokenType.StartArray)
                 when type!.TypeClassifier is { } classify:
                 var ahead = json;
                 return FindUnmatched(
                     ref json,
-                    classify(ref ahead) is { } held ? MemberMap.ContractOf(held, type.Options) : null
+                    classify(ref ahead) is { } held ? MemberMap.ContractOf(held, type.Options) : null,
+                    hasOtherCases: type.UnionCases.Count(each =>
+                        type.Options.GetTypeInfo(each.CaseType).Kind == JsonTypeInfoKind.Object
+                    ) > 1
                 );
             case (JsonTypeInfoKind.Enumerable, JsonTokenType.StartArray):
             case (JsonTypeInfoKind.Dictionary, JsonTokenType.StartObject):
@@ -166,7 +174,7 @@ internal sealed class PayloadNames
         return name[..count];
     }
 
-    private string? FindInObject(ref Utf8JsonReader json, string? discriminator)
+    private string? FindInObject(ref Utf8JsonReader json, string? discriminator, bool hasOtherCases)
     {
         Span<Given> given = stackalloc Given[members.Count];
         Span<char> buffer = stackalloc char[NameBytesMax];
@@ -189,7 +197,11 @@ internal sealed class PayloadNames
             if (name is not ['$', ..] && !name.SequenceEqual(discriminator))
             {
                 hasUnknown = true;
-                if (byLetters.TryGetValue(Letters(name), out index) && given[index] == Given.No)
+                var isComputed = computed.GetAlternateLookup<ReadOnlySpan<char>>().Contains(name);
+                // The name may be that of another case's member, before a rename.
+                if (hasOtherCases && !isComputed)
+                    return " (as another case of its union)";
+                if (!isComputed && byLetters.TryGetValue(Letters(name), out index) && given[index] == Given.No)
                     given[index] = Given.UnderOtherName;
             }
             json.Skip();

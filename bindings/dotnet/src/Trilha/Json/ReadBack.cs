@@ -47,10 +47,15 @@ internal sealed class ReadBack(bool comparesComputed)
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // Another receiver may have a class of its own.
-            return isHandledHere && copy is null
+            // Another receiver may have a class of its own, but none can tell a union's cases apart if their JSON is alike.
+            return
+                copy is null
+                && (
+                    isHandledHere
+                    || (error is JsonException && error.Message.Contains("union type", StringComparison.Ordinal))
+                )
                 ? throw new InvalidOperationException(
-                    $"{contract.Type.Name} cannot be sent: its handler could not read it back, for the reason in the inner exception. "
+                    $"{contract.Type.Name} cannot be sent: a handler could not read it back, for the reason in the inner exception. "
                         + "Give each case of a union a property of its own, or add a converter with UseJson.",
                     error
                 )

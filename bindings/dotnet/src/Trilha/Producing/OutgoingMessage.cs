@@ -96,10 +96,18 @@ internal sealed record OutgoingMessage(
             foreach (var result in results)
             {
                 var type = result.GetType();
-                if (type == raised.GetType() || module.Mappers.Exists(other => other.Event == type))
+                // A mapper of a base class may pass on the events that are messages already.
+                if (
+                    mapper.Event != type
+                    && messages is [var own, ..]
+                    && ReferenceEquals(own, raised)
+                    && ReferenceEquals(result, raised)
+                )
+                    continue;
+                if (type == raised.GetType())
                 {
                     throw new InvalidOperationException(
-                        $"Map cannot return {type.Name}, which is also an event that it takes. Map only adds messages, so it cannot change or hold back that one. "
+                        $"Map cannot return {type.Name}, which is the class of its event. Map only adds messages, so it cannot change or hold back that one. "
                             + "Raise an event of a class that is not a Message, and map it to the message."
                     );
                 }
