@@ -25,7 +25,7 @@ public class RelayTests
     }
 
     [Theory, EveryCase]
-    public async Task On_the_previous_schema_saves_and_the_inbox_work_and_the_relay_waits_for_the_upgrade(Store store)
+    public async Task On_the_previous_schema_saves_work_and_deliveries_wait_for_the_upgrade(Store store)
     {
         await using App app = new(store);
         await using (App installer = new(app.Database))
@@ -37,13 +37,23 @@ public class RelayTests
         Assert.False(app.Logged("outbox install"));
         Assert.Empty(app.Calls);
 
-        // The handler's inbox is in outbox_budget, which stays as it is.
-        TestDatabase.Run(
-            $"{TestDatabase.Folder("Build")}/trilha",
-            ["outbox", "install", "--store", app.Database.ConnectionString, "--schema", "outbox_purchasing"]
-        );
+        Upgrade("outbox_purchasing");
+        // On PostgreSQL, the handler's inbox also lacks the pattern of locks.
+        if (store == Store.Postgres)
+        {
+            await app.UntilAsync(() => !app.Failures.IsEmpty);
+            Assert.All(app.Failures, failure => Assert.IsType<DestinationUnavailableException>(failure));
+            Assert.Empty(app.Calls);
+            Upgrade("outbox_budget");
+        }
         await app.UntilAsync(() => app.Reservations is ["a"]);
         Assert.Single(app.Database.Query("SELECT 1 FROM outbox_budget.inbox_message"));
+
+        void Upgrade(string schema) =>
+            TestDatabase.Run(
+                $"{TestDatabase.Folder("Build")}/trilha",
+                ["outbox", "install", "--store", app.Database.ConnectionString, "--schema", schema]
+            );
     }
 
     [Theory, EveryCase, Trait("Tier", "core")]
