@@ -14,6 +14,8 @@ import { controlsIn, isStricter, onlyReads } from './sql-text.js';
 
 const SNAPSHOT = 'repeatable read';
 const ENQUEUE = '.outbox_enqueue(';
+/** A duplicate of the handler's own new row has another key in each call, and cannot be told from a race. */
+const NEW_KEY_REPEATS_MAX = 2;
 
 /** @internal */
 export const READ_COMMITTED_ADVICE =
@@ -37,6 +39,8 @@ export interface HandlerAttempt {
   habit: { enqueues?: boolean };
   /** The duplicate keys that its earlier calls have met. */
   duplicates: Set<string>;
+  /** How many of those calls have met a new one. */
+  callsWithNewKeys: number;
 }
 
 function lostRace(reason: string): TrilhaError {
@@ -98,6 +102,7 @@ export class HandlerLevel {
       // Only the first one, because a sequence that is behind its table meets another key in each call.
       const mayBeRace = this.#duplicates.size > 0 && duplicates.size === 0;
       for (const key of this.#duplicates) duplicates.add(key);
+      if (this.#duplicates.size > 0) this.attempt.callsWithNewKeys++;
       throw this.#failure ?? (mayBeRace ? lostRace(KEY_TAKEN) : error);
     }
   }
@@ -156,6 +161,11 @@ export class HandlerLevel {
     this.#isUsed = true;
     if (this.#early !== undefined) return void this.#early.push(text);
     if (!this.#hasSnapshot || onlyControls(text)) return;
+    if (this.#duplicates.size > 0 && this.attempt.callsWithNewKeys >= NEW_KEY_REPEATS_MAX)
+      throw this.#refuse(
+        'goes on after a new duplicate key in each call',
+        `${READ_COMMITTED_ADVICE}. Or insert with ON CONFLICT DO NOTHING`,
+      );
     // The call goes on, so that one repeat knows all the old duplicates of a loop.
     if (this.#duplicates.size > 0 && this.#scope) this.#scope.doom ??= lostRace(KEY_TAKEN);
     if (this.#named !== undefined) return;

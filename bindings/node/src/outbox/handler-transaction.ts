@@ -48,6 +48,7 @@ export class HandlerTransactions {
       level: isolationLevel,
       habit: this.#habits.getOrInsertComputed(type, () => ({})),
       duplicates: new Set(),
+      callsWithNewKeys: 0,
     };
     return this.#conflicts.run(delivery, () => {
       const level = new HandlerLevel(attempt);
