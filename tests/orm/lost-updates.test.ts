@@ -1,10 +1,12 @@
 // Handlers on PostgreSQL: their results under contention, their calls, and their refusals. Every library runs the cases
 // of tests/races, which the .NET packages run too.
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { type TestContext, after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { PrismaPg } from '@prisma/adapter-pg';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import type { Client, Pool, PoolClient } from 'pg';
 import { DataTypes, Sequelize } from 'sequelize';
@@ -20,6 +22,7 @@ import {
 } from 'trilha/outbox';
 import { waitForOutbox } from 'trilha/testing';
 import { DataSource, type QueryRunner } from 'typeorm';
+import { PrismaClient } from '../generated/client.js';
 import { gate, ignore } from './joining.js';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
 
@@ -235,6 +238,16 @@ for (const [name, open] of Object.entries(LIBRARIES).filter((_, i) => i % parts 
       await inboxOf(db, 'serializable').process(fresh(), nested);
     });
 
+    test('a nested READ COMMITTED is refused until the handler names a level', async () => {
+      const nested = (level: string) => transaction(db, () => levelIs(level), { isolationLevel: 'read committed' });
+      await assert.rejects(
+        inboxOf(db).process(fresh(), () => nested('none').catch(ignore)),
+        { ...REFUSED, message: new RegExp(`nested transaction that is read committed.*${LINE}$`) },
+      );
+      for (const level of ['read committed', 'repeatable read'] as const)
+        await inboxOf(db, level).process(fresh(), () => nested(level));
+    });
+
     test("the database's stricter level stays, and allows locks", async (t) => {
       const strict = await open(`${url}?options=-c%20default_transaction_isolation%3Dserializable`);
       t.after(() => strict.close());
@@ -419,6 +432,73 @@ if (part === parts)
         REFUSED,
       );
     });
+
+    test("a TypeORM service's READ COMMITTED is refused in a handler that names no level", async (t) => {
+      const source = await withHook(t, () => Promise.resolve());
+      await assert.rejects(
+        inboxOf(source).process(fresh(), () => source.transaction('READ COMMITTED', () => assert.fail('it ran'))),
+        REFUSED,
+      );
+    });
+
+    const LEVEL = "SELECT current_setting('transaction_isolation') AS level";
+    /** Each client's default is READ COMMITTED. `run` sends a query in the client's own transaction. */
+    type WeakClient = { db: object; run: (query: string) => Promise<unknown> };
+    const WEAK_CLIENTS: Record<string, (t: TestContext) => WeakClient | Promise<WeakClient>> = {
+      async TypeORM(t) {
+        const db = await new DataSource({ type: 'postgres', url, isolationLevel: 'READ COMMITTED' }).initialize();
+        t.after(() => db.destroy());
+        return { db, run: (query) => db.transaction((tx) => tx.query(query)) };
+      },
+      Prisma(t) {
+        const transactionOptions = { isolationLevel: 'ReadCommitted', maxWait: 60_000, timeout: 60_000 } as const;
+        const db = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }), transactionOptions });
+        t.after(() => db.$disconnect());
+        return { db, run: (query) => db.$transaction((tx) => tx.$queryRawUnsafe(query)) };
+      },
+      Sequelize(t) {
+        const db = new Sequelize(url, { logging: false, isolationLevel: 'READ COMMITTED' });
+        t.after(() => db.close());
+        const run = (query: string) => db.transaction((transaction) => db.query(query, { transaction }));
+        return { db, run: async (query) => (await run(query))[0] };
+      },
+      'a runner'(t) {
+        const client = drizzle(poolOf(t));
+        const current = new AsyncLocalStorage<Pick<typeof client, 'execute'>>();
+        const db = {
+          get tx() {
+            return current.getStore() ?? client;
+          },
+          withTransaction: (work: () => Promise<unknown>) =>
+            client.transaction((tx) => current.run(tx, work), { isolationLevel: 'read committed' }),
+        };
+        return { db, run: async (query) => (await db.tx.execute(query)).rows };
+      },
+    };
+    for (const [name, open] of Object.entries(WEAK_CLIENTS))
+      test(`a weaker default of ${name} applies to transaction(), and not to a handler`, async (t) => {
+        const { db, run } = await open(t);
+        await reset();
+        const [inbox, all] = [inboxOf(db), Promise.withResolvers<void>()];
+        let reads = 0;
+        async function add(): Promise<void> {
+          const n = firstOf(await run('SELECT n FROM account WHERE id = 0'));
+          if (++reads === 4) all.resolve();
+          await all.promise;
+          await run(`UPDATE account SET n = ${n + 1} WHERE id = 0`);
+        }
+        await Promise.all(range(4).map(() => inbox.process(fresh(), add)));
+        assert.equal(firstOf((await other.query('SELECT n FROM account WHERE id = 0')).rows), 4);
+        await assert.rejects(
+          inbox.process(fresh(), () => run('SELECT hold_account(0)')),
+          REFUSED,
+        );
+        assert.deepEqual(await transaction(db, () => run(LEVEL)), [{ level: 'read committed' }]);
+        for (const level of ['read committed', 'serializable'] as const) {
+          const handled = await inboxOf(db, level).process(fresh(), () => run(LEVEL));
+          assert.deepEqual(handled, { outcome: 'new', result: [{ level }] });
+        }
+      });
 
     test("a runner's handler can name its level", async (t) => {
       const db = drizzle(poolOf(t));

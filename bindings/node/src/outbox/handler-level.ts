@@ -73,6 +73,8 @@ export class HandlerLevel {
   #scope: Scope | undefined;
   #catalog: Catalog | undefined;
   #named: string | undefined;
+  /** The client's own default, if it is too weak. The client sends it with each nested transaction too. */
+  #replacedLevel: string | undefined;
   /** Ends the call, whatever the handler does with it. */
   #failure: Error | undefined;
   /** What hooks have sent before the handler. Undefined from its start on. */
@@ -150,10 +152,11 @@ export class HandlerLevel {
     this.#missesSeparateWork ||= this.#isUsed && !onlyReads(text) && !onlyControls(text);
   }
 
-  /** Throws if a nested transaction of a handler that names no level needs a stricter one. */
-  refuseStricter(wanted: string): void {
-    if (this.#named === undefined && isStricter(wanted, SNAPSHOT))
-      throw this.#refuse(`has a nested transaction that is ${wanted}`, `isolationLevel: '${wanted}'`);
+  /** Throws if a nested transaction of a handler that names no level asks for another one. */
+  refuseOther(wanted: string): void {
+    if (this.#named !== undefined || wanted === SNAPSHOT || wanted === this.#replacedLevel) return;
+    const advice = isStricter(wanted, SNAPSHOT) ? `isolationLevel: '${wanted}'` : READ_COMMITTED_ADVICE;
+    throw this.#refuse(`has a nested transaction that is ${wanted}`, advice);
   }
 
   /** Throws unless the application may send this statement now. */
@@ -171,7 +174,11 @@ export class HandlerLevel {
     if (this.#named !== undefined) return;
     const lock = this.#catalog?.lockIn(text);
     if (lock !== undefined) throw this.#refuse(`takes a lock (${lock})`);
-    if (this.#missesSeparateWork) throw this.#refuse('goes on after a separate commit, which its snapshot hides');
+    if (this.#missesSeparateWork)
+      throw this.#refuse(
+        'goes on after a separate commit, which its snapshot hides',
+        `${READ_COMMITTED_ADVICE}. Or give it 'repeatable read' if it does not read what it committed separately`,
+      );
   }
 
   /** Every statement of the transaction passes here, one at a time. `channel` runs others ahead of it. */
@@ -205,7 +212,7 @@ export class HandlerLevel {
     }
   }
 
-  /** Returns the text to send in place of a BEGIN that has no level. */
+  /** Returns the text to send in place of a BEGIN that has no level, or of the client's weaker default. */
   #begin(text: string, scope: Scope): string | undefined {
     const statements = controlsIn(text);
     const begin = statements.find(({ control }) => control?.verb === 'begin');
@@ -214,12 +221,16 @@ export class HandlerLevel {
       [this.#early, this.#isUsed] = [[], false];
     }
     const level = statements.findLast(({ control }) => control?.level)?.control?.level;
-    this.#named = level ?? this.#named;
+    const isWeaker = level !== undefined && this.attempt.level === undefined && isStricter(SNAPSHOT, level);
+    if (isWeaker) this.#replacedLevel = level;
+    else this.#named = level ?? this.#named;
     if (statements.length === 0 || statements.some(({ control }) => !control || control.verb === 'savepoint'))
       this.admit(text);
-    if (begin === undefined || this.#named !== undefined) return undefined;
+    if (!isWeaker && (begin === undefined || this.#named !== undefined)) return undefined;
     if (this.#catalog?.defaultLevel === 'serializable') this.#named = 'serializable';
-    return text.replace(begin.text, (found) => `${found} ISOLATION LEVEL ${(this.#named ?? SNAPSHOT).toUpperCase()}`);
+    const own = (this.#named ?? SNAPSHOT).toUpperCase();
+    if (isWeaker) return text.replace(/\bread\s+(?:un)?committed\b/gi, own);
+    return begin && text.replace(begin.text, (found) => `${found} ISOLATION LEVEL ${own}`);
   }
 
   async #beginAgain(accept: Accept, channel: Channel): Promise<void> {

@@ -12,8 +12,9 @@ export async function requireLevel(
   { dialect, query }: Pick<Channel, 'query'> & { dialect: string },
   wanted: string | undefined,
 ): Promise<void> {
-  if (wanted === undefined || dialect === 'sqlite' || !isStricter(wanted, 'read committed')) return;
-  scope?.level?.refuseStricter(wanted);
+  if (wanted === undefined || dialect === 'sqlite') return;
+  scope?.level?.refuseOther(wanted);
+  if (!isStricter(wanted, 'read committed')) return;
   const [{ level }] = await query(CURRENT_LEVEL, []);
   if (!isStricter(wanted, level as string)) return;
   throw invalidArgument(
