@@ -447,6 +447,16 @@ describe('joining on PostgreSQL', () => {
     );
   });
 
+  test("a rollback hook's separate transaction does not block a client's first one", { timeout: 60_000 }, async (t) => {
+    const { db, close, insert } = await LIBRARIES.typeorm(url);
+    t.after(close);
+    const key = randomUUID();
+    const afterTransactionRollback = () => allowSeparateCommit(() => transaction(db, (tx) => insert(tx, key)));
+    (db as DataSource).subscribers.push({ afterTransactionRollback });
+    assert.equal(await transaction(db, () => 'done'), 'done');
+    assert.deepEqual(await stored(key), [2, 0], 'the trial rolls back a savepoint and its transaction');
+  });
+
   test('a DataSource whose statements turn out not to join is refused, unless joining is off', async (t) => {
     const { db, close, insert } = await LIBRARIES.typeorm(url);
     t.after(close);

@@ -1,4 +1,5 @@
 // Tries once whether a client on PostgreSQL really joins. Its library may have changed in a way that no member shows.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { invalidArgument } from '../foundation/errors.js';
 import { rootOf } from './ambient.js';
 import { type Library, type Work, begin, dialectOf, libraryOf, queriesOf, withoutExtensions } from './database.js';
@@ -12,6 +13,8 @@ const READ = "SELECT pg_catalog.current_setting('trilha.trial', true) AS mark";
 const UNDO = new Error('the trial is over');
 
 const verdicts = new WeakMap<object, Promise<boolean>>();
+/** A trial waits for the ORM's hooks, so their transactions must not wait for a trial. */
+const trials = new AsyncLocalStorage<{ isRunning: boolean }>();
 
 /** A setting follows its transaction as a row does. Each one here is rolled back. */
 async function joins(client: object, tx: object): Promise<boolean> {
@@ -29,16 +32,20 @@ function unlessUndo(error: unknown): void {
 
 async function attempt(client: object, transact: (work: Work) => Promise<unknown>): Promise<boolean> {
   let verdict = false;
-  await transact(async (tx) => {
-    verdict = await joins(client, tx);
-    throw UNDO;
-  }).catch(unlessUndo);
+  const trial = { isRunning: true };
+  await trials
+    .run(trial, transact, async (tx) => {
+      verdict = await joins(client, tx);
+      throw UNDO;
+    })
+    .catch(unlessUndo)
+    .finally(() => (trial.isRunning = false));
   return verdict;
 }
 
 /** @internal Refuses a client that does not join. `transact` runs its work in a transaction of that client. */
 export async function requireJoining(client: object, transact: (work: Work) => Promise<unknown>): Promise<void> {
-  if (!TRIED.includes(libraryOf(client)) || dialectOf(client) !== 'postgres') return;
+  if (!TRIED.includes(libraryOf(client)) || dialectOf(client) !== 'postgres' || trials.getStore()?.isRunning) return;
   const root = rootOf(client) as object;
   // Another caller's trial may have failed by its own time limit or context.
   let hasJoined = verdicts.has(root) ? await verdicts.get(root)?.catch(() => undefined) : undefined;
