@@ -7,13 +7,16 @@ import { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Injectable, Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { withReplicas } from 'drizzle-orm/pg-core';
 import { Client, Pool, type PoolClient } from 'pg';
 import QueryStream from 'pg-query-stream';
 import { openBus } from 'trilha';
-import { Inbox, Outbox, allowSeparateCommit, sqlStateOf, transaction } from 'trilha/outbox';
+import { Inbox, Message, Outbox, allowSeparateCommit, sqlStateOf, transaction } from 'trilha/outbox';
+import { Handle, OutboxModule } from 'trilha/outbox/nestjs';
 import { DataSource, EntitySchema, type QueryRunner } from 'typeorm';
 import { PrismaClient } from '../generated/client.js';
 import { type Site, failure, gate, ignore, message, testJoining, undo } from './joining.js';
@@ -518,6 +521,31 @@ describe('joining on PostgreSQL', () => {
       await transaction(db, (tx) => outbox.enqueue(tx, message(key)), { join: false });
       assert.deepEqual(await stored(key), [0, 1]);
     }
+  });
+
+  test('NestJS starts with handlers and a deep mock of their client, which has every member', async () => {
+    const deep = (target: object): object =>
+      new Proxy(target, {
+        get: (own: Record<string | symbol, unknown>, name) =>
+          name in own || name === 'then' || typeof name === 'symbol'
+            ? own[name]
+            : (own[name] = deep(Object.assign(() => undefined, { _isMockFunction: true }))),
+      });
+    class Opened extends Message<{ id: string }>('opened', { aggregate: 'account', key: 'id' }) {}
+    @Injectable()
+    class Accounts {
+      @Handle(Opened, 'accounts')
+      open(opened: Opened): void {
+        assert.fail(opened.payload.id);
+      }
+    }
+    @Module({
+      imports: [OutboxModule.forRoot({ store: url, schema: 'mocked', client: PrismaClient, logger: ignore })],
+      providers: [{ provide: PrismaClient, useValue: deep({}) }, Accounts],
+    })
+    class AppModule {}
+    const app = await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false });
+    await app.close();
   });
 
   test("a repository's pessimistic lock joins, and is refused outside a transaction", async (t) => {

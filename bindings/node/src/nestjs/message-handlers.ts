@@ -6,6 +6,7 @@ import { within } from '../foundation/timers.js';
 import { checkBegin } from '../outbox/database.js';
 import { Inbox } from '../outbox/inbox.js';
 import { majorOf, refuseSharedType } from '../outbox/message.js';
+import { hasMockMethod } from '../outbox/mock-transaction.js';
 import { sharedConsumerError } from '../outbox/shared-consumers.js';
 import { type OutboxHandler, type RelayOptions, outboxUrl } from '../relay/relay.js';
 import { type Route, routeCommand, routesOf, storedRoutes } from '../relay/routes.js';
@@ -214,6 +215,7 @@ export class MessageHandlers {
     const methods = this.all().filter(({ declaration }) => declaration.transaction !== false);
     if (methods.length === 0 || this.settings.relay === false) return;
     this.client = this.findClient(methods[0]);
+    if (hasMockMethod(this.client)) return;
     const { join } = this.settings;
     for (const { declaration } of methods)
       checkBegin(this.client, { isolationLevel: declaration.isolationLevel, join });

@@ -26,10 +26,15 @@ export function currentMockTransaction(): MockTransaction | undefined {
   return transactions?.getStore();
 }
 
+/** @internal Whether the method that begins its transactions is a mock of Jest or Vitest. */
+export function hasMockMethod(db: object): boolean {
+  return BEGIN_METHODS.some((name) => (db as Client | undefined)?.[name]?._isMockFunction === true);
+}
+
 /** @internal A mock is what transaction() would refuse, or a client whose method is a mock of Jest or Vitest. */
 export function isMockClient(db: unknown): boolean {
   if (transactions === undefined || Object(db) !== db) return false;
-  if (BEGIN_METHODS.some((name) => (db as Client)[name]?._isMockFunction === true)) return true;
+  if (hasMockMethod(db as object)) return true;
   try {
     checkBegin(db as object, {});
     return false;
