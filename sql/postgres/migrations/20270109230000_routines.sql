@@ -148,7 +148,7 @@ BEGIN
 END
 $$;
 
--- source: core/lock_pattern 9d3d5baf72824b0fee011c4d7f35a99246627586c3c7bc281584ee7990f67aab
+-- source: core/lock_pattern e9eb25e1d5e12025b1109cc65de437cda47a2d12470b303b33a872ccc5c637d9
 
 -- Returns a regular expression that finds the locks in a statement, for JavaScript and .NET. A statement takes a lock
 -- if any match, ignoring case, has group 1. The other matches pass over strings, quoted names and comments.
@@ -173,6 +173,7 @@ DECLARE
     kinds text[];
     objects text[];
     bodies text[];
+    distinct_bodies text[]; -- a match is slow, and many tables may share one trigger function
     uses text := '';
     known text;
 BEGIN
@@ -219,8 +220,9 @@ BEGIN
         LEFT JOIN routine r ON d.refclassid = 'pg_proc'::regclass AND r.oid = d.refobjid
         LEFT JOIN pg_class used ON d.refclassid = 'pg_class'::regclass AND used.oid = d.refobjid AND used.relkind = 'v'
     )
-    SELECT array_agg(c.kind), array_agg(regexp_replace(c.name, '[^0-9A-Za-z_]', '.', 'g')), array_agg(c.body)
-    INTO kinds, objects, bodies
+    SELECT array_agg(c.kind), array_agg(regexp_replace(c.name, '[^0-9A-Za-z_]', '.', 'g')), array_agg(c.body),
+        array_agg(DISTINCT c.body)
+    INTO kinds, objects, bodies, distinct_bodies
     FROM code c
     WHERE c.body IS NOT NULL;
     LOOP -- each round adds the names that lead to those of the round before
@@ -236,7 +238,10 @@ BEGIN
         FROM (
             SELECT c.kind, string_agg(DISTINCT c.name, '|' ORDER BY c.name) AS names
             FROM unnest(kinds, objects, bodies) c (kind, name, body)
-            WHERE c.body COLLATE "C" ~* (words || '|' || caught || known)
+            WHERE c.body = ANY (ARRAY(
+                SELECT d.body
+                FROM unnest(distinct_bodies) d (body)
+                WHERE d.body COLLATE "C" ~* (words || '|' || caught || known)))
             GROUP BY c.kind) g;
         EXIT WHEN uses = known;
     END LOOP;

@@ -39,7 +39,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/inbox_lock_pattern 5c04e7aca85c64ce96add12bd20e64b70788207cc078a6eb1e3e018a629a8e35
+-- source: outbox/inbox_lock_pattern d8af826847178b5843732ee261955f7ee0be73e8152a0e71477422305c2f9595
 
 -- Returns a regular expression that finds the locks in a statement, for JavaScript and .NET. A statement takes a lock
 -- if any match, ignoring case, has group 1. The other matches pass over strings, quoted names and comments.
@@ -64,6 +64,7 @@ DECLARE
     kinds text[];
     objects text[];
     bodies text[];
+    distinct_bodies text[]; -- a match is slow, and many tables may share one trigger function
     uses text := '';
     known text;
 BEGIN
@@ -110,8 +111,9 @@ BEGIN
         LEFT JOIN routine r ON d.refclassid = 'pg_proc'::regclass AND r.oid = d.refobjid
         LEFT JOIN pg_class used ON d.refclassid = 'pg_class'::regclass AND used.oid = d.refobjid AND used.relkind = 'v'
     )
-    SELECT array_agg(c.kind), array_agg(regexp_replace(c.name, '[^0-9A-Za-z_]', '.', 'g')), array_agg(c.body)
-    INTO kinds, objects, bodies
+    SELECT array_agg(c.kind), array_agg(regexp_replace(c.name, '[^0-9A-Za-z_]', '.', 'g')), array_agg(c.body),
+        array_agg(DISTINCT c.body)
+    INTO kinds, objects, bodies, distinct_bodies
     FROM code c
     WHERE c.body IS NOT NULL;
     LOOP -- each round adds the names that lead to those of the round before
@@ -127,7 +129,10 @@ BEGIN
         FROM (
             SELECT c.kind, string_agg(DISTINCT c.name, '|' ORDER BY c.name) AS names
             FROM unnest(kinds, objects, bodies) c (kind, name, body)
-            WHERE c.body COLLATE "C" ~* (words || '|' || caught || known)
+            WHERE c.body = ANY (ARRAY(
+                SELECT d.body
+                FROM unnest(distinct_bodies) d (body)
+                WHERE d.body COLLATE "C" ~* (words || '|' || caught || known)))
             GROUP BY c.kind) g;
         EXIT WHEN uses = known;
     END LOOP;

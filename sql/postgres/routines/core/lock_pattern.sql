@@ -23,6 +23,7 @@ DECLARE
     kinds text[];
     objects text[];
     bodies text[];
+    distinct_bodies text[]; -- a match is slow, and many tables may share one trigger function
     uses text := '';
     known text;
 BEGIN
@@ -69,8 +70,9 @@ BEGIN
         LEFT JOIN routine r ON d.refclassid = 'pg_proc'::regclass AND r.oid = d.refobjid
         LEFT JOIN pg_class used ON d.refclassid = 'pg_class'::regclass AND used.oid = d.refobjid AND used.relkind = 'v'
     )
-    SELECT array_agg(c.kind), array_agg(regexp_replace(c.name, '[^0-9A-Za-z_]', '.', 'g')), array_agg(c.body)
-    INTO kinds, objects, bodies
+    SELECT array_agg(c.kind), array_agg(regexp_replace(c.name, '[^0-9A-Za-z_]', '.', 'g')), array_agg(c.body),
+        array_agg(DISTINCT c.body)
+    INTO kinds, objects, bodies, distinct_bodies
     FROM code c
     WHERE c.body IS NOT NULL;
     LOOP -- each round adds the names that lead to those of the round before
@@ -86,7 +88,10 @@ BEGIN
         FROM (
             SELECT c.kind, string_agg(DISTINCT c.name, '|' ORDER BY c.name) AS names
             FROM unnest(kinds, objects, bodies) c (kind, name, body)
-            WHERE c.body COLLATE "C" ~* (words || '|' || caught || known)
+            WHERE c.body = ANY (ARRAY(
+                SELECT d.body
+                FROM unnest(distinct_bodies) d (body)
+                WHERE d.body COLLATE "C" ~* (words || '|' || caught || known)))
             GROUP BY c.kind) g;
         EXIT WHEN uses = known;
     END LOOP;
