@@ -44,6 +44,23 @@ const CASES = JSON.parse(readFileSync('cases.json', 'utf8').replaceAll('{outbox}
   handlers: Case[];
   statements: { sql: string; lock: string | null }[];
 };
+/** The .NET packages do not have this refusal. */
+const OWN_DUPLICATE: Case = {
+  name: 'catches a duplicate of its own new row, and goes on',
+  messages: 1,
+  steps: [
+    { sql: "SELECT nextval('entry_id_seq')::int", into: 'key' },
+    { sql: 'INSERT INTO tag VALUES ({key}, 1)' },
+    { sql: 'INSERT INTO tag VALUES ({key}, 1)', duplicate: 'taken' },
+    { sql: 'INSERT INTO tag VALUES (0, 1)' },
+  ],
+  check: 'SELECT count(*) FROM tag',
+  expect: {
+    default: { refused: 'ON CONFLICT DO NOTHING', result: 0, calls: [3, 3] },
+    'repeatable read': { refused: 'ON CONFLICT DO NOTHING', result: 0, calls: [3, 3] },
+    'read committed': { result: 2, calls: [1, 1] },
+  },
+};
 const SETUP = `${readFileSync('schema.sql', 'utf8')}
   CREATE TABLE effect (note text, n integer);
   CREATE TABLE customer (id text PRIMARY KEY, points integer NOT NULL DEFAULT 0);
@@ -130,7 +147,7 @@ for (const [name, open] of Object.entries(LIBRARIES).filter((_, i) => i % parts 
     before(async () => void ({ db } = library = await open(url)));
     after(() => library.close());
 
-    for (const given of CASES.handlers)
+    for (const given of [...CASES.handlers, OWN_DUPLICATE])
       for (const [level, expected] of Object.entries(given.expect))
         test(`one that ${given.name}: ${level}`, async () => {
           await reset(given.before);
@@ -423,6 +440,17 @@ if (part === parts)
       assert.deepEqual(await role(withRole), { outcome: 'new', result: 'pg_monitor' });
       await role(withMessage);
       assert.equal((await other.query('SELECT FROM shop.outbox_message')).rowCount, 1);
+    });
+
+    test("a separate commit after a hook's setting is refused, and REPEATABLE READ is offered", async (t) => {
+      const source = await withHook(t, (runner) => runner.query("SELECT set_config('app.tenant', '1', true)"));
+      const insert = (): Promise<unknown> => source.query("INSERT INTO effect VALUES ('separate')");
+      const effect = () => allowSeparateCommit(insert).then(insert);
+      await assert.rejects(inboxOf(source).process(fresh(), effect), {
+        ...REFUSED,
+        message: /'repeatable read' if it does not read what it committed separately$/,
+      });
+      await inboxOf(source, 'repeatable read').process(fresh(), effect);
     });
 
     test("a hook's lock is refused before the handler is called", async (t) => {
