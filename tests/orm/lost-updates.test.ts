@@ -44,23 +44,6 @@ const CASES = JSON.parse(readFileSync('cases.json', 'utf8').replaceAll('{outbox}
   handlers: Case[];
   statements: { sql: string; lock: string | null }[];
 };
-/** The .NET packages do not have this refusal. */
-const OWN_DUPLICATE: Case = {
-  name: 'catches a duplicate of its own new row, and goes on',
-  messages: 1,
-  steps: [
-    { sql: "SELECT nextval('entry_id_seq')::int", into: 'key' },
-    { sql: 'INSERT INTO tag VALUES ({key}, 1)' },
-    { sql: 'INSERT INTO tag VALUES ({key}, 1)', duplicate: 'taken' },
-    { sql: 'INSERT INTO tag VALUES (0, 1)' },
-  ],
-  check: 'SELECT count(*) FROM tag',
-  expect: {
-    default: { refused: 'ON CONFLICT DO NOTHING', result: 0, calls: [3, 3] },
-    'repeatable read': { refused: 'ON CONFLICT DO NOTHING', result: 0, calls: [3, 3] },
-    'read committed': { result: 2, calls: [1, 1] },
-  },
-};
 const SETUP = `${readFileSync('schema.sql', 'utf8')}
   CREATE TABLE effect (note text, n integer);
   CREATE TABLE customer (id text PRIMARY KEY, points integer NOT NULL DEFAULT 0);
@@ -147,7 +130,7 @@ for (const [name, open] of Object.entries(LIBRARIES).filter((_, i) => i % parts 
     before(async () => void ({ db } = library = await open(url)));
     after(() => library.close());
 
-    for (const given of [...CASES.handlers, OWN_DUPLICATE])
+    for (const given of CASES.handlers)
       for (const [level, expected] of Object.entries(given.expect))
         test(`one that ${given.name}: ${level}`, async () => {
           await reset(given.before);

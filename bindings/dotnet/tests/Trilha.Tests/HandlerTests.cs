@@ -152,7 +152,7 @@ public class HandlerTests
     [Theory, EveryCase]
     public async Task A_transaction_of_the_handler_joins_that_of_the_inbox(Store store, bool throughFacade)
     {
-        await using App app = new(store) { Retries = true };
+        await using App app = new(store) { Retries = true, Level = IsolationLevel.RepeatableRead };
         app.Handle = call =>
             call.Db.Database.CreateExecutionStrategy()
                 .ExecuteAsync(async () =>

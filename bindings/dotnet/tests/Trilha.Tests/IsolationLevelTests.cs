@@ -20,6 +20,46 @@ public class IsolationLevelTests
         GetDbTransaction,
     }
 
+    public enum Escape
+    {
+        EarlierConnection,
+        InterceptedLevel,
+        NestedLevel,
+        SeparateCommitBehindInterceptor,
+    }
+
+    [Theory, EveryCase]
+    public async Task A_handler_that_its_snapshot_would_mislead_must_name_a_level(Escape escape, bool isNamed)
+    {
+        await using App app = new(Store.Postgres)
+        {
+            Level = isNamed ? IsolationLevel.ReadCommitted : IsolationLevel.Unspecified,
+            Budget = t => _ = escape == Escape.EarlierConnection ? t.Use<TakesConnection>() : t,
+            Register = services => services.AddTrilhaTesting(),
+        };
+        if (escape is Escape.InterceptedLevel or Escape.SeparateCommitBehindInterceptor)
+            app.Options = options =>
+                options.AddInterceptors(
+                    new BeginsAt(escape == Escape.InterceptedLevel ? IsolationLevel.ReadCommitted : null)
+                );
+        app.Handle = async call =>
+        {
+            if (escape == Escape.NestedLevel)
+                (await call.Db.Database.BeginTransactionAsync(IsolationLevel.ReadCommitted)).Commit();
+            if (escape == Escape.SeparateCommitBehindInterceptor)
+            {
+                var second = app.Db();
+                second.AllowSeparateTransaction();
+                await second.Save(new Order());
+            }
+            call.Reserve();
+        };
+        await app.SendAsync(new Approved("a"));
+        await (isNamed ? app.Tester.DeliverAsync() : app.Tester.DeliverAsync().FailsWith(Code));
+        Assert.Equal(isNamed ? ["a"] : [], app.Reservations);
+        Assert.All(app.Failures, failure => Assert.Contains(Line, failure.Message));
+    }
+
     [Theory, EveryCase]
     public async Task A_handler_that_takes_the_connection_must_name_a_level(Member member, bool isNamed)
     {
@@ -248,6 +288,28 @@ public class IsolationLevelTests
             if (await Record.ExceptionAsync(next) is not null)
                 throw new MessageRejectedException("It has failed.");
         }
+    }
+
+    private sealed class TakesConnection(BudgetDb db) : IMessageMiddleware
+    {
+        public Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken)
+        {
+            db.Database.GetDbConnection();
+            return next();
+        }
+    }
+
+    private sealed class BeginsAt(IsolationLevel? level) : DbTransactionInterceptor
+    {
+        public override async ValueTask<InterceptionResult<DbTransaction>> TransactionStartingAsync(
+            DbConnection connection,
+            TransactionStartingEventData eventData,
+            InterceptionResult<DbTransaction> result,
+            CancellationToken cancellationToken = default
+        ) =>
+            InterceptionResult<DbTransaction>.SuppressWithResult(
+                await connection.BeginTransactionAsync(level ?? eventData.IsolationLevel, cancellationToken)
+            );
     }
 
     private sealed class AddsLock : DbCommandInterceptor

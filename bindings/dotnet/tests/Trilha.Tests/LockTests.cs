@@ -35,6 +35,33 @@ public class LockTests
         Assert.Equal(["first", "second"], app.Messages);
     }
 
+    [Theory, EveryCase]
+    public async Task A_handler_locks_the_root_and_is_repeated_only_if_that_has_changed(bool hasChanged)
+    {
+        await using App app = new(Store.Postgres) { Register = services => services.AddTrilhaTesting() };
+        await app.Db().Save(new Order { Name = "" });
+        app.Handle = async call =>
+        {
+            if (call.Context.Destination != "purchasing")
+                return;
+            var db = call.Context.Services.GetRequiredService<PurchasingDb>();
+            var order = await db.Orders.SingleAsync();
+            if (hasChanged && app.Calls.Count == 1)
+                app.Database.Query("UPDATE orders SET name = 'request, '");
+            db.Enqueue(new Exported("a"), order);
+            await db.SaveChangesAsync();
+            // A request would now wait for the row, before it could take the aggregate's lock.
+            Assert.Empty(app.Database.Query("SELECT 1 FROM orders FOR NO KEY UPDATE SKIP LOCKED"));
+            order.Name += "handler";
+        };
+        var sender = app.Get<BudgetDb>();
+        sender.Enqueue(new Reserved("a"), new AggregateKey("reservation", "1"));
+        await sender.SaveChangesAsync();
+        await app.Tester.DeliverAsync();
+        Assert.Equal([hasChanged ? "request, handler" : "handler"], app.Orders);
+        Assert.Equal(hasChanged ? 2 : 1, app.Calls.Count(call => call.Context.Destination == "purchasing"));
+    }
+
     [Fact]
     public async Task A_transaction_that_holds_a_child_does_not_deadlock_on_the_root()
     {

@@ -37,11 +37,11 @@ public class LostUpdateTests
     public Task A_handler_loses_no_update_of_a_tracked_row() =>
         A_handler_loses_no_update_and_repeats_only_for_a_reason(Form.Tracked);
 
-    [Theory, EveryCase]
-    public async Task A_duplicate_key_of_a_save_counts_once_as_a_lost_race(bool isOld, bool isCaught)
+    [Theory, EveryCase(AllCombinations = true)]
+    public async Task A_duplicate_key_of_a_save_counts_once_as_a_lost_race(bool isOld, bool isCaught, bool showsValues)
     {
         const string Insert = """INSERT INTO "Tickets" VALUES (7, 1)""";
-        await using var app = Create();
+        await using var app = Create(showsValues);
         if (isOld)
             app.Database.Query(Insert);
         app.Handle = async call =>
@@ -66,8 +66,40 @@ public class LostUpdateTests
             }
         };
         var failure = await Record.ExceptionAsync(() => DeliverAsync(app));
-        Assert.Equal(isOld && !isCaught ? typeof(DbUpdateException) : null, failure?.GetType());
-        Assert.Equal((failure is null ? 2 : 1, 2), (app.Get<StatsDb>().Tickets.Single().Number, app.Calls.Count));
+        var isRefused = isOld && isCaught && !showsValues;
+        if (isRefused)
+            Assert.Contains("ON CONFLICT DO NOTHING", failure?.Message);
+        else
+            Assert.Equal(isOld && !isCaught ? typeof(DbUpdateException) : null, failure?.GetType());
+        Assert.Equal(
+            (failure is null ? 2 : 1, isRefused ? 3 : 2),
+            (app.Get<StatsDb>().Tickets.Single().Number, app.Calls.Count)
+        );
+    }
+
+    [Fact]
+    public async Task A_second_raced_key_with_hidden_values_loses_no_update()
+    {
+        await using var app = Create();
+        app.Handle = async call =>
+        {
+            var db = StatsDb.Of(call);
+            foreach (var id in new[] { 1, 2 })
+            {
+                var ticket = db.Tickets.Where(each => each.Id == id);
+                if (!await ticket.AnyAsync())
+                {
+                    if (id == app.Calls.Count)
+                        app.Database.Query($"""INSERT INTO "Tickets" VALUES ({id}, 1)""");
+                    db.Add(new Ticket { Id = id });
+                    await Record.ExceptionAsync(() => db.SaveChangesAsync());
+                    db.ChangeTracker.Clear();
+                }
+                await ticket.ExecuteUpdateAsync(set => set.SetProperty(each => each.Number, each => each.Number + 1));
+            }
+        };
+        await DeliverAsync(app);
+        Assert.Equal((4, 3), (app.Get<StatsDb>().Tickets.Sum(each => each.Number), app.Calls.Count));
     }
 
     private static async Task IncrementAsync(StatsDb db, Form form, Action meanwhile)
@@ -99,9 +131,11 @@ public class LostUpdateTests
         }
     }
 
-    private static App Create()
+    private static App Create(bool showsValues = false)
     {
         var app = App.Uninstalled(Store.Postgres);
+        if (showsValues)
+            app.Settings = ";Include Error Detail=true";
         app.Register = services => services.AddTrilhaTesting();
         StatsDb.AddTo(app);
         app.Install<StatsDb>().Seed();

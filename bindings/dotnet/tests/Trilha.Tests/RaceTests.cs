@@ -97,6 +97,7 @@ public class RaceTests
     {
         App app = new(Store.Postgres)
         {
+            Settings = ";Include Error Detail=true",
             Purchasing = t =>
                 t.Message<Started>("races.started")
                     .Message<Unrouted>("races.noted", to: "erp")

@@ -109,7 +109,7 @@ public class SnapshotTests
     {
         await using App app = new(Store.Postgres) { Register = services => services.AddTrilhaTesting() };
         if (hook == Hook.ConnectionOfMiddleware)
-            app.Budget = t => t.Use<KeepsConnection>();
+            (app.Budget, app.Level) = (t => t.Use<KeepsConnection>(), System.Data.IsolationLevel.RepeatableRead);
         else
             app.Options = options =>
                 options.AddInterceptors(
@@ -129,6 +129,34 @@ public class SnapshotTests
         await app.Tester.DeliverAsync();
         Assert.Equal(["kept"], app.Reservations);
         Assert.Equal([SetStep], app.Events);
+    }
+
+    [Theory, EveryCase]
+    public async Task Setting_up_the_context_leaves_the_snapshot_behind_an_outside_call(bool setsDataSource)
+    {
+        await using App app = new(Store.Postgres) { Budget = t => t.Use<SetsUpContext>() };
+        await using var source = Npgsql.NpgsqlDataSource.Create(app.Database.ConnectionString);
+        app.Provider = options => options.UseNpgsql(source);
+        app.Register = services =>
+            services
+                .AddTrilhaTesting()
+                .AddSingleton<Action<BudgetDb>>(db =>
+                {
+                    db.Database.SetCommandTimeout(60);
+                    db.Database.GetConnectionString();
+                    if (setsDataSource)
+                        db.Database.SetDbDataSource(source);
+                });
+        app.Handle = async call =>
+        {
+            await Task.Yield();
+            app.Database.Query("INSERT INTO reservations (note) VALUES ('outside')");
+            app.Events.Enqueue($"{await call.Db.Reservations.CountAsync()} {call.Db.Database.GetCommandTimeout()}");
+        };
+        await app.SendAsync(new Approved("a"));
+        app.Events.Clear();
+        await app.Tester.DeliverAsync();
+        Assert.Equal(["1 60"], app.Events);
     }
 
     [Fact]
@@ -253,6 +281,15 @@ public class SnapshotTests
         {
             Set(app, eventData.Connection);
             return result;
+        }
+    }
+
+    private sealed class SetsUpContext(BudgetDb db, Action<BudgetDb> setUp) : IMessageMiddleware
+    {
+        public Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken)
+        {
+            setUp(db);
+            return next();
         }
     }
 

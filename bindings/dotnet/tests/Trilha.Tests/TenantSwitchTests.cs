@@ -209,6 +209,7 @@ public class TenantSwitchTests
     [InlineData(typeof(ByEquals), true)]
     [InlineData(typeof(Unfiltered), true)]
     [InlineData(typeof(ByUserUnlessManager), false)]
+    [InlineData(typeof(Lease), false)]
     public async Task Under_tenant_1_a_row_with_the_number_2_is_refused_if_that_is_its_tenant(
         Type entity,
         bool isRefused
@@ -278,6 +279,24 @@ public class TenantSwitchTests
         Assert.Empty(app.Messages);
     }
 
+    [Theory, EveryCase(AllCombinations = true)]
+    public async Task A_new_row_is_checked_against_the_tenant_of_its_enqueue(
+        bool isOwnRow,
+        bool endsWithoutTenant,
+        bool columnHasOtherKey
+    )
+    {
+        await using var app = WithAccounts();
+        if (columnHasOtherKey)
+            app.Purchasing = t => t.TenantFrom(db => db.Tenant?.Insert(0, "www."));
+        var db = app.Db();
+        db.Tenant = "acme";
+        db.Enqueue(new Approved("a"), db.Add(new Account { TenantId = isOwnRow ? "acme" : "globex" }).Entity);
+        db.Tenant = endsWithoutTenant ? null : "globex";
+        await (isOwnRow ? db.SaveChangesAsync() : db.SaveChangesAsync().IsRefused("another tenant"));
+        Assert.Equal(isOwnRow ? [columnHasOtherKey ? "www.acme" : "acme"] : [], app.Stored("tenant_id"));
+    }
+
     [Theory, EveryCase, Trait("Tier", "core")]
     public async Task Enqueue_and_Audit_take_the_tenant_of_their_call(Store store)
     {
@@ -341,6 +360,8 @@ public class TenantSwitchTests
 
     private sealed record Unfiltered(int Id = 1, int TenantId = 2);
 
+    private sealed record Lease(int Id = 1, string OrgId = "1", int TenantId = 2);
+
     private sealed record ByUserUnlessManager(int Id = 1, string UserId = "2");
 
     private sealed class WithAccount(ModelCustomizerDependencies dependencies) : ModelCustomizer(dependencies)
@@ -357,6 +378,7 @@ public class TenantSwitchTests
                 .HasQueryFilter(each => each.TenantId == db.Tenant && each.BranchId == db.Tenant);
             modelBuilder.Entity<ByEquals>().HasQueryFilter(each => each.TenantId.Equals(db.Tenant));
             modelBuilder.Entity<Unfiltered>();
+            modelBuilder.Entity<Lease>().HasQueryFilter(each => each.OrgId == db.Tenant);
             modelBuilder
                 .Entity<ByUserUnlessManager>()
                 .HasQueryFilter(each => db.AcceptsChanges || each.UserId == db.Tenant);

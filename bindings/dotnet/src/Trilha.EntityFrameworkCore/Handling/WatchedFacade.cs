@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
@@ -24,15 +22,10 @@ internal sealed class WatchedFacade(IRelationalDatabaseFacadeDependencies inner,
             isRawSql = false;
             if (Delivery.Current is { IsHandling: true } && link.Module is { } module)
                 TenantCheck.Current?.Use(module, link.Context);
-            if (link.Snapshot is not { } snapshot)
-            {
-                if (!isSeen)
-                    link.NoteConnectionTaken();
-                return inner.RelationalConnection;
-            }
-            if (!isSeen)
-                return WatchedConnection.Of(inner.RelationalConnection, snapshot);
-            Session.Completed(snapshot.BeginAsync(async: false, CancellationToken.None));
+            if (!isSeen && link.Provider == ContextLink.Postgres)
+                return WatchedConnection.Of(inner.RelationalConnection, HandingOut);
+            if (link.Snapshot is { } snapshot)
+                Session.Completed(snapshot.BeginAsync(async: false, CancellationToken.None));
             return inner.RelationalConnection;
         }
     }
@@ -60,25 +53,11 @@ internal sealed class WatchedFacade(IRelationalDatabaseFacadeDependencies inner,
 
     IDiagnosticsLogger<DbLoggerCategory.Database.Command> IDatabaseFacadeDependencies.CommandLogger => CommandLogger;
 
-    /// <summary>Tells GetDbConnection from the facade's other uses of the connection, such as SetCommandTimeout.</summary>
-    [SuppressMessage("Performance", "CA1852", Justification = "DispatchProxy derives a class from it.")]
-    internal class WatchedConnection : DispatchProxy
+    private void HandingOut()
     {
-        private IRelationalConnection inner = null!;
-        private HandlerSnapshot snapshot = null!;
-
-        public static IRelationalConnection Of(IRelationalConnection inner, HandlerSnapshot snapshot)
-        {
-            var proxy = Create<IRelationalConnection, WatchedConnection>();
-            (((WatchedConnection)proxy).inner, ((WatchedConnection)proxy).snapshot) = (inner, snapshot);
-            return proxy;
-        }
-
-        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
-        {
-            if (targetMethod!.Name == $"get_{nameof(IRelationalConnection.DbConnection)}")
-                snapshot.HandingOut("GetDbConnection()");
-            return targetMethod.Invoke(inner, BindingFlags.DoNotWrapExceptions, null, args, null);
-        }
+        if (link.Snapshot is { } snapshot)
+            snapshot.HandingOut("GetDbConnection()");
+        else
+            link.NoteConnectionTaken();
     }
 }

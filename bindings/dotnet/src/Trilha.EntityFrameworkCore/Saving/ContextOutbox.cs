@@ -493,7 +493,12 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     {
         var outgoing = Map(durable, saved);
         var needsLocks = dialect == Dialect.Postgres && !IsFinalSave && outgoing.Messages.Count > 0;
-        return needsLocks ? outgoing with { RootRows = RootRows.ToJson(durable, saved) } : outgoing;
+        return needsLocks
+            ? outgoing with
+            {
+                RootRows = RootRows.ToJson(durable, saved, repeats: Record?.Snapshot is not null),
+            }
+            : outgoing;
     }
 
     private Outgoing Map(List<PendingMessage> durable, IList<IUpdateEntry> saved)

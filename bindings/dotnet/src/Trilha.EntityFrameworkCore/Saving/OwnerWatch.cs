@@ -52,13 +52,26 @@ internal sealed class OwnerWatch(
             seenUnder[raised] = current;
     }
 
-    /// <summary>Checks a message at its enqueue, which gives it the context's owner.</summary>
-    public void Require(PendingMessage enqueued, string? current)
+    /// <summary>Returns null for a stored row. A new one is checked at the save, when the context may have another owner.</summary>
+    public ILookup<IProperty, string?>? FilterValuesOfNew(IUpdateEntry entry) =>
+        entry.EntityState is EntityState.Added or EntityState.Detached
+            ? OwnerColumns
+                .Of(entry.EntityType)
+                .SelectMany(column => column.FilterValues(context), (column, value) => (column.Property, value))
+                .ToLookup(each => each.Property, each => each.value)
+            : null;
+
+    /// <summary>Checks an enqueued message against the owner that its enqueue gave it.</summary>
+    /// <param name="enqueued">The message.</param>
+    /// <param name="current">That owner.</param>
+    /// <param name="filters">The filters' values under that owner, unless they are the present ones.</param>
+    public void Require(PendingMessage enqueued, string? current, ILookup<IProperty, string?>? filters = null)
     {
         if (current is null)
             return;
         RequireLoadedColumns([enqueued]);
-        if (!Belongs(enqueued.Source!.Entry, current) && HasOtherOwner(enqueued.Source.Entry, current))
+        var entry = enqueued.Source!.Entry;
+        if (!Belongs(entry, current, filters) && HasOtherOwner(entry, current, filters))
             throw SaveRefusals.OtherOwner(enqueued, word);
     }
 
@@ -66,7 +79,13 @@ internal sealed class OwnerWatch(
     /// <param name="enqueued">Its enqueued messages of entities that take the context's owner, each with that owner. A dispatcher may enqueue them all during the save.</param>
     public void Require(List<PendingMessage> raised, IEnumerable<(PendingMessage Message, string? Owner)> enqueued)
     {
-        if (Look() is not { } current)
+        var current = Look();
+        foreach (var (message, captured) in enqueued)
+        {
+            if (captured != current && message.FilterValues is { } filters)
+                Require(message, captured, filters);
+        }
+        if (current is null)
             return;
         List<PendingMessage> all =
         [
@@ -142,20 +161,25 @@ internal sealed class OwnerWatch(
         }
     }
 
-    // Beside TenantId, a branch's or a user's id may equal the tenant's by chance.
-    private OwnerColumn[] ColumnsOf(IUpdateEntry entry)
+    // Beside TenantId, a branch's or a user's id may equal the tenant's by chance. But a TenantId that no filter compares may be a lease's tenant.
+    private OwnerColumn[] ColumnsOf(IUpdateEntry entry, string current, ILookup<IProperty, string?>? filters)
     {
         var all = OwnerColumns.Of(entry.EntityType);
         var named = Array.FindAll(all, column => column.IsNamed(word));
-        return named.Length > 0 || word == Company ? named : all;
+        if (word == Company || named.Any(column => column.Variables.Count > 0))
+            return named;
+        return named.Length == 0 || all.Any(column => ValuesOf(column, filters).Contains(current)) ? all : named;
     }
+
+    private IEnumerable<string?> ValuesOf(OwnerColumn column, ILookup<IProperty, string?>? filters) =>
+        filters?[column.Property] ?? column.FilterValues(context);
 
     private void RequireLoadedColumns(List<PendingMessage> messages)
     {
         var unread = messages
             .Select(message => message.Source!.Entry)
             .Where(entry => entry.EntityState != EntityState.Added)
-            .SelectMany(entry => ColumnsOf(entry).Where(column => !entry.IsLoaded(column.Property)))
+            .SelectMany(entry => OwnerColumns.Of(entry.EntityType).Where(column => !entry.IsLoaded(column.Property)))
             .FirstOrDefault(column => !column.Property.IsAutoLoaded && column.IsNamed(word));
         if (unread?.Property is { } property)
         {
@@ -166,16 +190,16 @@ internal sealed class OwnerWatch(
         }
     }
 
-    private bool Belongs(IUpdateEntry entry, string current) =>
-        ColumnsOf(entry).Any(column => column.Names(entry, current));
+    private bool Belongs(IUpdateEntry entry, string current, ILookup<IProperty, string?>? filters = null) =>
+        ColumnsOf(entry, current, filters).Any(column => column.Names(entry, current));
 
     // A column may hold an owner's id where messages get its name, so the row is compared with the filter's value too.
-    private bool HasOtherOwner(IUpdateEntry entry, string current)
+    private bool HasOtherOwner(IUpdateEntry entry, string current, ILookup<IProperty, string?>? filters = null)
     {
         var hasOther = false;
-        foreach (var column in ColumnsOf(entry))
+        foreach (var column in ColumnsOf(entry, current, filters))
         {
-            List<string?> values = [.. column.FilterValues(context)];
+            List<string?> values = [.. ValuesOf(column, filters)];
             var own = column.OwnerOf(entry);
             var holdsOwners = column.IsNamed(word)
                 ? values.Count > 0 || FormOf(own) == FormOf(current)

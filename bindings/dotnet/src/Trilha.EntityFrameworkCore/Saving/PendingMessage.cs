@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
@@ -80,6 +81,9 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
 
     /// <summary>The options with which it was enqueued.</summary>
     public EnqueueOptions? Options { get; init; }
+
+    /// <summary>For a new row, what the query filters compared its columns with at the enqueue.</summary>
+    public ILookup<IProperty, string?>? FilterValues { get; init; }
 
     public bool HasFailedOrRolledBack => HasFailed || State != MessageState.Waiting;
 

@@ -107,6 +107,7 @@ internal sealed class PendingMessages
             Options = options,
             Position = source.Events.Count,
             Change = Entities.ChangeOf(source.Entry),
+            FilterValues = (tenants ?? companies)?.FilterValuesOfNew(source.Entry),
         };
         // A new row may get its owner in the save, which checks again.
         if (source.Entry.EntityState == EntityState.Added && !isImmediate)

@@ -9,7 +9,7 @@ namespace Trilha;
 internal static class RootRows
 {
     /// <summary>Returns null if there is none. All saves list them in the same order.</summary>
-    public static string? ToJson(IEnumerable<PendingMessage> messages, IList<IUpdateEntry> saved)
+    public static string? ToJson(IEnumerable<PendingMessage> messages, IList<IUpdateEntry> saved, bool repeats)
     {
         var rows = messages
             .Where(message => message.Headers!.DueAt is null)
@@ -20,7 +20,9 @@ internal static class RootRows
             .OfType<string>()
             .Order(StringComparer.Ordinal)
             .ToList();
-        return rows.Count == 0 ? null : $"[{string.Join(',', rows)}]";
+        return rows.Count == 0
+            ? null
+            : $$"""{"repeats":{{(repeats ? "true" : "false")}},"rows":[{{string.Join(',', rows)}}]}""";
     }
 
     private static string? Describe(IUpdateEntry entry)

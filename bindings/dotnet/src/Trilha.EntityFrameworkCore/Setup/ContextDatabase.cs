@@ -111,7 +111,7 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
                 && !string.IsNullOrEmpty(database.GetConnectionString())
             )
         {
-            var connection = database.GetDbConnection();
+            var connection = database.GetService<IRelationalConnection>().DbConnection;
             if (connection.State != System.Data.ConnectionState.Open)
                 await connection.OpenAsync(cancellationToken).ConfigureAwait(false);
             return connection.CloseAsync;

@@ -38,7 +38,11 @@ internal sealed class JoinedTransaction : IDbContextTransaction, IInfrastructure
             );
         }
         if (outer.Record.Snapshot is { } snapshot)
+        {
+            if (level != IsolationLevel.Unspecified && Strictness(level) == 0)
+                snapshot.RefuseUnlessNamed($"calls BeginTransaction({level}), which would join its snapshot");
             await snapshot.BeginAsync(async, cancellationToken).ConfigureAwait(false);
+        }
         if (outbox is null)
             return new(outer, null);
         WriteCheckpoint checkpoint = new(outbox, outer.Record);

@@ -70,9 +70,10 @@ internal static class ManagedTransaction
         transaction.Record.IsManaged = true;
         transaction.Record.HasInterceptor =
             outbox.Context.GetService<IInterceptors>().Aggregate<IDbTransactionInterceptor>() is not null;
+        transaction.Record.SharesConnection = ContextLink.Of(outbox.Context).SharesConnection;
         // An interceptor has got the transaction, and may have set a role in it.
         transaction.Record.IsPrivate =
-            isDelivery && !transaction.Record.HasInterceptor && !ContextLink.Of(outbox.Context).SharesConnection;
+            isDelivery && !transaction.Record.HasInterceptor && !transaction.Record.SharesConnection;
         outbox.Involve(transaction.Record);
         try
         {

@@ -63,9 +63,9 @@ internal sealed class Delivery(
     public bool IsHandling { get; private set; }
 
     /// <summary>All tries of an attempt share it.</summary>
-    private HashSet<(string Key, int Ordinal)> DuplicateKeys
+    private HandlerSnapshot.Duplicates DuplicateKeys
     {
-        get => field ??= [];
+        get => field ??= new();
         init;
     }
 
@@ -467,10 +467,17 @@ internal sealed class Delivery(
         var due = await ClaimHandlersAsync(record).ConfigureAwait(false);
         transaction = record;
         context.OpenTransaction = record?.Transaction;
+        var definitions = due.ConvertAll(each => each.Handler);
+        if (locks is not null && due.Count > 0 && FindRefusal(record!, definitions) is { } refusal)
+        {
+            Fail(refusal);
+            throw refusal;
+        }
         if (record is { HasSnapshot: true })
         {
-            record.Snapshot = snapshot = new(this, due.ConvertAll(each => each.Handler), locks, DuplicateKeys)
+            record.Snapshot = snapshot = new(this, definitions, locks, DuplicateKeys)
             {
+                FollowsInboxRow = !Inbox.IsLate,
                 BeginAgain = !Inbox.IsLate && record.IsPrivate ? BeginAgainAsync : null,
             };
         }
@@ -502,6 +509,23 @@ internal sealed class Delivery(
             await handlers.ConfigureAwait(false);
         }
         ThrowIfFailed();
+    }
+
+    // For handlers without a level, on PostgreSQL.
+    private static TrilhaException? FindRefusal(TransactionRecord record, List<HandlerDefinition> handlers)
+    {
+        if (!record.HasSnapshot)
+            return HandlerLevels.NeedsReadCommitted(
+                handlers,
+                "gets a transaction without a snapshot from an interceptor",
+                "let the interceptor begin it at eventData.IsolationLevel"
+            );
+        return record.SharesConnection
+            ? HandlerLevels.Refusal(
+                handlers,
+                "may run SQL that Trilha cannot see, because the application has created its context's connection or has called GetDbConnection() before it"
+            )
+            : null;
     }
 
     private async Task InvokeHandlersAsync(List<Subscription> due)

@@ -20,9 +20,19 @@ internal static class HandlerLevels
     public static TrilhaException Refusal(IReadOnlyList<HandlerDefinition> handlers, string cause) =>
         new(
             Code,
-            $"{string.Join(" or ", handlers.Select(each => NameOf(each.Handler)))} {cause}, so it must name its isolation level. "
-                + $"Add `isolationLevel: IsolationLevel.ReadCommitted` to {string.Join(" and ", handlers.Select(CallOf))}, and lock each row that it reads and then updates. "
+            $"{NamesOf(handlers)} {cause}, so it must name its isolation level. {ReadCommittedAdvice(handlers)} "
                 + "If it needs nothing that was committed after its first statement, name IsolationLevel.RepeatableRead instead, which loses no update."
+        );
+
+    /// <summary>A refusal that naming REPEATABLE READ would not cure.</summary>
+    public static TrilhaException NeedsReadCommitted(
+        IReadOnlyList<HandlerDefinition> handlers,
+        string cause,
+        string alternative
+    ) =>
+        new(
+            Code,
+            $"{NamesOf(handlers)} {cause}, so it must name READ COMMITTED. {ReadCommittedAdvice(handlers)} Or {alternative}."
         );
 
     /// <summary>Stops the start of a module on PostgreSQL whose handlers' SQL Trilha cannot see.</summary>
@@ -50,6 +60,12 @@ internal static class HandlerLevels
 
     private static IsolationLevel Of(HandlerDefinition handler, ModuleDefinition module) =>
         handler.IsolationLevel == IsolationLevel.Unspecified ? module.IsolationLevel : handler.IsolationLevel;
+
+    private static string NamesOf(IReadOnlyList<HandlerDefinition> handlers) =>
+        string.Join(" or ", handlers.Select(each => NameOf(each.Handler)));
+
+    private static string ReadCommittedAdvice(IReadOnlyList<HandlerDefinition> handlers) =>
+        $"Add `isolationLevel: IsolationLevel.ReadCommitted` to {string.Join(" and ", handlers.Select(CallOf))}, and lock each row that it reads and then updates.";
 
     private static string CallOf(HandlerDefinition handler) =>
         $"Handle<{NameOf(handler.Message)}, {NameOf(handler.Handler)}>";

@@ -11,28 +11,34 @@ namespace Trilha;
 /// <param name="delivery">The running try.</param>
 /// <param name="handlers">Those that share the transaction.</param>
 /// <param name="locks">Null if they name their level.</param>
-/// <param name="metKeys">The duplicate keys that the attempt's calls have met.</param>
+/// <param name="met">The duplicate keys that the attempt's calls have met.</param>
 internal sealed class HandlerSnapshot(
     Delivery delivery,
     IReadOnlyList<HandlerDefinition> handlers,
     LockPattern? locks,
-    HashSet<(string Key, int Ordinal)> metKeys
+    HandlerSnapshot.Duplicates met
 )
 {
+    // A duplicate of the handler's own new row has another key in each call, and cannot be told from a race.
+    private const int NewKeyRepeatsMax = 2;
+
     // Nothing but its duration shows a blocking call.
     private static readonly TimeSpan BlockingCallMin = TimeSpan.FromMilliseconds(2);
 
-    private readonly List<string> duplicates = [];
     private volatile int invokingThread;
     private long invokedAt;
     private volatile bool hasWaited;
     private bool hasBegun;
     private bool hasCommittedSeparately;
+    private bool hasNewKey;
     private bool wentOnAfterDuplicate;
     private Exception? end;
 
     /// <summary>Rolls back, and repeats the inbox's statements. It returns false if their outcome has changed. Null if there were none, or the transaction may hold more.</summary>
     public Func<bool, CancellationToken, Task<bool>>? BeginAgain { get; init; }
+
+    /// <summary>Whether the inbox's row came first, and so has taken a snapshot.</summary>
+    public bool FollowsInboxRow { get; init; }
 
     /// <summary>Whether a row that the call has collided with may be newer than its snapshot, so that its failure is a lost race.</summary>
     public bool MayLackRow { get; private set; }
@@ -97,7 +103,7 @@ internal sealed class HandlerSnapshot(
             );
         if (hasCommittedSeparately)
             RefuseUnlessNamed("goes on after a separate commit, which it would not see");
-        wentOnAfterDuplicate |= MayLackRow;
+        GoOn();
         return BeginAsync(async, cancellationToken);
     }
 
@@ -112,10 +118,12 @@ internal sealed class HandlerSnapshot(
     public void HandingOut(string member)
     {
         RefuseUnlessNamed($"uses {member}, whose SQL Trilha cannot see");
+        GoOn();
         Session.Completed(BeginAsync(async: false, CancellationToken.None));
     }
 
-    public void WritingSeparately() => (hasWaited, hasCommittedSeparately) = (true, hasBegun);
+    public void WritingSeparately() =>
+        (hasWaited, hasCommittedSeparately) = (true, hasBegun || (FollowsInboxRow && BeginAgain is null));
 
     /// <summary>Takes the error of a statement, which the handler may catch.</summary>
     public void Failed(Exception error)
@@ -127,10 +135,14 @@ internal sealed class HandlerSnapshot(
             || !DatabaseErrors.IsProvenRace(duplicate)
         )
             return;
-        // Npgsql hides the values by default, so only their order tells a constraint's keys apart.
+        // Npgsql hides the values by default, and so does row security. Such a key may always be new.
         var key = $"{duplicate.Data["ConstraintName"]} {duplicate.Data["Detail"]}";
-        duplicates.Add(key);
-        MayLackRow |= metKeys.Add((key, duplicates.Count(each => each == key)));
+        var isNew = met.Keys.Add(key) || !key.Contains(")=(", StringComparison.Ordinal);
+        if (!isNew || hasNewKey)
+            return;
+        hasNewKey = true;
+        // Only the first such failure is repeated, because a sequence that is behind its table meets another key in each call.
+        MayLackRow |= ++met.CallsWithNewKeys == 1;
     }
 
     /// <summary>Call it after the last save. The call was allowed to go on, so that one repeat serves all of its duplicates.</summary>
@@ -142,15 +154,37 @@ internal sealed class HandlerSnapshot(
             );
     }
 
-    private void RefuseUnlessNamed(string cause)
+    public void RefuseUnlessNamed(string cause)
     {
         if (locks is not null)
             throw End(HandlerLevels.Refusal(handlers, cause));
+    }
+
+    private void GoOn()
+    {
+        if (!hasNewKey)
+            return;
+        if (met.CallsWithNewKeys > NewKeyRepeatsMax)
+            throw End(
+                HandlerLevels.NeedsReadCommitted(
+                    handlers,
+                    "goes on in each call after a duplicate key whose row may be newer than its snapshot",
+                    "insert with ON CONFLICT DO NOTHING"
+                )
+            );
+        wentOnAfterDuplicate = MayLackRow = true;
     }
 
     private Exception End(Exception error)
     {
         delivery.Fail(end ??= error);
         return error;
+    }
+
+    /// <summary>The duplicate keys of an attempt's calls.</summary>
+    internal sealed class Duplicates
+    {
+        public HashSet<string> Keys { get; } = [];
+        public int CallsWithNewKeys { get; set; }
     }
 }

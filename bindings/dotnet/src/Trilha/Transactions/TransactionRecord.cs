@@ -96,6 +96,9 @@ internal sealed class TransactionRecord
     /// <summary>Whether an interceptor of the application takes part in its commit.</summary>
     public bool HasInterceptor { get; set; }
 
+    /// <summary>Whether the application had created or taken its context's connection when it began.</summary>
+    public bool SharesConnection { get; set; }
+
     /// <summary>Whether it is known that no code of the application can use its connection unseen.</summary>
     public bool IsPrivate { get; set; }
 
