@@ -14,7 +14,10 @@ from support import tap
 FILES = ("README.md", "LEIA-ME.md", "bindings/dotnet/README.md", "bindings/node/README.md", "docs", "examples", "tests/docs",
          "bindings/dotnet/tests/Shared", "bindings/dotnet/tests/Trilha.Tests/Support")  # the tests of examples/dotnet use the last two
 # The changelog's upgrade steps that the manual's own programs need, by release: (files, pattern, replacement).
-UPGRADE_STEPS: dict[str, list[tuple[str, str, str]]] = {}
+UPGRADE_STEPS: dict[str, list[tuple[str, str, str]]] = {
+    # A test's handler takes the connection, and shares its transaction with the example's.
+    "0.8.0": [("examples/dotnet/*/*.cs", r"(Handle<RequestChanged, \w+>)\(\)", r"\1(isolationLevel: System.Data.IsolationLevel.ReadCommitted)")],
+}
 
 
 def follow_upgrade_steps(folder):
