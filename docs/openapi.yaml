@@ -1962,7 +1962,7 @@ components:
         colonia: {type: string}
         grupo: {type: [string, 'null']}
         tipo: {type: string}
-        state: {enum: [catching-up, retired, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, records-lost, unread, blocked, unknown, subscription, pausing, paused, held, retrying]}
+        state: {enum: [catching-up, retired, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, records-lost, unread, blocked, unknown, subscription, pausing, paused, held, retrying, standby]}
         holder: {type: [string, 'null']}
         last_sequence: {$ref: '#/components/schemas/Sequence'}
         lag_events: {type: [integer, 'null'], minimum: 0}

@@ -157,7 +157,7 @@ export interface Consumer {
   colonia: string;
   grupo: string | null;
   tipo: string;
-  state: 'catching-up' | 'retired' | 'live' | 'behind' | 'stopped' | 'cursor-lost' | 'cursor-ahead' | 'cursor-diverged' | 'records-lost' | 'unread' | 'blocked' | 'unknown' | 'subscription' | 'pausing' | 'paused' | 'held' | 'retrying';
+  state: 'catching-up' | 'retired' | 'live' | 'behind' | 'stopped' | 'cursor-lost' | 'cursor-ahead' | 'cursor-diverged' | 'records-lost' | 'unread' | 'blocked' | 'unknown' | 'subscription' | 'pausing' | 'paused' | 'held' | 'retrying' | 'standby';
   holder: string | null;
   last_sequence: string;
   lag_events: number | null;

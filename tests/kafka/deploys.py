@@ -1,10 +1,12 @@
 """What a release or its rollback can change about who reads a type, and from where. Each event is handled once."""
 import json
 import sys
+import time
 
-from cluster import SCHEMA, TYPE, Service, Topic, until
+from cluster import SCHEMA, TYPE, Service, Topic, together, until
 from pending import register, send
 from positions import delete_topic, names, pass_stop, recreate, write
+from support.stores import parsed
 from watching import findings, follow
 
 PAID = "pedido.pago"
@@ -147,17 +149,56 @@ def test_an_offset_in_a_recreated_topic_is_not_carried_over():
         s.check()
 
 
-def test_a_group_that_never_stops_shares_the_type_and_so_do_subscriptions():
+def standbys(s):
+    return [(row["kind"], row["level"]) for row in parsed(s.run("doctor", "--json").out) if row.get("colonia") == "stock" and row["level"] != "ok"]
+
+
+def test_a_new_reader_stands_by_for_as_long_as_the_previous_one_runs():
+    def deploy(postgres, feed):
+        with Shop(postgres, 1) as s:
+            s.drain()
+            old = s.spawn(*reader("", BOTH))
+            until(lambda: s.sql("SELECT 1 FROM core.kafka_position WHERE member IS NOT NULL"), s.log)
+            s.feed(feed)
+            s.spawn(*reader("second", BOTH, "--lease", "1"))
+            until(lambda: "kafka.standing_by" in s.log(), s.log)
+            canary_ends = time.monotonic() + 22  # that many leases of the new reader
+            while time.monotonic() < canary_ends:
+                s.sell()
+                s.catch_up()
+                assert standbys(s) == [("consumer_standby", "warning")], s.run("doctor").out
+                time.sleep(3)
+            assert {row["state"] for row in s.rows("consumers", "list") if row["grupo"] == "second"} == {"standby"}
+            s.stop(old)
+            s.sell()
+            s.catch_up()
+            assert ("consumer_standby", "warning") not in standbys(s)
+    together(lambda: deploy(True, "kafka"), lambda: deploy(False, "log"))
+
+
+def test_a_standby_with_a_type_that_nobody_reads_becomes_a_problem_and_can_be_retired():
+    with Shop(True, 1) as s:
+        s.drain("", [TYPE])
+        s.spawn(*reader("", [TYPE]))
+        until(lambda: s.sql("SELECT 1 FROM core.kafka_position WHERE member IS NOT NULL"), s.log)
+        new = s.spawn(*reader("second", BOTH))
+        until(lambda: "kafka.standing_by" in s.log(), s.log)
+        s.sell()
+        until(lambda: standbys(s) == [("consumer_standby", "warning")], lambda: standbys(s))
+        s.sql("UPDATE core.kafka_unread SET since_us = since_us - 60000000")
+        assert standbys(s) == [("consumer_standby", "problem")], s.run("doctor").out
+        s.stop(new)
+        s.ok("consumers", "retire", "stock", "--group", "second", "--reason", "rolled back", "--yes")
+        assert not standbys(s)
+
+
+def test_groups_that_share_a_type_go_on_and_so_do_subscriptions():
     with Shop(True, 1) as s:
         s.drain()
         s.drain("inscrever")
+        assert "kafka.group_copied" in s.drain("second", BOTH, "--from", "start").err
         s.spawn(*reader("", BOTH))
         until(lambda: s.sql("SELECT 1 FROM core.kafka_position WHERE member IS NOT NULL"), s.log)
-        second = s.spawn(*reader("second", BOTH, "--lease", "1"))
-        until(lambda: "kafka.standing_by" in s.log(), s.log)
-        s.sell()
-        until(lambda: "kafka.type_shared" in s.log() and len(s.orders()) >= 2 * len(s.sent), s.log)
-        s.stop(second)
         s.sell()
         assert all("standing_by" not in s.drain(group).err for group in ("second", "inscrever"))
         until(lambda: sorted(s.orders()) == sorted(s.sent * 3), s.orders)

@@ -1,7 +1,7 @@
 kafka_member = executable('kafka_member', 'member.c', dependencies : [dep_trilha_static, dep_pq, dep_sqlite, dep_threads])
 # Each program starts a broker of its own. librdkafka starts C11 threads, which ThreadSanitizer cannot follow.
 foreach group, count : {'sending' : 1, 'refusals' : 1, 'receiving' : 1, 'positions' : 1, 'feeds' : 1, 'concurrency' : 1, 'operating' : 1, 'acting' : 1,
-    'deploys' : 2, 'progress' : 2, 'stalls' : 1, 'tokens' : 1}
+    'deploys' : 3, 'progress' : 2, 'stalls' : 1, 'tokens' : 1}
   foreach suffix, part : parts[count]
     test('kafka-' + group + suffix, python, args : [files('test_kafka.py'), exe_trilha, kafka_member, kafka_conformance, node_addon],
       env : node_env + part + ['TRILHA_TEST_GROUP=' + group], protocol : 'tap', suite : ['kafka'], timeout : 900)

@@ -84,6 +84,7 @@ export const STATES = new Map(
     'records-lost': ['Records lost', 'Registros perdidos', 'bad'],
     unread: ['Unread', 'Nunca lida', 'bad'],
     blocked: ['Blocked', 'Bloqueado', 'bad'],
+    standby: ['Standing by', 'Aguardando', 'warn'],
     subscription: ['Subscription', 'Assinatura', ''],
     consumer: ['Durable consumer', 'Consumidor durável', ''],
     restoring: ['Held for a restore', 'Retido para restauração', 'warn'],

@@ -80,7 +80,8 @@ typedef enum condition {
   PATTERN,
   WINDOW_FULL,
   STALLED,
-  COPY_HELD
+  COPY_HELD,
+  STANDING_BY
 } condition;
 
 /* The cursors of one consumer that are in the same condition. They make one finding. */
@@ -160,6 +161,7 @@ static bool is_stalled(const trilha_doctor *d, const trilha_consumer_states *sta
 static condition condition_of(const trilha_doctor *d, const trilha_consumer_states *states, size_t i) {
   const trilha_consumer_state *c = &states->items[i];
   const trilha_kafka_health *health = c->kafka;
+  if (strcmp(c->state, "standby") == 0) return STANDING_BY;
   if (health != NULL && health->problem != NULL) return FINE; /* reported with its cause */
   if (c->needs_repair) return INVALID;
   if (c->running_seconds >= stuck_after_s(d, c)) return STUCK;
@@ -350,6 +352,22 @@ static void report_behind(trilha_doctor *d, const trouble *t, const char *types)
                          t->first->colonia, (long long)t->lag_seconds, types);
 }
 
+/* Events wait only if the group also has a type that the other reader lacks. */
+static void report_standby(trilha_doctor *d, const trouble *t, const char *types) {
+  const trilha_consumer_state *c = t->first;
+  const bool has_unread_type = is_kafka(c) && c->kafka->problem != NULL;
+  if (has_unread_type)
+    trilha_doctor_evidence(d, "Nobody reads its other types meanwhile",
+                           "Ninguém lê os seus outros tipos enquanto isso");
+  trilha_doctor_report(
+      d, has_unread_type && t->lag_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+      "the group '%s' of %s stands by for %s, until the colony's previous reader of its types stops. If both need "
+      "every event, give each its own colony. If it was rolled back, retire it",
+      "o grupo '%s' de %s aguarda para ler %s, até que o leitor anterior dos seus tipos na colônia pare. Se os dois "
+      "precisam de todos os eventos, dê a cada um a sua colônia. Se ele foi revertido, aposente-o",
+      c->grupo, c->colonia, types);
+}
+
 static void report_handler(trilha_doctor *d, const trouble *t) {
   const trilha_consumer_state *c = t->first;
   if (t->condition == WINDOW_FULL)
@@ -385,7 +403,8 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
                                       "type_unknown",
                                       "window_full",
                                       "consumer_stalled",
-                                      "consumer_held"};
+                                      "consumer_held",
+                                      "consumer_standby"};
   const trilha_consumer_state *c = t->first;
   TRILHA_BUFFER_SCOPED named = {0};
   name_types(t, &named);
@@ -412,6 +431,8 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
         (long long)t->lag_events, types);
   } else if (t->condition == COPY_HELD) {
     trilha_doctor_report_copy_held(d, c->colonia, types);
+  } else if (t->condition == STANDING_BY) {
+    report_standby(d, t, types);
   } else if (t->condition == STOPPED) {
     report_stopped(d, states, t, types);
   } else if (t->condition == STALLED) {

@@ -136,7 +136,7 @@ void trilha_doctor_kafka_consumers(trilha_doctor *d) {
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
     const trilha_kafka_health *h = states->items[i].kafka;
-    if (h->problem != NULL) check_position(d, c, h);
+    if (h->problem != NULL && strcmp(c->state, "standby") != 0) check_position(d, c, h);
     check_waiting(d, c, h);
     if (h->expiring_records > 0) check_expiring(d, c, h);
     unasked = unasked || check_asked(d, c, h, settings != NULL);

@@ -249,6 +249,7 @@ static trilha_status list_states(trilha_store *store, trilha_text colonia, bool 
   trilha_status status =
       with_cursors ? store->delivery->consumers_list(store, colonia, deadline, gather, g, err) : TRILHA_OK;
   if (status == TRILHA_OK) status = trilha_kafka_list_positions(store, colonia, survey, gather_partition, g, err);
+  if (status == TRILHA_OK) status = trilha_kafka_standby_describe(store, g->items, g->count, err);
   if (status == TRILHA_OK) status = trilha_retry_describe(store, colonia, &g->arena, g->items, g->count, err);
   if (status == TRILHA_OK) status = trilha_limit_describe(store, colonia, g->items, g->count, err);
   if (status == TRILHA_OK) status = trilha_window_describe(store, colonia, g->items, g->count, err);

@@ -3,18 +3,13 @@
 
 #include "base/error.h"
 #include "base/fault.h"
+#include "consumer/kafka/operate.h"
 #include "store/restore.h"
-
-/* A reader that stays for so many leases is not the previous release of a rolling deploy. In the consumer's own
- * process, one lease is enough to know that. */
-enum { HANDOVER_LEASES = 20 };
 
 typedef struct readers {
   const trilha_consumer *consumer;
   const trilha_kafka_history *history;
   trilha_kafka_wait *wait;
-  uint64_t types;
-  bool in_other_process;
 } readers;
 
 static uint64_t shared_with(const trilha_kafka_history *h, trilha_lease_mark group) {
@@ -24,19 +19,18 @@ static uint64_t shared_with(const trilha_kafka_history *h, trilha_lease_mark gro
   return h->shared;
 }
 
-static bool is_in_the_way(const readers *r, trilha_lease_name lease, uint64_t type) {
-  const trilha_kafka_feed *f = r->consumer->feed;
+/* The members that feed subscriptions do not count. */
+static bool is_member(trilha_lease_name lease) {
   const trilha_text subscriptions = TRILHA_TEXT(TRILHA_KAFKA_SUBSCRIPTIONS_GROUP);
-  if (lease.kind != TRILHA_LEASE_OF_MEMBER) return lease.kind == TRILHA_LEASE_OF_CURSORS && f != NULL;
-  if (trilha_lease_mark_equal(lease.group, trilha_lease_mark_of(&subscriptions, 1))) return false;
-  if (f == NULL) return true;
-  return !trilha_lease_mark_equal(lease.group, f->member.group) && (shared_with(r->history, lease.group) & type) == 0;
+  return lease.kind == TRILHA_LEASE_OF_MEMBER &&
+         !trilha_lease_mark_equal(lease.group, trilha_lease_mark_of(&subscriptions, 1));
 }
 
-/* A holder is named HOST:PID:RANDOM. */
-static bool is_same_process(const char *own, trilha_text holder) {
-  const size_t size = (size_t)(strrchr(own, ':') - own) + 1;
-  return holder.size > size && memcmp(holder.data, own, size) == 0;
+static bool is_in_the_way(const readers *r, trilha_lease_name lease, uint64_t type) {
+  const trilha_kafka_feed *f = r->consumer->feed;
+  if (!is_member(lease)) return lease.kind == TRILHA_LEASE_OF_CURSORS && f != NULL;
+  if (f == NULL) return true;
+  return !trilha_lease_mark_equal(lease.group, f->member.group) && (shared_with(r->history, lease.group) & type) == 0;
 }
 
 static trilha_status note_reader(void *user, const trilha_handler_row *row, trilha_error *err) {
@@ -44,30 +38,41 @@ static trilha_status note_reader(void *user, const trilha_handler_row *row, tril
   if (!row->live || !trilha_text_equal(row->colonia, r->consumer->options.colonia)) return TRILHA_OK;
   const uint64_t type = trilha_kafka_type_bit(r->consumer, row->tipo);
   if (type == 0 || !is_in_the_way(r, trilha_lease_name_parse(row->grupo), type)) return TRILHA_OK;
-  r->types |= type;
-  r->in_other_process |= !is_same_process(r->consumer->holder, row->holder);
+  r->wait->types |= type;
   trilha_restore_copy_text(r->wait->holder, sizeof r->wait->holder, row->holder);
   return TRILHA_OK;
 }
 
 trilha_status trilha_kafka_await_readers(const trilha_consumer *c, const trilha_kafka_history *h,
-                                         trilha_kafka_wait *wait, trilha_error *err) {
-  const int64_t now_ns = trilha_clock_monotonic_ns();
-  readers r = {c, h, wait};
-  *wait = (trilha_kafka_wait){.since_ns = wait->holder[0] == '\0' ? now_ns : wait->since_ns};
-  const trilha_status status = c->store->delivery->handlers_list(
-      c->store, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), note_reader, &r, err);
-  const int64_t limit_ms = (int64_t)c->options.lease_ms * (r.in_other_process ? HANDOVER_LEASES : 1);
-  if (status != TRILHA_OK || r.types == 0 || (now_ns - wait->since_ns) / 1000000 <= limit_ms) return status;
-  trilha_fields fields = {0};
-  trilha_fields_text(&fields, "colonia", c->options.colonia);
-  trilha_fields_text(&fields, "tipo", c->types[__builtin_ctzll(r.types)]);
-  trilha_fields_string(&fields, "holder", wait->holder);
-  trilha_emit(&c->diagnostics, TRILHA_WARNING, "kafka.type_shared",
-              "another consumer of the colony goes on reading this type, so from now on both handle all its events",
-              &fields);
-  *wait = (trilha_kafka_wait){.shared = r.types};
+                                         trilha_kafka_wait *ret_wait, trilha_error *err) {
+  readers r = {c, h, ret_wait};
+  *ret_wait = (trilha_kafka_wait){0};
+  return c->store->delivery->handlers_list(c->store, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), note_reader, &r,
+                                           err);
+}
+
+typedef struct consumer_list {
+  trilha_consumer_state *items;
+  size_t count;
+} consumer_list;
+
+static trilha_status describe_cursors(void *user, const trilha_handler_row *row, trilha_error *err) {
+  const consumer_list *list = user;
+  if (!row->live || !is_member(trilha_lease_name_parse(row->grupo))) return TRILHA_OK;
+  for (trilha_consumer_state *c = list->items; c < list->items + list->count; c++)
+    if (c->holder != NULL && !c->needs_repair && !c->is_subscription && strcmp(c->state, "held") != 0 &&
+        trilha_text_is(row->colonia, c->colonia) && trilha_text_is(row->tipo, c->tipo))
+      c->state = "standby";
   return TRILHA_OK;
+}
+
+trilha_status trilha_kafka_standby_describe(trilha_store *store, trilha_consumer_state *items, size_t count,
+                                            trilha_error *err) {
+  consumer_list list = {items, count};
+  const bool has_both_feeds = count > 0 && items[0].kafka == NULL && items[count - 1].kafka != NULL;
+  if (!has_both_feeds) return TRILHA_OK;
+  return store->delivery->handlers_list(store, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), describe_cursors, &list,
+                                        err);
 }
 
 static trilha_status park(const trilha_consumer *c, const trilha_kafka_group *from, size_t type, bool retire,
@@ -118,14 +123,14 @@ static trilha_status take_from_groups(trilha_kafka_feed *f, const trilha_kafka_h
   return status == TRILHA_OK ? trilha_kafka_carry(f, &parked, elsewhere, &lost, err) : status;
 }
 
-trilha_status trilha_kafka_take_over(trilha_kafka_feed *f, trilha_kafka_wait *wait, trilha_error *err) {
+trilha_status trilha_kafka_take_over(trilha_kafka_feed *f, trilha_kafka_wait *ret_wait, trilha_error *err) {
   TRILHA_KAFKA_HISTORY_SCOPED h = {0};
   if (trilha_kafka_feeds_subscriptions(f->consumer)) return TRILHA_OK;
   trilha_status status = trilha_kafka_history_load(f->consumer, &h, err);
-  if (status == TRILHA_OK) status = trilha_kafka_await_readers(f->consumer, &h, wait, err);
-  if (status != TRILHA_OK || wait->holder[0] != '\0') return status;
-  status = take_from_groups(f, &h, ~(h.held | h.shared | wait->shared), err);
-  if (status == TRILHA_OK) status = trilha_kafka_begin_feed(f, ~wait->shared, h.held, err);
+  if (status == TRILHA_OK) status = trilha_kafka_await_readers(f->consumer, &h, ret_wait, err);
+  if (status != TRILHA_OK || ret_wait->types != 0) return status;
+  status = take_from_groups(f, &h, ~(h.held | h.shared), err);
+  if (status == TRILHA_OK) status = trilha_kafka_begin_feed(f, UINT64_MAX, h.held, err);
   if (status == TRILHA_OK) status = trilha_kafka_read_cursors(f, err);
   return status == TRILHA_OK ? trilha_kafka_find_predecessors(f, err) : status;
 }

@@ -4,13 +4,13 @@
  * A group holds a type while one of its offsets for the type is active, that is, advances with a position. A holder
  * simply continues. Any other consumer takes the type over:
  *
- *   1. It takes its lease, and waits while another lease of the colony has the type.
+ *   1. It takes its lease, and waits for as long as another lease of the colony has the type.
  *   2. It parks the holder's offsets, which fences a member whose lease has expired.
  *   3. It raises its own offsets or cursor to what the colony has handled, and adopts the unfinished work.
  *
  * Each step can be repeated, and an offset is never above what the colony has handled, so a crash between them skips
- * nothing. Groups that hold a type together share it: each gets all its events. Sets of types have one bit for each
- * of the consumer's types. */
+ * nothing. Groups that already hold a type together, as a copied group does, share it: each gets all its events. Sets
+ * of types have one bit for each of the consumer's types. */
 #ifndef TRILHA_CONSUMER_KAFKA_HANDOVER_H
 #define TRILHA_CONSUMER_KAFKA_HANDOVER_H
 
@@ -59,11 +59,10 @@ typedef struct trilha_kafka_fed {
   int64_t log_sequence[TRILHA_CONSUMER_TYPES_MAX]; /* where a new cursor would have started then */
 } trilha_kafka_fed;
 
-/* A consumer's wait for the other readers of its types. Begin with zeros. */
+/* The other readers that a consumer waits for. */
 typedef struct trilha_kafka_wait {
-  int64_t since_ns;
-  char holder[128]; /* one of them; empty: the wait is over */
-  uint64_t shared;  /* when it is over: the types that others went on reading */
+  uint64_t types;   /* those that they read; none: the wait is over */
+  char holder[128]; /* one of them */
 } trilha_kafka_wait;
 
 static inline bool trilha_has_bit(uint64_t set, size_t index) {
@@ -85,11 +84,11 @@ bool trilha_kafka_feeds_subscriptions(const trilha_consumer *c);
 /* handover.c */
 /* Step 1, once. Call it with the lease. `h` is NULL for a consumer of the log. */
 trilha_status trilha_kafka_await_readers(const trilha_consumer *c, const trilha_kafka_history *h,
-                                         trilha_kafka_wait *wait, trilha_error *err);
+                                         trilha_kafka_wait *ret_wait, trilha_error *err);
 /* Step 2 for all other groups. A member also adopts their unfinished work. */
 trilha_status trilha_kafka_park_others(const trilha_kafka_history *h, uint64_t types, bool retire, trilha_error *err);
 /* All steps for a member that has its lease, unless it must still wait. */
-trilha_status trilha_kafka_take_over(trilha_kafka_feed *f, trilha_kafka_wait *wait, trilha_error *err);
+trilha_status trilha_kafka_take_over(trilha_kafka_feed *f, trilha_kafka_wait *ret_wait, trilha_error *err);
 
 /* seed.c: gives the group the positions and types that it lacks. Needs both clients. */
 trilha_status trilha_kafka_seed(trilha_kafka_feed *f, trilha_error *err);

@@ -22,12 +22,24 @@ static int64_t next_offset_of(const trilha_sql_kafka_partitions_row *row) {
   return is_unplaced(row) ? row->asked_first : row->next_offset;
 }
 
+static bool has_waited(const trilha_sql_kafka_partitions_row *row) {
+  return trilha_text_is(row->problem, TRILHA_KAFKA_STANDING_BY) ||
+         trilha_text_is(row->problem, TRILHA_KAFKA_TYPE_TAKEN);
+}
+
+/* A member that waits also marks the partitions that others of its group go on reading. */
+static bool stands_by(const trilha_sql_kafka_partitions_row *row) {
+  return has_waited(row) && row->holder.data == NULL;
+}
+
 static trilha_kafka_health health_of(const trilha_sql_kafka_partitions_row *row) {
-  trilha_kafka_health h = {.problem = row->problem.data,
+  trilha_kafka_health h = {.problem = has_waited(row) ? NULL : row->problem.data,
                            .lost_records = row->lost_records,
                            .waiting_records = row->waiting,
                            .waiting_for = row->waiting_for.data,
                            .checked_seconds = !row->has_asked_s ? -1 : larger(row->asked_s, 0)};
+  /* The position stays behind while another group handles the records, so their deletion loses nothing. */
+  if (stands_by(row) && trilha_text_is(row->problem, TRILHA_KAFKA_STANDING_BY)) return h;
   const int64_t next = next_offset_of(row), first = row->asked_first;
   /* A position that has moved since the brokers were asked may count in a recreated topic. */
   const bool comparable = !row->moved_since;
@@ -41,6 +53,7 @@ static trilha_kafka_health health_of(const trilha_sql_kafka_partitions_row *row)
   }
   if (h.problem == NULL && (!row->has_next_offset || is_unplaced(row)) && row->asked_end > next)
     h.problem = "KAFKA_PARTITION_UNREAD";
+  if (h.problem == NULL && stands_by(row)) h.problem = TRILHA_KAFKA_TYPE_TAKEN;
   if (row->failure_code.data != NULL && row->failed_s < TRILHA_KAFKA_CHECK_VALID_S) {
     h.check_code = row->failure_code.data;
     h.check_error = row->failure_text.data;
@@ -63,7 +76,9 @@ static void add_progress(const trilha_sql_kafka_partitions_row *row, trilha_kafk
   if (!row->has_behind_since_us || since_us < listed->row.oldest_lag_us) listed->row.oldest_lag_us = since_us;
 }
 
-static const char *state_of(const trilha_kafka_health *h, bool held) {
+static const char *state_of(const trilha_sql_kafka_partitions_row *row, const trilha_kafka_health *h) {
+  const bool held = row->holder.data != NULL;
+  if (stands_by(row) && (h->problem == NULL || strcmp(h->problem, TRILHA_KAFKA_TYPE_TAKEN) == 0)) return "standby";
   if (h->problem == NULL) return h->check_code != NULL && held ? "unknown" : NULL;
   if (strcmp(h->problem, "KAFKA_OFFSET_LOST") == 0) return "records-lost";
   return strcmp(h->problem, "KAFKA_PARTITION_UNREAD") == 0 ? "unread" : "blocked";
@@ -87,7 +102,7 @@ static trilha_status visit_row(void *user, const trilha_sql_kafka_partitions_row
                                 .topic = row->topic,
                                 .partition = row->part};
   add_progress(row, &listed);
-  listed.state = state_of(&listed.health, listed.row.live);
+  listed.state = state_of(row, &listed.health);
   return l->visit(l->user, &listed, err);
 }
 

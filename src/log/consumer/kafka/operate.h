@@ -6,6 +6,15 @@
 #include "kafka/settings.h"
 #include "trilha/kafka.h"
 
+/* The stored problems of a group that waits for another reader: that one reads all of its types, or only some. */
+#define TRILHA_KAFKA_STANDING_BY "KAFKA_STANDING_BY"
+#define TRILHA_KAFKA_TYPE_TAKEN  "KAFKA_TYPE_TAKEN"
+
+/* handover.c: gives the state "standby" to each cursor whose consumer waits for a member with that type. Cursors come
+ * before partitions in `items`. */
+trilha_status trilha_kafka_standby_describe(trilha_store *store, trilha_consumer_state *items, size_t count,
+                                            trilha_error *err) TRILHA_MUST_USE;
+
 /* lag.c */
 typedef struct trilha_kafka_listed {
   trilha_consumer_row row; /* as a cursor of the type "kafka:TOPIC/PARTITION" */

@@ -199,6 +199,15 @@ static trilha_status refuse_in_copy(trilha_kafka_feed *f, trilha_error *err) {
   return status == TRILHA_OK ? trilha_consumer_copy_held(err) : status;
 }
 
+/* Shows the wait to the health checks, until a member claims the partitions. */
+static trilha_status note_wait(const trilha_kafka_feed *f, const trilha_kafka_wait *wait, trilha_error *err) {
+  const trilha_consumer *c = f->consumer;
+  const trilha_kafka_partition group = {.colonia = c->options.colonia, .grupo = c->options.grupo};
+  const bool all_are_read = (size_t)__builtin_popcountll(wait->types) == c->options.type_count;
+  return f->op->note_problem(c->store, &group,
+                             trilha_text_of(all_are_read ? TRILHA_KAFKA_STANDING_BY : TRILHA_KAFKA_TYPE_TAKEN), err);
+}
+
 typedef struct obstacle {
   char holder[128];
   bool strangers;
@@ -206,11 +215,12 @@ typedef struct obstacle {
 
 /* Leaves the token 0, and names who is in the way, when the member must wait. Members with different types would each
  * hold partitions from which the other's types are not delivered. */
-static trilha_status try_lease(trilha_kafka_feed *f, trilha_kafka_wait *wait, obstacle *o, trilha_error *err) {
+static trilha_status try_lease(trilha_kafka_feed *f, obstacle *o, trilha_error *err) {
   trilha_consumer *c = f->consumer;
   const trilha_delivery_operations *op = c->store->delivery;
   trilha_restore_state restore = {0};
   census found = {0};
+  trilha_kafka_wait wait = {0};
   trilha_status status = c->store->op->restore->state((trilha_restore_target){.log = c->store}, &restore, err);
   if (status == TRILHA_OK && restore.in_progress) (void)snprintf(o->holder, sizeof o->holder, "trilha restore");
   if (status != TRILHA_OK || restore.in_progress) return status;
@@ -226,9 +236,10 @@ static trilha_status try_lease(trilha_kafka_feed *f, trilha_kafka_wait *wait, ob
   if (status == TRILHA_OK) status = take_census(f, &found, err);
   memcpy(o->holder, found.rival, sizeof o->holder);
   if (status == TRILHA_OK && o->holder[0] == '\0') {
-    status = trilha_kafka_take_over(f, wait, err);
-    memcpy(o->holder, wait->holder, sizeof o->holder);
+    status = trilha_kafka_take_over(f, &wait, err);
+    memcpy(o->holder, wait.holder, sizeof o->holder);
   }
+  if (status == TRILHA_OK && wait.types != 0) status = note_wait(f, &wait, err);
   if (status == TRILHA_OK)
     status = op->lease_declare(c->store, &c->lease, trilha_text_of(trilha_guarantee_name(c->options.guarantee)),
                                c->options.because, soon(), err);
@@ -256,7 +267,6 @@ static trilha_status report_strangers(const trilha_kafka_feed *f, trilha_error *
 trilha_status trilha_kafka_stand_by(trilha_kafka_feed *f, trilha_error *err) {
   trilha_consumer *c = f->consumer;
   trilha_deadline expelled_at = TRILHA_NO_DEADLINE;
-  trilha_kafka_wait wait = {0};
   bool had_strangers = false;
   /* Before any wait: the process may end before it has reached the brokers. */
   trilha_status status = trilha_kafka_note_start(f, UINT64_MAX, trilha_kafka_own_start(f), err);
@@ -265,7 +275,7 @@ trilha_status trilha_kafka_stand_by(trilha_kafka_feed *f, trilha_error *err) {
     obstacle o = {0};
     status = trilha_consumer_wait_while_paused(c, err);
     if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
-    status = try_lease(f, &wait, &o, err);
+    status = try_lease(f, &o, err);
     if (status != TRILHA_OK || c->lease.token != 0) return status;
     trilha_kafka_client_close(&f->client);
     if (f->probe.rk != NULL) rd_kafka_poll(f->probe.rk, 0);

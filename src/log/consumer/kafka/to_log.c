@@ -163,14 +163,15 @@ static trilha_status carry_type(trilha_consumer *c, const trilha_kafka_history *
   return status;
 }
 
-static trilha_status await_members(trilha_consumer *c, trilha_kafka_wait *wait, trilha_error *err) {
-  trilha_status status = trilha_kafka_await_readers(c, NULL, wait, err);
-  if (status != TRILHA_OK || wait->holder[0] == '\0') return status;
-  trilha_kafka_log_standing_by(c, wait->holder);
+static trilha_status await_members(trilha_consumer *c, trilha_error *err) {
+  trilha_kafka_wait wait;
+  trilha_status status = trilha_kafka_await_readers(c, NULL, &wait, err);
+  if (status != TRILHA_OK || wait.types == 0) return status;
+  trilha_kafka_log_standing_by(c, wait.holder);
   atomic_store(&c->resumed, true);
-  while (status == TRILHA_OK && wait->holder[0] != '\0' && !trilha_consumer_must_end(c)) {
+  while (status == TRILHA_OK && wait.types != 0 && !trilha_consumer_must_end(c)) {
     trilha_consumer_pause(c, c->options.lease_ms / 10);
-    status = trilha_kafka_await_readers(c, NULL, wait, err);
+    status = trilha_kafka_await_readers(c, NULL, &wait, err);
   }
   atomic_store(&c->resumed, false);
   return status;
@@ -178,17 +179,15 @@ static trilha_status await_members(trilha_consumer *c, trilha_kafka_wait *wait, 
 
 trilha_status trilha_kafka_return_to_log(trilha_consumer *c, trilha_error *err) {
   TRILHA_KAFKA_HISTORY_SCOPED h = {0};
-  trilha_kafka_wait wait = {0};
   trilha_kafka_fed fed = {0};
-  trilha_status status = await_members(c, &wait, err);
+  trilha_status status = await_members(c, err);
   if (status == TRILHA_OK) status = trilha_kafka_fed_load(c, &fed, err);
-  const uint64_t types = fed.types & ~wait.shared;
   if (status != TRILHA_OK || fed.types == 0 || trilha_consumer_must_end(c)) return status;
   for (size_t i = 0; status == TRILHA_OK && i < c->options.type_count; i++)
-    if (trilha_has_bit(types & fed.positioned & ~fed.ids_complete & ~fed.cursor_moved, i))
+    if (trilha_has_bit(fed.positioned & ~fed.ids_complete & ~fed.cursor_moved, i))
       status = refuse_if_events_follow(c, c->positions[i], err);
   if (status == TRILHA_OK) status = trilha_kafka_history_load(c, &h, err);
-  if (status == TRILHA_OK) status = trilha_kafka_park_others(&h, types, false, err);
+  if (status == TRILHA_OK) status = trilha_kafka_park_others(&h, fed.types, false, err);
   if (status == TRILHA_OK) status = trilha_consumer_begin_turn(c, err);
   for (size_t i = 0; status == TRILHA_OK && i < c->options.type_count; i++)
     if (trilha_has_bit(fed.types, i)) status = carry_type(c, &h, i, err);

@@ -73,6 +73,7 @@ static trilha_cli_words state_words(const char *state) {
                {"stopped", {SAY_STATE_STOPPED}},
                {"held", {SAY_STATE_HELD}},
                {"retrying", {"retrying", "tentando de novo"}},
+               {"standby", {"standby", "aguardando"}},
                {"pausing", {"pausing", "pausando"}},
                {"paused", {"paused", "pausado"}},
                {"records-lost", {"records-lost", "registros-perdidos"}},
@@ -294,7 +295,7 @@ const trilha_cli_verb trilha_cli_verb_consumers_list =
                 "está rodando. Uma assinatura só aparece enquanto uma chamada do seu handler demora."},
    .manual = "A cursor that a process holds is live (no lag), catching-up (some lag), behind (1,000 events or 60 "
              "seconds), retrying (its event failed and waits for the backoff) or pausing. One that no process holds is "
-             "stopped or paused. During a restore it is held.\n"
+             "stopped or paused. During a restore it is held. A standby waits for the previous reader of its type.\n"
              "A cursor needs repair if it is cursor-lost (its row or table was deleted), cursor-ahead (beyond the end "
              "of the log) or cursor-diverged (the log went back and has grown past it). A Kafka partition can be "
              "records-lost (deleted before they were read), blocked (the position does not fit the topic or cluster), "
