@@ -136,20 +136,6 @@ def test_a_unit_of_work_and_its_empty_retry_are_unknown():
             assert unit.ask_cancelled(primary, "INSERT INTO effect VALUES (random())", "pg_terminate_backend") == "COMMIT_UNKNOWN"
 
 
-def test_a_duplicate_waits_where_logical_messages_are_refused():
-    primary, store = scene()
-    words = publish(uuid.uuid4())
-    assert store.run(*words).status == 0
-    rename = "ALTER FUNCTION pg_catalog.{} RENAME TO {}"
-    [(arguments,)] = primary.sql("SELECT pg_get_function_identity_arguments(oid) FROM pg_proc WHERE prosrc = 'pg_logical_emit_message_text'")
-    primary.sql(rename.format(f"pg_logical_emit_message({arguments})", "hidden"))
-    try:
-        with primary.standby_away():
-            expect_unknown(*words)
-    finally:
-        primary.sql(rename.format(f"hidden({arguments})", "pg_logical_emit_message"))
-
-
 def test_reading_needs_no_standby_and_doctor_names_the_cause():
     primary, store = scene()
     assert store.run(*publish(uuid.uuid4())).status == 0

@@ -3,10 +3,11 @@ import contextlib
 import functools
 import json
 
-from cluster import APPEND, ENQUEUE, SHOP, Cluster, server
+from cluster import APPEND, ENQUEUE, ROOT, SHOP, Cluster, server
 from support import postgres, tap, wait_until
 
 ARCHIVE = ("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes")
+WAL_RECORD = (ROOT / "sql/postgres/queries/session.sql").read_text().split("-- name: wal_record\n")[1].split("-- name:")[0]
 
 
 @functools.cache
@@ -153,15 +154,21 @@ def test_jumps_of_the_publisher_and_of_a_subscriber_that_takes_over_find_their_p
         assert new[:3] == old[:3] and len(new) == 7 and old[3] < new[3], (old, new)
 
 
-def test_a_slot_decodes_no_message_of_trilha():
+def test_a_slot_decodes_no_message_and_no_large_object_is_created():
     enable_logical_decoding()
-    with Cluster() as c:
+    with Cluster("reader") as c:
         c.install()
+        c.trilha("owner", "grant", "reader", "--duty", "reader")
+        c.sql(None, "REVOKE EXECUTE ON FUNCTION lo_create FROM PUBLIC")
         c.sql(None, "SELECT pg_create_logical_replication_slot('other', 'test_decoding')")
         try:
             c.publish("owner")
             request = json.dumps({"tipo": "pedido.criado", "origem": "loja", "payload": {"pedido": "P-2"}}) + "\n"
             c.trilha("owner", "publish", "--ndjson", stdin=request * 3)
+            assert c.sql(None, "SELECT is_called FROM core.event_log_wal_record") == [("t",)], "a publish flushed after it had released the lock"
+            c.sql(None, "ALTER SEQUENCE core.event_log_wal_record RESTART")
+            c.sql("reader", WAL_RECORD)
+            assert c.sql(None, "SELECT is_called FROM core.event_log_wal_record") == [("t",)]
             c.sql(None, "ALTER SYSTEM SET synchronous_standby_names = 'absent'")
             c.sql(None, "SELECT pg_reload_conf()")
             wait_until(lambda: c.sql(None, "SHOW synchronous_standby_names") == [("absent",)])
@@ -172,7 +179,16 @@ def test_a_slot_decodes_no_message_of_trilha():
             for statement in ("ALTER SYSTEM RESET synchronous_standby_names", "SELECT pg_reload_conf()", "SELECT pg_drop_replication_slot('other')"):
                 c.sql(None, statement)
         assert sum(data.startswith("table core.event_log:") for data in changes) == 4, changes
-        assert not [data for data in changes if data.startswith("message:")] and not c.sql(None, "SELECT 1 FROM pg_largeobject_metadata")
+        assert not [data for data in changes if data.startswith("message:")], changes
+
+
+def test_sessions_do_not_queue_for_their_wal_records():
+    with Cluster("other") as c:
+        c.install()
+        c.trilha("owner", "grant", "other", "--duty", "writer")
+        c.sql("owner", "BEGIN; SELECT core.event_log_flush()")
+        assert c.sql("other", "SET lock_timeout = 1; SELECT core.event_log_flush(), pg_current_xact_id_if_assigned() IS NOT NULL") == [("", "t")]
+        c.sql("owner", "COMMIT")
 
 
 if __name__ == "__main__":

@@ -68,7 +68,7 @@ BEGIN
 END
 $$;
 
--- source: core/event_append_one 6be9f8705749c9024f67f46c61c633d6ae7ba9df494f30173a6ae22325ebf7e1
+-- source: core/event_append_one 97cff7169ed5416cea1aaed6d2c830906e3196b8ce1431b44db892005bc2734b
 
 -- As core.event_append for one event, without the arrays: they cost a lone publisher more than the row itself (ADR
 -- 0018). No number: the id was in the log before.
@@ -115,17 +115,27 @@ BEGIN
         IF stored_sequence IS NULL THEN
             SELECT r.revision INTO registry_revision FROM core.registry_revision r;
         END IF;
-        IF late THEN -- core.event_log_flush, without the price of a call
-            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
-                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
-            END IF;
-            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
-                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
-            ELSE
-                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
-            END IF;
+        IF late THEN
+            PERFORM core.event_log_flush();
         END IF;
     END IF;
+END
+$$;
+
+-- source: core/event_log_flush 3ecf9983729d25bcbddbe91f23ed4ec2397b4cd35595f2c9bf9d77f60be73f2b
+
+-- After the commit that gave the turn back: whoever commits next here returns with that commit on disk, whatever the
+-- role's or the database's setting says. A transaction that wrote nothing would not wait, so this sets a sequence.
+-- The caller's statement ends this transaction.
+CREATE OR REPLACE FUNCTION core.event_log_flush() RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    unused text;
+BEGIN
+    IF current_setting('synchronous_commit') = 'off' THEN
+        unused := set_config('synchronous_commit', 'on', true);
+    END IF;
+    unused := setval('core.event_log_wal_record', 0);
 END
 $$;
 
@@ -325,7 +335,28 @@ CREATE OR REPLACE FUNCTION core.partition_parent_statements() RETURNS text[]
             (stage, statement)
 $$;
 
--- source: core/partition_variants 7ba4496e4d477239bad49db8cefa5be90a141512ca034af06b7570b6c7aa5f27
+-- source: core/require_standby 750433c86813fe73bd823d0e2b6c83e8933a021f8c7c9f5caecc70940c9491dd
+
+-- Makes the caller's COMMIT wait for a synchronous standby, and returns whether one is configured.
+-- Call it last. It overrides settings that would skip the wait, or hide the warning of a cancelled one. A transaction
+-- that wrote nothing gets a WAL record, because the rows that it found may be missing on the standby. No locks.
+-- outbox_require_standby differs only in its sequence: a database may have only one of them.
+CREATE OR REPLACE FUNCTION core.require_standby() RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF current_setting('synchronous_standby_names') = '' THEN RETURN false; END IF;
+    PERFORM set_config('client_min_messages', 'warning', true);
+    IF current_setting('synchronous_commit') IN ('off', 'local') THEN
+        PERFORM set_config('synchronous_commit', 'on', true);
+    END IF;
+    IF pg_current_xact_id_if_assigned() IS NULL AND NOT current_setting('transaction_read_only')::boolean THEN
+        PERFORM setval('core.event_log_wal_record', 0);
+    END IF;
+    RETURN true;
+END
+$$;
+
+-- source: core/partition_variants b928c64abf24e4bde8b73e6e679401db7e5655df445273bca83fba53cad3ab0f
 
 -- The definitions that a layout has instead of the plain ones.
 CREATE OR REPLACE FUNCTION core.partition_variants() RETURNS TABLE (layout text, routine text, definition text) LANGUAGE sql IMMUTABLE AS $variants$
@@ -472,15 +503,8 @@ BEGIN
         IF stored_sequence IS NULL THEN
             SELECT r.revision INTO registry_revision FROM core.registry_revision r;
         END IF;
-        IF late THEN -- core.event_log_flush, without the price of a call
-            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
-                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
-            END IF;
-            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
-                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
-            ELSE
-                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
-            END IF;
+        IF late THEN
+            PERFORM core.event_log_flush();
         END IF;
     END IF;
 END
@@ -528,15 +552,8 @@ BEGIN
         IF stored_sequence IS NULL THEN
             SELECT r.revision INTO registry_revision FROM core.registry_revision r;
         END IF;
-        IF late THEN -- core.event_log_flush, without the price of a call
-            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
-                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
-            END IF;
-            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
-                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
-            ELSE
-                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
-            END IF;
+        IF late THEN
+            PERFORM core.event_log_flush();
         END IF;
     END IF;
 END

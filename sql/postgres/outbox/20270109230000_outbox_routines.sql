@@ -576,6 +576,27 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_require_standby d89060b4474dfefd76849834e311bf9c0a1583ec8e249fa67f81b57c92b0d02c
+
+-- Makes the caller's COMMIT wait for a synchronous standby, and returns whether one is configured.
+-- Call it last. It overrides settings that would skip the wait, or hide the warning of a cancelled one. A transaction
+-- that wrote nothing gets a WAL record, because the rows that it found may be missing on the standby. No locks.
+-- core.require_standby differs only in its sequence: a database may have only one of them.
+CREATE OR REPLACE FUNCTION {{p}}outbox_require_standby() RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF current_setting('synchronous_standby_names') = '' THEN RETURN false; END IF;
+    PERFORM set_config('client_min_messages', 'warning', true);
+    IF current_setting('synchronous_commit') IN ('off', 'local') THEN
+        PERFORM set_config('synchronous_commit', 'on', true);
+    END IF;
+    IF pg_current_xact_id_if_assigned() IS NULL AND NOT current_setting('transaction_read_only')::boolean THEN
+        PERFORM setval('{{p}}outbox_wal_record', 0);
+    END IF;
+    RETURN true;
+END
+$$;
+
 -- source: outbox/outbox_settle_lanes 173fc70192289e30d6c04b3a2e0bdc5b1e7cda1ea557592817290270c7581068
 
 -- Ends leases. The arrays have one entry for each lane, and so has the result. False means that the lease is no longer

@@ -122,21 +122,19 @@ SELECT pg_catalog.pg_current_xact_id_if_assigned() IS NULL AND pg_catalog.curren
     AND NOT pg_catalog.pg_is_in_recovery();
 
 -- name: wal_record
--- No locks. The least that a transaction can write. Its commit then waits for all WAL before it.
--- Every logical replication slot would decode a message. A CASE would need the privileges of both branches.
+-- No row locks. The least that a transaction can write. Its commit then waits for all WAL before it.
+-- Every duty may set its schema's sequence. Only a role without a duty, or an installation that has not created the
+-- sequence yet, needs the empty large object.
 DO $$
 BEGIN
-    IF pg_catalog.current_setting('wal_level') OPERATOR(pg_catalog.=) 'logical' THEN
-        PERFORM pg_catalog.lo_unlink(pg_catalog.lo_create(0));
-    ELSE
-        PERFORM pg_catalog.pg_logical_emit_message(true, 'trilha', '');
-    END IF;
+    PERFORM pg_catalog.setval(c.oid, 0)
+    FROM pg_catalog.pg_class c
+    WHERE c.relname OPERATOR(pg_catalog.=) ANY ('{event_log_wal_record,outbox_wal_record}')
+        AND CASE WHEN c.relkind OPERATOR(pg_catalog.=) 'S' THEN pg_catalog.has_sequence_privilege(c.oid, 'UPDATE') END
+    LIMIT 1;
+    IF NOT FOUND THEN PERFORM pg_catalog.lo_unlink(pg_catalog.lo_create(0)); END IF;
 END
 $$;
-
--- name: wal_record_fallback
--- Locks only the empty large object that it creates and removes. Replaces wal_record where the server refuses that function.
-SELECT pg_catalog.lo_unlink(pg_catalog.lo_create(0));
 
 -- name: server_timeline
 -- No locks. On a primary: the cluster, and the timeline that it writes. Any WAL position gives a file name of that timeline.

@@ -354,11 +354,6 @@ static trilha_status choose_manner(const trilha_pg_store *s, trilha_pg_connectio
   return TRILHA_OK;
 }
 
-static bool names_flush_function(const trilha_error *err) {
-  return strstr(err->text, "pg_logical_emit_message") != NULL || strstr(err->text, "lo_create") != NULL ||
-         strstr(err->text, "lo_unlink") != NULL;
-}
-
 typedef struct appended {
   int64_t largest; /* of the numbers given; 0: nothing was stored */
   int64_t registry_revision;
@@ -384,10 +379,6 @@ static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c,
   status = trilha_pg_run(c, &step, 1, deadline, &answer, &reach, err);
   if (status != TRILHA_OK && strcmp(err->code, "SEQUENCE_BEHIND") == 0)
     trilha_pg_renew_sessions(s); /* a new session moves it */
-  if (status != TRILHA_OK && m.flush_late && names_flush_function(err)) {
-    c->late_flush = TRILHA_PG_LATE_FLUSH_UNTESTED; /* revoked meanwhile; it is called after the commit */
-    reach = TRILHA_PG_LOST;
-  }
   if (status != TRILHA_OK) return judge_outcome(status, reach, err);
   if (m.stay) c->settled = true;
   size_t missing = 0;

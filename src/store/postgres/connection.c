@@ -26,7 +26,7 @@ void trilha_pg_disconnect(trilha_pg_connection *c) {
   atomic_store(&c->watch.aborted, false);
   if (c->pg != NULL) PQfinish(c->pg);
   c->pg = NULL;
-  c->pooled = c->hung_up = c->settled = c->without_positions = c->without_messages = false;
+  c->pooled = c->hung_up = c->settled = c->without_positions = false;
   c->late_flush = TRILHA_PG_LATE_FLUSH_UNTESTED;
   c->profile = 0;
   memset(c->prepared, 0, sizeof c->prepared);

@@ -84,19 +84,14 @@ trilha_status trilha_pg_show_durable(trilha_pg_store *s, trilha_pg_connection *c
  * knows that appends flush under the lock. */
 trilha_status trilha_pg_test_late_flush(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {
   if (c->late_flush != TRILHA_PG_LATE_FLUSH_UNTESTED || c->server.in_recovery) return TRILHA_OK;
-  enum { POSITIONS = 1, STEPS = 4 };
-  const trilha_pg_step steps[STEPS] = {{.sql = trilha_sql_postgres_transaction_begin_write_if_allowed, .once = true},
-                                       {.sql = trilha_sql_postgres_log_positions_public, .once = true},
-                                       {.sql = trilha_sql_postgres_wal_record, .once = true},
-                                       {.sql = trilha_sql_postgres_transaction_rollback, .once = true}};
-  PGresult *results[STEPS];
+  const trilha_pg_step step = {.sql = trilha_sql_postgres_log_positions_public, .once = true};
+  TRILHA_PG_RESULT_SCOPED *result = NULL;
   trilha_pg_reach reach;
   trilha_error failure = {0};
-  bool possible = trilha_pg_run(c, steps, STEPS, deadline, results, &reach, &failure) == TRILHA_OK;
+  bool possible = trilha_pg_run(c, &step, 1, deadline, &result, &reach, &failure) == TRILHA_OK;
   if (!possible && (c->pg == NULL || !trilha_pg_is_refusal(&failure))) return trilha_error_copy(err, &failure);
-  possible = possible && trilha_pg_get_bool(results[POSITIONS], 0, 0);
+  possible = possible && trilha_pg_get_bool(result, 0, 0);
   c->late_flush = possible ? TRILHA_PG_LATE_FLUSH_POSSIBLE : TRILHA_PG_LATE_FLUSH_IMPOSSIBLE;
-  for (size_t i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
   return TRILHA_OK;
 }
 

@@ -154,7 +154,6 @@ struct trilha_pg_connection {
   bool login_refused;     /* by a server, in the last attempt to connect; its open sessions may still work */
   bool wait_cancelled;    /* since the last exchange began, a commit stopped waiting for the standby */
   bool without_positions; /* the server refuses to report WAL positions */
-  bool without_messages;  /* the server refuses the query wal_record */
   trilha_pg_late_flush late_flush;
   bool settled;    /* the session brings along what an append relies on (core.event_log_settle), or a relay
                       (session_of_relay) */

@@ -276,7 +276,7 @@ static trilha_status resolve(trilha_pg_unit *u, trilha_unit_of_work_outcome *ret
 /* Makes the commit wait for the synchronous standby, whatever the session's settings are. A retry that found its work
  * already done has written nothing, and gets a WAL record to wait with. */
 static trilha_status require_standby(trilha_pg_unit *u, trilha_error *err) {
-  TRILHA_PG_RESULT_SCOPED *r = NULL, *record = NULL;
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
   bool answered = false;
   trilha_status status = ask(u, trilha_sql_postgres_transaction_durable_again, NULL, &r, &answered, err);
   if (status != TRILHA_OK) return status;
@@ -284,9 +284,7 @@ static trilha_status require_standby(trilha_pg_unit *u, trilha_error *err) {
     u->has_standby = *u->xid != '\0'; /* a read-only transaction acknowledges nothing */
     return TRILHA_OK;
   }
-  status = try_query(u, trilha_sql_postgres_wal_record, &record, err);
-  if (status != TRILHA_OK || record != NULL) return status;
-  return ask(u, trilha_sql_postgres_wal_record_fallback, NULL, NULL, &answered, err);
+  return ask(u, trilha_sql_postgres_wal_record, NULL, NULL, &answered, err);
 }
 
 static void hear_commit(void *user, const PGresult *notice) {

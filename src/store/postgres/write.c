@@ -39,8 +39,8 @@ trilha_status trilha_pg_after_commit(trilha_status status, trilha_pg_reach reach
 
 /* --- waiting for what others wrote -------------------------------------------------------------------------------- */
 
-static trilha_status commit_record(trilha_pg_connection *c, bool on_standby, trilha_deadline deadline,
-                                   trilha_error *err) {
+trilha_status trilha_pg_flush_wal(trilha_pg_connection *c, bool on_standby, trilha_deadline deadline,
+                                  trilha_error *err) {
   enum { STEPS = 4 };
   TRILHA_PG_PARAMETERS_SCOPED durable;
   trilha_pg_parameters_init(&durable);
@@ -49,22 +49,13 @@ static trilha_status commit_record(trilha_pg_connection *c, bool on_standby, tri
       {.sql = trilha_sql_postgres_transaction_begin_write},
       on_standby ? (trilha_pg_step){.sql = trilha_sql_postgres_transaction_durable, .parameters = &durable}
                  : (trilha_pg_step){.sql = trilha_sql_postgres_transaction_local_flush},
-      {.sql = c->without_messages ? trilha_sql_postgres_wal_record_fallback : trilha_sql_postgres_wal_record},
+      {.sql = trilha_sql_postgres_wal_record},
       {.sql = trilha_sql_postgres_transaction_commit}};
   PGresult *results[STEPS];
   trilha_pg_reach reach;
   trilha_status status = trilha_pg_run(c, steps, STEPS, deadline, results, &reach, err);
   for (size_t i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
   return status;
-}
-
-trilha_status trilha_pg_flush_wal(trilha_pg_connection *c, bool on_standby, trilha_deadline deadline,
-                                  trilha_error *err) {
-  trilha_error first = {0};
-  if (commit_record(c, on_standby, deadline, &first) == TRILHA_OK) return TRILHA_OK;
-  if (c->pg == NULL || c->without_messages || !trilha_pg_is_refusal(&first)) return trilha_error_copy(err, &first);
-  c->without_messages = true;
-  return commit_record(c, on_standby, deadline, err);
 }
 
 static trilha_status wait_for_standby(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {

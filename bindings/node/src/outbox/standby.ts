@@ -11,7 +11,7 @@ export const STANDBY_SETTINGS = `CASE WHEN ${HAS_STANDBY} THEN pg_catalog.set_co
   END AS settings`;
 
 const DURABLE = `SELECT pg_catalog.pg_current_xact_id_if_assigned()::text AS xid, pg_catalog.current_setting('transaction_read_only') AS read_only,
-  pg_catalog.current_setting('wal_level') AS wal_level, ${STANDBY_SETTINGS}`;
+  ${STANDBY_SETTINGS}`;
 
 /** @internal The function require_standby() of the log or of an outbox. Both names are checked identifiers. */
 export interface StandbyFunction {
@@ -19,21 +19,15 @@ export interface StandbyFunction {
   name: string;
 }
 
-/** A commit that wrote nothing would not wait, although the work that it found done may be missing on the standby. */
-async function writeWalRecord(connection: Connection, walLevel: unknown): Promise<void> {
-  // Every logical replication slot would decode a message.
-  if (walLevel !== 'logical') {
-    await connection.execute('SAVEPOINT trilha_wal_record');
-    try {
-      await connection.query("SELECT pg_catalog.pg_logical_emit_message(true, 'trilha', '')::text", []);
-      return;
-    } catch {
-      // A hosted server may refuse that function.
-      await connection.execute('ROLLBACK TO SAVEPOINT trilha_wal_record');
-    }
-  }
-  await connection.query('SELECT pg_catalog.lo_unlink(pg_catalog.lo_create(0))::text', []);
-}
+/**
+ * A commit that wrote nothing would not wait, although the work that it found done may be missing on the standby.
+ * Every duty may set its schema's sequence. Only a role without one needs the empty large object.
+ */
+const WAL_RECORD = `DO $$ BEGIN
+  PERFORM pg_catalog.setval(c.oid, 0) FROM pg_catalog.pg_class c WHERE c.relname IN ('event_log_wal_record', 'outbox_wal_record')
+    AND CASE WHEN c.relkind = 'S' THEN pg_catalog.has_sequence_privilege(c.oid, 'UPDATE') END LIMIT 1;
+  IF NOT FOUND THEN PERFORM pg_catalog.lo_unlink(pg_catalog.lo_create(0)); END IF;
+END $$`;
 
 /** @internal One commit's wait for the standby. */
 export class StandbyWait {
@@ -68,8 +62,8 @@ export class StandbyWait {
       if (way === 'function') {
         await connection.query(`SELECT ${this.#call}::text AS required`, []);
       } else {
-        const [{ xid, read_only: readOnly, wal_level: walLevel }] = await connection.query(DURABLE, []);
-        if (xid === null && readOnly === 'off') await writeWalRecord(connection, walLevel);
+        const [{ xid, read_only: readOnly }] = await connection.query(DURABLE, []);
+        if (xid === null && readOnly === 'off') await connection.execute(WAL_RECORD);
       }
     } catch (error) {
       throw databaseError('the commit', error);

@@ -214,15 +214,8 @@ BEGIN
         IF stored_sequence IS NULL THEN
             SELECT r.revision INTO registry_revision FROM core.registry_revision r;
         END IF;
-        IF late THEN -- core.event_log_flush, without the price of a call
-            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
-                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
-            END IF;
-            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
-                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
-            ELSE
-                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
-            END IF;
+        IF late THEN
+            PERFORM core.event_log_flush();
         END IF;
     END IF;
 END
@@ -273,15 +266,8 @@ BEGIN
         IF stored_sequence IS NULL THEN
             SELECT r.revision INTO registry_revision FROM core.registry_revision r;
         END IF;
-        IF late THEN -- core.event_log_flush, without the price of a call
-            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
-                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
-            END IF;
-            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
-                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
-            ELSE
-                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
-            END IF;
+        IF late THEN
+            PERFORM core.event_log_flush();
         END IF;
     END IF;
 END
@@ -332,15 +318,8 @@ BEGIN
         IF stored_sequence IS NULL THEN
             SELECT r.revision INTO registry_revision FROM core.registry_revision r;
         END IF;
-        IF late THEN -- core.event_log_flush, without the price of a call
-            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
-                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
-            END IF;
-            IF pg_catalog.current_setting('wal_level') = 'logical' THEN
-                unused := pg_catalog.lo_unlink(pg_catalog.lo_create(0));
-            ELSE
-                unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
-            END IF;
+        IF late THEN
+            PERFORM core.event_log_flush();
         END IF;
     END IF;
 END
