@@ -107,6 +107,14 @@ trilha_status trilha_migrations_outdated(const trilha_outbox_store *store, trilh
                           store->schema == NULL ? "" : " --schema ", store->schema == NULL ? "" : store->schema);
 }
 
+void trilha_migrations_warn_of_change(const trilha_diagnostics *sink) {
+  trilha_emit(sink, TRILHA_WARNING, "migration.database_changed",
+              "this database was restored, copied or failed over, and nobody has answered that. Until then the new "
+              "release may hold messages, and sequence numbers may jump. Run `trilha restore status` and follow its "
+              "advice before you deploy",
+              NULL);
+}
+
 const char *trilha_migrations_first_pending(const trilha_migrations *m) {
   for (int i = 0; i < m->count; i++)
     if (!m->applied[i]) return m->known[i].name;

@@ -5,6 +5,7 @@
 #ifndef TRILHA_STORE_MIGRATIONS_H
 #define TRILHA_STORE_MIGRATIONS_H
 
+#include "base/diagnostics.h"
 #include "base/error.h"
 #include "base/sql.h"
 #include "base/text.h"
@@ -39,6 +40,8 @@ trilha_status trilha_migrations_check_outbox(trilha_outbox_store *store, trilha_
 trilha_status trilha_migrations_require_outbox(trilha_outbox_store *store, trilha_error *err) TRILHA_MUST_USE;
 /* Sets UNSUPPORTED (OUTBOX_OUTDATED). */
 trilha_status trilha_migrations_outdated(const trilha_outbox_store *store, trilha_error *err);
+/* For an upgrade or its dry run that has found a change of database which nobody has answered. */
+void trilha_migrations_warn_of_change(const trilha_diagnostics *sink);
 /* The name of the first migration that the database lacks, or NULL. */
 const char *trilha_migrations_first_pending(const trilha_migrations *m);
 

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "sqlite_migrations.h"
 #include "sqlite_queries.h"
+#include "store/sqlite/restore.h"
 #include "store/sqlite/setup.h"
 #include "store/sqlite/sqlite_internal.h"
 
@@ -171,6 +172,7 @@ static trilha_status count_adoptable(trilha_sqlite_connection *c, int *ret_count
 /* --- migrating ------------------------------------------------------------------------------------------------ */
 
 typedef struct migration_run {
+  trilha_store *store;
   bool dry_run;
   void (*report)(void *user, const char *name, const char *what);
   void *user;
@@ -198,6 +200,8 @@ static trilha_status migrate_in(trilha_sqlite_connection *c, const migration_run
   int adoptable = 0;
   trilha_status status = read_state(c, &state, err);
   if (status == TRILHA_OK && state.count == 0) status = count_adoptable(c, &adoptable, err);
+  if (status == TRILHA_OK && state.count > 0 && state.count < TRILHA_SQL_SQLITE_MIGRATION_COUNT)
+    trilha_sqlite_warn_of_change(c, (trilha_restore_target){.log = run->store});
   if (status == TRILHA_OK && !state.bookkept && !run->dry_run)
     status = run_script(c->db, trilha_sql_sqlite_migration_table, bookkeeping, err);
   for (int i = 0; i < TRILHA_SQL_SQLITE_MIGRATION_COUNT && status == TRILHA_OK; i++) {
@@ -233,7 +237,7 @@ trilha_status trilha_sqlite_migrate(trilha_store *store, bool is_dry_run,
                                     void (*report)(void *user, const char *name, const char *what), void *user,
                                     trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
-  const migration_run run = {.dry_run = is_dry_run, .report = report, .user = user};
+  const migration_run run = {.store = store, .dry_run = is_dry_run, .report = report, .user = user};
   if (is_dry_run) return dry_run(s, &run, err);
   trilha_sqlite_connection *c = NULL;
   trilha_status status = trilha_sqlite_create_file(s, err);

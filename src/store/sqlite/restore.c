@@ -5,6 +5,7 @@
 
 #include "base/uuid.h"
 #include "sqlite_restore_queries.h"
+#include "store/migrations.h"
 #include "store/sqlite/delivery.h"
 #include "store/sqlite/outbox/outbox.h"
 
@@ -110,6 +111,12 @@ static trilha_status read_state(trilha_sqlite_connection *c, trilha_restore_targ
   (void)snprintf(s->recorded_identity, sizeof s->recorded_identity, "the original file");
   (void)snprintf(s->current_identity, sizeof s->current_identity, "its backup of %s", copied_at);
   return TRILHA_OK;
+}
+
+void trilha_sqlite_warn_of_change(trilha_sqlite_connection *c, trilha_restore_target target) {
+  trilha_restore_state found = {0};
+  if (read_state(c, target, &found, &(trilha_error){0}) == TRILHA_OK && trilha_restore_is_unattended(&found, ""))
+    trilha_migrations_warn_of_change(&store_of(target)->diagnostics);
 }
 
 static trilha_status state(trilha_restore_target target, trilha_restore_state *s, trilha_error *err) {

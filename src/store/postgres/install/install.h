@@ -98,10 +98,8 @@ trilha_status trilha_pg_upgrade_run(trilha_pg_upgrade *u, trilha_migration_repor
 /* True: `found` and `rights` are filled in, and the caller ends the open transaction. False: both are empty again, and
  * the connection is idle or closed. */
 bool trilha_pg_is_unchanged(trilha_pg_upgrade *u, trilha_pg_rights *rights);
-/* Whether the pending migrations start the automatic jump of sequence numbers in an existing log or outbox. */
-bool trilha_pg_starts_jumping(const trilha_migrations *found);
-/* Warns of that. Call it outside a transaction, because one of its queries may fail. */
-void trilha_pg_warn_of_jump(trilha_pg_upgrade *u);
+/* Call it for an existing log or outbox, and outside a transaction, because one of its queries may fail. */
+void trilha_pg_warn_before_upgrade(trilha_pg_upgrade *u);
 /* Emits migration.waiting, unless it did so recently. */
 void trilha_pg_upgrade_report_wait(trilha_pg_upgrade *u, const char *obstacle);
 /* An outbox of 0.1.0 needs one unique index before its migrations. Build it outside any transaction. */

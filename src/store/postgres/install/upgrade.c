@@ -121,10 +121,10 @@ static trilha_status apply_pending(trilha_pg_upgrade *u, trilha_error *err) {
 
 static trilha_status attempt(trilha_pg_upgrade *u, trilha_pg_rights *rights, trilha_error *err) {
   trilha_status status = begin(u, err);
-  if (status == TRILHA_OK && !u->prepared && (trilha_pg_starts_jumping(&u->found) || trilha_pg_needs_early_index(u))) {
+  if (status == TRILHA_OK && !u->prepared && u->found.applied[0] && has_pending(u)) {
     u->prepared = true;
     status = run(u, trilha_sql_postgres_transaction_rollback, err);
-    if (status == TRILHA_OK && trilha_pg_starts_jumping(&u->found)) trilha_pg_warn_of_jump(u);
+    if (status == TRILHA_OK) trilha_pg_warn_before_upgrade(u);
     if (status == TRILHA_OK && trilha_pg_needs_early_index(u)) status = trilha_pg_build_early_index(u, err);
     if (status == TRILHA_OK) status = begin(u, err);
   }

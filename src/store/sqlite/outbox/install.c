@@ -2,13 +2,15 @@
 #include "sqlite_outbox_migrations.h"
 #include "sqlite_queries.h"
 #include "store/sqlite/outbox/outbox.h"
+#include "store/sqlite/restore.h"
 #include "store/sqlite/setup.h"
 
 enum { MIGRATIONS = TRILHA_SQL_SQLITE_OUTBOX_MIGRATION_COUNT };
 
-/* *ret_any: there is a book. */
-static trilha_status read_book(trilha_sqlite_connection *c, const char *prefix, bool present[MIGRATIONS], bool *ret_any,
-                               trilha_error *err) {
+/* *ret_any: there is a book. It also warns before an upgrade. */
+static trilha_status read_book(trilha_sqlite_connection *c, trilha_sqlite_outbox *o, bool present[MIGRATIONS],
+                               bool *ret_any, trilha_error *err) {
+  const char *prefix = o->prefix;
   TRILHA_SQLITE_SCOPED *has = NULL, *list = NULL;
   int64_t count = 0;
   bool row = false;
@@ -18,7 +20,10 @@ static trilha_status read_book(trilha_sqlite_connection *c, const char *prefix, 
   if (status != TRILHA_OK || count == 0) return status;
   status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_migrations_list, &list, err);
   trilha_migrations found = {trilha_sql_sqlite_outbox_migrations, MIGRATIONS, present, .outbox = true};
-  return status == TRILHA_OK ? trilha_sqlite_compare_migrations(c, list, &found, err) : status;
+  if (status == TRILHA_OK) status = trilha_sqlite_compare_migrations(c, list, &found, err);
+  if (status == TRILHA_OK && trilha_migrations_first_pending(&found) != NULL)
+    trilha_sqlite_warn_of_change(c, (trilha_restore_target){.outbox = &o->port});
+  return status;
 }
 
 static trilha_status run_script(trilha_sqlite_connection *c, const char *prefix, const char *sql, trilha_error *err) {
@@ -47,10 +52,11 @@ static trilha_status apply(trilha_sqlite_connection *c, const char *prefix, int 
   return status;
 }
 
-static trilha_status install_in(trilha_sqlite_connection *c, const char *prefix, bool present[MIGRATIONS],
+static trilha_status install_in(trilha_sqlite_connection *c, trilha_sqlite_outbox *o, bool present[MIGRATIONS],
                                 trilha_error *err) {
+  const char *prefix = o->prefix;
   bool any = false;
-  trilha_status status = read_book(c, prefix, present, &any, err);
+  trilha_status status = read_book(c, o, present, &any, err);
   if (status == TRILHA_OK && !any) status = run_script(c, prefix, trilha_sql_sqlite_outbox_book, err);
   for (int i = 0; i < MIGRATIONS && status == TRILHA_OK; i++)
     if (!present[i]) status = apply(c, prefix, i, err);
@@ -63,7 +69,7 @@ static trilha_status look(trilha_sqlite_outbox *o, bool present[MIGRATIONS], tri
   if (!trilha_sqlite_file_exists(o->s)) return TRILHA_OK;
   trilha_status status = trilha_sqlite_read_begin(o->s, trilha_deadline_in_ms(o->s->lock_timeout_ms), &c, err);
   if (status != TRILHA_OK) return status;
-  status = read_book(c, o->prefix, present, &any, err);
+  status = read_book(c, o, present, &any, err);
   trilha_sqlite_read_end(o->s, c);
   return status;
 }
@@ -79,7 +85,7 @@ trilha_status trilha_sqlite_outbox_install(trilha_outbox_store *store, bool dry_
   } else {
     status = trilha_sqlite_create_file(o->s, err);
     if (status == TRILHA_OK) status = trilha_sqlite_outbox_begin(o, &c, err);
-    if (status == TRILHA_OK) status = trilha_sqlite_outbox_end(o, install_in(c, o->prefix, present, err), err);
+    if (status == TRILHA_OK) status = trilha_sqlite_outbox_end(o, install_in(c, o, present, err), err);
   }
   for (int i = 0; status == TRILHA_OK && report != NULL && i < MIGRATIONS; i++)
     report(user, trilha_sql_sqlite_outbox_migrations[i].name, present[i] ? "present" : dry_run ? "pending" : "applied");

@@ -1,4 +1,4 @@
-/* store/postgres/install/jump_warning: warns before an upgrade makes sequence numbers jump by themselves. */
+/* store/postgres/install/warnings: what an operator must know before an upgrade. */
 #include <string.h>
 
 #include "base/diagnostics.h"
@@ -8,7 +8,8 @@
 /* The time in the name of the migration that starts the automatic jump, in the log's list and in an outbox's. */
 static const char jump_migration[] = "20261227020000_";
 
-bool trilha_pg_starts_jumping(const trilha_migrations *found) {
+/* Whether the pending migrations start the automatic jump of sequence numbers. */
+static bool starts_jumping(const trilha_migrations *found) {
   for (int i = 0; i < found->count; i++)
     if (strncmp(found->known[i].name, jump_migration, strlen(jump_migration)) == 0)
       return found->applied[0] && !found->applied[i];
@@ -24,17 +25,12 @@ static bool has_moved(trilha_pg_upgrade *u, const trilha_pg_marks *marks) {
          PQntuples(moved) > 0;
 }
 
-void trilha_pg_warn_of_jump(trilha_pg_upgrade *u) {
-  trilha_emit(
-      &u->s->diagnostics, TRILHA_WARNING, "migration.numbers_jump",
-      "after this upgrade, every failover or switchover makes sequence numbers jump beyond 32 bits. If you store "
-      "them in an integer column, widen it, or limit the jump with `trilha restore jump` after the upgrade",
-      NULL);
-  const trilha_pg_marks marks = {.outbox = u->outbox};
-  if (has_moved(u, &marks))
+void trilha_pg_warn_before_upgrade(trilha_pg_upgrade *u) {
+  if (starts_jumping(&u->found))
     trilha_emit(
-        &u->s->diagnostics, TRILHA_WARNING, "migration.database_changed",
-        "this database was restored or moved, so its sequence numbers jump at the first write after the upgrade. If "
-        "nothing was lost, stop the writers, upgrade, and run `trilha restore acknowledge` before they start",
+        &u->s->diagnostics, TRILHA_WARNING, "migration.numbers_jump",
+        "after this upgrade, every failover or switchover makes sequence numbers jump beyond 32 bits. If you store "
+        "them in an integer column, widen it, or limit the jump with `trilha restore jump` after the upgrade",
         NULL);
+  if (has_moved(u, &(trilha_pg_marks){.outbox = u->outbox})) trilha_migrations_warn_of_change(&u->s->diagnostics);
 }
